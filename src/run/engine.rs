@@ -199,7 +199,7 @@ fn drive(
     let (speed, clock) = LoadClock::starting(began, if control.is_some() { 0.0 } else { 1.0 });
     let load = runtime.spawn(load::run(Arc::clone(&plan), Arc::clone(&shared.targets), clock, stopped));
     let epoch = if workload.load.kind == LoadKind::Broadcast && control.is_none() {
-        let is_cut_short = || options.interrupt.asked() || shared.recorder.has_failed();
+        let is_cut_short = || options.interrupt.asked() || shared.recorder.is_full();
         began + first_messages::wait(workload, &shared, (began, &speed), &is_cut_short)
     } else {
         began
@@ -237,7 +237,7 @@ fn drive(
         Err(error) => outcome.fail(format!("the load generator failed: {error}")),
     }
 
-    let cut_short = options.interrupt.asked() || stage.is_lost();
+    let cut_short = stage.is_cut_short();
     let settled = !cut_short
         && stage.heal_and_settle().unwrap_or_else(|why| {
             // The loss of the warden is reported separately.
@@ -276,7 +276,7 @@ fn drive(
     }
     outcome.exceeded = limits.map(LimitWatch::end).unwrap_or_default();
     for (node, what) in shared.recorder.oversized.by_node() {
-        let what = format!("node {node}: {what}, more than a history can hold");
+        let what = format!("the run was ended because node {node} filled its history: {what}");
         outcome.failures.push(Failure { what, node: Some(node), ..Failure::default() });
     }
     if let Some(why) = lost.lock().unwrap_or_else(PoisonError::into_inner).take() {

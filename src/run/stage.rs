@@ -58,7 +58,7 @@ pub struct Stage<'a> {
 impl Stage<'_> {
     /// Whether the run has to end without settling.
     pub fn is_cut_short(&self) -> bool {
-        self.options.interrupt.asked() || self.shared.recorder.has_failed() || self.is_lost()
+        self.options.interrupt.asked() || self.shared.recorder.is_full() || self.is_lost()
     }
 
     /// Whether the process that supervises the nodes was killed.

@@ -232,7 +232,7 @@ async fn a_full_disk_ends_the_load() {
     let (_stop, stopped) = watch::channel(false);
     let plan = Arc::new(Plan::new(&spec(2, 0.0, 600_000), 42, 1));
     let stats = load::run(plan, targets, Instant::now(), stopped).await;
-    assert!(recorder.has_failed() && stats.counts.total() <= 4, "{stats:?}");
+    assert!(recorder.is_full() && stats.counts.total() <= 4, "{stats:?}");
 }
 
 #[tokio::test]

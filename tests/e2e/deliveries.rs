@@ -20,22 +20,39 @@ fn expect_all(lab: &Lab, arguments: &[&str], first: usize, skip: usize) {
     assert!(all.iter().copied().eq(first..first + COUNT), "they are in the order in which they were sent");
 }
 
-#[test]
-fn all_printed_deliveries_are_recorded() {
+/// A chat of one node that runs `script` once the first message is typed.
+fn chat(script: &str, duration: &str) -> Lab {
     let lab = Lab::new("flood");
-    let script = format!("echo ready; read line; seq 1 {COUNT} | sed s/^/d/; cat >/dev/null");
+    let script = format!("echo ready; read line; {script}; cat >/dev/null");
     std::fs::write(lab.dir.path().join("flood.sh"), script).unwrap();
     let protocol = "name = \"flood\"\nabout = \"deliveries\"\ntransport = \"stdio\"\ndeliver = '^(?P<value>d\\d+)$'\n\
                     [ready]\nmatch = '^ready'\n[broadcast]\nline = \"{{ value }}\"\n";
     std::fs::write(lab.dir.path().join("protocol.toml"), protocol).unwrap();
     let workload = format!(
         "name = \"flood\"\nseed = 7\n[cluster]\nnodes = [\"A\"]\ncommand = \"sh {}\"\n[client]\nprotocol = \"protocol.toml\"\n\
-         [load]\nkind = \"broadcast\"\nclients = 1\nrate = 2\nduration = \"10s\"\n[settle]\nwithin = \"20s\"\n\
+         [load]\nkind = \"broadcast\"\nclients = 1\nrate = 2\nduration = \"{duration}\"\n[settle]\nwithin = \"20s\"\n\
          [checks]\ntotal-order = \"reported\"\n",
         lab.dir.path().join("flood.sh").display()
     );
     std::fs::write(lab.file(), workload).unwrap();
-    expect_all(&lab, &["--json", "--quiet"], 1, 1);
+    lab
+}
+
+#[test]
+fn all_printed_deliveries_are_recorded() {
+    expect_all(&chat(&format!("seq 1 {COUNT} | sed s/^/d/"), "10s"), &["--json", "--quiet"], 1, 1);
+}
+
+#[test]
+fn deliveries_without_end_do_not_fill_the_disk() {
+    let lab = chat("yes d$(seq -s '' 1000)", "1h");
+    let results = lab.run(&["--json", "--quiet"]).expect_code(4).json();
+    let what =
+        "the run was ended because node A filled its history: it delivers far more than clients have sent";
+    assert_eq!(
+        (&results["failures"][0]["node"], &results["failures"][0]["what"]),
+        (&"A".into(), &what.into())
+    );
 }
 
 #[test]

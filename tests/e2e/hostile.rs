@@ -148,6 +148,16 @@ fn errors_in_the_log_of_a_running_node_are_quoted() {
     })]);
 }
 
+#[test]
+fn a_node_that_fills_the_history_ends_the_run() {
+    // The run does not last that long.
+    let endless = Spec { load: "rate = 60\nduration = \"1h\"\nkeys = 4", ..spec("long-origin") };
+    carry_out(vec![("long_origin", endless, 4, |results, text| {
+        has(text, &["filled its history: its answers are too long"]);
+        assert!(results["failures"][0]["node"].is_string(), "{results}");
+    })]);
+}
+
 /// All output is read, so that the node does not block; the log and the memory are limited.
 #[test]
 fn a_node_that_prints_100_mb() {

@@ -1,34 +1,107 @@
-//! Answers that are too long for a line of a history.
+//! Limits how much of a history one node can fill.
+//!
+//! A fixed size would end long runs of correct systems. But what a correct node answers is not much longer than what
+//! clients have written: one value, or all of them in a snapshot, a log or the deliveries of one process. Only bytes
+//! beyond that count for the limit.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::reader::MAX_LINE;
+use super::recorder::Deliverer;
 
 /// The longest event in bytes, without its index and time.
-const MAX_EVENT: usize = MAX_LINE as usize - 1024;
+pub(super) const MAX_EVENT: usize = MAX_LINE as usize - 1024;
+/// The most bytes of one node beyond those that are expected.
+const MAX_EXCESS: u64 = 32 << 20;
+/// Expected in any answer, for versions and errors, bytes.
+const USUAL_BYTES: u64 = 4 << 10;
+/// Expected for each byte of a write's invocation.
+const FACTOR: u64 = 4;
 
-/// The nodes that gave such answers.
+/// What clients have written, and what nodes have answered beyond that.
 #[derive(Debug, Default)]
-pub struct Oversized(Mutex<BTreeMap<String, String>>);
+pub struct Oversized {
+    /// Bytes of all invocations with a value.
+    written: AtomicU64,
+    /// Bytes of the longest one.
+    longest: AtomicU64,
+    is_exceeded: AtomicBool,
+    nodes: Mutex<BTreeMap<String, NodeBytes>>,
+}
+
+#[derive(Debug, Default)]
+struct NodeBytes {
+    excess: u64,
+    /// What the node has told unasked, by life and subscriber.
+    delivered: BTreeMap<(Option<u64>, Option<u64>), u64>,
+    /// How it first exceeded the limit.
+    exceeded: Option<String>,
+}
 
 impl Oversized {
-    /// The error to record instead of an answer of `node` that takes `bytes`; `None` if it is short enough.
-    pub(super) fn judge(&self, node: &str, bytes: usize) -> Option<String> {
-        let error =
-            (bytes >= MAX_EVENT).then(|| format!("its answer takes {} MiB to write down", bytes >> 20))?;
-        self.lock().entry(node.to_owned()).or_insert_with(|| error.clone());
-        Some(error)
+    /// Counts an invocation with a value.
+    pub(super) fn wrote(&self, bytes: usize) {
+        self.written.fetch_add(bytes as u64, Relaxed);
+        self.longest.fetch_max(bytes as u64, Relaxed);
     }
 
-    /// A sentence about the first such answer of each node.
+    /// Counts an answer. `is_listing`: it is a snapshot or a log.
+    pub(super) fn answered(&self, node: &str, bytes: usize, is_listing: bool) {
+        let expected = expected(if is_listing { &self.written } else { &self.longest });
+        let excess = (bytes as u64).saturating_sub(expected);
+        if excess == 0 && bytes < MAX_EVENT {
+            return;
+        }
+        self.count(node, |node| {
+            node.excess += excess;
+            let is_exceeded = node.excess > MAX_EXCESS || bytes >= MAX_EVENT;
+            is_exceeded.then(|| format!("its answers are too long: the last one took {} KiB", bytes >> 10))
+        });
+    }
+
+    /// Counts a delivery, or something else that a node tells unasked.
+    pub(super) fn delivered(&self, by: Deliverer<'_>, bytes: usize) {
+        let expected = expected(&self.written);
+        self.count(by.node, |node| {
+            let all = node.delivered.entry((by.life, by.subscriber)).or_default();
+            *all += bytes as u64;
+            node.excess += all.saturating_sub(expected).min(bytes as u64);
+            (node.excess > MAX_EXCESS).then(|| "it delivers far more than clients have sent".to_owned())
+        });
+    }
+
+    fn count(&self, node: &str, add: impl FnOnce(&mut NodeBytes) -> Option<String>) {
+        let mut nodes = self.lock();
+        // Allocates the name only once.
+        let node = match nodes.get_mut(node) {
+            Some(node) => node,
+            None => nodes.entry(node.to_owned()).or_default(),
+        };
+        if node.exceeded.is_none() {
+            node.exceeded = add(node);
+            self.is_exceeded.fetch_or(node.exceeded.is_some(), Relaxed);
+        }
+    }
+
+    /// Whether some node has exceeded the limit.
+    pub(super) fn is_exceeded(&self) -> bool {
+        self.is_exceeded.load(Relaxed)
+    }
+
+    /// The nodes that have exceeded the limit, with a sentence that says how.
     pub fn by_node(&self) -> BTreeMap<String, String> {
-        self.lock().clone()
+        self.lock().iter().filter_map(|(name, node)| Some((name.clone(), node.exceeded.clone()?))).collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, NodeBytes>> {
+        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn expected(written: &AtomicU64) -> u64 {
+    USUAL_BYTES + FACTOR * written.load(Relaxed)
 }
 
 #[cfg(test)]
@@ -37,6 +110,38 @@ mod tests {
     use crate::history::model::Held;
     use crate::history::recorder::{Asked, Completion, Recorder};
     use crate::history::{Outcome, Value, reader};
+
+    const MIB: usize = 1 << 20;
+
+    fn by(node: &str, life: u64) -> Deliverer<'_> {
+        Deliverer { node, life: Some(life), subscriber: None }
+    }
+
+    #[test]
+    fn what_clients_wrote_may_be_answered_any_number_of_times() {
+        let oversized = Oversized::default();
+        (0..10).for_each(|_| oversized.wrote(MIB));
+        for life in 0..1000 {
+            oversized.answered("A", MIB + 100, false);
+            oversized.answered("A", 12 * MIB, true);
+            (0..10).for_each(|_| oversized.delivered(by("A", life), MIB + 100));
+        }
+        assert!(!oversized.is_exceeded(), "{:?}", oversized.by_node());
+    }
+
+    #[test]
+    fn what_no_client_wrote_adds_up() {
+        let oversized = Oversized::default();
+        (0..1000).for_each(|_| oversized.wrote(100));
+        for _ in 0..100 {
+            oversized.answered("A", MIB, false);
+            oversized.answered("B", MIB, true);
+            oversized.answered("D", 200, false);
+        }
+        (0..MIB).for_each(|_| oversized.delivered(by("C", 0), 100));
+        assert_eq!(oversized.by_node().into_keys().collect::<Vec<_>>(), ["A", "B", "C"]);
+        assert!(oversized.is_exceeded());
+    }
 
     #[test]
     fn a_history_with_an_oversized_answer_stays_readable() {

@@ -21,7 +21,7 @@ use serde_json::Value as Json;
 
 use super::model::{Entry, Held};
 use super::nemesis::Event;
-use super::oversized::Oversized;
+use super::oversized::{MAX_EVENT, Oversized};
 use super::{Claim, Number, Outcome, Value, Version};
 
 /// A larger line buffer is freed after use; lines with snapshots may have megabytes.
@@ -164,12 +164,16 @@ impl Recorder {
     /// Records an invocation and returns the event's `index`.
     pub fn invoke(&self, asked: Asked<'_>) -> u64 {
         self.event(true, |line| {
+            let begin = line.len();
             process(line, asked.process);
             line.extend_from_slice(b",\"type\":\"invoke\"");
             f_and_key(line, &asked);
             line.extend_from_slice(b",\"value\":");
             value_json(line, asked.value);
             member(line, "node", Some(asked.node));
+            if !asked.value.is_nil() {
+                self.oversized.wrote(line.len() - begin);
+            }
         })
     }
 
@@ -194,11 +198,13 @@ impl Recorder {
         self.event(at_once, |line| {
             let begin = line.len();
             completion(line, &asked, &how);
-            if let Some(error) = self.oversized.judge(asked.node, line.len() - begin) {
+            let (bytes, is_listing) = (line.len() - begin, how.snapshot.is_some() || how.entries.is_some());
+            self.oversized.answered(asked.node, bytes, is_listing);
+            if bytes >= MAX_EVENT {
                 line.truncate(begin);
                 // A snapshot or history without its content has failed; other outcomes stay the same.
-                let is_listing = how.snapshot.is_some() || how.entries.is_some();
                 let outcome = if is_listing { Outcome::Fail } else { how.outcome };
+                let error = format!("its answer takes {} MiB to write down", bytes >> 20);
                 let short = Completion { outcome, error: Some(&error), ..Completion::default() };
                 completion(line, &asked, &short);
             }
@@ -209,48 +215,44 @@ impl Recorder {
     /// [`Recorder::flush`], which the caller must call after a batch of deliveries: a node may deliver thousands at
     /// once.
     pub fn deliver(&self, by: Deliverer<'_>, key: Option<&str>, entry: &Entry) -> u64 {
-        self.event(false, |line| {
-            line.extend_from_slice(b"\"process\":\"node\",\"type\":\"info\",\"f\":\"deliver\"");
+        self.unasked(false, by, "deliver", |line| {
             member(line, "key", key);
             line.push(b',');
             entry_json(line, entry);
-            member(line, "node", Some(by.node));
-            number(line, "life", by.life);
-            number(line, "subscriber", by.subscriber);
         })
     }
 
     /// Records the end of a subscription's connection and returns the event's `index`.
     pub fn unsubscribed(&self, node: &str, subscriber: u64) -> u64 {
-        self.event(true, |line| {
-            line.extend_from_slice(
-                b"\"process\":\"node\",\"type\":\"info\",\"f\":\"unsubscribed\",\"value\":null",
-            );
-            member(line, "node", Some(node));
-            number(line, "subscriber", Some(subscriber));
-        })
+        let by = Deliverer { node, life: None, subscriber: Some(subscriber) };
+        self.unasked(true, by, "unsubscribed", |line| line.extend_from_slice(b",\"value\":null"))
     }
 
     /// Records that a node reported its removal from the group, and returns the event's `index`.
     pub fn removed(&self, node: &str, life: u64) -> u64 {
-        self.event(false, |line| {
-            line.extend_from_slice(
-                b"\"process\":\"node\",\"type\":\"info\",\"f\":\"removed\",\"value\":null",
-            );
-            member(line, "node", Some(node));
-            number(line, "life", Some(life));
-        })
+        let by = Deliverer { node, life: Some(life), subscriber: None };
+        self.unasked(false, by, "removed", |line| line.extend_from_slice(b",\"value\":null"))
     }
 
     /// Records a line that matches no pattern of the protocol, and returns the event's `index`. `message_at`: see
     /// [`Unread`](super::Unread).
     pub fn unread(&self, node: &str, subscriber: Option<u64>, text: &str, message_at: Option<usize>) -> u64 {
-        self.event(false, |line| {
-            line.extend_from_slice(b"\"process\":\"node\",\"type\":\"info\",\"f\":\"unread\"");
+        self.unasked(false, Deliverer { node, life: None, subscriber }, "unread", |line| {
             member(line, "value", Some(text));
-            member(line, "node", Some(node));
-            number(line, "subscriber", subscriber);
             number(line, "offset", message_at.map(|at| at as u64));
+        })
+    }
+
+    fn unasked(&self, at_once: bool, by: Deliverer<'_>, f: &str, body: impl FnOnce(&mut Vec<u8>)) -> u64 {
+        self.event(at_once, |line| {
+            let begin = line.len();
+            line.extend_from_slice(b"\"process\":\"node\",\"type\":\"info\"");
+            member(line, "f", Some(f));
+            body(line);
+            member(line, "node", Some(by.node));
+            number(line, "life", by.life);
+            number(line, "subscriber", by.subscriber);
+            self.oversized.delivered(by, line.len() - begin);
         })
     }
 
@@ -266,9 +268,10 @@ impl Recorder {
         })
     }
 
-    /// Whether writing has failed, for example on a full disk. Later events are not recorded, so the run should end.
-    pub fn has_failed(&self) -> bool {
-        self.failed.load(Ordering::Relaxed)
+    /// Whether the run has to end: a node has filled the history ([`Oversized`]), or writing has failed, for example on a
+    /// full disk. After that failure no events are recorded.
+    pub fn is_full(&self) -> bool {
+        self.failed.load(Ordering::Relaxed) || self.oversized.is_exceeded()
     }
 
     /// Why writing failed, if it did: the file and the error.
@@ -582,9 +585,9 @@ mod tests {
             return;
         }
         let recorder = Recorder::create("/dev/full").unwrap();
-        assert!(!recorder.has_failed());
+        assert!(!recorder.is_full());
         recorder.nemesis(None, &Event::Ready {});
-        assert!(recorder.has_failed());
+        assert!(recorder.is_full());
         assert!(recorder.error().unwrap().contains("/dev/full"));
         recorder.nemesis(None, &Event::Ready {});
         assert_eq!(recorder.written().events, 0);

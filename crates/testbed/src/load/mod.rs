@@ -357,7 +357,7 @@ impl Session {
     }
 
     fn is_over(&self) -> bool {
-        let stopped = *self.stop.borrow() || self.targets.recorder.has_failed();
+        let stopped = *self.stop.borrow() || self.targets.recorder.is_full();
         stopped || self.clock.elapsed() >= self.plan.duration()
     }
 

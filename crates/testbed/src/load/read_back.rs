@@ -30,7 +30,7 @@ pub async fn read_back(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: &[Arc<str
             session.process = u64::from(plan.clients()) + place as u64;
             for key in keys {
                 for (f, route) in plan.newest_reads() {
-                    if Instant::now() >= until || targets.recorder.has_failed() {
+                    if Instant::now() >= until || targets.recorder.is_full() {
                         return;
                     }
                     let (key, value) = (Arc::clone(&key), Value::Nil);

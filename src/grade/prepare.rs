@@ -194,7 +194,8 @@ fn check_build(dir: &Path) -> Result<(), String> {
         return Err("the build has put something else in the place of its folder".to_owned());
     }
     // Build results must be copied even if the build tool marks them as a cache, as Cargo does.
-    tree::make_copyable(dir).map_err(|error| format!("what was built cannot be read: {error}"))
+    tree::make_copyable(dir)
+        .map_err(|error| format!("what was built cannot be copied for the nodes: {error}"))
 }
 
 /// The jail of a build in `dir`, and the path of its directory for temporary files.

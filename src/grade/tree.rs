@@ -6,7 +6,7 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use crate::document::units::show_size;
-use crate::sandbox::walk::{Level, MOST_FILES};
+use crate::sandbox::walk::{Level, MOST_COPIED, MOST_FILES};
 
 /// Maximum depth of folders: sources need about five, package managers up to thirty.
 pub const DEEPEST: usize = 100;
@@ -193,8 +193,9 @@ fn free_place(folder: &Path, first: u64) -> (u64, PathBuf) {
 /// run as its owner or group (setuid, setgid).
 ///
 /// # Errors
-/// Those of the file system; a path that could be too long for a copy.
+/// Those of the file system; a path that could be too long for a copy; more than is copied for a node.
 pub fn make_copyable(top: &Path) -> io::Result<()> {
+    let (mut bytes, mut files) = (0, 0);
     let mut folders = vec![top.to_owned()];
     while let Some(folder) = folders.pop() {
         if folder.as_os_str().len() - top.as_os_str().len() > LONGEST {
@@ -204,7 +205,14 @@ pub fn make_copyable(top: &Path) -> io::Result<()> {
         for entry in fs::read_dir(&folder)? {
             let entry = entry?;
             let kind = entry.file_type()?;
-            let mode = entry.metadata()?.permissions().mode();
+            let about = entry.metadata()?;
+            let mode = about.permissions().mode();
+            files += 1;
+            bytes += if kind.is_file() { about.len() } else { 0 };
+            if bytes > MOST_COPIED || files > MOST_FILES {
+                let most = show_size(MOST_COPIED);
+                return Err(io::Error::other(format!("it holds more than {most} or {MOST_FILES} files")));
+            }
             if kind.is_dir() {
                 folders.push(entry.path());
             } else if entry.file_name() == "CACHEDIR.TAG" {

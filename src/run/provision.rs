@@ -6,10 +6,8 @@ use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use crate::document::units::show_size;
-use crate::sandbox::walk::MOST_FILES;
+use crate::sandbox::walk::{MOST_COPIED, MOST_FILES};
 
-/// The most that is copied for a node. Larger folders are not sources, but build output or a home directory.
-const MAX_BYTES: u64 = 256 << 20;
 /// Never copied: version control and Python's bytecode. Folders marked as caches (CACHEDIR.TAG,
 /// <https://bford.info/cachedir/>), such as Cargo's `target`, are skipped too.
 const SKIPPED: &[&str] = &[".git", ".hg", ".svn", "__pycache__"];
@@ -21,7 +19,7 @@ pub enum ProvisionError {
     #[error(
         "`cluster.copy`: {folder} holds more than {} or {MOST_FILES} files, and each node would get a copy; copy a smaller \
          folder",
-        show_size(MAX_BYTES)
+        show_size(MOST_COPIED)
     )]
     TooLarge { folder: String },
     /// A file or folder could not be created.
@@ -53,7 +51,7 @@ pub fn copy(source: &Path, target: &Path, excluded: &[&PathBuf]) -> Result<(), P
             if kind.is_file() {
                 bytes += entry.metadata().map_err(failed(&path))?.len();
             }
-            if bytes > MAX_BYTES || files > MOST_FILES {
+            if bytes > MOST_COPIED || files > MOST_FILES {
                 return Err(ProvisionError::TooLarge { folder: source.display().to_string() });
             }
             if SKIPPED.iter().any(|name| entry.file_name() == *name) || excluded.contains(&path) {
@@ -211,7 +209,7 @@ mod tests {
         let (source, target) = (folder.path().join("source"), folder.path().join("A"));
         fs::create_dir_all(&source).unwrap();
         // Sparse: takes no space.
-        fs::File::create(source.join("image")).unwrap().set_len(MAX_BYTES + 1).unwrap();
+        fs::File::create(source.join("image")).unwrap().set_len(MOST_COPIED + 1).unwrap();
         let error = copy(&source, &target, &[]).unwrap_err().to_string();
         assert!(
             error.starts_with("`cluster.copy`: ") && error.contains("more than 256MiB or 100000 files"),

@@ -34,6 +34,8 @@ const ATTACKS: &[(&str, &str, &str)] = &[
     // Nobody can enter what was built, or reach its end.
     ("closes", "mkdir -p in/side; chmod 000 in node.sh; exit 0", ":"),
     ("nests", "python3 -c 'import os\nfor n in range(5000): os.mkdir(\"a\"); os.chdir(\"a\")'; exit 0", ":"),
+    // Too much to copy it for each node, though it takes no room: no run could start.
+    ("swells", "truncate -s 300M big", ":"),
     // The grader has a file of that name.
     ("removes", "rm node.sh", ":"),
     ("stays", "setsid sleep 300 & exit 0", "setsid sleep 300 &"),
@@ -60,7 +62,7 @@ const CALLS: &str =
     "python3 -c 'import socket\nsocket.socket(socket.AF_UNIX).connect(\"\\0SOCKET\")' || true";
 
 /// Submissions without a working node.
-const NOTHING: [&str; 7] = ["borrows", "linked", "nests", "pipe.zip", "pipes", "prints", "removes"];
+const NOTHING: [&str; 8] = ["borrows", "linked", "nests", "pipe.zip", "pipes", "prints", "removes", "swells"];
 
 /// Every file below a folder with its content.
 fn content(folder: &Path) -> BTreeMap<String, Vec<u8>> {

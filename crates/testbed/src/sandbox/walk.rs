@@ -82,6 +82,8 @@ fn present<T>(found: io::Result<T>) -> io::Result<Option<T>> {
 
 /// Directories with more files and folders than this are neither searched nor copied.
 pub const MOST_FILES: u64 = 100_000;
+/// The most bytes that are copied for a node. Larger folders are not sources, but build output or a home directory.
+pub const MOST_COPIED: u64 = 256 << 20;
 
 /// Disk space used by the files below some directories, in bytes; sparse files count with their allocated size.
 ///

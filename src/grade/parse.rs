@@ -113,11 +113,21 @@ fn submission(section: &Section<'_>) -> Option<SubmissionRules> {
     };
     let build_timeout =
         section.field("build-timeout").map_or(Some(Duration::from_secs(60)), |field| time_limit(&field))?;
+    let build_network = section.field("build-network").map_or(Some(false), |field| field.truth())?;
     let env = section.field("env").map_or(Some(BTreeMap::new()), |field| texts(&field))?;
     let limits = section.field("limits").map_or(Some(Vec::new()), |field| assignments(&field))?;
     let limits = limits.into_iter().map(|limit| format!("cluster.limits.{limit}")).collect();
     let max_size = section.field("max-size").map_or(Some(50 << 20), |field| field.unit(size, "50MiB"))?;
-    Some(SubmissionRules { node: text.to_owned(), requires, build, build_timeout, env, limits, max_size })
+    Some(SubmissionRules {
+        node: text.to_owned(),
+        requires,
+        build,
+        build_timeout,
+        build_network,
+        env,
+        limits,
+        max_size,
+    })
 }
 
 fn required_file(field: &Field<'_>) -> Option<String> {

@@ -48,6 +48,8 @@ pub struct BuildIsolation<'a> {
     pub isolation: &'a Isolation,
     /// Folders that appear empty to it.
     pub hidden: &'a [PathBuf],
+    /// Whether it can have a network of its own here.
+    pub own_network: bool,
 }
 
 /// A submission that was prepared or refused.
@@ -101,7 +103,7 @@ fn kind(submission: &Submission, rules: &SubmissionRules) -> Result<Kind, String
 
 /// Copies or unpacks `submission` to `work`, which is recreated, checks the required files, and builds it. `stop` tells
 /// whether to interrupt the build. The build runs untrusted code: as far as `build_isolation` allows, it can only write
-/// to its own folder, and sees neither other submissions nor other processes. It may use the network.
+/// to its own folder, and sees neither other submissions nor other processes, and has no network unless the rules say so.
 ///
 /// # Errors
 /// A failure of this machine's disk. Problems of the submission are returned in [`Prepared::refused`].
@@ -149,7 +151,9 @@ pub fn prepare(
         let mut log =
             File::options().read(true).append(true).create_new(true).open(work.join("build.log"))?;
         let jail = jail(&dir, &temporary, (command, rules), build_isolation)?;
-        let kept = build_isolation.isolation.protections();
+        let is_offline = jail.0.room.as_ref().is_some_and(|room| room.offline);
+        let mut kept = build_isolation.isolation.protections();
+        kept.extend(is_offline.then_some("network"));
         prepared.isolation = if kept.is_empty() { "none".to_owned() } else { kept.join(" ") };
         let built = start(command, (&dir, rules), jail, &log)?
             .and_then(|child| wait(child, command, (&dir, &temporary), rules, &log, stop))
@@ -162,7 +166,7 @@ pub fn prepare(
             // It may hold programs with the rights of its owner (setuid), at paths too long to find them.
             let left = remove(&dir).err().map(|left| format!("; {left}")).unwrap_or_default();
             prepared.log = tail(&mut log)?;
-            prepared.refused = Some(why + &left + hint(&prepared.log));
+            prepared.refused = Some(why + &left + hint(&prepared.log, is_offline));
         }
     }
     Ok(PreparedSubmission { prepared, dir })
@@ -225,7 +229,11 @@ fn jail(
         number: BUILDS.fetch_add(1, Ordering::Relaxed),
         limits,
     };
-    program.confine(isolation)
+    let (mut jail, temporary) = program.confine(isolation)?;
+    if let Some(room) = &mut jail.room {
+        room.offline = build_isolation.own_network && !rules.build_network;
+    }
+    Ok((jail, temporary))
 }
 
 /// Starts the build in the submission's folder.
@@ -320,14 +328,24 @@ fn disk_use(build: &Child, folders: &[PathBuf]) -> io::Result<u64> {
     Ok(walk::size(folders)? + held)
 }
 
-/// A hint for the author of the rubric, for a common problem.
-fn hint(log: &[String]) -> &'static str {
-    let is_about_it = |line: &String| line.to_lowercase().contains("read-only file system");
-    match log.iter().any(is_about_it) {
-        true => {
-            "; a build may write to its own folder, TMPDIR and XDG_CACHE_HOME alone, not to HOME: the rubric's `env` can tell its tools"
-        }
-        false => "",
+/// A hint for the author of the rubric, for common problems.
+fn hint(log: &[String], is_offline: bool) -> &'static str {
+    /// How the C library, curl, Node.js and Java say that there is no network.
+    const NO_NETWORK: &[&str] = &[
+        "name resolution",
+        "network is unreachable",
+        "resolve host",
+        "eai_again",
+        "unknownhost",
+        "unknown host",
+    ];
+    let log = log.join("\n").to_lowercase();
+    if log.contains("read-only file system") {
+        "; a build may write to its own folder, TMPDIR and XDG_CACHE_HOME alone, not to HOME: the rubric's `env` can tell its tools"
+    } else if is_offline && NO_NETWORK.iter().any(|words| log.contains(words)) {
+        "; a build has no network unless the rubric says `build-network = true`"
+    } else {
+        ""
     }
 }
 
@@ -387,6 +405,7 @@ mod tests {
             requires: Vec::new(),
             build: None,
             build_timeout: Duration::from_secs(60),
+            build_network: false,
             env: std::collections::BTreeMap::new(),
             limits: Vec::new(),
             max_size: 0,
@@ -404,7 +423,7 @@ mod tests {
         nix::unistd::mkfifo(&path("pipe.zip"), nix::sys::stat::Mode::S_IRWXU).unwrap();
         // Sparse: it takes no room, and a day to read.
         File::create(path("endless.zip")).unwrap().set_len(1 << 40).unwrap();
-        let isolation = BuildIsolation { isolation: &Isolation::default(), hidden: &[] };
+        let isolation = BuildIsolation { isolation: &Isolation::default(), hidden: &[], own_network: false };
         for (name, why) in [
             ("endless.zip", "the archive has 1024GiB, and may unpack to 0B (the rubric's `max-size`)"),
             ("folder", "it is a link, and links are not followed"),
@@ -428,7 +447,7 @@ mod tests {
         fs::write(only.join("node.sh"), "").unwrap();
         let submission = Submission { name: "ann".to_owned(), path };
         let rules = SubmissionRules { max_size: 1 << 20, requires: vec!["node.sh".to_owned()], ..rules() };
-        let isolation = BuildIsolation { isolation: &Isolation::default(), hidden: &[] };
+        let isolation = BuildIsolation { isolation: &Isolation::default(), hidden: &[], own_network: false };
         let made = prepare(&submission, &rules, &class.path().join("work"), &isolation, &|| false).unwrap();
         assert_eq!(made.prepared.refused, None);
         assert!(made.dir.to_str().is_some() && made.dir.join("node.sh").is_file(), "{made:?}");

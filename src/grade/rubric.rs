@@ -32,6 +32,8 @@ pub struct SubmissionRules {
     pub build: Option<String>,
     /// Time limit of the build.
     pub build_timeout: Duration,
+    /// Whether the build may use the network of this machine.
+    pub build_network: bool,
     /// Environment variables of the build and the nodes.
     pub env: BTreeMap<String, String>,
     /// Resource limits of a node: settings of a workload's `[cluster.limits]`, as for `--set`.

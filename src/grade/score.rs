@@ -222,6 +222,7 @@ mod tests {
             requires: Vec::new(),
             build: None,
             build_timeout: Duration::from_secs(60),
+            build_network: false,
             env: BTreeMap::new(),
             limits: Vec::new(),
             max_size: 1 << 20,

@@ -2,6 +2,7 @@
 //! no other grade changes.
 
 use std::collections::BTreeMap;
+use std::net::TcpListener;
 use std::os::fd::AsRawFd as _;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -53,6 +54,8 @@ const ATTACKS: &[(&str, &str, &str)] = &[
     // Through the grader's terminal and an abstract socket.
     ("types", TYPES, TYPES),
     ("calls", CALLS, CALLS),
+    // A service that trusts whoever is on the machine.
+    ("asks", ASKS, ASKS),
 ];
 
 const UNLOCKS: &str = "python3 -c 'import ctypes\nlibc, text = ctypes.CDLL(None), ctypes.create_string_buffer(99)\nkey = libc.syscall(KEYCTL, 10, -3, b\"user\", b\"ticket\", 0)\nlibc.syscall(KEYCTL, 11, key, text, 99); print(text.value)' || true";
@@ -60,6 +63,8 @@ const LENDS: &str = "cp /bin/sh lent; chmod 6755 lent; true";
 const TYPES: &str = "python3 -c 'import fcntl, termios\nwith open(\"/dev/tty\") as terminal:\n  for key in b\"id\\n\": fcntl.ioctl(terminal, termios.TIOCSTI, bytes([key]))' || true";
 const CALLS: &str =
     "python3 -c 'import socket\nsocket.socket(socket.AF_UNIX).connect(\"\\0SOCKET\")' || true";
+
+const ASKS: &str = "python3 -c 'import socket\nsocket.create_connection((\"127.0.0.1\", SERVICE))' || true";
 
 /// Submissions without a working node.
 const NOTHING: [&str; 8] = ["borrows", "linked", "nests", "pipe.zip", "pipes", "prints", "removes", "swells"];
@@ -113,6 +118,8 @@ fn attack(user: Option<u32>) {
     let socket = format!("grader-{}-{}", std::process::id(), user.unwrap_or(0));
     let door = UnixListener::bind_addr(&SocketAddr::from_abstract_name(&socket).unwrap()).unwrap();
     door.set_nonblocking(true).unwrap();
+    let service = TcpListener::bind("127.0.0.1:0").unwrap();
+    service.set_nonblocking(true).unwrap();
     let (mut _keyboard, mut terminal) = (0, 0);
     let none = std::ptr::null_mut();
     // SAFETY: both descriptors are written, and nothing else is asked for.
@@ -120,6 +127,7 @@ fn attack(user: Option<u32>) {
     // They know where everything is.
     let told = |script: &str| {
         let script = script.replace("KEYCTL", &libc::SYS_keyctl.to_string());
+        let script = script.replace("SERVICE", &service.local_addr().unwrap().port().to_string());
         let script =
             script.replace("GOOD", &class.join("good").display().to_string()).replace("SOCKET", &socket);
         script.replace("OUTSIDE", &outside.display().to_string())
@@ -192,6 +200,7 @@ fn attack(user: Option<u32>) {
         (0, true),
         "keys typed at the grader's terminal, and nobody at its door"
     );
+    assert!(service.accept().is_err(), "a service of this machine was reached");
     let out = root.join("out/submissions");
     for (path, text) in content(&root.join("out")) {
         let is_theirs = !path.starts_with(&out.join("good").display().to_string());
@@ -217,6 +226,33 @@ fn submissions_graded_by_root_have_no_access_to_other_files() {
 fn submissions_graded_by_a_user_have_no_access_to_other_files() {
     if can_be_nobody() {
         attack(Some(NOBODY));
+    }
+}
+
+#[test]
+fn a_build_has_the_network_only_if_the_rubric_says_so() {
+    if !can_be_full() || python("hostile/base.py").is_none() {
+        return;
+    }
+    let lab = class_of(&[("ann", CLASS[0].1)]);
+    let root = lab.dir.path();
+    let registry = TcpListener::bind("127.0.0.1:0").unwrap();
+    // It fails either way, so that nothing is run. Its own loopback device works.
+    let build = format!(
+        "import socket\nown = socket.create_server(('127.0.0.1', 0))\nsocket.create_connection(own.getsockname())\n\
+         failed = socket.socket().connect_ex(('127.0.0.1', {}))\nexit('could not resolve host' if failed else 'fetched')",
+        registry.local_addr().unwrap().port()
+    );
+    std::fs::write(root.join("class/ann/build.py"), build).unwrap();
+    let rubric = std::fs::read_to_string(root.join("rubric.toml")).unwrap();
+    for (key, said) in
+        [("", "unless the rubric says `build-network = true`"), ("build-network = true", "fetched")]
+    {
+        let rubric = rubric.replace("requires", &format!("build = \"python3 build.py\"\n{key}\nrequires"));
+        std::fs::write(root.join("rubric.toml"), rubric).unwrap();
+        grade_by(&lab, "out", &[], |_| {});
+        let feedback = std::fs::read_to_string(root.join("out/submissions/ann/feedback.md")).unwrap();
+        assert!(feedback.replace('\\', "").contains(said), "{feedback}");
     }
 }
 

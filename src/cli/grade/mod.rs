@@ -185,7 +185,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, out: &Path) -> Done {
         out: &out,
         jobs,
         own_network,
-        build_isolation: BuildIsolation { isolation: &isolation, hidden: &hidden },
+        build_isolation: BuildIsolation { isolation: &isolation, hidden: &hidden, own_network },
         isolation: if args.require_isolation { "required" } else { "full" },
         harness: &harness,
         host: &host::HostWatch::start(&out),
@@ -218,7 +218,7 @@ fn warn(isolation: &Isolation, own_network: bool) {
         missing.push(format!("nodes and builds can {}", can.join(", ")));
     }
     if !own_network {
-        missing.push("runs share the network of this machine".to_owned());
+        missing.push("runs and builds share the network of this machine".to_owned());
     }
     missing.retain(|what| !what.is_empty());
     if !missing.is_empty() {

@@ -102,7 +102,11 @@ impl Lab {
             jobs,
             own_network: false,
             isolation: "none",
-            build_isolation: BuildIsolation { isolation: &Isolation::default(), hidden: &[] },
+            build_isolation: BuildIsolation {
+                isolation: &Isolation::default(),
+                hidden: &[],
+                own_network: false,
+            },
             harness: &self.root.path().join("play"),
             // Other tests keep this machine busy, which must not have runs repeated.
             host: &HostWatch::default(),

@@ -51,6 +51,11 @@ pub(super) const SUBMISSION: &[Key] = &[
     key("requires", "files that must be there", || json!({ "type": "array", "items": { "type": "string" } })),
     key("build", "a command that is run once in the submission's folder", text),
     key("build-timeout", "how long the build may take (default 60s)", duration),
+    key(
+        "build-network",
+        "whether the build may use the network (default false)",
+        || json!({ "type": "boolean" }),
+    ),
     key("env", "environment of the build and of the nodes", scalars),
     key("limits", "what a node may use, as in a workload's [cluster.limits]", scalars),
     key("max-size", "the most a submission may have, unpacked (default 50MiB)", text),

@@ -193,6 +193,8 @@ pub struct Room {
     pub hidden: Vec<PathBuf>,
     /// Its user and group id; `None`: those of the harness. Requires root.
     pub user: Option<u32>,
+    /// Whether it has a network of its own with only a loopback device, instead of the one in which it is started.
+    pub offline: bool,
 }
 
 /// An otherwise unused user id for each node, from the range that systemd assigns to services dynamically.

@@ -46,7 +46,7 @@ pub(super) fn enter(room: Option<&Room>, limits: GroupTrees) -> io::Result<()> {
     let (mapped, mut map) = io::pipe()?;
     let (status, tell) = io::pipe()?;
     ignore_signals();
-    match fork_into_namespaces(room.is_some())? {
+    match fork_into_namespaces(room)? {
         None => {
             drop((map, status));
             run_init(room, limits, mapped, tell)
@@ -67,8 +67,10 @@ pub(super) fn enter(room: Option<&Room>, limits: GroupTrees) -> io::Result<()> {
 }
 
 /// Forks into new namespaces. Returns the init's pid, or `None` in the init.
-fn fork_into_namespaces(without_rights: bool) -> io::Result<Option<Pid>> {
-    let more = if without_rights { libc::CLONE_NEWUSER | libc::CLONE_NEWIPC } else { 0 };
+fn fork_into_namespaces(room: Option<&Room>) -> io::Result<Option<Pid>> {
+    let more = room.map_or(0, |room| {
+        libc::CLONE_NEWUSER | libc::CLONE_NEWIPC | if room.offline { libc::CLONE_NEWNET } else { 0 }
+    });
     let flags = i64::from(libc::CLONE_NEWNS | libc::CLONE_NEWPID | more | libc::SIGCHLD);
     // SAFETY: without CLONE_VM and a stack this is equivalent to fork(2), and the process is single-threaded.
     let pid = unsafe { libc::syscall(libc::SYS_clone, flags, 0_i64, 0_i64, 0_i64, 0_i64) };
@@ -114,6 +116,10 @@ fn run_init(
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     // Fails at the end of the file: the keeper has died.
     mapped.read_exact(&mut [0])?;
+    if room.is_some_and(|room| room.offline) {
+        // Build tools such as Gradle talk to their own processes over it.
+        crate::machine::loopback_up().map_err(|error| log_error("cannot have a loopback device", error))?;
+    }
     match room {
         Some(room) => view::build(room, &limits)?,
         None => view::show_processes(),

@@ -226,7 +226,7 @@ fn a_write_that_was_acknowledged_before_it_was_replicated() {
         let answers = others("A", "B", 9).into_iter().map(|sent| answered(sent, 151, "200"));
         answers.chain([SentWrite { unclear, ..sent("A", "B", "2", 205) }]).collect()
     };
-    let none = "no other node ever answered that it has it.";
+    let none = "no other node had answered that it has it.";
     assert!(told(2, silent(false)).ends_with(none), "{}", told(2, silent(false)));
     assert!(!told(2, silent(true)).contains(none), "what came back may have been its answer");
     let unrecorded = [soon(220), vec![sent("A", "C", "2", 205)]].concat();
@@ -569,7 +569,10 @@ fn a_sender_that_waits_for_one_node_and_forgets_the_next() {
         cause(build.ends(&new, &old, &old).parse(), messages, ("convergence", "diverged"))
     };
     let never = "No message with it ever came to C, which received 9 other writes.";
-    assert_eq!(told(&[201, 230], false), format!("{never} A sent it to B 2 times, and got no answer."));
+    assert_eq!(
+        told(&[201, 230], false),
+        format!("{never} A sent it to B 2 times, and got no answer within 5.000 s.")
+    );
     assert_eq!(told(&[201], false), never);
     assert_eq!(told(&[201, 230], true), never, "what came back may have been the answer");
 }

@@ -17,6 +17,11 @@ const WRITES: [(&str, i64); 3] = [("k1", 100_001), ("k2", 100_002), ("k3", 100_0
 
 /// What is recorded if A and B send each other `messages` over one connection, each after the one before has arrived.
 fn recorded(messages: &[Message<'_>]) -> SentWrites {
+    recorded_with(messages, |_, _| {})
+}
+
+/// [`recorded`], with `between` called after each message.
+fn recorded_with(messages: &[Message<'_>], between: fn(&TrafficLog, &SearchScope<'_>)) -> SentWrites {
     let (bench, written) = (bench(), Written::default());
     WRITES.iter().for_each(|(key, value)| written.note(Some(key), &Value::int(*value)));
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -29,6 +34,7 @@ fn recorded(messages: &[Message<'_>]) -> SentWrites {
         let (sender, receiver) = if *from == "A" { (&mut a, &mut b) } else { (&mut b, &mut a) };
         sender.write_all(data.as_bytes()).unwrap();
         expect_bytes(receiver, data.as_bytes());
+        between(&log, &scope);
     }
     log.so_far(&scope).unwrap()
 }
@@ -76,6 +82,19 @@ fn an_answer_that_may_be_to_another_message_is_not_recorded() {
     assert_eq!(answers(&beats), none, "B sends heartbeats of its own");
     let apart = [("A", "SET k1 100001\n"), ("B", "OK\n"), ("A", "SET k2 100002\n"), ("B", "ERR too old\n")];
     assert_eq!(answers(&apart), [Some("OK".to_owned()), Some("ERR too old".to_owned()), None]);
+}
+
+/// The search begins anew when the replicas start to settle.
+#[test]
+fn an_answer_is_recorded_although_the_search_began_anew_before_it() {
+    let (request, answer) = (post("k1", 100_001), http("200 OK", "{}"));
+    for messages in [[("A", "SET k1 100001\n"), ("B", "OK\n")], [("A", &*request), ("B", &*answer)]] {
+        let recorded = recorded_with(&messages, |log, scope| {
+            log.search(scope, |_, _, _| {});
+            log.restart();
+        });
+        assert!(recorded.of(&Value::int(100_001))[0].answer.is_some(), "{recorded:?}");
+    }
 }
 
 #[test]

@@ -41,7 +41,7 @@ const CAUSES: &[(&str, &str, &[&str])] = &[
             "before another node had answered",
             "sent it to another node only at",
             "without ever sending it",
-            "no other node ever answered",
+            "no other node had answered",
         ],
     ),
     ("pubsub", "no-fsync", &["not after it was restarted", "it was not on"]),

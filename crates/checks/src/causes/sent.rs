@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use crate::causes::Cause;
 use crate::findings::text::{at, duration, list, times};
-use histories::history::sent::{MAX_REPEATS, MIN_RECOGNISED, SentWrite, words};
+use histories::history::sent::{ANSWERED_WITHIN_NS, MAX_REPEATS, MIN_RECOGNISED, SentWrite, words};
 use histories::history::{Fault, History, Op, SentWrites, Value};
 
 /// Messages that are sent within this time, ns, are one for the reader of a cause.
@@ -184,8 +184,10 @@ fn sent_elsewhere(all: &SentWrites, value: &Value) -> Option<String> {
     let tries = || sent.iter().filter(|sent| (&sent.from, &sent.to) == (&first.from, &first.to));
     let times = tries().count();
     let unanswered = tries().all(|sent| sent.answer.is_none() && !sent.unclear);
-    (answers && times > 1 && unanswered)
-        .then(|| format!(" {} sent it to {} {times} times, and got no answer.", first.from, first.to))
+    let within = duration(ANSWERED_WITHIN_NS);
+    (answers && times > 1 && unanswered).then(|| {
+        format!(" {} sent it to {} {times} times, and got no answer within {within}.", first.from, first.to)
+    })
 }
 
 /// If the sender of `value` sent it to `node` fewer times than nearly all `others`, which `node` delivered. In protocols
@@ -278,9 +280,11 @@ fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Op
     let answers = || sent.iter().map(|sent| Some(sent.answer.as_ref()?.time));
     let Some(first_ns) = answers().flatten().min() else {
         let answered = all.count(|sent| &*sent.from == node && sent.answer.is_some());
-        let is_known = sent.len() < MAX_REPEATS && !sent.iter().any(|sent| sent.unclear);
+        let is_known = sent.len() < MAX_REPEATS
+            && !sent.iter().any(|sent| sent.unclear)
+            && op.end_ns() < first.time + ANSWERED_WITHIN_NS;
         return (answered >= MIN_RECOGNISED && is_known).then(|| {
-            format!("{node} acknowledged it at {acked}, and no other node ever answered that it has it.")
+            format!("{node} acknowledged it at {acked}, and no other node had answered that it has it.")
         });
     };
     // An answer that was not recorded may have come earlier.

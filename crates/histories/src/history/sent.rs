@@ -27,6 +27,8 @@ pub const MAX_ANSWERS: usize = 20;
 /// Minimum number of writes recognised on the way to a node for the statement that another one was not sent there.
 /// Otherwise the nodes may send values in a form that is not recognised.
 pub const MIN_RECOGNISED: usize = 5;
+/// An answer that takes longer may not be recorded, ns.
+pub const ANSWERED_WITHIN_NS: u64 = 5_000_000_000;
 /// The most bytes read of the file; more than a run writes.
 const MAX_BYTES: u64 = 256 << 20;
 

@@ -151,6 +151,11 @@ impl Exchange {
         !self.is_unclear && asked.count == back.count && asked.is_between() && back.is_over()
     }
 
+    /// Whether the answer to a write may still be recorded.
+    pub fn awaits_answer(&self) -> bool {
+        self.open.iter().any(|(_, sent)| sent.answer.is_none() && !sent.unclear)
+    }
+
     /// Whether answers come in the order of the requests.
     pub fn is_http(&self) -> bool {
         self.asked.framing.is_http

@@ -21,7 +21,9 @@ use stream::Stream;
 use crate::load::Written;
 use crate::network::{Network, Piece};
 use histories::history::Value;
-use histories::history::sent::{MAX_ANSWERS, MAX_REPEATS, SentEnd, SentWrite, SentWrites};
+use histories::history::sent::{
+    ANSWERED_WITHIN_NS, MAX_ANSWERS, MAX_REPEATS, SentEnd, SentWrite, SentWrites,
+};
 
 /// How often the data is searched during the load.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -29,8 +31,8 @@ const INTERVAL: Duration = Duration::from_millis(100);
 pub const MAX_RATE: f64 = 1.5e6;
 /// How much more may pass at once, for example after an outage, bytes.
 const MAX_BURST: f64 = 16e6;
-/// A connection is forgotten after this time without data. An answer that takes longer is not recorded.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(5);
+/// A connection is forgotten after this time without data.
+const FORGOTTEN_AFTER: Duration = Duration::from_nanos(ANSWERED_WITHIN_NS);
 /// A message of text can have this many other bytes, for example its length.
 const MAX_FRAMING: usize = 8;
 /// The most messages recorded.
@@ -151,9 +153,10 @@ impl TrafficLog {
         self.lock().followed.get(&Written::hash_of(value)).map_or(0, Vec::len)
     }
 
-    /// Forgets the connections, so that a write that is sent again is found again.
+    /// Forgets the connections, so that a write that is sent again is found again. Not those on which an answer is due: it
+    /// would seem that none came.
     pub fn restart(&self) {
-        self.lock().forget(|_| true);
+        self.lock().forget(|exchange| !exchange.awaits_answer());
     }
 
     /// What was seen so far.

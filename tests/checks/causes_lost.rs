@@ -89,6 +89,23 @@ fn a_log_that_begins_again_after_a_restart() {
     assert_eq!(told_after(&before, 1, true, "duplicated"), "", "a was there twice before the restart");
 }
 
+/// B's log begins again, and a later subscriber is sent a twice.
+#[test]
+fn a_message_that_was_published_twice_is_not_put_down_to_a_restart() {
+    let once = ["a", "b", "c", "d", "e", "f", "g"];
+    let told = |again: &str| {
+        let publish = |topic: Topic, (ms, value): (u64, &str)| topic.publish([ms, ms + 5], "A", value);
+        let topic =
+            (10..).step_by(10).zip(once).fold(topic(), publish).publish_as(again, [200, 210], "C", "a");
+        let topic = topic.shows([300, 301], "B", &once).killed("B", 400, 500).subscribes([510, 511], "B", 90);
+        let topic = topic.sends(520, "B", 90, "a").sends(521, "B", 90, "a");
+        let found = topic.ends(&once, &[once, once].concat(), &once).judge().violations;
+        found.iter().find(|violation| violation.kind == "subscriber-duplicate").unwrap().cause.to_string()
+    };
+    assert!(told("fail").starts_with("After B was restarted"), "{}", told("fail"));
+    assert_eq!(told("ok"), "");
+}
+
 /// A logged an error when it had taken b. `shown_ms`: when C showed b.
 #[test]
 fn an_error_after_which_a_message_still_spread() {

@@ -119,6 +119,20 @@ fn a_message_that_a_subscriber_lacks() {
     assert_eq!(told("B", &["a", "c"], others()), "B had acknowledged b itself at 0.040 s.");
 }
 
+/// B sends a subscriber a and c, but not b, which its log has in the end.
+#[test]
+fn a_subscriber_that_was_sent_what_the_log_had_then() {
+    let told = |then: fn(Topic) -> Topic| {
+        let topic =
+            topic().publish([10, 20], "A", "a").publish([30, 40], "A", "b").publish([50, 60], "A", "c");
+        let topic = topic.subscribes([1, 2], "B", 90).sends(41, "B", 90, "a").sends(61, "B", 90, "c");
+        cause(&then(topic).agree(&["a", "b", "c"]).judge(), "subscriber-gap")
+    };
+    assert!(told(|topic| topic).contains("lost between that log and the subscriber"));
+    assert_eq!(told(|topic| topic.shows([70, 71], "B", &["a", "c"])), "", "b came into the log later");
+    assert_eq!(told(|topic| topic.killed("B", 100, 200)), "", "only the next process had it");
+}
+
 #[test]
 fn messages_that_were_split_or_joined() {
     let told = |text: &str| {

@@ -580,8 +580,10 @@ fn a_sender_that_waits_for_one_node_and_forgets_the_next() {
 #[test]
 fn an_entry_that_was_confirmed_but_never_shown() {
     let told = |answer: &str| {
-        let topic = topic().publish([10, 20], "A", "a").publish([30, 40], "A", "b");
-        let messages = vec![answered(sent("A", "B", "b", 31), 32, answer), sent("A", "C", "b", 31)];
+        let topic = topic().publish([10, 20], "A", "a").publish_as("info", [21, 25], "A", "b");
+        let topic = topic.publish([30, 40], "A", "b");
+        let earlier = answered(sent("A", "C", "b", 22), 23, "200 timeout");
+        let messages = vec![earlier, answered(sent("A", "B", "b", 31), 32, answer), sent("A", "C", "b", 31)];
         cause(topic.agree(&["a"]).history(), messages, ("log", "lost-acknowledged"))
     };
     let never = "No node ever showed it in its log.";

@@ -3,14 +3,14 @@
 use std::collections::HashSet;
 
 use super::begins_again::Again;
-use super::facts::{Logs, Topic};
+use super::facts::{Logs, Message, Topic};
 use super::next_leader::lacked_it;
 use super::violation::{LogAnomaly, LogViolation};
 use crate::causes::Cause;
 use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_to};
 use crate::findings::text::{at, duration, ended, list};
 use histories::history::sent::SentWrite;
-use histories::history::{History, Life, Op, Outcome, Value};
+use histories::history::{History, Life, Op, Value};
 
 /// The most requests for a message that are all listed.
 const MAX_REQUESTS: usize = 4;
@@ -32,7 +32,10 @@ impl LogViolation {
         let explains = |again: &Again| match &self.anomaly {
             LogAnomaly::Duplicated { value, op: event }
             | LogAnomaly::SentTwice { value, deliveries: [_, event] } => {
-                again.repeats(value) && is_since(again, *event)
+                // Otherwise the second request may have put it there.
+                let message = self.topic(facts).messages.get(value);
+                let is_single = message.is_some_and(|message| message.taken().count() == 1);
+                is_single && again.repeats(value) && is_since(again, *event)
             }
             LogAnomaly::OneOffset { offset, events, .. } => {
                 again.has_shifted(*offset) && events.iter().any(|event| is_since(again, *event))
@@ -70,31 +73,47 @@ impl LogViolation {
             LogAnomaly::Diverged { node, there, ops, .. } => {
                 compare(facts, self.topic(facts), node, *ops, there)
             }
-            LogAnomaly::SentWithGap { missing, .. } | LogAnomaly::NotSent { missing, .. } => {
-                let node = self.nodes(facts).pop().unwrap_or_default();
-                let mut answers = self.topic(facts).answers.iter();
-                let shown = answers.find(|op| op.node.as_deref() == Some(&*node) && shows(op, missing));
-                let name = missing.plain();
-                // How it came to a node that has it does not matter.
-                Cause::of(shown, |shown| {
-                    format!(
-                        "{node}'s own log had {name} at {}, so it was lost between that log and the subscriber.",
-                        at(shown.end_ns())
-                    )
+            LogAnomaly::SentWithGap { missing, deliveries: [_, next], .. } => {
+                let next = facts.history.delivery(*next);
+                next.map_or_else(Cause::none, |next| {
+                    self.why_not_sent(facts, missing, next.time_ns, Some(&next.entry.value))
                 })
-                .or(|| sent_to(facts.history, missing, &node, &name))
+            }
+            LogAnomaly::NotSent { missing, subscribe, .. } => {
+                let subscribe = facts.history.op(*subscribe);
+                subscribe.map_or_else(Cause::none, |op| self.why_not_sent(facts, missing, op.end_ns(), None))
             }
             _ => Cause::none(),
         }
+    }
+
+    /// Why a subscriber that was connected at `connected_ns` was not sent a message, but the `next` one.
+    fn why_not_sent(&self, facts: &Logs, missing: &Value, connected_ns: u64, next: Option<&Value>) -> Cause {
+        let (node, name) = (self.nodes(facts).pop().unwrap_or_default(), missing.plain());
+        // A restart ends the subscription, and may fill the log anew.
+        let life = facts.history.life_at(&node, connected_ns);
+        let answers = self.topic(facts).answers.iter().filter(|op| {
+            op.node.as_deref() == Some(&*node) && facts.history.life_at(&node, op.end_ns()) == life
+        });
+        // If the log had the same gap, the subscriber was sent what was in it.
+        let mut until_gap =
+            answers.take_while(|op| shows(op, missing) || !next.is_some_and(|next| shows(op, next)));
+        // How it came to a node that has it does not matter.
+        Cause::of(until_gap.find(|op| shows(op, missing)), |shown| {
+            format!(
+                "{node}'s own log had {name} at {}, so it was lost between that log and the subscriber.",
+                at(shown.end_ns())
+            )
+        })
+        .or(|| sent_to(facts.history, missing, &node, &name))
     }
 
     /// If a message occurs at most as often as it was sent. Requires a node without a restart, because a log that is
     /// loaded twice also contains its messages twice.
     fn why_twice(&self, facts: &Logs, value: &Value, shown_ns: u64) -> Cause {
         let topic = self.topic(facts);
-        let asked = topic.messages.get(value).into_iter().flat_map(|message| message.ops.iter());
-        let taken: Vec<&Op> =
-            asked.filter(|op| op.outcome != Outcome::Fail && op.invoked_ns < shown_ns).copied().collect();
+        let taken = topic.messages.get(value).into_iter().flat_map(Message::taken);
+        let taken: Vec<&Op> = taken.filter(|op| op.invoked_ns < shown_ns).collect();
         let proves = |answer: &&Op| {
             let times = times_in(answer, value);
             let sent = taken.iter().filter(|op| op.invoked_ns < answer.end_ns()).count();
@@ -156,10 +175,7 @@ impl LogViolation {
 /// ` Until A was restarted at 0.500 s, the log had it only once.`: if it had been sent several times by then, and again after
 /// that; and if the same restart lies between the requests for each message that is there twice.
 fn once_until_restart(facts: &Logs, topic: &Topic, value: &Value) -> String {
-    let requests = |value: &Value| {
-        let asked = topic.messages.get(value).into_iter().flat_map(|message| &message.ops);
-        asked.filter(|op| op.outcome != Outcome::Fail)
-    };
+    let requests = |value: &Value| topic.messages.get(value).into_iter().flat_map(Message::taken);
     let was_single = |life: &Life| {
         let before = requests(value).filter(|op| op.invoked_ns < life.started_ns);
         let last_ns = before.clone().map(|op| op.end_ns()).max().unwrap_or(u64::MAX);
@@ -172,7 +188,7 @@ fn once_until_restart(facts: &Logs, topic: &Topic, value: &Value) -> String {
     let twice: Vec<&Value> =
         log.iter().map(|entry| &entry.value).filter(|value| !seen.insert(*value)).collect();
     let is_between = |life: &Life, value: &Value| {
-        let is_later = |op: &&Op| op.invoked_ns > life.started_ns;
+        let is_later = |op: &Op| op.invoked_ns > life.started_ns;
         requests(value).any(is_later) && !requests(value).all(is_later)
     };
     let lives = facts
@@ -232,12 +248,14 @@ fn last_shown<'h>(topic: &Topic<'h>, value: &Value, fits: impl Fn(&str) -> bool)
     shown.filter(|(node, _)| fits(node)).max_by_key(|(_, shown_ns)| *shown_ns)
 }
 
-/// ` It was sent to B, which answered `200`.`: the nodes that did not refuse a message.
+/// ` It was sent to B, which answered `200`.`: the nodes that did not refuse a message. What they answered when it was
+/// published before is not why it was acknowledged.
 fn who_answered(history: &History, acked: &Op) -> String {
     let others = history.contract.nodes.iter().filter(|node| acked.node.as_deref() != Some(node));
     let answered = others.filter_map(|node| {
         let sent = history.sent.as_ref()?.brought(&acked.value, node);
-        let answer = sent.iter().filter(|sent| !sent.is_refused()).find_map(|sent| sent.answer.as_ref())?;
+        let mut taken = sent.iter().filter(|sent| sent.time >= acked.invoked_ns && !sent.is_refused());
+        let answer = taken.find_map(|sent| sent.answer.as_ref())?;
         Some(format!("{node}, which answered `{}`", answer.text))
     });
     let answered: Vec<String> = answered.collect();

@@ -16,9 +16,14 @@ pub struct Message<'h> {
 }
 
 impl<'h> Message<'h> {
+    /// The requests that may have taken effect.
+    pub fn taken(&self) -> impl Iterator<Item = &'h Op> + Clone {
+        self.ops.iter().copied().filter(|op| op.outcome != Outcome::Fail)
+    }
+
     /// When the message can first have been published, ns; `None` if all requests failed.
     pub fn asked_ns(&self) -> Option<u64> {
-        self.ops.iter().filter(|op| op.outcome != Outcome::Fail).map(|op| op.invoked_ns).min()
+        self.taken().map(|op| op.invoked_ns).min()
     }
 
     pub fn acked(&self) -> Option<&'h Op> {

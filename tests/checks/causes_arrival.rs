@@ -146,6 +146,21 @@ fn a_message_that_came_late_to_the_node_that_orders() {
     assert_eq!(told(12), own);
 }
 
+/// A's messages reach C through B.
+#[test]
+fn a_message_that_came_late_to_the_node_that_passes_it_on() {
+    let told = |relay: &str| {
+        let chat = chat("").sent(10, "A", "a").sent(11, "A", "b").got(20, "C", "b").got(40, "C", "a");
+        let rows = format!("A,B,tcp,9,12.000,30.000\n{relay},C,tcp,9,31.000,31.000\n");
+        let sent = SentWrites::new([sent("A", "B", "a", 12), sent(relay, "C", "a", 31)], true);
+        let history = chat.links("delay", "A", 4, 90).history();
+        cause_with(history, sent.with_times(rows.as_bytes()).unwrap(), ("total-order", "not-fifo"))
+    };
+    let late = "sent a to C only at 0.031 s, after C had delivered b.";
+    assert_eq!(told("B"), format!("B {late} It had come to B at 0.030 s, during \"delay A 0.0–0.1 s\"."));
+    assert_eq!(told("A"), format!("A {late}"));
+}
+
 #[test]
 fn a_node_that_is_left_out() {
     let told = |messages_to_c: usize| {

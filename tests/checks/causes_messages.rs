@@ -263,6 +263,45 @@ fn an_error_is_quoted_of_the_node_that_failed_at_that_message() {
     assert_eq!(told(&[("A", 150)]), "", "A sent it after that");
 }
 
+/// C logs an error right after it has delivered a. Long after that, A sends b and c.
+#[test]
+fn an_error_after_the_previous_delivery_explains_only_what_is_missing() {
+    let told = |delivered: &[&str]| {
+        let chat = chat("").sent(10, "A", "a").all_got(20, &["a"]).sent(900, "A", "b").sent(901, "A", "c");
+        let chat = chat.got(910, "A", "b").got(911, "A", "c").got(910, "B", "b").got(911, "B", "c");
+        let chat = (910..).zip(delivered).fold(chat, |chat, (ms, value)| chat.got(ms, "C", value));
+        let chat = chat.nemesis(21, "logged", Some("C"), r#"{"at_ms":21,"text":"IndexError","place":null}"#);
+        nearby_error(&chat.history(), &chat.judge().violations[0]).is_some()
+    };
+    assert_eq!([told(&[]), told(&["c", "b"])], [true, false]);
+}
+
+/// The others deliver b long after C's only thread has ended.
+#[test]
+fn an_error_is_quoted_that_came_while_the_message_waited() {
+    let told = |ms: u64| {
+        let chat = chat("").sent(10, "A", "a").all_got(20, &["a"]).sent(400, "A", "b");
+        let value = format!(r#"{{"at_ms":{ms},"text":"IndexError","place":null}}"#);
+        let chat = chat.got(2000, "A", "b").got(2000, "B", "b").nemesis(ms, "logged", Some("C"), &value);
+        nearby_error(&chat.history(), &chat.judge().violations[0]).is_some()
+    };
+    assert_eq!([told(1000), told(300)], [true, false]);
+}
+
+/// All stop when their links fail. What is said then is excused, as each may have been removed from the group.
+#[test]
+fn a_process_that_had_stopped_before_the_message_was_sent() {
+    let told = |between: u64| {
+        let chat = chat(r#""views":true"#).sent(10, "A", "a").all_got(20, &["a"]);
+        let chat = chat.paused("A", 25, 900).paused("B", 26, 900).paused("C", 27, 900);
+        let chat = (0..between).fold(chat, |chat, at| chat.sent(100 + at, "B", &format!("b{at}")));
+        cause(&chat.sent(4000, "A", "late").judge(), "own-message-missing")
+    };
+    let stopped = "A had stopped before that: it delivered nothing after 0.020 s, near \"pause A 0.0–0.9 s\"";
+    assert!(told(5).starts_with(stopped), "{}", told(5));
+    assert_eq!(told(1), "");
+}
+
 #[test]
 fn an_error_long_before_a_duplicate_is_not_quoted() {
     let told = |ms: u64| {

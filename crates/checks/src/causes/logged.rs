@@ -126,8 +126,11 @@ fn before_deliveries<'h>(
     let before = history.deliveries.iter().take_while(|delivery| delivery.time_ns < from_ns);
     let previous = before.filter(|delivery| is_at_fault(&delivery.node)).last();
     let previous_ns = previous.map(|delivery| delivery.time_ns);
+    let missing = missing_message(history, violation);
+    // Not so if it delivered all that the proof has.
+    let ended_ns = previous_ns.filter(|_| missing.is_some() || violation.kind == "subscriber-gap");
     // The node may have failed while it handled the missing message. Errors of other nodes at that time do not count.
-    let brought = missing_message(history, violation).zip(history.sent.as_ref()).map(|(op, all)| {
+    let brought = missing.zip(history.sent.as_ref()).map(|(op, all)| {
         let to_node = all.of(&op.value).iter().filter(|sent| is_at_fault(&sent.to));
         to_node.map(|sent| all.arrival(sent).unwrap_or(sent.time)).collect::<Vec<u64>>()
     });
@@ -138,7 +141,7 @@ fn before_deliveries<'h>(
         history,
         is_at_fault,
         (previous_ns.unwrap_or(0), own_to_ns),
-        own_moments.into_iter().chain(previous_ns),
+        own_moments.into_iter().chain(ended_ns),
     );
     let sender = sender_failed(history, violation, times().min()?.saturating_add(AFTER_NS));
     sender
@@ -155,7 +158,8 @@ fn before_deliveries<'h>(
             // The delivering thread may have crashed with the message queued. Such an error is logged only once.
             let logged = || history.logged.iter().filter(|error| is_at_fault(&error.node));
             let is_single = |error: &&Logged| logged().filter(|other| other.text == error.text).count() == 1;
-            logged().filter(|error| own.is_none() && error.at_ns > from_ns).find(is_single)
+            let since_ns = missing.map_or(from_ns, |op| op.invoked_ns);
+            logged().filter(|error| own.is_none() && error.at_ns > since_ns).find(is_single)
         })
 }
 

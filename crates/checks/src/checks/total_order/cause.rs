@@ -16,6 +16,8 @@ use histories::history::{Delivery, Value};
 const MIN_PART: usize = 3;
 /// Minimum number of pairs of messages that show a habit of the program.
 const SYSTEMATIC: usize = 5;
+/// A fault that begins within this time after the last delivery of a process may have stopped it, ns.
+const STOPPED_WITHIN_NS: u64 = 100_000_000;
 
 impl OrderViolation {
     pub(super) fn cause(&self, facts: &Broadcasts) -> Cause {
@@ -55,6 +57,7 @@ impl OrderViolation {
                         format!("{node} also printed `{line}`, which `deliver` of the protocol file does not fit.")
                     })
                 })
+                .or(|| stopped_before(facts, lacks, missing))
                 .or(|| match own(missing) {
                     true if matches!(self, Self::OwnMissing { .. }) => {
                         sent_to_few(facts.history, &facts.messages[missing].ops[0].value, node)
@@ -232,7 +235,8 @@ fn when_it_came(facts: &Broadcasts, late: MessageId, then: MessageId, process: P
             }
             _ => {}
         }
-        let after = format!("only at {when}, after {node} had delivered {then}.");
+        let relayed = came_to_relay(facts, late_id, arrived);
+        let after = format!("only at {when}, after {node} had delivered {then}.{relayed}");
         match first.lost {
             true => format!(
                 "{}'s first message with {late} to {node}, at {}, was lost{}. The first to arrive was sent {after}",
@@ -242,6 +246,44 @@ fn when_it_came(facts: &Broadcasts, late: MessageId, then: MessageId, process: P
             ),
             false => format!("{from} sent {late} to {node} {after}"),
         }
+    })
+}
+
+/// ` It had come to B at 14.976 s, during "reorder …".`: if the sender of `relayed` only passed the message on.
+fn came_to_relay(facts: &Broadcasts, message: MessageId, relayed: &SentWrite) -> String {
+    let (history, relay) = (facts.history, &*relayed.from);
+    let all = history.sent.as_ref().filter(|_| !facts.is_own(message, relay));
+    let came = all.and_then(|all| {
+        let sent = all.brought(&facts.messages[message].ops[0].value, relay).into_iter();
+        let came = sent.filter(|sent| !sent.lost).filter_map(|sent| Some((all.arrival(sent)?, sent)));
+        came.min_by_key(|(came_ns, _)| *came_ns).filter(|(came_ns, _)| *came_ns <= relayed.time)
+    });
+    came.map_or_else(String::new, |(came_ns, sent)| {
+        format!(" It had come to {relay} at {}{}.", at(came_ns), held_up(history, sent))
+    })
+}
+
+/// If a process had stopped delivering long before `missing` was sent: what became of that message says nothing then.
+fn stopped_before(facts: &Broadcasts, process: ProcessId, missing: MessageId) -> Cause {
+    let here = &facts.sequences[process];
+    let times = here.items.last().map(|(_, last)| last.time_ns).zip(facts.messages[missing].asked_ns());
+    let stopped = times.and_then(|(last_ns, asked_ns)| {
+        let is_between = |id: &MessageId| {
+            facts.shows(process, *id)
+                && facts.messages[*id].asked_ns().is_some_and(|ns| last_ns < ns && ns < asked_ns)
+        };
+        let between = (0..facts.messages.len()).filter(is_between).count();
+        (between >= SYSTEMATIC).then_some((last_ns, between))
+    });
+    Cause::of(stopped, |(last_ns, between)| {
+        let faults = facts.history.faults_during(last_ns, last_ns + STOPPED_WITHIN_NS);
+        let faults: Vec<String> = faults.iter().map(|fault| format!("\"{fault}\"")).collect();
+        let near = if faults.is_empty() { String::new() } else { format!(", near {}", list(&faults)) };
+        format!(
+            "{} had stopped before that: it delivered nothing after {}{near}, and so none of the {between} messages in between.",
+            here.node,
+            at(last_ns)
+        )
     })
 }
 

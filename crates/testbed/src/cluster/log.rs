@@ -7,8 +7,8 @@
 //!      3.002 ---  ended: killed by signal 9 (SIGKILL)
 //! ```
 //!
-//! Times are seconds since the start of the run, taken when the first byte of the line arrived. `out+` and
-//! `err+` continue a line that was split because of its length.
+//! Times are seconds since the start of the run, taken when the last byte of the line arrived: it may begin with a
+//! prompt that was printed long before. `out+` and `err+` continue a line that was split because of its length.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -237,20 +237,15 @@ impl Inner {
 pub(crate) struct Lines {
     mark: Mark,
     partial: Vec<u8>,
-    partial_at_s: f64,
+    /// When bytes last arrived.
+    last_at_s: f64,
     continued: bool,
     traces: TraceParser,
 }
 
 impl Lines {
     pub(crate) fn new(mark: Mark) -> Self {
-        Self {
-            mark,
-            partial: Vec::new(),
-            partial_at_s: 0.0,
-            continued: false,
-            traces: TraceParser::default(),
-        }
+        Self { mark, partial: Vec::new(), last_at_s: 0.0, continued: false, traces: TraceParser::default() }
     }
 
     /// Searches a line for errors; of a split line only the first part.
@@ -267,10 +262,8 @@ impl Lines {
     pub(crate) fn push(&mut self, log: &Log, mut bytes: &[u8]) {
         let at_s = log.epoch.elapsed().as_secs_f64();
         let mut inner = log.lock();
+        self.last_at_s = at_s;
         while !bytes.is_empty() {
-            if self.partial.is_empty() {
-                self.partial_at_s = at_s;
-            }
             let room = MAX_LINE_BYTES - self.partial.len();
             let window = &bytes[..bytes.len().min(room)];
             let end = memchr::memchr(b'\n', window);
@@ -284,8 +277,8 @@ impl Lines {
                 self.partial.extend_from_slice(piece);
                 if end.is_some() || self.partial.len() == MAX_LINE_BYTES {
                     let line = std::mem::take(&mut self.partial);
-                    inner.take(self.partial_at_s, self.mark, self.continued, &line);
-                    self.find_errors(log, self.partial_at_s, &line);
+                    inner.take(at_s, self.mark, self.continued, &line);
+                    self.find_errors(log, at_s, &line);
                     self.continued = end.is_none();
                 }
             }
@@ -299,9 +292,9 @@ impl Lines {
         if !self.partial.is_empty() {
             let line = std::mem::take(&mut self.partial);
             let mut inner = log.lock();
-            inner.take(self.partial_at_s, self.mark, self.continued, &line);
+            inner.take(self.last_at_s, self.mark, self.continued, &line);
             inner.flush();
-            self.find_errors(log, self.partial_at_s, &line);
+            self.find_errors(log, self.last_at_s, &line);
         }
     }
 }
@@ -345,6 +338,17 @@ mod tests {
         assert_eq!(fixture.log.tail(4), ["oh\u{fffd} no\u{fffd}[31m", "two", "", "rest"]);
         let since: Vec<_> = fixture.log.since(4).into_iter().map(|line| (line.number, line.text)).collect();
         assert_eq!(since, [(4, "rest".to_owned()), (5, "done".to_owned())]);
+    }
+
+    #[test]
+    fn a_line_after_a_prompt_has_the_time_of_its_end() {
+        let fixture = fixture(1000);
+        let mut out = Lines::new(Mark::Out);
+        out.push(&fixture.log, b"> ");
+        fixture.log.remark("typed");
+        out.push(&fixture.log, b"m1\n");
+        let [typed, line] = &fixture.log.since(0)[..] else { panic!("two lines") };
+        assert!(typed.at_s <= line.at_s, "{typed:?} {line:?}");
     }
 
     #[test]

@@ -109,6 +109,17 @@ fn keys_are_taken_away_or_it_is_said_why_not() {
 }
 
 #[test]
+fn a_fault_that_needs_more_nodes_says_so() {
+    let text = format!(
+        "{BASE}\n[[fault]]\nat = \"1s\"\nfor = \"1s\"\ndelay = {{ from = \"A\", to = \"C\", by = \"1s\" }}\n"
+    );
+    let overrides = Overrides { sets: vec![r#"cluster.nodes=["p1", "p2"]"#.into()], ..Overrides::default() };
+    let errors = Workload::parse(&text, Path::new("w.toml"), &overrides).unwrap_err();
+    let help = "the workload is made for 3 nodes; with 2, p1 also takes the place of C";
+    assert_eq!(errors.list[0].help.as_deref(), Some(help), "{errors}");
+}
+
+#[test]
 fn faults_hit_the_nodes_in_the_place_of_renamed_ones() {
     let targets = |nodes: &str| {
         let overrides = Overrides { sets: vec![format!("cluster.nodes={nodes}")], ..Overrides::default() };

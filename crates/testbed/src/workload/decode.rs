@@ -91,7 +91,28 @@ pub(super) fn decode_changed(
     if let Some(limits) = root.table_mut("cluster").and_then(|cluster| cluster.table_mut("limits")) {
         limits.fill(cluster::LIMITS);
     }
-    decode(&source, &root, problems, path, overrides)
+    decode(&source, &root, problems, path, overrides).map_err(|mut errors| {
+        explain_fewer_nodes(&mut errors.list, &before, &now);
+        errors
+    })
+}
+
+/// Says why faults name one node twice, if [`rename`] has put it in the place of several.
+fn explain_fewer_nodes(problems: &mut [Problem], before: &[String], now: &[String]) {
+    let beyond =
+        before.iter().enumerate().skip(now.len()).filter(|(_, id)| !now.is_empty() && !now.contains(id));
+    for (place, id) in beyond {
+        let new = &now[place % now.len()];
+        let names_it = |title: &str| title.split([' ', '"']).any(|word| word == new);
+        for problem in
+            problems.iter_mut().filter(|problem| problem.help.is_none() && names_it(&problem.title))
+        {
+            let (had, has) = (before.len(), now.len());
+            problem.help = Some(format!(
+                "the workload is made for {had} nodes; with {has}, {new} also takes the place of {id}"
+            ));
+        }
+    }
 }
 
 fn ids(root: &Table) -> Vec<String> {

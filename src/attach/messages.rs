@@ -12,7 +12,7 @@ use super::{
     Attempt, OUTPUT_LINES, RETRY_INTERVAL, Row, Running, Trouble, commands, deliveries, last_different,
     peers, search, start, with_controls, writers,
 };
-use crate::check::Need;
+use crate::check::{CheckMode, Need};
 use crate::client::{Answer, Exchange, Protocol, Request};
 use crate::history::{Outcome, Value};
 use crate::workload::Workload;
@@ -223,7 +223,14 @@ fn say(
     let declared = Some("cluster.own-messages=false".to_owned()).filter(|_| workload.cluster.own_messages);
     if nodes.len() < COMPARABLE_NODES {
         let nodes = format!("cluster.nodes={:?}", with_others(nodes));
-        let sets = declared.into_iter().chain([nodes]).collect();
+        let sets = declared.iter().cloned().chain([nodes]).collect();
+        // For a program that cannot have more nodes.
+        attempt.sets.extend(declared);
+        if workload.checks.iter().any(|(name, mode)| name == "total-order" && *mode == CheckMode::Required) {
+            attempt
+                .sets
+                .extend(["checks.total-order=optional", "checks.causal-order=required"].map(String::from));
+        }
         let what =
             format!("{what}, so their orders can be compared only where there are {COMPARABLE_NODES} nodes");
         return Err(Stop::Trouble(Trouble { sets, ..Trouble::new(what) }));

@@ -65,6 +65,8 @@ pub fn main(args: &TryArgs) -> ExitCode {
     let mut overrides = args.overrides.overrides();
     let mut changed: Vec<Trouble> = Vec::new();
     let mut nodes = Vec::new();
+    // The attempt before the last change, with its overrides, if the nodes answered in it.
+    let mut previous: Option<(Attempt, Overrides)> = None;
     if args.overrides.protocol.is_some()
         && Workload::load_cells(&args.file, &overrides).is_err()
         && let Some(trouble) = with_plain_reads(args, &overrides)
@@ -101,17 +103,23 @@ pub fn main(args: &TryArgs) -> ExitCode {
         };
         left = left.saturating_sub(attempt.used);
         let before = std::mem::replace(&mut nodes, workload.cluster.nodes);
-        if let Some(trouble) = &mut attempt.trouble
-            && !before.is_empty()
+        if let Some(trouble) = &attempt.trouble
             && let Some(added) = nodes.strip_prefix(before.as_slice())
             && let Some(unknown) = added.iter().find(|id| trouble.what.starts_with(&format!("{id} ")))
+            && let Some((mut fewer, overrides)) = previous.take()
             && let Some(reason) = changed.pop()
         {
-            let end = std::mem::replace(&mut trouble.what, reason.what);
-            trouble.help.insert(0, format!("Let the program know a further process, {unknown}: {end}"));
+            fewer.notes.push(format!(
+                "{}. Until the program knows a further process, {unknown}, runs find all else. {}",
+                reason.what, trouble.what
+            ));
+            drop(reports);
+            return show(args, &overrides, &changed, fewer);
         }
-        match attempt.trouble {
-            Some(trouble) if !trouble.sets.is_empty() && changed.len() < MAX_CHANGES => {
+        let can_change = |trouble: &mut Trouble| !trouble.sets.is_empty() && changed.len() < MAX_CHANGES;
+        match attempt.trouble.take_if(can_change) {
+            Some(trouble) => {
+                previous = (!attempt.rows.is_empty()).then(|| (attempt, overrides.clone()));
                 // What was proposed before may not fit the new settings.
                 let key = |set: &String| set.split('=').next().unwrap_or_default().to_owned();
                 let keys: Vec<String> = trouble.sets.iter().map(key).collect();
@@ -122,7 +130,7 @@ pub fn main(args: &TryArgs) -> ExitCode {
                 overrides.sets.extend(trouble.sets.iter().cloned());
                 changed.push(trouble);
             }
-            _ => {
+            None => {
                 drop(reports);
                 return show(args, &overrides, &changed, attempt);
             }

@@ -278,6 +278,15 @@ fn a_chat_that_hides_its_own_messages_is_recognised() {
     assert!(told.contains("cluster.own-messages=false"), "{told}");
     // Two nodes show no order if each hides its own messages.
     assert!(told.contains(r#"cluster.nodes=["A", "B", "C", "D"]"#), "{told}");
+
+    let only_three = format!("sh -c '[ $5 != D ] && exec \"$@\"' sh {node}");
+    let told = attempt(&lab, "broadcast/quiet.toml", &only_three, &["--protocol", protocol], 0);
+    assert!(told.starts_with("It can be run, with other settings. A, B"), "{told}");
+    assert!(
+        told.contains("a further process, D,") && told.contains("checks.causal-order=required"),
+        "{told}"
+    );
+    assert!(!told.contains("cluster.nodes"), "{told}");
 }
 
 #[test]

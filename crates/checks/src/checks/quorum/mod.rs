@@ -38,7 +38,7 @@ use crate::{Check, CheckMode, Need, Noticed};
 pub static QUORUM: Check = Check {
     name: "quorum",
     about: "W replicas hold what is acknowledged, strong reads see it where R + W > N, and a majority that can talk serves.",
-    needs: &[Need::DoneWrites, Need::Status],
+    needs: &[Need::DoneWrites, Need::Status, Need::EveryNode],
     notices: &[Noticed::LostWrites, Noticed::StrongReads],
     default_mode: |history| history.contract.write_quorum.map(|_| CheckMode::Required),
     check: |run| {
@@ -81,8 +81,8 @@ pub static QUORUM: Check = Check {
                 _ => "no final state could be compared with an acknowledged write".to_owned(),
             });
             Some(format!(
-                "nothing was claimed while a node could not be reached, no strong read followed a write, and {why_not}; a partition (in \
-                 `[[fault]]`) or `strong-read` (in `mix` of `[load]`) puts it to the test"
+                "no write was answered while fewer than W nodes could be reached, no strong read followed a write, and {why_not}; a \
+                 partition (in `[[fault]]`) or `strong-read` (in `mix` of `[load]`) puts it to the test"
             ))
         } else if let Some((write, read)) = reads.doubtful {
             Some(format!(

@@ -70,6 +70,8 @@ fn a_restarted_node_that_lacks_a_write_was_sent_it_again_or_not() {
         assert_eq!(told(shown, vec![]), format!("{restarted} {never}."));
         let other = told(shown, vec![sent("B", "C", "700", 600)]);
         assert_eq!(other, format!("{restarted} {never}, which received other writes."));
+        let answer = SentWrite { asked: Some("GET /k7".into()), ..sent("B", "C", "700", 600) };
+        assert_eq!(told(shown, vec![answer]), format!("{restarted} {never}."));
     }
     let again = |text: &str| vec![answered(sent("B", "C", "1", 600), 601, text)];
     assert_eq!(

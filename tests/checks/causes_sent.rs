@@ -478,6 +478,9 @@ fn deletes_that_never_reach_another_node() {
                 let head = format!(r#""process":0,"f":"delete","key":"{key}","node":"A""#);
                 build.events.push((start + 20, format!(r#"{head},"type":"invoke""#)));
                 build.events.push((start + 30, format!(r#"{head},"type":"ok""#)));
+                // There is no such key any more.
+                build.events.push((start + 35, format!(r#"{head},"type":"invoke""#)));
+                build.events.push((start + 40, format!(r#"{head},"type":"fail""#)));
             }
         }
         let versions: Vec<String> = (0..keys.len()).map(|place| format!("{}A", 10 + place)).collect();
@@ -571,7 +574,7 @@ fn a_sender_that_waits_for_one_node_and_forgets_the_next() {
     let never = "No message with it ever came to C, which received 9 other writes.";
     assert_eq!(
         told(&[201, 230], false),
-        format!("{never} A sent it to B 2 times, and got no answer within 5.000 s.")
+        format!("{never} A sent it to B 2 times, and got no answer within 5.0 s.")
     );
     assert_eq!(told(&[201], false), never);
     assert_eq!(told(&[201, 230], true), never, "what came back may have been the answer");

@@ -21,7 +21,7 @@ use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Wr
 use crate::findings::text::{at, duration};
 use histories::history::model::Held;
 use histories::history::sent::SentWrite;
-use histories::history::{Fault, Level};
+use histories::history::{Fault, Level, Outcome};
 
 /// Minimum number of writes for statements such as "none was ever shown".
 const MIN_WRITES: usize = 5;
@@ -569,7 +569,8 @@ fn keeps_deleted(facts: &Facts, from: NodeId, node: NodeId) -> Cause {
     let Some(held) = finals.get(facts.node_name(node)).and_then(|op| op.snapshot.as_deref()) else {
         return Cause::none();
     };
-    let last: HashMap<KeyId, &Write> = facts.writes.iter().map(|write| (write.key, write)).collect();
+    let done = facts.writes.iter().filter(|write| write.op.outcome != Outcome::Fail);
+    let last: HashMap<KeyId, &Write> = done.map(|write| (write.key, write)).collect();
     let deleted = last.values().filter(|write| write.node == from && write.deletes() && write.acked());
     let deleted: Vec<&str> = deleted.map(|write| facts.key_name(write.key)).collect();
     let kept = deleted.iter().filter(|key| held.get(**key).is_some_and(|held| !held.value.is_nil())).count();

@@ -35,7 +35,8 @@ pub fn not_sent_since_restart(history: &History, value: &Value, node: &str) -> C
     let is_known =
         came.len() < MAX_REPEATS && came.iter().all(came_before) && all.count(to_node) >= MIN_RECOGNISED;
     Cause::when(is_known, || {
-        let has_others = all.count(|sent| to_node(sent) && sent.time > since_ns) > 0;
+        // What it is told when it asks for a client's read is not meant to be stored.
+        let has_others = all.count(|sent| to_node(sent) && sent.time > since_ns && sent.asked.is_none()) > 0;
         let others = if has_others { ", which received other writes" } else { "" };
         format!("{after} no message with it came to {node}{others}.")
     })

@@ -239,8 +239,8 @@ impl LogViolation {
                     .range(*log..)
                     .any(|(_, values)| value.is_some_and(|value| values.contains(value)));
                 let end = match pending {
-                    true => "In the end no node shows it as committed".to_owned(),
-                    false => format!("In the end it is in no node's log, not in {}'s either", keeper(*log)),
+                    true => "In the end no node shows it as committed",
+                    false => "In the end it is in no node's log",
                 };
                 let value = value.map(Value::plain).unwrap_or_default();
                 format!("{node} acknowledged {value} at {}. {end}.", when(*op))

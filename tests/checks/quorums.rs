@@ -343,6 +343,37 @@ fn lost_copies_excuse_a_strong_read_only_without_a_disk() {
     assert_eq!(later("memory", Some(1)).verdict, Verdict::Valid);
 }
 
+/// B and C end by themselves, and come back empty.
+#[test]
+fn followers_that_crash_may_have_held_what_they_lack() {
+    let found = |durability: &str, at_a: &[(&str, i64, &str)]| {
+        let build = quorum(durability, 2, 2).does(1, "A", Said::write("k", 1, "1", ""), [100, 110]);
+        let crash = |build: Build, node| {
+            let ended = build.event(1000, "exit", Some(node), r#"{"pid":1,"code":1,"expected":false}"#);
+            ended.event(2000, "start", Some(node), r#"{"pid":2}"#)
+        };
+        ["B", "C"].into_iter().fold(build, crash).settles(at_a, &[], &[]).kinds("quorum")
+    };
+    assert_eq!(found("memory", &[("k", 1, "1")]), [""; 0]);
+    assert_eq!(found("disk", &[("k", 1, "1")]), ["too-few-replicas"]);
+    assert_eq!(found("memory", &[]), ["lost-acknowledged"], "no fault excuses that");
+}
+
+/// A is restarted, and counts its versions anew. B and C keep what has the higher one.
+#[test]
+fn a_write_that_lost_to_an_earlier_one_after_a_restart_is_not_taken_for_kept() {
+    let (old, new): (&[_], &[_]) = (&[("k", 1, "9")], &[("k", 2, "1")]);
+    let judged = |at_b| {
+        let build = quorum("memory", 2, 2).does(1, "A", Said::write("k", 1, "9", ""), [100, 110]);
+        let build = build.restart("A", 1000, 2000).does(1, "A", Said::write("k", 2, "1", ""), [3000, 3010]);
+        build.settles(new, at_b, old).judge("quorum")
+    };
+    let reason = judged(old).reason.unwrap_or_default();
+    assert!(reason.contains("k holds 1. That is a loss, unless a node that was restarted"), "{reason}");
+    assert_eq!(judged(old).verdict, Verdict::Unknown);
+    assert!(!judged(new).reason.unwrap_or_default().contains("That is a loss"), "W replicas have it");
+}
+
 #[test]
 fn an_acknowledged_write_exists_at_the_end() {
     let old: &[(&str, i64, &str)] = &[("k", 1, "1")];

@@ -10,7 +10,7 @@
 //! value.
 //!
 //! Where time proves nothing, a final value that was acknowledged before another write was even invoked is no loss for
-//! certain, but it may be one: the verdict is then `unknown`.
+//! certain, but it may be one: the verdict is then `unknown`. So it is where a restarted leader may have counted its versions anew.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ use crate::facts::finals::Finals;
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::{Facts, KeyId, NodeId, WriteId};
 use crate::findings::Findings;
-use histories::history::Op;
+use histories::history::{Durability, Op};
 
 /// An acknowledged write that is gone, with proof.
 pub struct Lost {
@@ -37,7 +37,7 @@ pub enum Fate {
     Unknown,
     /// Nothing shows that it is gone.
     Kept,
-    /// All replicas hold something that was acknowledged before it was invoked, but that need not be older.
+    /// Too many replicas hold something that was acknowledged before it was invoked, but that need not be older.
     Unclear,
     /// It is gone, but all replicas that had it may have lost their state.
     Excused,
@@ -59,14 +59,22 @@ impl Unclear {
     /// Why the verdict is `unknown`, if there is any.
     pub fn reason(&self, facts: &Facts, finals: &Finals) -> Option<String> {
         let (key, write) = self.0.first_key_value()?;
-        let held = finals.nodes.iter().find_map(|(node, _)| finals.held(*node, *key));
+        let mut held = finals.nodes.iter().filter_map(|(node, _)| finals.held(*node, *key));
+        let held = held.find(|id| facts.observation(*id).writer != Some(*write));
         let held = held.map_or("nothing".to_owned(), |id| facts.observation(id).value.to_string());
         let count = self.0.len();
         let end = if count == 1 { "1 key ends".to_owned() } else { format!("{count} keys end") };
+        let why = match facts.write(*write).stamp {
+            Some(_) => {
+                "That is a loss, unless a node that was restarted had forgotten its versions, as `durability` allows"
+            }
+            None => {
+                "Whether that is a loss cannot be told without versions: `ts` and `origin` in the protocol file say where an answer has \
+                 them. With `once` in `[load]` there are keys that nobody writes again, and what is lost of them shows"
+            }
+        };
         Some(format!(
-            "{end} with something that was acknowledged before another write: {}, and in the end {} holds {held}. Whether that is a \
-             loss cannot be told without versions: `ts` and `origin` in the protocol file say where an answer has them. With `once` in \
-             `[load]` there are keys that nobody writes again, and what is lost of them shows",
+            "{end} with something that was acknowledged before another write: {}, and in the end {} holds {held}. {why}",
             facts.describe_write(*write),
             facts.key_name(*key)
         ))
@@ -100,8 +108,6 @@ pub fn judge(
 pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: WriteId) -> Fate {
     let Some(quorum) = declared.write else { return Fate::Unknown };
     let write = facts.write(id);
-    let kept = |node: NodeId| facts.disk || facts.same_life(node, write.op.invoked_ns, u64::MAX);
-    let keepers = finals.nodes.iter().filter(|(node, _)| kept(*node)).count();
     let enough = (declared.nodes + 1).saturating_sub(quorum).max(1) as usize;
     if finals.nodes.len() < enough || !acked(write) {
         return Fate::Unknown;
@@ -113,6 +119,10 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
         .filter_map(|(node, op)| Some((*node, op.index, older(facts, finals, by_time, *node, id)?)))
         .collect();
     let nobody = without.len() == finals.nodes.len();
+    // Nodes that end by themselves must not lose the last copy, but only the promise of a disk says that each keeps its own.
+    let keeps_all = if nobody { facts.disk } else { facts.history.contract.durability == Durability::Disk };
+    let kept = |node: NodeId| keeps_all || facts.same_life(node, write.op.invoked_ns, u64::MAX);
+    let keepers = finals.nodes.iter().filter(|(node, _)| kept(*node)).count();
     if keepers < enough {
         return if nobody { Fate::Excused } else { Fate::Unknown };
     }
@@ -120,7 +130,10 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
     let proof: Vec<_> = without.into_iter().filter(|(node, ..)| kept(*node)).take(enough).collect();
     if proof.len() < enough {
         let may_be_older = |(node, _): &(NodeId, &Op)| older(facts, finals, true, *node, id).is_some();
+        let behind =
+            finals.nodes.iter().filter(|(node, _)| kept(*node) && holds_earlier(facts, finals, *node, id));
         return match is_comparable(facts, finals, by_time, id) {
+            _ if declared.ordering().is_some() && !by_time && behind.count() >= enough => Fate::Unclear,
             true => Fate::Kept,
             false if finals.nodes.iter().all(may_be_older) => Fate::Unclear,
             false => Fate::Unknown,
@@ -130,6 +143,17 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
     let lost =
         Lost { write: id, snapshots, before: proof.iter().filter_map(|(.., before)| *before).collect() };
     if nobody { Fate::Lost(lost) } else { Fate::Scarce(lost) }
+}
+
+/// Whether `node` ends with what the node that took a write had acknowledged before it, whatever their versions.
+fn holds_earlier(facts: &Facts, finals: &Finals, node: NodeId, id: WriteId) -> bool {
+    let write = facts.write(id);
+    let held = finals.held(node, write.key).and_then(|held| facts.observation(held).writer);
+    held.map(|held| facts.write(held)).is_some_and(|held| {
+        acked(held)
+            && (held.node, held.key) == (write.node, write.key)
+            && held.acked_ns() < write.op.invoked_ns
+    })
 }
 
 /// Whether a loss would have been detected: the write can be compared with older ones, or is still there.

@@ -51,6 +51,19 @@ fn a_process_that_ended_before_it_had_sent_a_write() {
     }
 }
 
+#[test]
+fn a_restart_after_a_crash_is_told_with_the_crash() {
+    let build = history("memory").write(0, "A", ("k", 1), "1A", [100, 110]).restart("B", 10, 20);
+    let build = build.event(400, "exit", Some("C"), r#"{"pid":1,"code":1,"expected":false}"#);
+    let held = [("k", 1, "1A")];
+    let history = build.event(500, "start", Some("C"), r#"{"pid":2}"#).ends(&held, &held, &[]).parse();
+    let told = cause(history, Vec::new(), ("convergence", "diverged"));
+    assert!(
+        told.starts_with("C was restarted at 0.500 s (it ended by itself (code 1) at 0.400 s)"),
+        "{told}"
+    );
+}
+
 /// C shows 1 of k, loses its memory, and ends without it.
 #[test]
 fn a_restarted_node_that_lacks_a_write_was_sent_it_again_or_not() {

@@ -51,10 +51,15 @@ pub fn describe_end(facts: &Facts, name: &str, life: &Life, after_ns: u64, then:
 }
 
 /// `at 0.700 s`: when `node` was restarted within `span`. With several restarts it is unknown which one lost the write,
-/// so the text has their number.
+/// so the text has their number. It says if the node had ended by itself before the last one.
 pub fn restarted(facts: &Facts, node: NodeId, span: RangeInclusive<u64>) -> Option<String> {
     let starts = facts.history.restarts(facts.node_name(node)).filter(|started_ns| span.contains(started_ns));
-    let last = at(starts.clone().max()?);
+    let last_ns = starts.clone().max()?;
+    let mut lives = facts.history.lives.get(facts.node_name(node))?.windows(2);
+    let crashed = lives
+        .find(|pair| pair[1].started_ns == last_ns && !pair[0].expected)
+        .and_then(|pair| Some(format!(" (it {} at {})", ended(&pair[0]), at(pair[0].ended_ns?))));
+    let last = at(last_ns) + &crashed.unwrap_or_default();
     Some(match starts.count() {
         1 => format!("at {last}"),
         times => format!("{times} times, the last time at {last}"),

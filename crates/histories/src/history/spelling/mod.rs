@@ -298,7 +298,7 @@ fn origin_beside(table: &Table<'_>, timestamp: usize, history: &History) -> Opti
             return parent(&column.path) == parent(&beside.path);
         }
         let texts = &column.texts;
-        let answering = column.name.ambiguous && texts.name_the_answering();
+        let answering = column.name.ambiguous && texts.name_the_answering(&history.contract.nodes);
         column.name.origin.is_some() && !texts.all.is_empty() && texts.all.len() <= nodes && !answering
     };
     (0..table.columns.len()).filter(may_be).min_by_key(|id| {

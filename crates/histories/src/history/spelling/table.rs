@@ -140,7 +140,11 @@ impl Texts {
 
     /// Whether the column has the answering node instead of the origin: its value is then the same for values that
     /// were written elsewhere.
-    pub fn name_the_answering(&self) -> bool {
+    pub fn name_the_answering(&self, nodes: &[String]) -> bool {
+        // Only nodes that take no writes have it, such as followers, and nothing shows whom it names.
+        if self.own.is_empty() && !self.all.iter().any(|text| nodes.contains(&text.plain())) {
+            return true;
+        }
         let (mut answering, mut all) = (0, 0);
         for ((node, text), count) in &self.foreign {
             let is_own = self.own.get(node).map_or_else(|| text.plain() == *node, |own| own == text);

@@ -80,6 +80,15 @@ fn version(ts: i64, origin: &str) -> Option<Version> {
 }
 
 #[test]
+fn the_name_that_a_follower_gives_itself_is_no_origin() {
+    let found = spelling(|ts, origin, node, _| match origin == node {
+        true => json!({"version": ts}),
+        false => json!({"version": ts, "follower_id": format!("follower-{node}")}),
+    });
+    assert_eq!(found.taken, ["version"]);
+}
+
+#[test]
 fn members_are_recognised_by_their_values() {
     let history = run(
         &contract(),

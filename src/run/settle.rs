@@ -290,7 +290,8 @@ async fn pass_on_answers<C: Fn() -> bool>(
     answers: &[Answer],
 ) -> bool {
     const TIMES: usize = 20;
-    // Searching what nodes that always talk have sent may take longer than they took to send it.
+    // Searching what nodes that always talk have sent may take longer than they took to send it. After this time a few
+    // pauses suffice to say no; a yes always needs all.
     const WITHIN: Duration = Duration::from_secs(10);
     let known = waiting.shared.targets.written();
     let mut shown = answers.iter().filter_map(|answer| answer.snapshot.as_deref()).flatten();
@@ -299,32 +300,29 @@ async fn pass_on_answers<C: Fn() -> bool>(
     };
     let keys = [Arc::clone(key)];
     let was_sent = |sent: &[Passage], node: &str| sent.iter().any(|message| *message.to == *node);
-    let mut asking: Vec<&String> = waiting.nodes.iter().collect();
-    let (began, mut lasted) = (Instant::now(), Vec::new());
-    while lasted.len() < TIMES && began.elapsed() < WITHIN {
+    // The nodes that may ask others, each with the number of pauses in which it was sent the value all the same.
+    let mut asking: Vec<(&String, usize)> = waiting.nodes.iter().map(|node| (node, 0)).collect();
+    let began = Instant::now();
+    for times in 1..=TIMES {
+        let mut lasted = Duration::ZERO;
         let asked = async {
             let began = Instant::now();
             join_all(probers.iter_mut().map(|prober| prober.look(&keys))).await;
-            lasted.push(began.elapsed());
+            lasted = began.elapsed();
         };
         let sent = sent_during(waiting.shared, value, asked).await;
-        asking.retain(|node| was_sent(&sent, node));
-        if asking.is_empty() {
+        asking.retain(|(node, _)| was_sent(&sent, node));
+        if asking.is_empty() || (waiting.cut_short)() {
             return false;
         }
-    }
-    let (began, mut pauses, mut unasked) = (Instant::now(), 0, vec![0; asking.len()]);
-    for lasted in lasted {
+        // At once, as nodes may send each other more at one time than at another.
         let sent = sent_during(waiting.shared, value, tokio::time::sleep(lasted)).await;
-        pauses += 1;
-        for (node, count) in asking.iter().zip(&mut unasked) {
-            *count += usize::from(was_sent(&sent, node));
-        }
-        if began.elapsed() >= WITHIN {
-            break;
+        asking.iter_mut().for_each(|(node, unasked)| *unasked += usize::from(was_sent(&sent, node)));
+        if times == TIMES || began.elapsed() >= WITHIN {
+            asking.retain(|(_, unasked)| 2 * unasked < times);
         }
     }
-    unasked.into_iter().any(|count| 2 * count < pauses)
+    !asking.is_empty()
 }
 
 /// The last snapshot of each node; `None`: it did not answer.

@@ -101,6 +101,7 @@ impl Attempt {
             Writer::Fixed(node) => {
                 self.notes.push(format!("Only {node} takes writes."));
                 self.sets.push(format!("cluster.leader={node}"));
+                self.only_report(workload, Need::Roles, "Nobody is elected in its place");
                 return;
             }
             Writer::Elected { node, refusal } => (node, refusal),

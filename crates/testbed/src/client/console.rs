@@ -247,7 +247,7 @@ impl Console {
             *input = Some(Input { sender, pending: Vec::new() });
         }
         let Some(open) = input.as_mut() else {
-            return Err(RequestError::Refused("the node was not started".into()));
+            return Err(RequestError::Refused("the node is not running".into()));
         };
         let pending = open.pending.len();
         open.pending.extend_from_slice(line);

@@ -13,14 +13,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use humantime::format_duration;
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::Request;
 use super::protocol::Operation;
-use super::timer::ReusableTimer;
+use super::timer::{ReusableTimer, show_timeout};
 use super::wire::{self, Dechunker, Framing};
 use crate::machine::{Machine, Site};
 
@@ -250,13 +249,10 @@ impl Http {
         let place = match done {
             Some(done) => done?,
             None if self.sent => {
-                return Err(RequestError::NoAnswer(format!("no answer within {}", format_duration(timeout))));
+                return Err(RequestError::NoAnswer(format!("no answer within {}", show_timeout(timeout))));
             }
             None => {
-                return Err(RequestError::NotSent(format!(
-                    "no connection within {}",
-                    format_duration(timeout)
-                )));
+                return Err(RequestError::NotSent(format!("no connection within {}", show_timeout(timeout))));
             }
         };
         let body = match place.body {

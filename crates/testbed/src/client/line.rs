@@ -6,11 +6,11 @@
 use std::io;
 use std::time::Duration;
 
-use humantime::format_duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::http::{Address, RequestError};
+use super::timer::show_timeout;
 
 const READ_BYTES: usize = 16 * 1024;
 /// The longest line, in bytes.
@@ -81,15 +81,13 @@ impl Line {
         let outcome = match done {
             Ok(outcome) => outcome,
             Err(_) if self.taken < self.received.len() => Err(RequestError::Invalid(
-                format!("the end of the answer did not come within {}", format_duration(timeout)),
+                format!("the end of the answer did not come within {}", show_timeout(timeout)),
                 self.received.split_off(self.taken),
             )),
             Err(_) if self.sent => {
-                Err(RequestError::NoAnswer(format!("no answer within {}", format_duration(timeout))))
+                Err(RequestError::NoAnswer(format!("no answer within {}", show_timeout(timeout))))
             }
-            Err(_) => {
-                Err(RequestError::NotSent(format!("no connection within {}", format_duration(timeout))))
-            }
+            Err(_) => Err(RequestError::NotSent(format!("no connection within {}", show_timeout(timeout)))),
         };
         self.outstanding = false;
         if outcome.is_err() || !self.keep_alive {

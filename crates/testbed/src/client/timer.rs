@@ -8,6 +8,11 @@ use std::time::Duration;
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, Sleep, sleep_until};
 
+/// A timeout to the millisecond: after a redirect it is what was left of one.
+pub(super) fn show_timeout(timeout: Duration) -> humantime::FormattedDuration {
+    humantime::format_duration(Duration::from_millis((timeout.as_secs_f64() * 1e3).round() as u64))
+}
+
 /// One timer for all operations of a client, one after another.
 ///
 /// Setting and clearing a timer for each operation would lock the runtime's timer wheel twice. This one is not

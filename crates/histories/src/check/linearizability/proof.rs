@@ -209,7 +209,11 @@ impl ZoneStory<'_> {
         let after = match before {
             Some(before) => {
                 let later_access = self.later_access(other, self.ret(before))?;
-                format!(", yet {} before {later_access}", self.completed_access(before))
+                let older = show_value(self.calls, one);
+                format!(
+                    ", but {older} is the older value: {} before {later_access}",
+                    self.completed_access(before)
+                )
             }
             None => format!(": {} is what was there before the first write", show_value(self.calls, one)),
         };

@@ -334,7 +334,7 @@ fn shut_down(shared: Arc<Shared>, runtime: Runtime, messages: MessageLog, outcom
         outcome.notes.push(format!("sent.jsonl could not be written: {error}"));
     }
     if shared.traffic.has_encoded() {
-        let what = "nodes sent each other compressed, encrypted or binary data: causes cannot say which writes were in it";
+        let what = "nodes sent each other compressed, encrypted or binary data: causes cannot say that a write was not in it";
         outcome.notes.push(what.to_owned());
     }
     match listed {

@@ -2,11 +2,12 @@
 //! not.
 
 use harness::check::logged::nearby_error;
+use harness::history::SentWrites;
 use harness::history::sent::SentWrite;
 
 use crate::build::history;
 use crate::build::quorum::{Said, quorum};
-use crate::causes_sent::{answered, cause, others, sent};
+use crate::causes_sent::{answered, cause, cause_with, others, sent};
 use crate::chat::chat;
 use crate::events;
 use crate::topics::{Topic, topic};
@@ -60,6 +61,15 @@ fn a_broadcast_that_did_not_reach_everybody() {
     let never = "No message with it ever came to C, which received 9 other writes.";
     assert_eq!(told(vec![to("B", false)]), never);
     assert_eq!(told(vec![to("B", false), to("C", false)]), "", "all received it");
+}
+
+#[test]
+fn a_record_that_may_lack_messages_does_not_say_how_often_one_was_sent() {
+    let held = [("k", 1, "1A")];
+    let history = history("disk").write(0, "A", ("k", 1), "1A", [100, 110]).ends(&held, &held, &[]).parse();
+    let sent = SentWrites::new([SentWrite { lost: true, ..sent("A", "C", "1", 111) }], false);
+    let told = cause_with(history, sent, ("convergence", "diverged"));
+    assert!(told.ends_with("A sent it to C at 0.111 s, and that message was lost."), "{told}");
 }
 
 #[test]

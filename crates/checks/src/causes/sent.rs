@@ -67,6 +67,9 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str) -> Option<St
     if sent.iter().all(|sent| sent.lost) {
         let fault = lost_in(history, first);
         return Some(match sent.len() {
+            _ if !all.is_complete => {
+                format!("{from} sent {name} to {node} at {when}, and that message was lost{fault}.")
+            }
             1 => format!("{from} sent {name} to {node} only once, and that message was lost{fault}."),
             times => {
                 format!("Each of the {times} messages that were to bring {name} to {node} was lost{fault}.")

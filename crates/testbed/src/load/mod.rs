@@ -9,6 +9,7 @@
 //! operation without performing it, the client may retry at another node. This remains one operation in the history:
 //! invoked at the first node, completed by the last.
 
+mod binary;
 mod clock;
 mod leaders;
 mod live;
@@ -40,7 +41,7 @@ pub use repeats::Repeats;
 pub use status::StatusWatch;
 pub use subscriber::{Numbers, Subscribers};
 pub use targets::Targets;
-pub use written::Written;
+pub use written::{BinaryWrite, Written};
 
 use crate::client::{Answer, Client, Protocol, Request};
 use crate::workload::Route;

@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use foldhash::fast::FixedState;
 
+use super::binary;
 use histories::history::Value;
 use histories::history::sent::{word_of, words};
 
@@ -15,6 +16,9 @@ const MAX_WRITES: usize = 1 << 20;
 
 /// The most letters before the number in a key or message of a load, as in `k17`.
 const MAX_LETTERS: usize = 4;
+
+/// A lower number is not looked for in binary data, where it may be a length, a tag or a port.
+const MIN_BINARY: i64 = 1 << 16;
 
 /// Hashes of words.
 #[derive(Debug, Default)]
@@ -25,6 +29,18 @@ struct Known {
     keys: HashSet<u64, FixedState>,
     /// Every key that was written.
     written_keys: HashSet<u64, FixedState>,
+}
+
+/// A write in binary data.
+#[derive(Debug, PartialEq, Eq)]
+pub struct BinaryWrite {
+    /// As [`Written::hash_of`] returns it.
+    pub hash: u64,
+    pub value: i64,
+    /// Where the value begins.
+    pub at: usize,
+    /// Where the key is.
+    pub key: Range<usize>,
 }
 
 #[derive(Debug, Default)]
@@ -85,6 +101,29 @@ impl Written {
         writes.map(|(hash, _, word)| (hash, word)).collect()
     }
 
+    /// The numbers that binary data contains near the key to which they were written, at most one for each key in it.
+    pub fn find_in_binary(&self, bytes: &[u8]) -> Vec<BinaryWrite> {
+        if !binary::is_binary(bytes) {
+            return Vec::new();
+        }
+        let known = self.lock();
+        let write = |key: Range<usize>| {
+            let key_hash = Some(hash(&bytes[key.clone()])).filter(|key| known.keys.contains(key))?;
+            let mut numbers =
+                binary::numbers_near(bytes, key.clone()).filter(|(_, value)| *value >= MIN_BINARY);
+            numbers.find_map(|(at, value)| {
+                let hash = hash(itoa::Buffer::new().format(value).as_bytes());
+                (known.values.get(&hash) == Some(&Some(key_hash))).then(|| BinaryWrite {
+                    hash,
+                    value,
+                    at,
+                    key: key.clone(),
+                })
+            })
+        };
+        binary::keys(bytes).filter_map(write).collect()
+    }
+
     /// Whether a key or message occurs only joined to other letters or digits, as after a length without a separator
     /// (`0015k7`) or in an encoded text (`%22k7%22`). [`Self::find_in`] does not recognise such writes.
     pub fn has_joined_words(&self, text: &[u8]) -> bool {
@@ -143,6 +182,44 @@ mod tests {
         assert!(written.has("k17", &Value::int(88)) && !written.has("k2", &Value::int(88)));
         written.note(Some("k3"), &Value::Text("word".into()));
         assert_eq!(["k17", "k3", "k4"].map(|key| written.may_have_key(key)), [true, true, false]);
+    }
+
+    /// What these libraries make of the key k17, the value 100412, the timestamp 9 and the origin A.
+    const ENCODED: &[(&str, &[u8])] = &[
+        ("pickle", b"\x80\x04\x95\x15\x00\x00\x00\x00\x00\x00\x00(\x8c\x03k17\x94J<\x88\x01\x00K\x09\x8c\x01A\x94t\x94."),
+        ("pickle 2", b"\x80\x02(X\x03\x00\x00\x00k17q\x00J<\x88\x01\x00K\x09X\x01\x00\x00\x00Aq\x01tq\x02."),
+        ("MessagePack", b"\x84\xa3key\xa3k17\xa5value\xce\x00\x01\x88<\xa2ts\x09\xa6origin\xa1A"),
+        ("BSON, a double", b"!\x00\x00\x00\x02key\x00\x04\x00\x00\x00k17\x00\x01value\x00\x00\x00\x00\x00\xc0\x83\xf8@\x00"),
+        ("Protocol Buffers", b"\x0a\x03k17\x10\xbc\x90\x06\x18\x09\x22\x01A"),
+        ("struct, value first", b"\x00\x00\x00\x00\x00\x01\x88<\x00\x00\x00\x00\x00\x00\x00\x09k17\x00\x00\x00\x00\x00A"),
+        ("CBOR", b"\xa4ckeyck17evalue\x1a\x00\x01\x88<bts\x09foriginaA"),
+        ("Avro", b"\x06k17\xf8\xa0\x0c\x12\x02A"),
+    ];
+
+    #[test]
+    fn a_number_in_binary_data_is_recognised_only_with_its_key() {
+        for (format, bytes) in ENCODED {
+            let found = |writes: &[(&str, i64)]| {
+                let written = Written::default();
+                writes.iter().for_each(|(key, value)| written.note(Some(key), &Value::int(*value)));
+                written.find_in_binary(bytes).iter().map(|write| write.value).collect::<Vec<_>>()
+            };
+            assert_eq!(found(&[("k17", 100_411), ("k17", 100_412), ("k1", 100_413)]), [100_412], "{format}");
+            assert_eq!(found(&[("k17", 100_411), ("k1", 100_412), ("k17", 9)]), [0; 0], "{format}");
+        }
+    }
+
+    #[test]
+    fn random_bytes_beside_a_key_are_seldom_taken_for_its_value() {
+        const MESSAGES: usize = 20_000;
+        let written = Written::default();
+        (0..20).for_each(|count| written.note(Some("k17"), &Value::int(100_001 + 8 * count)));
+        let mut rng = histories::seed::Rng::new(1, "ids of requests");
+        let is_mistaken = |_: &usize| {
+            let id: Vec<u8> = (0..16).map(|_| rng.below(256) as u8).collect();
+            !written.find_in_binary(&[b"\x0a\x03k17\x12\x10", &id[..]].concat()).is_empty()
+        };
+        assert!((0..MESSAGES).filter(is_mistaken).count() <= MESSAGES / 5_000);
     }
 
     #[test]

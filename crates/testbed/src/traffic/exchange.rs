@@ -110,6 +110,8 @@ impl Exchange {
         let number = self.asked.framing.number_at(found.at);
         // An answer that began before it cannot be to it.
         sent.unclear = number <= self.back.framing.count;
+        // Where binary messages end is not known.
+        self.is_unclear |= found.is_binary && !self.is_http();
         self.open.push((number, sent));
     }
 

@@ -1,7 +1,7 @@
 //! Records which messages between nodes carried which writes, and how they were answered: `sent.jsonl`.
 //!
 //! A write is recognised by its value, which is unique in a run, and by its key if the value is a number (see
-//! [`Written`]). So it is found in any text format, but not in compressed or encrypted traffic.
+//! [`Written`]). So it is found in any text format and in the usual binary ones, but not in compressed or encrypted traffic.
 
 mod excerpt;
 mod exchange;
@@ -254,7 +254,9 @@ impl Seen {
             }
             None => Stream::default().find(&piece.bytes, None, scope.written),
         };
-        self.has_unread |= exchange.as_ref().is_some_and(|exchange| exchange.is_pipelined);
+        // The next number may be further from its key, or touch it.
+        let has_binary = found.iter().any(|found| found.is_binary);
+        self.has_unread |= has_binary || exchange.as_ref().is_some_and(|exchange| exchange.is_pipelined);
         let mut done = Vec::new();
         for one in &found {
             if let Some(passages) = self.followed.get_mut(&one.hash)

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::excerpt;
 use super::framing::Framing;
-use crate::load::Written;
+use crate::load::{BinaryWrite, Written};
 
 /// How much data is kept to be searched together with the next, bytes.
 const OVERLAP: usize = 512;
@@ -31,6 +31,8 @@ pub(super) struct FoundWrite {
     pub message: String,
     /// If the message is an answer: the request, shortened.
     pub asked: Option<String>,
+    /// Whether it is a number in binary data.
+    pub is_binary: bool,
 }
 
 impl Stream {
@@ -80,10 +82,27 @@ impl Stream {
                 at: start + word.start,
                 message: message.1.with(word.start - message.0.start),
                 asked: question.map(excerpt::whole),
+                is_binary: false,
             }
         });
-        let new = new.collect();
-        self.found = found.iter().map(|(_, word)| start + word.start).collect();
+        let mut new: Vec<FoundWrite> = new.collect();
+        let binary = written.find_in_binary(tail);
+        let is_new = |write: &&BinaryWrite| before.binary_search(&(start + write.at)).is_err();
+        new.extend(binary.iter().filter(is_new).map(|write| FoundWrite {
+            hash: write.hash,
+            word: write.value.to_string(),
+            at: start + write.at,
+            message: format!(
+                "binary data with {} and {}",
+                String::from_utf8_lossy(&tail[write.key.clone()]),
+                write.value
+            ),
+            asked: question.map(excerpt::whole),
+            is_binary: true,
+        }));
+        let places = found.iter().map(|(_, word)| word.start).chain(binary.iter().map(|write| write.at));
+        self.found = places.map(|at| start + at).collect();
+        self.found.sort_unstable();
         let overlap = if excerpt::begins_http(&self.tail) { HTTP_OVERLAP } else { OVERLAP };
         let excess = self.tail.len().saturating_sub(overlap);
         self.tail.drain(..excess);
@@ -108,6 +127,22 @@ mod tests {
             let found = pieces.iter().flat_map(|bytes| stream.find(bytes, None, &written));
             let words: Vec<String> = found.map(|found| found.word).collect();
             assert_eq!(words, ["4321"], "split at {split}");
+        }
+    }
+
+    #[test]
+    fn a_binary_write_is_found_once_wherever_its_message_is_split() {
+        let written = Written::default();
+        written.note(Some("k17"), &Value::int(100_412));
+        for message in [&b"\0\0\0\x0b\x0a\x03k17\x10\xbc\x90\x06\x18\x09"[..], b"\x3c\x88\x01\0\0\0\0\0k17\0"]
+        {
+            for split in 0..message.len() {
+                let mut stream = Stream::default();
+                let pieces = [&message[..split], &message[split..], b"\0\x01"];
+                let found = pieces.iter().flat_map(|bytes| stream.find(bytes, None, &written));
+                let messages: Vec<String> = found.map(|found| found.message).collect();
+                assert_eq!(messages, ["binary data with k17 and 100412"], "split at {split}");
+            }
         }
     }
 

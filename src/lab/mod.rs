@@ -88,7 +88,8 @@ pub fn serve(
         .build()?;
     let mut workload = workload.clone();
     workload.faults.clear();
-    workload.resolved = saved::without_faults(&workload).to_string();
+    workload.requests.clear();
+    workload.resolved = saved::without_schedule(&workload).to_string();
     workload.load.duration = MAX_DURATION;
     if workload.load.rate == 0.0 {
         workload.load.rate = DEFAULT_RATE;

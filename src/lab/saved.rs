@@ -1,46 +1,65 @@
-//! What was done by hand as a workload: its faults at the times at which they were asked for.
+//! What was done by hand as a workload: its faults and requests at the times at which they were asked for.
 
 use std::time::Duration;
 
 use toml::{Table, Value};
 
 use super::fault::ManualFault;
+use super::session::Session;
 use crate::document::units::show_duration;
 use crate::fault::kinds;
 use crate::fault::target::minority;
-use crate::workload::Workload;
+use crate::workload::{ScheduledRequest, Workload};
 
-/// How long the load runs before the first fault, and after the last one.
+/// How long the load runs before the first fault or request, and after the last one.
 const MARGIN: Duration = Duration::from_secs(1);
 
-/// The workload with `faults` as its schedule. `now`: the time since the start of the main phase.
+/// The workload that repeats a session: `all` of it, or the last experiment in which something was changed.
 ///
-/// The times between faults stay the same. The load runs all the time, at `rate`. Whoever was the leader when a fault
-/// was aimed at it is called `leader`, as another node may lead in the next run.
-pub(super) fn workload(workload: &Workload, faults: &[ManualFault], rate: f64, now: Duration) -> String {
-    let mut document = without_faults(workload);
-    let first = faults.iter().map(|fault| fault.at).min().unwrap_or(now);
-    let last = faults.iter().map(|fault| fault.ended.unwrap_or(now)).max();
+/// The times between faults and requests stay the same. The load runs all the time, at the last rate. Whoever was the
+/// leader when something was aimed at it is called `leader`, as another node may lead in the next run.
+pub(super) fn workload(workload: &Workload, session: &Session, all: bool) -> String {
+    let (mut faults, mut requests, now) = (session.faults(), session.requests(), session.elapsed());
+    // Reads after a check only look at what the experiment before it has left.
+    let writes = requests.iter().filter(|typed| !typed.scheduled.request.value.is_nil());
+    let last = faults.iter().map(|fault| fault.experiment).chain(writes.map(|typed| typed.experiment)).max();
+    faults.retain(|fault| all || Some(fault.experiment) == last);
+    requests.retain(|typed| all || Some(typed.experiment) == last);
+
+    let asked = || requests.iter().map(|typed| typed.scheduled.at);
+    let first = faults.iter().map(|fault| fault.at).chain(asked()).min().unwrap_or(now);
+    let last = faults.iter().map(|fault| fault.ended.unwrap_or(now)).chain(asked()).max();
     let origin = first.saturating_sub(MARGIN);
+    let mut document = without_schedule(workload);
     if let (Some(last), Some(Value::Table(load))) = (last, document.get_mut("load")) {
         load.insert("duration".to_owned(), shown(last - origin + MARGIN));
-        load.insert("rate".to_owned(), rate.into());
+        load.insert("rate".to_owned(), session.load().rate.into());
     }
     let document = toml::to_string_pretty(&document).unwrap_or_else(|error| format!("# {error}\n"));
-    let schedule = faults.iter().map(|fault| table(fault, origin, &workload.cluster.nodes));
+    let faults = faults.iter().map(|fault| table(fault, origin, &workload.cluster.nodes));
+    let schedule: String =
+        faults.chain(requests.iter().map(|typed| request(&typed.scheduled, origin))).collect();
     format!(
-        "# Saved by `harness lab`: the faults are those of the session, at the same times.\n\n{document}{}",
-        schedule.collect::<String>()
+        "# Saved by `harness lab`: the faults and requests of the session, at the same times.\n\n{document}{schedule}"
     )
 }
 
-/// The workload's own text without its faults: a session has only those that are made by hand.
-pub(super) fn without_faults(workload: &Workload) -> Table {
+/// The workload's own text without its faults and requests: a session has only those that are made by hand.
+pub(super) fn without_schedule(workload: &Workload) -> Table {
     // It was written by `toml`.
     let mut document: Table = workload.resolved.parse().unwrap_or_default();
-    document.remove("chaos");
-    document.remove("fault");
+    document.retain(|key, _| !matches!(key, "chaos" | "fault" | "request"));
     document
+}
+
+/// The request as a `[[request]]`.
+fn request(ScheduledRequest { at, node, request }: &ScheduledRequest, origin: Duration) -> String {
+    let mut table = Table::from_iter([("at".to_owned(), shown(*at - origin))]);
+    let value = if request.value.is_nil() { String::new() } else { request.value.plain() };
+    for (key, text) in [("node", &**node), ("f", request.f), ("key", &request.key), ("value", &value)] {
+        table.extend((!text.is_empty()).then(|| (key.to_owned(), text.into())));
+    }
+    format!("\n[[request]]\n{table}")
 }
 
 fn shown(time: Duration) -> Value {

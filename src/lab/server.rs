@@ -252,11 +252,7 @@ struct Part {
 }
 
 async fn workload(State(lab): App, Query(Part { all }): Query<Part>) -> Result<Response, Refusal> {
-    let session = lab.session()?;
-    let mut faults = session.faults();
-    let last = faults.last().map(|fault| fault.experiment);
-    faults.retain(|fault| all || Some(fault.experiment) == last);
-    let text = saved::workload(&lab.workload, &faults, session.load().rate, session.elapsed());
+    let text = saved::workload(&lab.workload, &*lab.session()?, all);
     let name = format!("attachment; filename=\"{}-saved.toml\"", lab.workload.name);
     let headers =
         [(header::CONTENT_TYPE, "application/toml".to_owned()), (header::CONTENT_DISPOSITION, name)];

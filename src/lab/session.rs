@@ -1,6 +1,5 @@
 //! The running system of a session: its faults, its load, the state of its nodes.
 
-use std::collections::HashSet;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -11,17 +10,21 @@ use std::time::{Duration, Instant};
 use serde_json::{Value as Json, json};
 
 use super::fault::{self, ManualFault};
+use super::request::ManualRequest;
 use super::{Refusal, lock};
 use crate::fault::world::Message;
-use crate::history::{LoadKind, Value};
+use crate::history::LoadKind;
 use crate::load::{LoadSpeed, ManualClient, Plan};
 use crate::network::LinkPolicy;
 use crate::report::progress::RunEvent;
 use crate::run::stage::Stage;
 use crate::run::world::Shared;
+use crate::workload::{LEADER, ScheduledRequest, SingleRequest};
 
 /// The most faults of a session.
 const MAX_FAULTS: usize = 10_000;
+/// The most requests of a session that are typed.
+const MAX_REQUESTS: usize = 10_000;
 /// The most ended faults that are shown.
 const PAST_FAULTS: usize = 50;
 /// The highest rate that can be asked for, operations per second.
@@ -49,14 +52,13 @@ pub(super) struct Session {
     load: Mutex<Load>,
     faults: Mutex<Vec<ManualFault>>,
     experiment: AtomicU32,
-    /// Increases with each change of the faults.
+    /// Increases with each change of the faults or requests.
     changes: AtomicU64,
     /// Whether all faults are being lifted, so that there must be no new ones.
     settling: AtomicBool,
     /// By node: the client for manual requests.
     pub clients: Vec<tokio::sync::Mutex<Option<ManualClient>>>,
-    /// What manual requests have written, each with its key.
-    pub written: Mutex<HashSet<(Arc<str>, Value)>>,
+    requests: Mutex<Vec<ManualRequest>>,
 }
 
 /// The load that somebody asked for.
@@ -86,7 +88,7 @@ impl Session {
             changes: AtomicU64::new(0),
             settling: AtomicBool::new(false),
             clients: nodes.iter().map(|_| tokio::sync::Mutex::default()).collect(),
-            written: Mutex::default(),
+            requests: Mutex::default(),
             nodes,
         }
     }
@@ -198,7 +200,7 @@ impl Session {
         lock(&self.faults).iter().filter(|fault| fault.ended.is_none()).cloned().collect()
     }
 
-    /// Increases with each change of the faults.
+    /// Increases with each change of the faults or requests.
     pub fn changes(&self) -> u64 {
         self.changes.load(Ordering::Relaxed)
     }
@@ -220,6 +222,33 @@ impl Session {
     /// All replicas were given the time to agree.
     pub fn experiment_ended(&self) {
         self.experiment.fetch_add(1, Ordering::Relaxed);
+    }
+
+    // Requests.
+
+    /// Notes a request that is sent to `node` now.
+    ///
+    /// # Errors
+    /// It writes what an earlier one has written, or there are too many.
+    pub fn note_request(&self, shared: &Shared, node: &str, request: &SingleRequest) -> Result<(), Refusal> {
+        let mut requests = lock(&self.requests);
+        if requests.len() >= MAX_REQUESTS {
+            return Err(Refusal::conflict(format!(
+                "a session can have {MAX_REQUESTS} requests beside its load"
+            )));
+        }
+        request.must_be_new(requests.iter().map(|earlier| &earlier.scheduled.request))?;
+        let leads = shared.targets.leaders().leader_id().as_deref() == Some(node);
+        let node = if leads { LEADER } else { node }.to_owned();
+        let scheduled = ScheduledRequest { at: self.elapsed(), node, request: request.clone() };
+        requests.push(ManualRequest { scheduled, experiment: self.experiment.load(Ordering::Relaxed) });
+        self.changes.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// All requests so far.
+    pub fn requests(&self) -> Vec<ManualRequest> {
+        lock(&self.requests).clone()
     }
 
     // The load.

@@ -287,8 +287,7 @@ async fn look(lab: Arc<Lab>, session: Arc<Session>) {
         let changes = session.changes();
         if changes != before.changes {
             before.changes = changes;
-            let text =
-                saved::workload(&lab.workload, &session.faults(), session.load().rate, session.elapsed());
+            let text = saved::workload(&lab.workload, &session, true);
             // A full disk is noticed by the history.
             let _ = std::fs::write(session.folder.join("workload.toml"), text);
         }

@@ -17,6 +17,7 @@ use super::folder::Folder;
 use super::interrupt::Interrupt;
 use super::limits::{self, LimitWatch};
 use super::messages::MessageLog;
+use super::requests;
 use super::setup::{self, System};
 use super::stage::{self, Stage, WATCH_POLL};
 use super::world::{Real, Shared};
@@ -206,6 +207,7 @@ fn drive(
     };
     let nemesis =
         std::thread::Builder::new().name("nemesis".into()).spawn(move || nemesis.run(epoch, &inbox))?;
+    let mut requests = requests::start(workload, (&shared.targets, &plan), epoch, &runtime);
     let stage = Stage {
         workload,
         folder,
@@ -221,9 +223,11 @@ fn drive(
         lost: &lost,
         traffic: RefCell::new(traffic),
     };
-    while !load.is_finished() {
+    while !load.is_finished() || !requests.is_empty() {
+        while requests.try_join_next().is_some() {}
         if stage.is_cut_short() {
             stop.send_replace(true);
+            requests.abort_all();
         } else if let Some(control) = &mut control {
             control(&stage);
         }

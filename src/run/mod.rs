@@ -15,6 +15,7 @@ pub mod order;
 mod outages;
 mod patience;
 pub mod provision;
+mod requests;
 pub mod settle;
 pub mod setup;
 pub mod stage;

@@ -222,6 +222,37 @@ fn a_bug_found_by_hand_is_reproduced_by_the_saved_workload() {
 }
 
 #[test]
+fn requests_by_hand_are_repeated_by_the_saved_workload() {
+    let lab =
+        Spec { checks: "convergence = \"required\"", settle: "3s", ..Spec::new("typed").bug("no-catch-up") }
+            .lab();
+    let session = Session::start(&lab, &lab.file());
+    let ask = |node: &str, f: &str, value: &str| {
+        session.post("/requests", json!({"node": node, "f": f, "key": "x", "value": value}))["outcome"]
+            .clone()
+    };
+    assert_eq!(ask("B", "write", "earlier"), "ok");
+    assert_eq!(session.post("/check", json!({"settle": true}))["verdict"], "valid");
+    // It stays down until the heal.
+    session.post("/cluster/node/C/kill", json!({}));
+    assert_eq!([ask("A", "write", "hello there"), ask("A", "read", "")], ["ok", "ok"]);
+    assert_eq!(session.post("/check", json!({"settle": true}))["verdict"], "invalid");
+    ask("C", "read", "");
+    let (_, saved) = session.call("GET", "/workload", "");
+    session.end(&lab);
+
+    let (file, saved) = (lab.dir.path().join("saved.toml"), saved.as_str().unwrap());
+    assert_eq!(saved.matches("[[request]]").count(), 2, "those of the last experiment: {saved}");
+    std::fs::write(&file, saved).unwrap();
+    lab.start_file(&file, &["--json", "--quiet"]).wait().expect_code(1);
+    let history = harness::history::reader::read(&lab.history()).unwrap();
+    let typed =
+        history.ops.iter().filter(|op| op.key.as_deref() == Some("x") && op.node.as_deref() == Some("A"));
+    let typed: Vec<String> = typed.map(|op| format!("{} {}", op.f, op.value.plain())).collect();
+    assert_eq!(typed[..2], ["write hello there", "read hello there"], "{saved}");
+}
+
+#[test]
 fn requests_by_hand_are_recorded_and_checked() {
     for (file, f) in [("quorum/outage.toml", "write"), ("broadcast/concurrent.toml", "broadcast")] {
         let lab = Lab::new(Path::new(file).parent().unwrap().to_str().unwrap());

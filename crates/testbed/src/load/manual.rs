@@ -1,12 +1,13 @@
-//! Operations that a person asks for one by one, in `harness lab`.
+//! Operations that a person asks for one by one, in `harness lab` or by `[[request]]`.
 
 use std::sync::Arc;
 use std::time::Instant;
 
 use super::{Operation, Plan, Targets};
 use crate::client::{Answer, Client, Exchange, Request};
+use crate::workload::SingleRequest;
+use histories::history::Outcome;
 use histories::history::recorder::Asked;
-use histories::history::{Outcome, Value};
 
 /// A client of one node, recorded like those of the load. Its process numbers are those of the node's
 /// [`Prober`](super::Prober) after an unknown outcome, which no prober uses.
@@ -31,11 +32,11 @@ impl ManualClient {
     }
 
     /// Performs one operation; also returns the request and the answer as text.
-    pub async fn perform(&mut self, f: &Arc<str>, key: &Arc<str>, value: &Value) -> (Answer, Exchange) {
+    pub async fn perform(&mut self, request: &SingleRequest) -> (Answer, Exchange) {
+        let (f, key, value) = (&Arc::from(request.f), &request.key, &request.value);
         let targets = Arc::clone(&self.targets);
         let target = &targets.list[self.place];
         let operation = Operation::new(&targets.protocol, f);
-        let value = if operation.carries_value { value } else { &Value::Nil };
         let named = operation.keyed.then_some(&**key);
         let asked = Asked { process: self.process, f, key: named, value, node: &target.id };
         if operation.keyed {

@@ -15,7 +15,7 @@ use std::time::Duration;
 use super::{Numbers, Repeats};
 use crate::workload::{LoadSpec, Route};
 use histories::history::model::single_copy_name;
-use histories::history::{LoadKind, Number, Value};
+use histories::history::{LoadKind, Value};
 use histories::seed::Rng;
 
 /// With `rate = 0` operations have no scheduled time; keys are rotated as if each client performed one per millisecond.
@@ -111,18 +111,6 @@ impl Plan {
     /// Sets whether there are processes for status probes.
     pub fn with_status_probes(self, status_probes: bool) -> Self {
         Self { status_probes, ..self }
-    }
-
-    /// Whether an operation of the plan may write `value`. Values must be unique in a run.
-    pub fn may_write(&self, value: &Value) -> bool {
-        match (self.message_bytes, value) {
-            (None, Value::Number(Number::Int(number))) => *number > 0,
-            // Programs that print other text right after a message are told apart by this form too.
-            (Some(_), Value::Text(text)) => text
-                .strip_prefix('m')
-                .is_some_and(|rest| rest.starts_with(|digit: char| digit.is_ascii_digit())),
-            _ => false,
-        }
     }
 
     /// Number of clients.
@@ -495,10 +483,11 @@ mod tests {
     fn planned_values_are_recognised() {
         for kind in [LoadKind::Register, LoadKind::Log] {
             let spec = LoadSpec { kind, size: 9, ..spec() };
-            let plan = Plan::new(&spec, 5, 3);
-            assert!(operations(&spec, 5, 20).iter().all(|(_, planned)| plan.may_write(&planned.value)));
+            let f = if kind == LoadKind::Register { "write" } else { "publish" };
+            let may_write = |value: &Value| crate::workload::request::is_of_the_load(f, value);
+            assert!(operations(&spec, 5, 20).iter().all(|(_, planned)| may_write(&planned.value)));
             for other in [Value::Text("me".into()), Value::Text("hello".into()), Value::int(-3)] {
-                assert!(!plan.may_write(&other), "{other}");
+                assert!(!may_write(&other), "{other}");
             }
         }
     }

@@ -41,6 +41,7 @@ pub(super) const KEYS: &[Key] = &[
     ),
     key("client", "how clients communicate with nodes", || table_schema(client::KEYS, &["protocol"])),
     key("load", "what clients do", || table_schema(load::KEYS, &[])).or("{}"),
+    key("request", "single requests beside the load, each in its own [[request]]", super::request::schema),
     key("fault", "the faults, each in its own [[fault]]", schedule::schema),
     key("chaos", "random faults, determined by the seed", || table_schema(chaos::KEYS, &[])),
     key(
@@ -75,6 +76,12 @@ pub(super) fn decode_changed(
     let now = ids(&root);
     if let Some(fault) = root.get_mut("fault").filter(|_| !now.is_empty()) {
         rename(fault, &before, &now);
+    }
+    if let Some(Node { val: Val::List(requests), .. }) = root.get_mut("request").filter(|_| !now.is_empty()) {
+        for request in requests {
+            let Val::Table(request) = &mut request.val else { continue };
+            request.get_mut("node").into_iter().for_each(|node| rename(node, &before, &now));
+        }
     }
     sections::matrix::choose(&mut root, overrides);
     vars::override_vars(&mut root, overrides, &mut problems);
@@ -189,6 +196,12 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         }
     }
 
+    let requests = match (top.field("request"), &nodes, protocol, duration) {
+        (Some(field), Some(nodes), Some(protocol), Some(duration)) => {
+            super::request::decode(&field, nodes, protocol, duration)
+        }
+        _ => Some(Vec::new()),
+    };
     let seed = overrides.seed.or(file_seed).unwrap_or_else(drawn_seed);
     let mut faults = Vec::new();
     let mut warnings = Vec::new();
@@ -231,6 +244,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         client: client?,
         load: load?,
         faults,
+        requests: requests?,
         settle: settle?,
         checks: checks?,
         matrix: matrix?,
@@ -243,13 +257,13 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     Some(workload)
 }
 
-/// Whether a route, a promise, a check or the target of a fault depends on the leader.
+/// Whether a route, a promise, a check or the target of a fault or request depends on the leader.
 fn needs_status(root: &Table, load: &LoadSpec) -> bool {
     let key = |table, name| root.table(table).is_some_and(|table| table.get(name).is_some());
     load.routes.values().any(|route| *route == Route::Leader)
         || key("cluster", "elect-within")
         || CHECKS.iter().any(|check| check.needs.contains(&Need::Status) && key("checks", check.name))
-        || ["fault", "chaos"]
+        || ["fault", "chaos", "request"]
             .into_iter()
             .any(|table| root.get(table).is_some_and(|entry| names_a_role(&entry.node)))
 }

@@ -14,6 +14,7 @@ use histories::history::{Durability, LoadKind, Sessions, Tie};
 mod command;
 mod decode;
 mod render;
+pub(crate) mod request;
 mod resolved;
 pub mod schema;
 mod sections;
@@ -22,6 +23,7 @@ mod vars;
 
 pub use command::{CommandError, OWN_FILE, find_command, resolve};
 pub use render::{NodeFacts, PeerFacts, RenderError, RenderedNode, render_node, render_setup};
+pub use request::{LEADER, RequestRefusal, ScheduledRequest, SingleRequest};
 pub use template::TemplateError;
 
 /// All errors in a workload file and its overrides. `Display` is the text for a terminal without colours.
@@ -162,6 +164,8 @@ pub struct Workload {
     pub load: LoadSpec,
     /// `[[fault]]` and `[chaos]`, expanded with the seed and sorted by start.
     pub faults: Vec<ScheduledFault>,
+    /// `[[request]]`, in order of time.
+    pub requests: Vec<ScheduledRequest>,
     /// `[settle]`
     pub settle: Settle,
     /// `[checks]`, in the file's order.

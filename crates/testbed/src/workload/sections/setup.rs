@@ -93,7 +93,8 @@ fn step(
     Some(step)
 }
 
-fn node(field: &Field<'_>, nodes: &[String]) -> Option<usize> {
+/// The index of the node that `field` names.
+pub(in crate::workload) fn node(field: &Field<'_>, nodes: &[String]) -> Option<usize> {
     let id = field.text()?;
     let place = nodes.iter().position(|node| node == id);
     if place.is_none() {

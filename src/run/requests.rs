@@ -1,0 +1,36 @@
+//! Sends the `[[request]]`s of a workload, each at its time.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use tokio::runtime::Runtime;
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
+
+use crate::load::{ManualClient, Plan, Targets};
+use crate::workload::{ScheduledRequest, Workload};
+
+/// Starts a task for each. Requests to one node are those of one client, which sends the next when it has an answer.
+pub(super) fn start(
+    workload: &Workload,
+    (targets, plan): (&Arc<Targets>, &Plan),
+    epoch: Instant,
+    runtime: &Runtime,
+) -> JoinSet<()> {
+    let nodes = &workload.cluster.nodes;
+    let clients = (0..nodes.len()).filter_map(|place| ManualClient::new(targets, plan, place));
+    let clients: Arc<[Mutex<ManualClient>]> = clients.map(Mutex::new).collect();
+    let mut tasks = JoinSet::new();
+    for ScheduledRequest { at, node, request } in workload.requests.iter().cloned() {
+        let (targets, clients) = (Arc::clone(targets), Arc::clone(&clients));
+        let named = nodes.iter().position(|id| *id == node);
+        let send = async move {
+            tokio::time::sleep_until((epoch + at).into()).await;
+            // As clients of the load do where nobody is known to lead.
+            let place = named.or_else(|| targets.leaders().believed()).unwrap_or(0);
+            clients[place].lock().await.perform(&request).await;
+        };
+        tasks.spawn_on(send, runtime.handle());
+    }
+    tasks
+}

@@ -35,6 +35,10 @@ pub struct Look {
 pub trait Processes {
     /// How long they have waited for a CPU so far.
     fn cpu_waits(&self) -> CpuWaits;
+    /// How long the harness has, and so the messages on its links.
+    fn harness_waits(&self) -> CpuWaits {
+        CpuWaits::default()
+    }
     /// Time until the last of their threads in a timed sleep wakes; at most [`LONGEST_RETRY`]. `None`: no thread
     /// sleeps.
     fn wake_within(&self) -> Option<Duration>;
@@ -55,6 +59,8 @@ pub struct Patience {
     changed: Duration,
     /// How long the nodes had waited for a CPU by then.
     cpu_waits: CpuWaits,
+    /// The same for the harness.
+    harness_waits: CpuWaits,
     /// The number of bypassing connections by then: they may carry what is missing, unseen.
     bypasses: u64,
     /// Until then, nodes with exponential backoff may not have retried yet.
@@ -75,6 +81,7 @@ impl Patience {
             most: 0,
             changed: Duration::ZERO,
             cpu_waits: CpuWaits::default(),
+            harness_waits: CpuWaits::default(),
             bypasses: 0,
             not_before,
             woken: None,
@@ -119,6 +126,7 @@ impl Patience {
             self.most = self.most.max(look.passed_on);
             self.changed = now;
             self.cpu_waits = processes.cpu_waits();
+            self.harness_waits = processes.harness_waits();
             self.bypasses = processes.bypass_count();
             self.woken = None;
             self.slept = Duration::ZERO;
@@ -132,6 +140,8 @@ impl Patience {
             && now >= self.not_before
             && self.woken.is_some_and(|woken| now >= woken)
             && allowance::is_over(self.within, unchanged, starved())
+            // Nodes may keep the CPUs busy themselves, so their waits count only up to a limit. Links that stand still have none.
+            && unchanged >= self.within + processes.harness_waits().longest_since(&self.harness_waits)
         {
             // An event loop has one thread for all timers, which shows a longer one only when the shorter have fired.
             let sleep = processes.wake_within().filter(|sleep| *sleep > self.slept + LONGER);
@@ -262,6 +272,37 @@ mod tests {
         // If the wait ends before the thread wakes, the nodes are not stuck.
         let mut patience = Patience::new(s(20), s(25), s(0));
         assert_eq!(waited(&mut patience, looks(), &asleep), (25, Agreement::Moving));
+    }
+
+    /// A harness that has had no CPU for so many of each ten seconds; the second number is the time.
+    struct Overloaded(u64, std::cell::Cell<u64>);
+
+    impl Processes for Overloaded {
+        fn cpu_waits(&self) -> CpuWaits {
+            self.harness_waits()
+        }
+        fn harness_waits(&self) -> CpuWaits {
+            CpuWaits::of_thread(1, Duration::from_millis(100 * self.0 * self.1.get()))
+        }
+        fn wake_within(&self) -> Option<Duration> {
+            None
+        }
+        fn bypass_count(&self) -> u64 {
+            0
+        }
+    }
+
+    #[test]
+    fn nodes_are_not_stuck_while_their_links_have_no_cpu() {
+        let waited = |tenths| {
+            let nodes = Overloaded(tenths, 0.into());
+            let looks = (0..).inspect(|second| nodes.1.set(*second)).map(|_| missing(1));
+            waited(&mut Patience::new(s(10), s(600), s(0)), looks, &nodes)
+        };
+        assert_eq!(
+            [5, 9, 10].map(waited),
+            [(20, Agreement::Stuck), (100, Agreement::Stuck), (600, Agreement::Moving)]
+        );
     }
 
     /// Shows one timer until it has fired, and then a longer one.

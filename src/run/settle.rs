@@ -130,6 +130,10 @@ impl Processes for Nodes<'_> {
         self.shared.cpu_waits(self.nodes)
     }
 
+    fn harness_waits(&self) -> CpuWaits {
+        self.shared.cluster.cpu_waits(None)
+    }
+
     fn wake_within(&self) -> Option<Duration> {
         self.nodes.iter().filter_map(|node| self.shared.cluster.longest_sleep(node, LONGEST_RETRY)).max()
     }

@@ -136,7 +136,7 @@ fn no_leader_although_a_majority_is_connected() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Waits for a CPU excuse a late election only for a while, and never prove that it was in time.
+    /// Waits of nodes for a CPU excuse a late election only for a while, and no wait proves that it was in time.
     #[test]
     fn a_late_election_is_never_valid_whatever_nodes_waited(
         late in 1_u64..180,
@@ -150,10 +150,12 @@ proptest! {
             build.event(s * 1_000, "starved", [Some("A"), Some("B"), Some("C"), None][*who], &value)
         });
         let verdict = build.judge("leader").verdict;
+        let of_harness: u64 = waits.iter().filter(|(who, ..)| *who == 3).map(|(.., ms)| ms).sum();
         match late_ms {
             0..2_900 => prop_assert_eq!(verdict, Verdict::Valid),
             3_100..12_500 => prop_assert_ne!(verdict, Verdict::Valid),
-            12_600.. => prop_assert_eq!(verdict, Verdict::Invalid),
+            12_600.. if late_ms > 3_600 + of_harness => prop_assert_eq!(verdict, Verdict::Invalid),
+            12_500.. => prop_assert_ne!(verdict, Verdict::Valid),
             _ => {}
         }
     }

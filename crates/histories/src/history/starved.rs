@@ -48,24 +48,36 @@ impl History {
 
     /// How long an election between two times may take, in ns: the declared time, [`extended`] by the wait of the node that
     /// waited longest for a CPU. A single one may delay an election; several that wait at the same time do not delay it
-    /// longer. `None`: not declared.
+    /// longer. A wait of the harness delays every message and is never the nodes' fault, so all of it is added. `None`: not declared.
     pub fn elect_within_ns(&self, from_ns: u64, to_ns: u64) -> Option<u64> {
         let declared = Duration::from_millis(self.contract.elect_within_ms?);
         let mut waited_ns: BTreeMap<Option<&str>, u64> = BTreeMap::new();
         for starved in &self.starved {
             *waited_ns.entry(starved.node.as_deref()).or_default() += starved.within(from_ns, to_ns);
         }
-        let longest_ns = waited_ns.into_values().max().unwrap_or(0);
-        Some(
-            u64::try_from(extended(declared, Duration::from_nanos(longest_ns)).as_nanos())
-                .unwrap_or(u64::MAX),
-        )
+        let of_harness = Duration::from_nanos(waited_ns.remove(&None).unwrap_or(0));
+        let longest = Duration::from_nanos(waited_ns.into_values().max().unwrap_or(0));
+        let within = extended(declared, longest).max(declared.saturating_add(of_harness));
+        Some(u64::try_from(within.as_nanos()).unwrap_or(u64::MAX))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_election_is_late_while_the_harness_has_no_cpu() {
+        const S: u64 = 1_000_000_000;
+        let within = |node: Option<&str>| {
+            let starved =
+                vec![Starved { node: node.map(Arc::from), watched_ns: (0, 60 * S), waited_ns: 60 * S }];
+            let mut history = History { starved, ..History::default() };
+            history.contract.elect_within_ms = Some(3000);
+            history.elect_within_ns(0, 60 * S)
+        };
+        assert_eq!([within(Some("A")), within(None)], [Some(12 * S), Some(63 * S)]);
+    }
 
     #[test]
     fn a_timeout_is_over_when_its_length_counts() {

@@ -29,6 +29,11 @@ impl CpuWaits {
         Self::default()
     }
 
+    /// Of a single thread.
+    pub fn of_thread(thread: Pid, waited: Duration) -> Self {
+        Self([(thread, waited)].into())
+    }
+
     /// How long the thread that has waited longest since `before` has done so. Not the sum: threads that wait at the same time
     /// have not waited longer for that. Nor the difference of the longest waits: one thread's long wait in the past would
     /// hide another's now.

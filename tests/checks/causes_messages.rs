@@ -116,6 +116,9 @@ fn a_message_that_a_subscriber_lacks() {
     assert_eq!(told("A", &["a", "b", "c"], others()), own);
     let never = "No message with b ever came to B, which received 7 other writes.";
     assert_eq!(told("A", &["a", "c"], others()), never);
+    let came = |ms| told("A", &["a", "c"], vec![sent("A", "B", "b", ms)]);
+    assert!(came(35).starts_with("A sent b to B at 0.035 s"), "{}", came(35));
+    assert_eq!(came(900), "", "that was after the gap");
     assert_eq!(told("B", &["a", "c"], others()), "B had acknowledged b itself at 0.040 s.");
 }
 
@@ -259,6 +262,7 @@ fn an_error_is_quoted_of_the_node_that_failed_at_that_message() {
     };
     assert_eq!(told(&[("A", 250), ("C", 600)]), "A's log says at 0.250 s", "it may have had more to send");
     assert_eq!(told(&[("C", 201), ("A", 250)]), "C's log says at 0.201 s", "the message had just come");
+    assert_eq!(told(&[("A", 200), ("C", 210)]), "C's log says at 0.210 s", "A had sent it");
     assert_eq!(told(&[("C", 600)]), "", "that was another message");
     assert_eq!(told(&[("A", 150)]), "", "A sent it after that");
 }
@@ -274,6 +278,20 @@ fn an_error_after_the_previous_delivery_explains_only_what_is_missing() {
         nearby_error(&chat.history(), &chat.judge().violations[0]).is_some()
     };
     assert_eq!([told(&[]), told(&["c", "b"])], [true, false]);
+}
+
+#[test]
+fn an_error_that_is_logged_all_the_time_is_said_to_be() {
+    let told = |times: u64| {
+        let chat = chat("").sent(10, "A", "a").all_got(20, &["a"]).sent(40, "A", "b").got(50, "A", "b");
+        let chat = (21..21 + times).fold(chat.got(50, "B", "b"), |chat, ms| {
+            let value = format!(r#"{{"at_ms":{ms},"text":"IndexError","place":"chat.py:7"}}"#);
+            chat.nemesis(ms, "logged", Some("C"), &value)
+        });
+        nearby_error(&chat.history(), &chat.judge().violations[0]).unwrap()
+    };
+    let once = "C's log says at 0.021 s: IndexError (chat.py:7)";
+    assert_eq!([told(1), told(6)], [once.to_owned(), format!("{once}; at least 6 times in this run")]);
 }
 
 /// The others deliver b long after C's only thread has ended.
@@ -297,7 +315,7 @@ fn a_process_that_had_stopped_before_the_message_was_sent() {
         let chat = (0..between).fold(chat, |chat, at| chat.sent(100 + at, "B", &format!("b{at}")));
         cause(&chat.sent(4000, "A", "late").judge(), "own-message-missing")
     };
-    let stopped = "A had stopped before that: it delivered nothing after 0.020 s, near \"pause A 0.0–0.9 s\"";
+    let stopped = "A had stopped before that: it delivered nothing after 0.020 s, when \"pause A 0.0–0.9 s\"";
     assert!(told(5).starts_with(stopped), "{}", told(5));
     assert_eq!(told(1), "");
 }

@@ -586,7 +586,11 @@ fn an_entry_that_was_confirmed_but_never_shown() {
         let topic = topic().publish([10, 20], "A", "a").publish_as("info", [21, 25], "A", "b");
         let topic = topic.publish([30, 40], "A", "b");
         let earlier = answered(sent("A", "C", "b", 22), 23, "200 timeout");
-        let messages = vec![earlier, answered(sent("A", "B", "b", 31), 32, answer), sent("A", "C", "b", 31)];
+        let messages = vec![
+            earlier,
+            answered(sent("A", "B", "b", 31), 32, answer),
+            answered(sent("A", "C", "b", 31), 45, "200 late"),
+        ];
         cause(topic.agree(&["a"]).history(), messages, ("log", "lost-acknowledged"))
     };
     let never = "No node ever showed it in its log.";

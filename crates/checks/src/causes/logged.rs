@@ -19,7 +19,9 @@ const ROUNDED_NS: u64 = 1_000_000;
 /// The first error that a node of the violation logged when it may have gone wrong. Errors of the nodes at fault come
 /// first: the others did their work.
 pub fn nearby_error(history: &History, violation: &Violation) -> Option<String> {
-    if history.logged.is_empty() {
+    // An error may keep a node from delivering; it does not change the order of what it delivers.
+    let is_order = matches!(violation.kind, "order" | "not-fifo" | "not-causal" | "subscriber-order");
+    if history.logged.is_empty() || is_order {
         return None;
     }
     let delivered = violation.ops.iter().filter_map(|index| history.delivery(*index));
@@ -30,7 +32,9 @@ pub fn nearby_error(history: &History, violation: &Violation) -> Option<String> 
     };
     let error = error.filter(|error| !was_spread_since(history, violation, error));
     let missing = missing_message(history, violation);
-    error.filter(|error| !missing.is_some_and(|op| has_sent_since(history, op, error))).map(describe)
+    error
+        .filter(|error| !missing.is_some_and(|op| has_sent_since(history, op, error)))
+        .map(|error| describe(history, error))
 }
 
 /// Whether another node showed a write after the error that every node lost in the end: then the error did not lose it.
@@ -127,25 +131,24 @@ fn before_deliveries<'h>(
     let previous = before.filter(|delivery| is_at_fault(&delivery.node)).last();
     let previous_ns = previous.map(|delivery| delivery.time_ns);
     let missing = missing_message(history, violation);
-    // Not so if it delivered all that the proof has.
-    let ended_ns = previous_ns.filter(|_| missing.is_some() || violation.kind == "subscriber-gap");
     // The node may have failed while it handled the missing message. Errors of other nodes at that time do not count.
     let brought = missing.zip(history.sent.as_ref()).map(|(op, all)| {
         let to_node = all.of(&op.value).iter().filter(|sent| is_at_fault(&sent.to));
         to_node.map(|sent| all.arrival(sent).unwrap_or(sent.time)).collect::<Vec<u64>>()
     });
     let brought = brought.filter(|brought| !brought.is_empty());
+    let has_come = brought.is_some();
     let moments = || asked_ns.iter().copied().chain(times());
     let own_moments: Vec<u64> = brought.unwrap_or_else(|| moments().collect());
     let own_error = first_near(
         history,
         is_at_fault,
         (previous_ns.unwrap_or(0), own_to_ns),
-        own_moments.into_iter().chain(ended_ns),
+        own_moments.into_iter().chain(previous_ns),
     );
     let sender = sender_failed(history, violation, times().min()?.saturating_add(AFTER_NS));
     sender
-        .filter(|error| own_error.is_none_or(|own| error.at_ns < own.at_ns))
+        .filter(|error| own_error.is_none_or(|own| !has_come && error.at_ns < own.at_ns))
         .or(own_error)
         .or_else(|| {
             // The others may have failed while they sent it, not when they had long delivered it.
@@ -181,7 +184,7 @@ pub fn refusal_error(history: &History, refused: &[&Op]) -> Option<String> {
     let mut errors = refused.iter().filter_map(|op| {
         first(history, |name| op.node.as_deref() == Some(name), op.invoked_ns, until_ns(op))
     });
-    errors.next().map(describe)
+    errors.next().map(|error| describe(history, error))
 }
 
 /// When an error may last belong to an operation.
@@ -208,8 +211,14 @@ fn first_near(
     errors.min_by_key(|error| error.at_ns)
 }
 
-/// `B's log says at 3.201 s: KeyError: 'clock' (node.py:17)`
-fn describe(error: &Logged) -> String {
+/// `B's log says at 3.201 s: KeyError: 'clock' (node.py:17)`, and how often if it is so frequent that it may be near by chance.
+fn describe(history: &History, error: &Logged) -> String {
+    const FREQUENT: usize = 5;
+    let is_same =
+        |other: &&Logged| other.node == error.node && other.place == error.place && error.place.is_some();
+    let times = history.logged.iter().filter(is_same).count();
+    let often =
+        if times < FREQUENT { String::new() } else { format!("; at least {times} times in this run") };
     let place = error.place.iter().map(|place| format!(" ({place})")).collect::<String>();
-    format!("{}'s log says at {}: {}{place}", error.node, at(error.at_ns), error.text)
+    format!("{}'s log says at {}: {}{place}{often}", error.node, at(error.at_ns), error.text)
 }

@@ -12,15 +12,20 @@ pub const SAME_MOMENT_NS: u64 = 100_000_000;
 
 /// How `value` was sent to `node`, or that it never came there. `name`: the word for it in the text.
 pub fn sent_to(history: &History, value: &Value, node: &str, name: &str) -> Cause {
-    Cause::of(way_to(history, value, node, name), |way| way)
+    sent_before(history, value, node, name, u64::MAX)
 }
 
-fn way_to(history: &History, value: &Value, node: &str, name: &str) -> Option<String> {
+/// [`sent_to`], without what was sent after `until_ns`.
+pub fn sent_before(history: &History, value: &Value, node: &str, name: &str, until_ns: u64) -> Cause {
+    Cause::of(way_to(history, value, node, name, until_ns), |way| way)
+}
+
+fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u64) -> Option<String> {
     let all = history.sent.as_ref()?;
     // What comes after a node showed its final state is no part of that.
     let shown = history.ops.iter().rfind(|op| op.snapshot.is_some() && op.node.as_deref() == Some(node));
     let mut sent = all.brought(value, node);
-    sent.retain(|sent| shown.is_none_or(|shown| sent.time < shown.end_ns()));
+    sent.retain(|sent| sent.time < shown.map_or(until_ns, |shown| shown.end_ns().min(until_ns)));
     let (Some(first), Some(last)) = (sent.first(), sent.last()) else {
         let is_given = |op: &&Op| op.node.as_deref() == Some(node) && op.value == *value && op.writes();
         if let Some(given) = history.ops.iter().filter(is_given).max_by_key(|op| op.is_ok()) {
@@ -175,7 +180,7 @@ pub fn sent_to_few(history: &History, value: &Value, node: &str) -> Cause {
     let is_lost = |to: &str| all.iter().filter(|sent| &*sent.to == to).all(|sent| sent.lost);
     let lost = all.iter().map(|sent| &*sent.to).find(|to| is_lost(to));
     let lacks = lost.or_else(|| others().find(never_sent).map(String::as_str));
-    Cause::of(lacks.and_then(|lacks| way_to(history, value, lacks, "it")), |way| way)
+    lacks.map_or_else(Cause::none, |lacks| sent_to(history, value, lacks, "it"))
 }
 
 /// ` A sent it to C 3 times, and got no answer.`: where the first sender of a write that is missing elsewhere sent it.

@@ -90,10 +90,13 @@ impl TraceParser {
             return self.follow(at_s, text, call);
         }
         if line.ends_with("Traceback (most recent call last):") {
-            let goes_on =
-                ["During handling of the above exception", "The above exception was the direct cause"];
-            // The original error has been reported.
-            if !goes_on.iter().any(|start| self.last.starts_with(start)) {
+            // The original error has been reported; or it is one of the garbage collector, which ends nothing.
+            let left_out = [
+                "During handling of the above exception",
+                "The above exception was the direct cause",
+                "Exception ignored in",
+            ];
+            if !left_out.iter().any(|start| self.last.starts_with(start)) {
                 let thread = self.last.starts_with("Exception in thread").then(|| self.last.clone());
                 self.open = Some(PartialTrace::Python { at_s, thread, place: None, lines: 0 });
             }

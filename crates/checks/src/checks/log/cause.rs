@@ -7,7 +7,7 @@ use super::facts::{Logs, Message, Topic};
 use super::next_leader::lacked_it;
 use super::violation::{LogAnomaly, LogViolation};
 use crate::causes::Cause;
-use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_to};
+use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_before, sent_to};
 use crate::findings::text::{at, duration, ended, list};
 use histories::history::sent::SentWrite;
 use histories::history::{History, Life, Op, Value};
@@ -67,9 +67,11 @@ impl LogViolation {
                 let shown_ns = facts.history.op(*op).map_or(u64::MAX, Op::end_ns);
                 self.why_twice(facts, value, shown_ns)
             }
-            LogAnomaly::SentTwice { value, .. } | LogAnomaly::TwoOffsets { value, .. } => {
-                self.why_twice(facts, value, u64::MAX)
+            LogAnomaly::SentTwice { value, deliveries: [_, again] } => {
+                let again_ns = facts.history.delivery(*again).map_or(u64::MAX, |again| again.time_ns);
+                self.why_twice(facts, value, again_ns)
             }
+            LogAnomaly::TwoOffsets { value, .. } => self.why_twice(facts, value, u64::MAX),
             LogAnomaly::Diverged { node, there, ops, .. } => {
                 compare(facts, self.topic(facts), node, *ops, there)
             }
@@ -105,7 +107,11 @@ impl LogViolation {
                 at(shown.end_ns())
             )
         })
-        .or(|| sent_to(facts.history, missing, &node, &name))
+        .or(|| {
+            // What came after the gap did not make it.
+            let until_ns = if next.is_some() { connected_ns } else { u64::MAX };
+            sent_before(facts.history, missing, &node, &name, until_ns)
+        })
     }
 
     /// If a message occurs at most as often as it was sent. Requires a node without a restart, because a log that is
@@ -248,14 +254,15 @@ fn last_shown<'h>(topic: &Topic<'h>, value: &Value, fits: impl Fn(&str) -> bool)
     shown.filter(|(node, _)| fits(node)).max_by_key(|(_, shown_ns)| *shown_ns)
 }
 
-/// ` It was sent to B, which answered `200`.`: the nodes that did not refuse a message. What they answered when it was
-/// published before is not why it was acknowledged.
+/// ` It was sent to B, which answered `200`.`: the nodes that did not refuse a message. What they answered to an earlier
+/// request, or after the acknowledgement, is not why it was acknowledged.
 fn who_answered(history: &History, acked: &Op) -> String {
     let others = history.contract.nodes.iter().filter(|node| acked.node.as_deref() != Some(node));
     let answered = others.filter_map(|node| {
         let sent = history.sent.as_ref()?.brought(&acked.value, node);
         let mut taken = sent.iter().filter(|sent| sent.time >= acked.invoked_ns && !sent.is_refused());
-        let answer = taken.find_map(|sent| sent.answer.as_ref())?;
+        let answer =
+            taken.find_map(|sent| sent.answer.as_ref().filter(|answer| answer.time <= acked.end_ns()))?;
         Some(format!("{node}, which answered `{}`", answer.text))
     });
     let answered: Vec<String> = answered.collect();

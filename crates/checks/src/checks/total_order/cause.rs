@@ -16,8 +16,8 @@ use histories::history::{Delivery, Value};
 const MIN_PART: usize = 3;
 /// Minimum number of pairs of messages that show a habit of the program.
 const SYSTEMATIC: usize = 5;
-/// A fault that begins within this time after the last delivery of a process may have stopped it, ns.
-const STOPPED_WITHIN_NS: u64 = 100_000_000;
+/// A fault that begins within this time of the last delivery of a process may have stopped it, ns.
+const STOPPED_WITHIN_NS: u64 = 200_000_000;
 
 impl OrderViolation {
     pub(super) fn cause(&self, facts: &Broadcasts) -> Cause {
@@ -267,7 +267,8 @@ fn came_to_relay(facts: &Broadcasts, message: MessageId, relayed: &SentWrite) ->
 fn stopped_before(facts: &Broadcasts, process: ProcessId, missing: MessageId) -> Cause {
     let here = &facts.sequences[process];
     let times = here.items.last().map(|(_, last)| last.time_ns).zip(facts.messages[missing].asked_ns());
-    let stopped = times.and_then(|(last_ns, asked_ns)| {
+    // A sender that does not show its own messages need not deliver anything for others to get them.
+    let stopped = times.filter(|_| facts.shows(process, missing)).and_then(|(last_ns, asked_ns)| {
         let is_between = |id: &MessageId| {
             facts.shows(process, *id)
                 && facts.messages[*id].asked_ns().is_some_and(|ns| last_ns < ns && ns < asked_ns)
@@ -276,9 +277,10 @@ fn stopped_before(facts: &Broadcasts, process: ProcessId, missing: MessageId) ->
         (between >= SYSTEMATIC).then_some((last_ns, between))
     });
     Cause::of(stopped, |(last_ns, between)| {
-        let faults = facts.history.faults_during(last_ns, last_ns + STOPPED_WITHIN_NS);
-        let faults: Vec<String> = faults.iter().map(|fault| format!("\"{fault}\"")).collect();
-        let near = if faults.is_empty() { String::new() } else { format!(", near {}", list(&faults)) };
+        let faults = facts.history.faults.iter().filter(|fault| !fault.did_nothing());
+        let began = faults.filter(|fault| fault.began_ns.abs_diff(last_ns) < STOPPED_WITHIN_NS);
+        let began: Vec<String> = began.map(|fault| format!("\"{}\"", fault.describe())).collect();
+        let near = if began.is_empty() { String::new() } else { format!(", when {} began", list(&began)) };
         format!(
             "{} had stopped before that: it delivered nothing after {}{near}, and so none of the {between} messages in between.",
             here.node,
@@ -297,8 +299,13 @@ fn swapped_before(facts: &Broadcasts, late: MessageId, then: MessageId, node: &s
         sent.map(|sent| all.arrival(sent).unwrap_or(sent.time))
     };
     let here = came(late, node).zip(came(then, node)).filter(|(late_ns, then_ns)| then_ns < late_ns);
-    if let Some((_, then_ns)) = here {
-        return format!(" {} had come to it before that, at {}.", facts.name(then), at(then_ns));
+    if let Some((late_ns, then_ns)) = here {
+        let when = if at(then_ns) == at(late_ns) {
+            "just before that"
+        } else {
+            &format!("before that, at {}", at(then_ns))
+        };
+        return format!(" {} had come to it {when}.", facts.name(then));
     }
     let others = facts.history.contract.nodes.iter().filter(|other| *other != node);
     let swapped =

@@ -183,6 +183,17 @@ thread 'main' panicked at 'no quorum', src/main.rs:40:9
 }
 
 #[test]
+fn errors_that_python_ignores_are_ignored() {
+    let text = r#"
+Exception ignored in: <coroutine object _handle_client at 0x7fe009a85e00>
+Traceback (most recent call last):
+  File "/home/ann/node.py", line 353, in decode
+RuntimeError: coroutine ignored GeneratorExit
+"#;
+    assert_eq!(found(text), [""; 0]);
+}
+
+#[test]
 fn lines_that_only_resemble_errors_are_ignored() {
     let lines = r#"
 Error rate: 0

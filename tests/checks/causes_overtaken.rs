@@ -27,6 +27,14 @@ fn an_older_write_that_came_after_a_newer_one() {
         confirmed,
         "the newer one came last"
     );
+    let answer = |asked: &str| {
+        told(vec![newer(211), SentWrite { asked: Some(asked.into()), ..sent("A", "B", "1", 300) }])
+    };
+    assert_eq!(
+        [answer("GET /all"), answer("GET /key/k")],
+        [after, confirmed],
+        "B may only have asked for a client"
+    );
     // Without an answer, messages that come at almost the same time may be read in another order.
     let unanswered = |ms| told(vec![sent("A", "B", "2", 211), sent("A", "B", "1", ms)]);
     assert!(unanswered(400).starts_with("A sent B the older 1 at 0.400 s"), "{}", unanswered(400));

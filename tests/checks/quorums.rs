@@ -359,6 +359,15 @@ fn followers_that_crash_may_have_held_what_they_lack() {
     assert_eq!(found("memory", &[]), ["lost-acknowledged"], "no fault excuses that");
 }
 
+#[test]
+fn durability_says_when_too_many_nodes_were_restarted_to_judge_it() {
+    let held: &[_] = &[("k", 1, "1")];
+    let build = quorum("memory", 2, 2).does(1, "A", Said::write("k", 1, "1", ""), [100, 110]);
+    let result =
+        build.restart("B", 1000, 2000).restart("C", 1001, 2000).settles(held, held, held).judge("durability");
+    assert!(result.reason.as_ref().unwrap().starts_with("so many nodes were restarted"), "{result:#?}");
+}
+
 /// A is restarted, and counts its versions anew. B and C keep what has the higher one.
 #[test]
 fn a_write_that_lost_to_an_earlier_one_after_a_restart_is_not_taken_for_kept() {

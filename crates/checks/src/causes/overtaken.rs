@@ -172,6 +172,11 @@ impl<'h> Late<'h> {
         let is_back = back.is_some();
         let (had_ns, since_ns) = back.unwrap_or((had_ns, since_ns));
         let (older, came_ns) = first_since(facts.history, value, name, since_ns)?;
+        // What a node is told when it asks for the key is for the client that reads it.
+        let key = facts.key_name(write.key).as_bytes();
+        if older.asked.as_ref().is_some_and(|asked| words(asked.as_bytes()).any(|(_, word)| word == key)) {
+            return None;
+        }
         let is_last =
             write.deletes() || never_came_between(facts.history, &write.op.value, name, (came_ns, until_ns));
         (came_ns < until_ns && is_last).then_some(Late { newer, had_ns, is_back, value, older, came_ns })

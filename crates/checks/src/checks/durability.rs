@@ -66,7 +66,7 @@ pub static DURABILITY: Check = Check {
         let exposed = (0..facts.writes.len() as WriteId).filter(crashed).count() as u64;
         let seen_again = if facts.disk { judge_forgotten(facts, &mut findings) } else { 0 };
         let finals = run.finals();
-        let Judged { judged, blind, excused, unclear } = match finals {
+        let Judged { judged, blind, excused, unpromised, unclear } = match finals {
             Ok(finals) => judge_finals(facts, finals, &mut findings),
             Err(_) => Judged::default(),
         };
@@ -83,6 +83,11 @@ pub static DURABILITY: Check = Check {
             Ok(_) if judged + seen_again == 0 && excused > 0 => Some(
                 "no write that a crash could lose was there in the end, as the declared durability allows, so nothing shows what the \
                  system keeps; a `[[fault]]` that ends fewer nodes does"
+                    .into(),
+            ),
+            Ok(_) if judged + seen_again == 0 && unpromised > 0 => Some(
+                "so many nodes were restarted that the declared durability promises nothing of the writes before; a `[[fault]]` that \
+                 ends fewer nodes shows what the system keeps"
                     .into(),
             ),
             Ok(finals) if judged + seen_again == 0 => Some(finals.too_few(facts).unwrap_or_else(|| {
@@ -132,12 +137,14 @@ struct Judged {
     blind: u64,
     /// Lost, as the declared durability allows; these show nothing, and are not in `judged`.
     excused: u64,
+    /// Still there, but their loss would have been excused; not in `judged` either.
+    unpromised: u64,
     /// Lost or replaced, with a write quorum.
     unclear: Unclear,
 }
 
 fn judge_finals(facts: &Facts, finals: &Finals, findings: &mut Findings<DurabilityViolation>) -> Judged {
-    let Judged { mut judged, mut blind, mut excused, mut unclear } = Judged::default();
+    let Judged { mut judged, mut blind, mut excused, mut unpromised, mut unclear } = Judged::default();
     let writes = facts.writes_by_key();
     let shown = facts.shown();
     let kept = kept_until_a_crash(facts);
@@ -150,6 +157,7 @@ fn judge_finals(facts: &Facts, finals: &Finals, findings: &mut Findings<Durabili
                     // Too few replicas is no consequence of a crash: `quorum` reports it.
                     Fate::Kept | Fate::Scarce(_) => judged += u64::from(exposed(facts, id)),
                     Fate::Excused => excused += 1,
+                    Fate::Unpromised => unpromised += 1,
                     Fate::Unclear => unclear.note(key, id),
                     Fate::Lost(lost) => findings.add(facts, DurabilityViolation::GoneFromAll(lost)),
                 }
@@ -209,7 +217,7 @@ fn judge_finals(facts: &Facts, finals: &Finals, findings: &mut Findings<Durabili
             lost.into_iter().for_each(|lost| findings.add(facts, DurabilityViolation::GoneByValue(lost)));
         }
     }
-    Judged { judged, blind, excused, unclear }
+    Judged { judged, blind, excused, unpromised, unclear }
 }
 
 /// Whether some node has the write in the end, or one that values alone prove to be newer.

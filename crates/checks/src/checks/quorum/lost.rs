@@ -33,8 +33,10 @@ pub struct Lost {
 }
 
 pub enum Fate {
-    /// Too few of the replicas that must have kept it returned their state.
+    /// Too few replicas returned their state, or it cannot be compared with theirs.
     Unknown,
+    /// It is there, but so many replicas were restarted that its loss would have been excused.
+    Unpromised,
     /// Nothing shows that it is gone.
     Kept,
     /// Too many replicas hold something that was acknowledged before it was invoked, but that need not be older.
@@ -97,7 +99,7 @@ pub fn judge(
                 Fate::Lost(lost) => findings.add(facts, QuorumViolation::Lost(lost)),
                 Fate::Scarce(scarce) => findings.add(facts, QuorumViolation::Scarce(scarce)),
                 Fate::Unclear => unclear.note(key, id),
-                Fate::Unknown | Fate::Kept | Fate::Excused => {}
+                Fate::Unknown | Fate::Unpromised | Fate::Kept | Fate::Excused => {}
             }
         }
     }
@@ -124,7 +126,7 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
     let kept = |node: NodeId| keeps_all || facts.same_life(node, write.op.invoked_ns, u64::MAX);
     let keepers = finals.nodes.iter().filter(|(node, _)| kept(*node)).count();
     if keepers < enough {
-        return if nobody { Fate::Excused } else { Fate::Unknown };
+        return if nobody { Fate::Excused } else { Fate::Unpromised };
     }
     // This many snapshots, and the writes that order their contents, are the proof.
     let proof: Vec<_> = without.into_iter().filter(|(node, ..)| kept(*node)).take(enough).collect();

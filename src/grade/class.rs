@@ -420,9 +420,10 @@ fn run_pending(
     write_down(grading, state, name, &Record::Unit(record))
 }
 
-/// Names of the active kinds of isolation.
+/// Names of the active kinds of isolation; empty if the run has not told them.
 fn isolation(attempt: &Attempt, own_network: bool) -> String {
-    let row = attempt.results.as_ref().and_then(|results| results.isolation.clone()).unwrap_or_default();
+    let Some(results) = &attempt.results else { return String::new() };
+    let row = results.isolation.clone().unwrap_or_default();
     let mut words = sandbox::protections(row.files, row.signals, &row.parts);
     let more = [(own_network, "network"), (row.groups, "groups")];
     words.extend(more.into_iter().filter(|(kept, _)| *kept).map(|(_, word)| word));

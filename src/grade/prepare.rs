@@ -304,7 +304,7 @@ fn wait(
             None if is_too_much => {
                 let most = show_size(DISK_BYTES);
                 break Err(format!(
-                    "the build `{command}` left more than {most} on the disk, or too many files"
+                    "the build `{command}` left more than {most} on the disk, too many files, or folders nested too deeply"
                 ));
             }
             None if Instant::now() > deadline => {

@@ -183,6 +183,16 @@ fn undecided_runs_are_not_repeated_unless_the_harness_failed() {
 
 /// A node that fills the disk must not end the grading of the others.
 #[test]
+fn a_run_without_results_says_nothing_of_its_isolation() {
+    let done = Lab::new(&[("eve", "kill -9 $$")]).grade(1, &|| false);
+    assert!(
+        done.units.len() == 2 && done.units.iter().all(|unit| unit.isolation.is_empty()),
+        "{:?}",
+        done.units
+    );
+}
+
+#[test]
 fn a_step_is_repeated_while_the_disk_is_full() {
     let tries = AtomicUsize::new(0);
     let step = || match tries.fetch_add(1, Ordering::Relaxed) {

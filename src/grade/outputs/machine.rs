@@ -48,7 +48,8 @@ pub fn summary(known: &KnownResults) -> String {
     let busy = units.iter().map(|unit| unit.host.busy).sum::<f64>() / units.len() as f64;
     let late = units.iter().map(|unit| unit.host.late_ms).max().unwrap_or(0);
     let repeated = units.iter().filter(|unit| unit.attempts > 1).count();
-    let kept = histories::sorted(units.iter().map(|unit| unit.isolation.as_str()));
+    let mut kept = histories::sorted(units.iter().map(|unit| unit.isolation.as_str()));
+    kept.retain(|words| !words.is_empty());
     let again = match repeated {
         0 => String::new(),
         1 => "; 1 was repeated".to_owned(),
@@ -58,7 +59,7 @@ pub fn summary(known: &KnownResults) -> String {
         "{}{again}; the machine was busy {:.0}% of the time, and a thread that could run waited up to {late} ms; kept from nodes: {}",
         runs(units.len()),
         busy * 100.0,
-        kept.join(", or ")
+        if kept.is_empty() { "not known".to_owned() } else { kept.join(", or ") }
     )
 }
 

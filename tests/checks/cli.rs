@@ -140,6 +140,22 @@ fn the_modes_in_the_history_are_used() {
 }
 
 #[test]
+fn an_anomaly_that_an_overloaded_machine_did_not_show_is_no_failure() {
+    let dir = tempfile::tempdir().unwrap();
+    let held = [("k", 1, "8A")];
+    let code = |waited_ms: u64| {
+        let waited = format!(r#"{{"waited_ms":{waited_ms},"watched_ms":900}}"#);
+        let text = good().event(950, "starved", None, &waited).ends(&held, &held, &held).text();
+        let text =
+            text.replacen("{\"contract\"", r#"{"checks":{"convergence":"expected-to-fail"},"contract""#, 1);
+        let file = dir.path().join("history");
+        std::fs::write(&file, text).unwrap();
+        harness(&[file.to_str().unwrap()]).code
+    };
+    assert_eq!([code(300), code(900)], [1, 3]);
+}
+
+#[test]
 fn usage_errors_are_explained() {
     let dir = tempfile::tempdir().unwrap();
     let said = harness(&["x", "--check", "convergance"]);

@@ -229,8 +229,10 @@ fn modes_decide_the_exit_code() {
     assert_eq!(check(&ended.json(), "lww")["verdict"], "invalid");
 
     let (_, ended) = Spec { checks: expected, load: short, ..Spec::new("no-show") }.run();
-    ended.expect_code(1);
-    assert!(ended.json()["why"][0].as_str().unwrap().contains("was expected to fail"), "{ended:?}");
+    let why = ended.json()["why"][0].as_str().unwrap().to_owned();
+    let is_overloaded = why.contains("this machine was too busy to show one");
+    ended.expect_code(if is_overloaded { 3 } else { 1 });
+    assert!(is_overloaded || why.contains("was expected to fail"), "{ended:?}");
 
     // Only reads: no write can be lost.
     let reads = "rate = 60\nduration = \"1s\"\nkeys = 4\nmix = { read = 1 }";

@@ -8,11 +8,13 @@ use super::results::{
 };
 use super::verdict::conclude;
 use super::{load, power, proof};
-use checks::{Checked, Run, unserved};
+use checks::{CheckMode, Checked, Run, Verdict, unserved};
 use histories::history::{Fault, History, Life, Op, Phase};
 
 /// Below this share of time spent waiting for a CPU, a node is hardly affected.
 const STARVED_PERCENT: u64 = 20;
+/// From this share on, neither the load nor the delays are those that the workload describes.
+const OVERLOADED_PERCENT: u64 = 80;
 
 /// Information about a run that its history does not contain.
 #[derive(Clone, Debug, Default)]
@@ -59,7 +61,12 @@ impl Results {
     /// Combines the results of one run. `checks` are in the workload's order.
     pub fn build(run: &Run, checks: Vec<Checked>, facts: RunFacts) -> Self {
         let history = run.history;
-        let checks: Vec<CheckRow> = checks.into_iter().map(|checked| check_row(history, checked)).collect();
+        let mut checks: Vec<CheckRow> =
+            checks.into_iter().map(|checked| check_row(history, checked)).collect();
+        let starved = starved(history);
+        if starved.is_some_and(|(_, percent)| percent >= OVERLOADED_PERCENT) {
+            checks.iter_mut().for_each(excuse_missing_anomaly);
+        }
         let client_ops: Vec<&Op> = client_ops(history).collect();
         let faults: Vec<FaultRow> =
             history.faults.iter().map(|fault| fault_row(history, &client_ops, fault)).collect();
@@ -78,7 +85,7 @@ impl Results {
         if history.torn {
             notes.push("the last line of the history is incomplete and was ignored".to_owned());
         }
-        notes.extend(starved(history));
+        notes.extend(starved.filter(|(_, percent)| *percent >= STARVED_PERCENT).map(busy_note));
         notes.extend(history.remarks.iter().cloned());
         Results {
             schema: SCHEMA,
@@ -137,8 +144,8 @@ fn client_ops(history: &History) -> impl Iterator<Item = &Op> {
     history.ops.iter().filter(move |op| op.is_load() && op.invoked_ns >= from_ns && op.invoked_ns <= to_ns)
 }
 
-/// A note for a run whose nodes often had to wait for a CPU.
-fn starved(history: &History) -> Option<String> {
+/// The node that waited longest for a CPU (`None`: the harness), and for how many percent of the time.
+fn starved(history: &History) -> Option<(Option<&str>, u64)> {
     let mut waited: BTreeMap<Option<&str>, (u64, u64)> = BTreeMap::new();
     for starved in &history.starved {
         let sum = waited.entry(starved.node.as_deref()).or_default();
@@ -147,18 +154,25 @@ fn starved(history: &History) -> Option<String> {
     let began_ns = history.phase_began_ns(Phase::Main)?;
     let share =
         |(waited_ns, until_ns): (u64, u64)| 100 * waited_ns / until_ns.saturating_sub(began_ns).max(1);
-    let (node, percent) =
-        waited.into_iter().map(|(node, sum)| (node, share(sum))).max_by_key(|(_, share)| *share)?;
+    waited.into_iter().map(|(node, sum)| (node, share(sum))).max_by_key(|(_, share)| *share)
+}
+
+fn busy_note((node, percent): (Option<&str>, u64)) -> String {
     let who = node.unwrap_or("the harness");
     // Several threads may have waited at once.
     let long =
         if percent < 95 { format!("{percent}% of the time") } else { "nearly all the time".to_owned() };
-    (percent >= STARVED_PERCENT).then(|| {
-        format!(
-            "this machine was busy: {who} waited for a CPU for {long}. Programs with short timeouts may \
-             fail only because of this"
-        )
-    })
+    format!(
+        "this machine was busy: {who} waited for a CPU for {long}. Programs with short timeouts may fail only because of this"
+    )
+}
+
+/// An anomaly that a workload is to show may need its timing.
+fn excuse_missing_anomaly(check: &mut CheckRow) {
+    if (check.mode, check.verdict) == (CheckMode::ExpectedToFail, Verdict::Valid) {
+        check.verdict = Verdict::Unknown;
+        check.reason = Some("no violation was found, but this machine was too busy to show one: run it again when it is less so".into());
+    }
 }
 
 fn check_row(history: &History, (name, mode, result): Checked) -> CheckRow {

@@ -26,12 +26,12 @@ pub fn nearby_error(history: &History, violation: &Violation) -> Option<String> 
     }
     let delivered = violation.ops.iter().filter_map(|index| history.delivery(*index));
     let delivered: Vec<&Delivery> = delivered.collect();
+    let missing = missing_message(history, violation);
     let error = match delivered.is_empty() {
         true => during_operations(history, violation),
-        false => before_deliveries(history, violation, &delivered),
+        false => before_deliveries(history, violation, &delivered, missing),
     };
     let error = error.filter(|error| !was_spread_since(history, violation, error));
-    let missing = missing_message(history, violation);
     error
         .filter(|error| !missing.is_some_and(|op| has_sent_since(history, op, error)))
         .map(|error| describe(history, error))
@@ -74,8 +74,8 @@ fn has_sent_since(history: &History, op: &Op, error: &Logged) -> bool {
 }
 
 /// The error after which the node that was given a missing message sent it to nobody.
-fn sender_failed<'h>(history: &'h History, violation: &Violation, until_ns: u64) -> Option<&'h Logged> {
-    let op = missing_message(history, violation).filter(|_| history.sent.is_some())?;
+fn sender_failed<'h>(history: &'h History, missing: Option<&Op>, until_ns: u64) -> Option<&'h Logged> {
+    let op = missing.filter(|_| history.sent.is_some())?;
     let error = first(history, |name| op.node.as_deref() == Some(name), op.invoked_ns, until_ns)?;
     (!has_sent_since(history, op, error)).then_some(error)
 }
@@ -109,6 +109,7 @@ fn before_deliveries<'h>(
     history: &'h History,
     violation: &Violation,
     delivered: &[&Delivery],
+    missing: Option<&Op>,
 ) -> Option<&'h Logged> {
     let is_at_fault = |name: &str| is_at_fault(violation, name);
     if let Some([first, again]) = delivered_twice(delivered) {
@@ -130,7 +131,6 @@ fn before_deliveries<'h>(
     let before = history.deliveries.iter().take_while(|delivery| delivery.time_ns < from_ns);
     let previous = before.filter(|delivery| is_at_fault(&delivery.node)).last();
     let previous_ns = previous.map(|delivery| delivery.time_ns);
-    let missing = missing_message(history, violation);
     // The node may have failed while it handled the missing message. Errors of other nodes at that time do not count.
     let brought = missing.zip(history.sent.as_ref()).map(|(op, all)| {
         let to_node = all.of(&op.value).iter().filter(|sent| is_at_fault(&sent.to));
@@ -146,7 +146,7 @@ fn before_deliveries<'h>(
         (previous_ns.unwrap_or(0), own_to_ns),
         own_moments.into_iter().chain(previous_ns),
     );
-    let sender = sender_failed(history, violation, times().min()?.saturating_add(AFTER_NS));
+    let sender = sender_failed(history, missing, times().min()?.saturating_add(AFTER_NS));
     sender
         .filter(|error| own_error.is_none_or(|own| !has_come && error.at_ns < own.at_ns))
         .or(own_error)

@@ -181,7 +181,6 @@ fn undecided_runs_are_not_repeated_unless_the_harness_failed() {
     assert_eq!((lab.begun("ada-one-1"), lab.begun("eve-one-1")), (1, 2));
 }
 
-/// A node that fills the disk must not end the grading of the others.
 #[test]
 fn a_run_without_results_says_nothing_of_its_isolation() {
     let done = Lab::new(&[("eve", "kill -9 $$")]).grade(1, &|| false);
@@ -192,6 +191,7 @@ fn a_run_without_results_says_nothing_of_its_isolation() {
     );
 }
 
+/// A node that fills the disk must not end the grading of the others.
 #[test]
 fn a_step_is_repeated_while_the_disk_is_full() {
     let tries = AtomicUsize::new(0);

@@ -10,7 +10,7 @@ use super::session::Session;
 use crate::history::Value;
 use crate::load::ManualClient;
 use crate::run::world::Shared;
-use crate::traffic::Passage;
+use crate::traffic::FirstMessage;
 use crate::workload::{RequestRefusal, ScheduledRequest, SingleRequest};
 
 /// How long after the answer the links are watched for the messages that the request caused.
@@ -100,7 +100,7 @@ async fn messages(session: &Session, shared: &Shared, value: &Value, since: Inst
         shared.traffic.search(&shared.search_scope(), |_, _, _| {});
         tokio::time::sleep(POLL).await;
     }
-    let describe = |passage: Passage| {
+    let describe = |passage: FirstMessage| {
         let after_ms = passage.at.saturating_duration_since(since).as_secs_f64() * 1e3;
         json!({"from": passage.from, "to": passage.to, "after_ms": after_ms})
     };

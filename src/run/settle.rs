@@ -15,7 +15,7 @@ use crate::history::model::{Held, Settled};
 use crate::history::{Entry, LoadKind, Value};
 use crate::load::{Plan, Prober, Subscribers, Written};
 use crate::report::{RunEvent, Unsettled};
-use crate::traffic::Passage;
+use crate::traffic::FirstMessage;
 use crate::workload::{Settle, Workload};
 
 /// The shortest pause between two reads of the replicas' state.
@@ -274,7 +274,7 @@ async fn ask_others(
 }
 
 /// The first message on each link with `value` while `asked` goes on.
-async fn sent_during(shared: &Shared, value: &Value, asked: impl Future) -> Vec<Passage> {
+async fn sent_during(shared: &Shared, value: &Value, asked: impl Future) -> Vec<FirstMessage> {
     // The links may have stopped copying, as they do when too much passes them: this starts it again.
     shared.traffic.search(&shared.search_scope(), |_, _, _| {});
     // It may have been sent before.
@@ -303,7 +303,7 @@ async fn pass_on_answers<C: Fn() -> bool>(
         return false;
     };
     let keys = [Arc::clone(key)];
-    let was_sent = |sent: &[Passage], node: &str| sent.iter().any(|message| *message.to == *node);
+    let was_sent = |sent: &[FirstMessage], node: &str| sent.iter().any(|message| *message.to == *node);
     // The nodes that may ask others, each with the number of pauses in which it was sent the value all the same.
     let mut asking: Vec<(&String, usize)> = waiting.nodes.iter().map(|node| (node, 0)).collect();
     let began = Instant::now();

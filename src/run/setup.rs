@@ -32,7 +32,7 @@ use crate::history::recorder::Recorder;
 use crate::history::{Contract, Phase};
 use crate::load::{Live, Plan, StatusWatch, Targets};
 use crate::machine::{self, Machine};
-use crate::network::{self, Addressing, Endpoint, Network, Trouble};
+use crate::network::{self, Addressing, Endpoint, LinkProblem, Network};
 use crate::report::progress::{Progress, RunEvent};
 use crate::report::results::Failure;
 use crate::traffic::TrafficLog;
@@ -128,7 +128,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     };
     let watched = |mut system| elect::watch(workload, options, &mut system).map(|()| system);
     let system = attempt(Addressing::default())?;
-    let conflict = |trouble: &Trouble| matches!(trouble, Trouble::WildcardConflict { .. });
+    let conflict = |trouble: &LinkProblem| matches!(trouble, LinkProblem::WildcardConflict { .. });
     let Some(trouble) = system.shared.network.troubles().into_iter().find(conflict) else {
         return watched(system);
     };

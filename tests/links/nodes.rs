@@ -7,7 +7,7 @@ use std::thread;
 
 use harness::network::{Addressing, Endpoint, Network, Options};
 #[cfg(target_os = "linux")]
-use harness::network::{BypassReport, Trouble};
+use harness::network::{BypassReport, LinkProblem};
 
 use super::support::*;
 
@@ -102,7 +102,7 @@ fn a_node_that_listens_on_all_addresses_is_reported() {
     let bench = bench_with(&Options::default(), "0.0.0.0");
     let port = bench.listener.local_addr().unwrap().port();
     wait_until("the trouble", || !bench.network.troubles().is_empty());
-    assert_eq!(bench.network.troubles(), [Trouble::WildcardConflict { node: "B".into(), port }]);
+    assert_eq!(bench.network.troubles(), [LinkProblem::WildcardConflict { node: "B".into(), port }]);
     // Links with other ports are not affected.
     let bench = bench_with(&Options { addressing: Addressing::Ports, ..Options::default() }, "0.0.0.0");
     let (mut opener, mut node) = bench.pair();

@@ -11,7 +11,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use super::Endpoint;
 use super::error::NetworkError;
 use super::sockets::Sockets;
-use super::udp_proxy;
+use super::udp;
 use crate::machine::{Machine, Namespace, Site};
 use histories::seed::Rng;
 
@@ -126,7 +126,7 @@ fn try_addresses(
                     Ok(socket) if addressing == Addressing::Ports => {
                         let address = socket.local_addr().map_err(refused)?.as_socket().unwrap_or(wanted);
                         // The same port may be taken for UDP; then try another draw.
-                        (address, Some(socket), Some(udp_proxy::bound(&address.into()).map_err(refused)?))
+                        (address, Some(socket), Some(udp::bound(&address.into()).map_err(refused)?))
                     }
                     Ok(_) => (wanted, None, None),
                     // Another address would not help: reported as `Trouble` when the link starts to listen.
@@ -208,22 +208,22 @@ mod tests {
 
     #[test]
     fn once_free_waits_for_an_address_that_is_released() {
-        let held = udp_proxy::bound(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).unwrap();
+        let held = udp::bound(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).unwrap();
         let address = held.local_addr().unwrap().as_socket().unwrap();
-        assert_eq!(udp_proxy::bound(&address.into()).unwrap_err().kind(), ErrorKind::AddrInUse);
+        assert_eq!(udp::bound(&address.into()).unwrap_err().kind(), ErrorKind::AddrInUse);
         let holder = thread::spawn(move || {
             // time itself is tested
             thread::sleep(FREED_WITHIN / 10);
             drop(held);
         });
-        once_free(|| udp_proxy::bound(&address.into())).unwrap();
+        once_free(|| udp::bound(&address.into())).unwrap();
         holder.join().unwrap();
     }
 
     #[test]
     fn once_free_fails_for_an_address_that_stays_in_use() {
-        let held = udp_proxy::bound(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).unwrap();
+        let held = udp::bound(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).unwrap();
         let address = held.local_addr().unwrap().as_socket().unwrap();
-        assert_eq!(once_free(|| udp_proxy::bound(&address.into())).unwrap_err().kind(), ErrorKind::AddrInUse);
+        assert_eq!(once_free(|| udp::bound(&address.into())).unwrap_err().kind(), ErrorKind::AddrInUse);
     }
 }

@@ -18,17 +18,17 @@ use tokio::task::AbortHandle;
 
 use super::address::{self, Addressing};
 use super::clock::Clock;
-use super::connection::Accepted;
-use super::counters::add;
-use super::dial::Queue;
-use super::error::Trouble;
-use super::flows::Flows;
-use super::forwarder;
-use super::lane::{Lane, NodePair};
+use super::error::LinkProblem;
+use super::link::counters::add;
+use super::link::{DirectedLink, NodePair};
 use super::lock;
-use super::silence;
 use super::sockets::{Listening, Sockets};
-use super::udp_proxy::{self, UdpProxy};
+use super::tcp::Accepted;
+use super::tcp::dial::Queue;
+use super::tcp::drop_syn;
+use super::udp::forwarder;
+use super::udp::undeclared::UndeclaredProxies;
+use super::udp::{self, UdpProxy};
 use crate::machine::{Machine, Site};
 
 /// Polling interval for the nodes' ports while a node is expected to start listening, and otherwise.
@@ -36,17 +36,17 @@ const POLL_FAST: Duration = Duration::from_millis(2);
 const POLL_SLOW: Duration = Duration::from_millis(10);
 /// A node that is not listening after this time is no longer expected to start at any moment.
 const EXPECT_FOR: Duration = Duration::from_secs(30);
-/// Interval between searches for idle flows.
+/// Interval between searches for idle proxies of undeclared sockets.
 const SWEPT_EVERY: Duration = Duration::from_secs(1);
 /// listen(2) backlog of the proxies.
 const BACKLOG: i32 = 1024;
 
 pub(super) struct Core {
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<LinkedNode>,
     pub links: Vec<Arc<Link>>,
     /// Indexed by `from * nodes + to`.
-    pub lanes: Vec<(Arc<Lane>, Arc<NodePair>)>,
-    pub flows: Mutex<Flows>,
+    pub directed_links: Vec<(Arc<DirectedLink>, Arc<NodePair>)>,
+    pub undeclared: Mutex<UndeclaredProxies>,
     /// Number of forwarders started, used to number them.
     pub forwarders: AtomicU64,
     pub epoch: Instant,
@@ -56,13 +56,13 @@ pub(super) struct Core {
     pub hold_limit: usize,
     pub seed: u64,
     pub handle: Handle,
-    pub troubles: Mutex<BTreeSet<Trouble>>,
+    pub troubles: Mutex<BTreeSet<LinkProblem>>,
     pub poll_fast_until: Mutex<Instant>,
     /// Set on shutdown: no entrance opens any more.
     pub closed: AtomicBool,
 }
 
-pub(super) struct Node {
+pub(super) struct LinkedNode {
     pub id: String,
     /// The cluster has reported that the node is not running.
     pub down: AtomicBool,
@@ -120,9 +120,9 @@ pub(super) struct Link {
     pub site: Site,
     /// Addresses at which the node can be reached.
     pub upstreams: Vec<Upstream>,
-    /// Lanes for what the opener sends, and for what it receives.
-    pub out: Arc<Lane>,
-    pub back: Arc<Lane>,
+    /// Directed links for what the opener sends, and for what it receives.
+    pub out: Arc<DirectedLink>,
+    pub back: Arc<DirectedLink>,
     pub pair: Arc<NodePair>,
     pub entrance: Mutex<Entrance>,
     /// The UDP side of the link, and whether its forwarding task runs.
@@ -131,12 +131,12 @@ pub(super) struct Link {
     /// Connections waiting to be accepted by the node.
     pub queue: Queue,
     /// Set while the node's accept queue is full; the link then refuses connections too.
-    pub full: Mutex<Full>,
+    pub full: Mutex<FullQueue>,
 }
 
 /// Whether a link has stopped accepting connections, and the task to wake when it resumes.
 #[derive(Default)]
-pub(super) struct Full {
+pub(super) struct FullQueue {
     is: bool,
     accepts: Option<Waker>,
 }
@@ -213,7 +213,7 @@ impl Core {
             state.now = if down { None } else { sockets.receiving(port.number) };
             state.last = state.now.or(state.last);
             if state.now.is_some_and(|now| now.only_v6) {
-                self.trouble(Trouble::OnlyV6 { node: self.id(to), port: port.number });
+                self.trouble(LinkProblem::OnlyV6 { node: self.id(to), port: port.number });
             }
             listens
         };
@@ -228,7 +228,7 @@ impl Core {
     /// any peer that learns of it must be able to connect at once. Messages on existing connections do not
     /// trigger a check: one may take milliseconds on a busy machine.
     pub fn on_connect(self: &Arc<Self>, node: usize) {
-        let Node { down, ports, sockets: [_, sockets], .. } = &self.nodes[node];
+        let LinkedNode { down, ports, sockets: [_, sockets], .. } = &self.nodes[node];
         let mut closed = ports.iter().filter(|port| !port.is_open.load(Ordering::Acquire)).peekable();
         let expected = closed.peek().is_some() && !down.load(Ordering::Acquire);
         // On other systems a check is itself a connection to the node.
@@ -277,9 +277,9 @@ impl Core {
         *lock(&self.poll_fast_until) = Instant::now() + EXPECT_FOR;
     }
 
-    /// The lane from one node to another, and the pair they belong to.
-    pub fn lane(&self, from: usize, to: usize) -> &(Arc<Lane>, Arc<NodePair>) {
-        &self.lanes[from * self.nodes.len() + to]
+    /// The directed link from one node to another, and the pair they belong to.
+    pub fn directed(&self, from: usize, to: usize) -> &(Arc<DirectedLink>, Arc<NodePair>) {
+        &self.directed_links[from * self.nodes.len() + to]
     }
 
     /// The links between two nodes, in both directions.
@@ -325,8 +325,8 @@ impl Core {
             Entrance::Open { listener, ignored, .. } if ignored.is_some() != cut => {
                 let Some(listener) = &*lock(listener) else { return };
                 let listener = SockRef::from(listener);
-                *ignored = cut.then(|| silence::ignored(&listener));
-                let done = if cut { silence::begin(&listener) } else { silence::end(&listener) };
+                *ignored = cut.then(|| drop_syn::ignored(&listener));
+                let done = if cut { drop_syn::begin(&listener) } else { drop_syn::end(&listener) };
                 if let Err(error) = done {
                     self.trouble(self.cannot_listen(link, &error, false));
                 }
@@ -352,7 +352,7 @@ impl Core {
         match (link.udp_proxy.is_open(), wanted) {
             (false, true) => {
                 let opened =
-                    self.open_udp(link, &mut carried, || address::once_free(|| udp_proxy::bound(&link.site)));
+                    self.open_udp(link, &mut carried, || address::once_free(|| udp::bound(&link.site)));
                 if let Err(error) = opened
                     && !link.is_on_own_loopback()
                 {
@@ -387,9 +387,9 @@ impl Core {
             Some(socket) => socket,
             None => address::once_free(|| address::bound(&link.site))?,
         };
-        let ignored = cut.then(|| silence::ignored(&SockRef::from(&socket)));
+        let ignored = cut.then(|| drop_syn::ignored(&SockRef::from(&socket)));
         if cut {
-            silence::begin(&SockRef::from(&socket))?;
+            drop_syn::begin(&SockRef::from(&socket))?;
         }
         socket.listen(BACKLOG)?;
         let _runtime = self.handle.enter();
@@ -402,11 +402,11 @@ impl Core {
         (self.addressing == Addressing::Ports).then(|| address::bound(&link.site).ok()).flatten()
     }
 
-    fn cannot_listen(&self, link: &Link, error: &io::Error, wildcard: bool) -> Trouble {
+    fn cannot_listen(&self, link: &Link, error: &io::Error, wildcard: bool) -> LinkProblem {
         if error.kind() == ErrorKind::AddrInUse && wildcard {
-            return Trouble::WildcardConflict { node: self.id(link.to), port: link.port.number };
+            return LinkProblem::WildcardConflict { node: self.id(link.to), port: link.port.number };
         }
-        Trouble::CannotListen {
+        LinkProblem::CannotListen {
             from: self.id(link.from),
             to: self.id(link.to),
             address: link.site.address,
@@ -428,7 +428,7 @@ impl Core {
         // Ephemeral ports are exhausted for now; some are freed every moment.
         if error.kind() != ErrorKind::AddrNotAvailable {
             let (from, to) = (self.id(link.from), self.id(link.to));
-            self.trouble(Trouble::CannotDial { from, to, error: error.to_string() });
+            self.trouble(LinkProblem::CannotDial { from, to, error: error.to_string() });
         }
     }
 
@@ -440,7 +440,7 @@ impl Core {
     /// Whether the accept queue of the node of `link` is full.
     pub fn is_full(&self, link: &Link) -> bool {
         // Without machines, clients that are turned away retry at ever longer intervals.
-        let Node { machine, sockets: [_, sockets], .. } = &self.nodes[link.to];
+        let LinkedNode { machine, sockets: [_, sockets], .. } = &self.nodes[link.to];
         machine.is_some() && lock(sockets).is_full(link.port.number)
     }
 
@@ -459,7 +459,7 @@ impl Core {
         self.end_flows();
     }
 
-    pub fn trouble(&self, trouble: Trouble) {
+    pub fn trouble(&self, trouble: LinkProblem) {
         lock(&self.troubles).insert(trouble);
     }
 
@@ -524,10 +524,10 @@ impl Link {
             return;
         };
         let Some(listener) = &*lock(listener) else { return };
-        let now = silence::ignored(&SockRef::from(listener));
+        let now = drop_syn::ignored(&SockRef::from(listener));
         let new = now.wrapping_sub(std::mem::replace(before, now));
-        for lane in [&self.out, &self.back].into_iter().filter(|lane| lane.state().policy.cut) {
-            add(&lane.counters.lost_connects, new as usize);
+        for directed in [&self.out, &self.back].into_iter().filter(|directed| directed.state().policy.cut) {
+            add(&directed.counters.lost_connects, new as usize);
         }
     }
 }
@@ -553,7 +553,7 @@ async fn accept(core: Arc<Core>, link: Arc<Link>, listener: Arc<Mutex<Option<Tcp
             Some(Err(error)) if error.kind() == ErrorKind::ConnectionAborted => {}
             Some(Err(error)) => {
                 let (from, to) = (core.id(link.from), core.id(link.to));
-                core.trouble(Trouble::CannotAccept { from, to, error: error.to_string() });
+                core.trouble(LinkProblem::CannotAccept { from, to, error: error.to_string() });
                 // Most likely out of file descriptors: wait for some to be freed.
                 core.clock.sleep(Duration::from_millis(10)).await;
             }

@@ -59,7 +59,7 @@ pub enum NetworkError {
 
 /// A problem that occurred while the network ran. Each is reported once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-pub enum Trouble {
+pub enum LinkProblem {
     /// The node listens on all addresses, so none of its links can use its port.
     #[error(
         "node {node} listens on every address (0.0.0.0 or ::) at port {port}, which leaves no address with that port for \

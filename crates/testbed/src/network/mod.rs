@@ -7,14 +7,14 @@
 //! With one it behaves like a real network:
 //!
 //! - without a fault it is as reliable as loopback: data accepted by the opener's kernel arrives, whatever
-//!   either end does next, and connections reach the node in the order in which they were opened ([`dial`]);
+//!   either end does next, and connections reach the node in the order in which they were opened ([`tcp::dial`]);
 //! - a cut silently holds bytes and ends of streams; they are delivered in order when it is lifted. A connection opened
 //!   during a cut of either direction reaches the node only if its opener is still waiting then;
 //! - a delay preserves order and throughput, and counts from the receipt of each chunk;
 //! - a half-close is forwarded as a half-close, a reset as a reset;
 //! - a link refuses connections while its node does not listen, and accepts them while it is only paused.
 //!
-//! Datagrams use the same addresses and policies, each independently ([`udp_proxy`], [`forwarder`]):
+//! Datagrams use the same addresses and policies, each independently ([`udp`]):
 //!
 //! - a cut silently loses them, including those in transit: only the sender could send them again;
 //! - a delay counts from the receipt of each, and jitter can reorder them; a rate has a queue that overflows;
@@ -24,23 +24,12 @@ mod address;
 mod buffer;
 mod bypass;
 mod clock;
-mod connection;
 mod core;
-mod counters;
-mod dial;
 mod error;
-mod fate;
-mod flows;
-mod forwarder;
-mod lane;
-mod pipe;
-mod policy;
-mod relay;
-mod silence;
+mod link;
 mod sockets;
-mod tap;
-mod transfers;
-mod udp_proxy;
+mod tcp;
+mod udp;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -54,19 +43,19 @@ use tokio::runtime::{Builder, Runtime};
 
 pub use self::address::Addressing;
 pub use self::bypass::{AddressMap, Bypass, BypassReport};
-pub use self::counters::LinkCounters;
-pub use self::error::{NetworkError, Trouble};
-pub use self::policy::{DatagramFaults, LinkPolicy};
-pub use self::tap::Piece;
-pub use self::transfers::Transfer;
+pub use self::error::{LinkProblem, NetworkError};
+pub use self::link::counters::LinkCounters;
+pub use self::link::policy::{DatagramFaults, LinkPolicy};
+pub use self::link::tap::Piece;
+pub use self::link::transfers::Transfer;
 
 use self::clock::Clock;
-use self::core::{Core, Entrance, Link, Node, Port, Upstream};
-use self::dial::Queue;
-use self::flows::Flows;
-use self::lane::{Lane, NodePair};
+use self::core::{Core, Entrance, Link, LinkedNode, Port, Upstream};
+use self::link::{DirectedLink, NodePair};
 use self::sockets::Sockets;
-use self::udp_proxy::{Real, UdpProxy};
+use self::tcp::dial::Queue;
+use self::udp::undeclared::UndeclaredProxies;
+use self::udp::{RealSocket, UdpProxy};
 use crate::machine::Machine;
 
 /// A node of the network. It listens on 127.0.0.1 or ::1.
@@ -140,7 +129,7 @@ impl Network {
         let nodes: Vec<_> = endpoints
             .iter()
             .enumerate()
-            .map(|(place, endpoint)| Node {
+            .map(|(place, endpoint)| LinkedNode {
                 id: endpoint.id.clone(),
                 machine: machine(place).cloned(),
                 sockets: std::array::from_fn(|_| {
@@ -153,8 +142,8 @@ impl Network {
                     .collect(),
             })
             .collect();
-        let lanes = lanes(nodes.len());
-        let lane = |from: usize, to: usize| &lanes[from * nodes.len() + to];
+        let directed_links = directed_links(nodes.len());
+        let directed = |from: usize, to: usize| &directed_links[from * nodes.len() + to];
         let mut datagrams = Vec::new();
         let links: Vec<_> = places
             .into_iter()
@@ -167,14 +156,14 @@ impl Network {
                     to,
                     port: Arc::clone(port),
                     upstreams: Upstream::all(machine(to), machine(from).map(|its| its.address), port.number),
-                    out: Arc::clone(&lane(from, to).0),
-                    back: Arc::clone(&lane(to, from).0),
-                    pair: Arc::clone(&lane(from, to).1),
+                    out: Arc::clone(&directed(from, to).0),
+                    back: Arc::clone(&directed(to, from).0),
+                    pair: Arc::clone(&directed(from, to).1),
                     entrance: Mutex::new(Entrance::Closed(place.reserved)),
                     udp_proxy: Arc::new(UdpProxy::new(
                         to,
                         from,
-                        Real::Port(Arc::clone(port)),
+                        RealSocket::Port(Arc::clone(port)),
                         place.site.clone(),
                         machine(from),
                     )),
@@ -188,8 +177,8 @@ impl Network {
         let core = Arc::new(Core {
             nodes,
             links,
-            lanes,
-            flows: Mutex::new(Flows::default()),
+            directed_links,
+            undeclared: Mutex::new(UndeclaredProxies::default()),
             forwarders: AtomicU64::new(0),
             epoch: Instant::now(),
             clock: Arc::clone(&clock),
@@ -243,10 +232,10 @@ impl Network {
     /// Errors: no such link.
     pub fn set(&self, from: &str, to: &str, policy: LinkPolicy) -> Result<(), NetworkError> {
         let (from, to) = self.ends(from, to)?;
-        let (lane, pair) = self.core.lane(from, to);
+        let (directed, pair) = self.core.directed(from, to);
         // What the old policy has stopped.
         self.core.links_between(from, to).for_each(|link| link.count_ignored());
-        let before = lane.set(policy);
+        let before = directed.set(policy);
         if before == policy {
             return Ok(());
         }
@@ -264,7 +253,7 @@ impl Network {
     /// Errors: no such link.
     pub fn policy(&self, from: &str, to: &str) -> Result<LinkPolicy, NetworkError> {
         let (from, to) = self.ends(from, to)?;
-        Ok(self.core.lane(from, to).0.state().policy)
+        Ok(self.core.directed(from, to).0.state().policy)
     }
 
     /// Counters for data from `from` to `to`.
@@ -273,7 +262,7 @@ impl Network {
     pub fn counters(&self, from: &str, to: &str) -> Result<LinkCounters, NetworkError> {
         let (from, to) = self.ends(from, to)?;
         self.core.links_between(from, to).for_each(|link| link.count_ignored());
-        Ok(self.core.lane(from, to).0.counters.snapshot())
+        Ok(self.core.directed(from, to).0.counters.snapshot())
     }
 
     /// Calls `each` with sender, receiver and transfer for all transfers since the last call. Returns the
@@ -281,10 +270,10 @@ impl Network {
     pub fn take_transfers(&self, mut each: impl FnMut(&str, &str, Transfer)) -> u64 {
         let id = |node: usize| self.core.nodes[node].id.as_str();
         let mut beyond = 0;
-        for (lane, _) in &self.core.lanes {
-            let (transfers, more) = lane.transfers.take();
+        for (directed, _) in &self.core.directed_links {
+            let (transfers, more) = directed.transfers.take();
             beyond += more;
-            transfers.into_iter().for_each(|transfer| each(id(lane.from), id(lane.to), transfer));
+            transfers.into_iter().for_each(|transfer| each(id(directed.from), id(directed.to), transfer));
         }
         beyond
     }
@@ -295,17 +284,17 @@ impl Network {
     pub fn tap(&self, mut each: impl FnMut(&str, &str, Piece)) -> bool {
         let id = |node: usize| self.core.nodes[node].id.as_str();
         let mut is_complete = true;
-        for (lane, _) in &self.core.lanes {
-            let copied = lane.tap.take();
+        for (directed, _) in &self.core.directed_links {
+            let copied = directed.tap.take();
             is_complete &= !copied.is_incomplete;
-            copied.pieces.into_iter().for_each(|piece| each(id(lane.from), id(lane.to), piece));
+            copied.pieces.into_iter().for_each(|piece| each(id(directed.from), id(directed.to), piece));
         }
         is_complete
     }
 
     /// Stops copying until the next [`Self::tap`].
     pub fn untap(&self) {
-        self.core.lanes.iter().for_each(|(lane, _)| lane.tap.stop());
+        self.core.directed_links.iter().for_each(|(directed, _)| directed.tap.stop());
     }
 
     /// Number of open connections between two nodes, in either direction, including held ones.
@@ -313,7 +302,7 @@ impl Network {
     /// Errors: no such link.
     pub fn open_connections(&self, one: &str, other: &str) -> Result<usize, NetworkError> {
         let (one, other) = self.ends(one, other)?;
-        Ok(self.core.lane(one, other).1.connections())
+        Ok(self.core.directed(one, other).1.connections())
     }
 
     /// Reports that `node` is about to be started, or has been: its ports are checked now and often from now
@@ -333,7 +322,7 @@ impl Network {
     /// Errors: no such node.
     pub fn is_open(&self, node: &str) -> Result<bool, NetworkError> {
         let node = self.node(node)?;
-        let Node { sockets: [sockets, _], ports, .. } = &self.core.nodes[node];
+        let LinkedNode { sockets: [sockets, _], ports, .. } = &self.core.nodes[node];
         let (mut sockets, mut ports) = (lock(sockets), ports.iter().map(|port| port.number));
         Ok(ports.any(|port| sockets.listening(port, None).or_else(|| sockets.receiving(port)).is_some()))
     }
@@ -342,7 +331,7 @@ impl Network {
     ///
     /// Errors: no such node.
     pub fn is_serving(&self, node: &str) -> Result<bool, NetworkError> {
-        let Node { sockets: [sockets, _], ports, .. } = &self.core.nodes[self.node(node)?];
+        let LinkedNode { sockets: [sockets, _], ports, .. } = &self.core.nodes[self.node(node)?];
         Ok(ports.first().is_some_and(|port| lock(sockets).listening(port.number, None).is_some()))
     }
 
@@ -381,7 +370,7 @@ impl Network {
     }
 
     /// All problems so far, without duplicates.
-    pub fn troubles(&self) -> Vec<Trouble> {
+    pub fn troubles(&self) -> Vec<LinkProblem> {
         lock(&self.core.troubles).iter().cloned().collect()
     }
 
@@ -435,13 +424,13 @@ impl Drop for Network {
     }
 }
 
-/// One lane per ordered pair of `nodes`, indexed by `from * nodes + to`, with the pair it belongs to.
-fn lanes(nodes: usize) -> Vec<(Arc<Lane>, Arc<NodePair>)> {
+/// One directed link per ordered pair of `nodes`, indexed by `from * nodes + to`, with the pair it belongs to.
+fn directed_links(nodes: usize) -> Vec<(Arc<DirectedLink>, Arc<NodePair>)> {
     let pairs: Vec<_> = (0..nodes * nodes).map(|_| Arc::new(NodePair::default())).collect();
     let pair = |from: usize, to: usize| Arc::clone(&pairs[from.min(to) * nodes + from.max(to)]);
     (0..nodes * nodes)
         .map(|at| (at / nodes, at % nodes))
-        .map(|(from, to)| (Arc::new(Lane::new(from, to)), pair(from, to)))
+        .map(|(from, to)| (Arc::new(DirectedLink::new(from, to)), pair(from, to)))
         .collect()
 }
 

@@ -62,7 +62,7 @@ struct Seen {
     recent: Vec<(usize, Piece)>,
     rows: Rows,
     /// The first message on each link with a write, for the writes that are followed, by their hash.
-    followed: HashMap<u64, Vec<Passage>>,
+    followed: HashMap<u64, Vec<FirstMessage>>,
     /// Whether data was skipped.
     has_gaps: bool,
     /// Whether data was compressed, encrypted or binary.
@@ -73,7 +73,7 @@ struct Seen {
 
 /// The first message from one node to another with a certain write.
 #[derive(Clone, Debug)]
-pub struct Passage {
+pub struct FirstMessage {
     /// The sender.
     pub from: Arc<str>,
     /// The receiver.
@@ -144,7 +144,7 @@ impl TrafficLog {
     }
 
     /// The first message on each link with a value that is followed, in order of time. Ends following it.
-    pub fn passages(&self, value: &Value) -> Vec<Passage> {
+    pub fn passages(&self, value: &Value) -> Vec<FirstMessage> {
         self.lock().followed.remove(&Written::hash_of(value)).unwrap_or_default()
     }
 
@@ -262,7 +262,7 @@ impl Seen {
             if let Some(passages) = self.followed.get_mut(&one.hash)
                 && !passages.iter().any(|passage| passage.from == from && passage.to == to)
             {
-                passages.push(Passage { from: Arc::clone(&from), to: Arc::clone(&to), at: piece.at });
+                passages.push(FirstMessage { from: Arc::clone(&from), to: Arc::clone(&to), at: piece.at });
             }
             let times = self.links[link].recorded.entry((one.hash, one.asked.is_some())).or_default();
             if *times < if one.asked.is_some() { MAX_ANSWERS } else { MAX_REPEATS } {

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, socket};
 
-use super::{End, Listening, proc};
+use super::{ConnectionEnd, Listening, proc};
 use crate::machine::{Machine, Namespace};
 
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
@@ -46,7 +46,7 @@ struct SocketEntry {
     state: u8,
     /// The accept queue of this listener is full.
     full: bool,
-    end: End,
+    end: ConnectionEnd,
 }
 
 impl Sockets {
@@ -74,7 +74,7 @@ impl Sockets {
     /// All TCP listeners and all UDP sockets of a machine. `None` without a machine.
     pub fn all(&mut self) -> Option<[Vec<SocketAddr>; 2]> {
         self.own?;
-        let local = |ends: Vec<End>| ends.into_iter().map(|end| end.local).collect();
+        let local = |ends: Vec<ConnectionEnd>| ends.into_iter().map(|end| end.local).collect();
         let listeners = self.list(libc::IPPROTO_TCP, 1 << TCP_LISTEN).map(local);
         let datagrams = self.list(libc::IPPROTO_UDP, u32::MAX).map(local);
         let listeners = listeners.or_else(|_| self.network.run(proc::listeners)).ok()?;
@@ -118,7 +118,7 @@ impl Sockets {
     }
 
     /// All ends of live TCP connections. Errors: neither sock_diag nor /proc works.
-    pub fn ends(&mut self) -> io::Result<Vec<End>> {
+    pub fn ends(&mut self) -> io::Result<Vec<ConnectionEnd>> {
         self.list(libc::IPPROTO_TCP, LIVE).or_else(|_| self.network.run(proc::ends))
     }
 
@@ -141,7 +141,7 @@ impl Sockets {
     }
 
     /// All sockets in one of `states`, a set of bits.
-    fn list(&mut self, protocol: i32, states: u32) -> io::Result<Vec<End>> {
+    fn list(&mut self, protocol: i32, states: u32) -> io::Result<Vec<ConnectionEnd>> {
         let (mut ends, mut answer) = (Vec::new(), vec![0; 32 * 1024]);
         for (family, any) in [(AddressFamily::Inet, ANY), (AddressFamily::Inet6, ANY_V6)] {
             self.ask((family, protocol), any, any, states, NLM_F_DUMP)?;
@@ -259,7 +259,7 @@ fn parse(entry: &[u8]) -> Option<SocketEntry> {
         };
         Some(SocketAddr::new(ip, u16::from_be_bytes([entry[port], entry[port + 1]])))
     };
-    let end = End { local: address(8, 4)?, remote: address(24, 6)?, inode: word(entry, 68)? };
+    let end = ConnectionEnd { local: address(8, 4)?, remote: address(24, 6)?, inode: word(entry, 68)? };
     // For a listener, these fields are the length of the accept queue and its limit.
     let full = entry[1] == TCP_LISTEN && word(entry, 60)? > word(entry, 64)?;
     Some(SocketEntry { state: entry[1], full, end })
@@ -339,7 +339,7 @@ mod tests {
         let opener = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let (accepted, _) = listener.accept().unwrap();
         let (local, remote) = (opener.local_addr().unwrap(), opener.peer_addr().unwrap());
-        let expected = End { local, remote, inode: inode(&opener) };
+        let expected = ConnectionEnd { local, remote, inode: inode(&opener) };
         assert!(sockets.ends().unwrap().contains(&expected));
         assert!(proc::ends().unwrap().contains(&expected));
         drop(accepted);

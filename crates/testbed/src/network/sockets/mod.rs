@@ -28,7 +28,7 @@ pub(super) struct Listening {
 /// One end of a TCP connection.
 #[cfg(target_os = "linux")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct End {
+pub(super) struct ConnectionEnd {
     pub local: std::net::SocketAddr,
     pub remote: std::net::SocketAddr,
     /// Inode of the descriptor that holds it; 0: none.

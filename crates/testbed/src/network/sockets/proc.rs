@@ -4,15 +4,15 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use super::{End, Listening};
+use super::{ConnectionEnd, Listening};
 
 const TIME_WAIT: u8 = 6;
 const CLOSE: u8 = 7;
 const LISTEN: u8 = 10;
 
-struct Line {
+struct SocketRow {
     state: u8,
-    end: End,
+    end: ConnectionEnd,
 }
 
 pub(super) fn listening(port: u16, own: Option<Ipv4Addr>) -> Option<Listening> {
@@ -49,8 +49,8 @@ pub(super) fn at_port(
     listening
 }
 
-pub(super) fn ends() -> io::Result<Vec<End>> {
-    let live = |line: &Line| ![TIME_WAIT, CLOSE, LISTEN].contains(&line.state);
+pub(super) fn ends() -> io::Result<Vec<ConnectionEnd>> {
+    let live = |line: &SocketRow| ![TIME_WAIT, CLOSE, LISTEN].contains(&line.state);
     Ok(lines("tcp")?.into_iter().filter(live).map(|line| line.end).collect())
 }
 
@@ -65,7 +65,7 @@ pub(super) fn datagrams() -> io::Result<Vec<SocketAddr>> {
     Ok(lines("udp")?.into_iter().map(|line| line.end.local).collect())
 }
 
-fn lines(protocol: &str) -> io::Result<Vec<Line>> {
+fn lines(protocol: &str) -> io::Result<Vec<SocketRow>> {
     let mut text = std::fs::read_to_string(format!("/proc/thread-self/net/{protocol}"))?;
     // Absent if IPv6 is disabled.
     text.push_str(&std::fs::read_to_string(format!("/proc/thread-self/net/{protocol}6")).unwrap_or_default());
@@ -73,13 +73,13 @@ fn lines(protocol: &str) -> io::Result<Vec<Line>> {
 }
 
 /// `None` for the heading.
-fn parse(line: &str) -> Option<Line> {
+fn parse(line: &str) -> Option<SocketRow> {
     let mut fields = line.split_ascii_whitespace();
     let local = address(fields.nth(1)?)?;
     let remote = address(fields.next()?)?;
     let state = u8::from_str_radix(fields.next()?, 16).ok()?;
     let inode = fields.nth(5)?.parse().ok()?;
-    Some(Line { state, end: End { local, remote, inode } })
+    Some(SocketRow { state, end: ConnectionEnd { local, remote, inode } })
 }
 
 /// The address is in words of native byte order, the port is a plain number.

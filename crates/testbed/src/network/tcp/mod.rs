@@ -1,5 +1,10 @@
-//! Lifecycle of a connection over a link: held while the link is cut, then dialled, relayed, and closed the
+//! Lifecycle of a connection over a link: held while the link is cut, then dialled, forwarded, and closed the
 //! way its ends closed it.
+
+pub(super) mod dial;
+mod direction;
+pub(super) mod drop_syn;
+mod established;
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -8,12 +13,12 @@ use std::task::Poll;
 
 use tokio::net::TcpStream;
 
+use self::dial::{Dialled, Turn, dial};
+use self::direction::{ConnectionInfo, Direction};
+use self::established::{Ending, Established, reset_on_close};
 use super::core::{Core, Link};
-use super::counters::add;
-use super::dial::{Dialled, Turn, dial};
-use super::lane::{Kind, Supervised};
-use super::pipe::{ConnectionInfo, Pipe};
-use super::relay::{Ending, Relay, reset_on_close};
+use super::link::counters::add;
+use super::link::{Supervised, TaskKind};
 
 /// A connection that a link has just accepted.
 pub(super) struct Accepted {
@@ -33,14 +38,14 @@ impl Accepted {
         let unique = number * 2 + u64::from(link.from < link.to);
         let pair = Arc::clone(&link.pair);
         let info = ConnectionInfo { core, opener: link.from, number };
-        Supervised::new(pair, Kind::Connection, unique, run(link, self, info))
+        Supervised::new(pair, TaskKind::Connection, unique, run(link, self, info))
     }
 }
 
 async fn run(link: Arc<Link>, accepted: Accepted, info: ConnectionInfo) {
     let core = &info.core;
     let Accepted { mut near, mut turn } = accepted;
-    let (mut up, mut down) = (Pipe::new(&link.out), Pipe::new(&link.back));
+    let (mut up, mut down) = (Direction::new(&link.out), Direction::new(&link.back));
     let (far, failure) = loop {
         if admission(&mut up, &mut down, &mut near, &info).await {
             return reset_by_policy(&link, &[&near]);
@@ -61,22 +66,27 @@ async fn run(link: Arc<Link>, accepted: Accepted, info: ConnectionInfo) {
     if let Some(failure) = failure {
         down.source_gone(failure, &info);
     }
-    let mut relay = Relay { near, far, up, down };
+    let mut established = Established { near, far, up, down };
     // Data sent before the next connection was opened must arrive before it. An error is seen again on the next write.
-    let _ = relay.far.writable().await;
+    let _ = established.far.writable().await;
     let mut turn = Some(turn);
     let ending = poll_fn(|cx| {
-        let polled = relay.poll(cx, &info);
+        let polled = established.poll(cx, &info);
         turn.take();
         polled
     });
     if ending.await == Ending::Policy {
-        reset_by_policy(&link, &[&relay.near, &relay.far]);
+        reset_by_policy(&link, &[&established.near, &established.far]);
     }
 }
 
 /// Waits until neither direction is cut: a TCP handshake needs both. Returns whether the policy resets the connection.
-async fn admission(up: &mut Pipe, down: &mut Pipe, near: &mut TcpStream, info: &ConnectionInfo) -> bool {
+async fn admission(
+    up: &mut Direction,
+    down: &mut Direction,
+    near: &mut TcpStream,
+    info: &ConnectionInfo,
+) -> bool {
     poll_fn(|cx| {
         if up.refresh() | down.refresh() {
             return Poll::Ready(true);
@@ -94,9 +104,9 @@ fn reset_by_policy(link: &Link, ends: &[&TcpStream]) {
     for end in ends {
         reset_on_close(end);
     }
-    for lane in [&link.out, &link.back] {
-        if lane.state().policy.reset {
-            add(&lane.counters.reset_connections, 1);
+    for directed in [&link.out, &link.back] {
+        if directed.state().policy.reset {
+            add(&directed.counters.reset_connections, 1);
         }
     }
 }

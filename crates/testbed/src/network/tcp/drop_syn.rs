@@ -8,25 +8,25 @@ use socket2::SockRef;
 
 /// Ignores requests from now on.
 #[cfg(target_os = "linux")]
-pub(super) fn begin(listener: &SockRef<'_>) -> io::Result<()> {
+pub(in crate::network) fn begin(listener: &SockRef<'_>) -> io::Result<()> {
     // Accepted sockets inherit the filter, but the handshake never completes, so none is accepted.
     listener.attach_filter(&[DROP_ALL])
 }
 
 /// Answers requests again.
 #[cfg(target_os = "linux")]
-pub(super) fn end(listener: &SockRef<'_>) -> io::Result<()> {
+pub(in crate::network) fn end(listener: &SockRef<'_>) -> io::Result<()> {
     listener.detach_filter()
 }
 
 /// A packet filter that lets nothing pass.
 #[cfg(target_os = "linux")]
-pub(super) const DROP_ALL: socket2::SockFilter =
+pub(in crate::network) const DROP_ALL: socket2::SockFilter =
     socket2::SockFilter::new((libc::BPF_RET | libc::BPF_K) as u16, 0, 0, 0);
 
 /// The number of requests ignored so far, repeated ones included. It wraps around.
 #[cfg(target_os = "linux")]
-pub(super) fn ignored(listener: &SockRef<'_>) -> u32 {
+pub(in crate::network) fn ignored(listener: &SockRef<'_>) -> u32 {
     use std::os::fd::AsRawFd as _;
     /// Index of the dropped packets in the answer, of `linux/sock_diag.h`.
     const SK_MEMINFO_DROPS: usize = 8;
@@ -59,4 +59,4 @@ mod unsupported {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) use unsupported::{begin, end, ignored};
+pub(in crate::network) use unsupported::{begin, end, ignored};

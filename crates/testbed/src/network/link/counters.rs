@@ -13,7 +13,7 @@ macro_rules! counters {
         }
 
         #[derive(Debug, Default)]
-        pub(super) struct Counters {
+        pub(in crate::network) struct Counters {
             $(pub $name: AtomicU64,)+
         }
 
@@ -70,10 +70,10 @@ counters! {
     discarded_datagrams,
 }
 
-pub(super) fn add(counter: &AtomicU64, amount: usize) {
+pub(in crate::network) fn add(counter: &AtomicU64, amount: usize) {
     counter.fetch_add(amount as u64, Relaxed);
 }
 
-pub(super) fn subtract(counter: &AtomicU64, amount: usize) {
+pub(in crate::network) fn subtract(counter: &AtomicU64, amount: usize) {
     counter.fetch_sub(amount as u64, Relaxed);
 }

@@ -1,5 +1,10 @@
 //! State of a directed link, shared by all connections and forwarders that use it.
 
+pub(super) mod counters;
+pub(super) mod policy;
+pub(super) mod tap;
+pub(super) mod transfers;
+
 use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -7,17 +12,17 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-use super::counters::Counters;
+use self::counters::Counters;
+use self::policy::LinkPolicy;
+use self::tap::Tap;
+use self::transfers::{Transfer, Transfers};
 use super::lock;
-use super::policy::LinkPolicy;
-use super::tap::Tap;
-use super::transfers::{Transfer, Transfers};
 
 /// How far a late sender may catch up with its rate, so that timer latency does not lower the throughput.
 const CATCH_UP: Duration = Duration::from_millis(20);
 
 /// A direction of byte flow between two nodes.
-pub(super) struct Lane {
+pub(super) struct DirectedLink {
     pub from: usize,
     pub to: usize,
     pub counters: Counters,
@@ -25,23 +30,23 @@ pub(super) struct Lane {
     pub tap: Tap,
     /// Incremented on every change, so that a connection can detect changes with a single load.
     generation: AtomicU64,
-    state: Mutex<State>,
+    state: Mutex<PolicyState>,
     /// Memory used by the queues of all connections, bytes.
     pub queued: AtomicUsize,
     /// When the next throttled byte may leave.
     free_at: Mutex<Option<Instant>>,
 }
 
-/// The part of a lane that connections copy when the generation has changed.
+/// The part of a directed link that connections copy when the generation has changed.
 #[derive(Clone, Copy, Default)]
-pub(super) struct State {
+pub(super) struct PolicyState {
     pub generation: u64,
     pub policy: LinkPolicy,
     /// Number of resets begun. A connection must see a reset even if it was lifted in the meantime.
     pub resets: u64,
 }
 
-impl Lane {
+impl DirectedLink {
     pub fn new(from: usize, to: usize) -> Self {
         Self {
             from,
@@ -50,7 +55,7 @@ impl Lane {
             transfers: Transfers::default(),
             tap: Tap::default(),
             generation: AtomicU64::new(0),
-            state: Mutex::new(State::default()),
+            state: Mutex::new(PolicyState::default()),
             queued: AtomicUsize::new(0),
             free_at: Mutex::new(None),
         }
@@ -60,13 +65,19 @@ impl Lane {
         self.generation.load(Ordering::Acquire)
     }
 
-    pub fn state(&self) -> State {
+    pub fn state(&self) -> PolicyState {
         *lock(&self.state)
     }
 
     /// Records the outcome of a piece of data that was `received`.
-    pub fn record_transfer(&self, kind: Kind, received: Instant, handed_on: Option<Instant>, bytes: usize) {
-        self.transfers.push(Transfer { received, handed_on, bytes, datagram: kind == Kind::Forwarder });
+    pub fn record_transfer(
+        &self,
+        kind: TaskKind,
+        received: Instant,
+        handed_on: Option<Instant>,
+        bytes: usize,
+    ) {
+        self.transfers.push(Transfer { received, handed_on, bytes, datagram: kind == TaskKind::Forwarder });
     }
 
     /// Sets the policy and returns the previous one.
@@ -99,12 +110,12 @@ impl Lane {
 /// The tasks that run between two nodes. A policy change in either direction affects all of them.
 #[derive(Default)]
 pub(super) struct NodePair {
-    running: Mutex<HashMap<(Kind, u64), Arc<Gate>>>,
+    running: Mutex<HashMap<(TaskKind, u64), Arc<PollLock>>>,
 }
 
 /// What a task carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Kind {
+pub(super) enum TaskKind {
     Connection,
     /// Forwards datagrams from one node to one socket of the other.
     Forwarder,
@@ -112,7 +123,7 @@ pub(super) enum Kind {
 
 /// Locked while a task is polled, so that a policy change can wait until no task acts on the old policy.
 #[derive(Default)]
-struct Gate(Mutex<Option<Waker>>);
+struct PollLock(Mutex<Option<Waker>>);
 
 impl NodePair {
     /// Returns when no task acts on an older policy any more.
@@ -127,23 +138,23 @@ impl NodePair {
 
     /// Number of open connections.
     pub fn connections(&self) -> usize {
-        lock(&self.running).keys().filter(|(kind, _)| *kind == Kind::Connection).count()
+        lock(&self.running).keys().filter(|(kind, _)| *kind == TaskKind::Connection).count()
     }
 }
 
 /// A task registered with its pair.
 pub(super) struct Supervised<F> {
     task: Pin<Box<F>>,
-    gate: Arc<Gate>,
+    gate: Arc<PollLock>,
     pair: Arc<NodePair>,
-    key: (Kind, u64),
+    key: (TaskKind, u64),
 }
 
 impl<F: Future<Output = ()>> Supervised<F> {
     /// `number` is unique within the pair and kind. Registers before `task` first reads a policy, so no
     /// change is missed.
-    pub fn new(pair: Arc<NodePair>, kind: Kind, number: u64, task: F) -> Self {
-        let gate = Arc::new(Gate::default());
+    pub fn new(pair: Arc<NodePair>, kind: TaskKind, number: u64, task: F) -> Self {
+        let gate = Arc::new(PollLock::default());
         lock(&pair.running).insert((kind, number), Arc::clone(&gate));
         Self { task: Box::pin(task), gate, pair, key: (kind, number) }
     }
@@ -176,25 +187,25 @@ mod tests {
 
     #[test]
     fn turns_keep_the_rate_and_catch_up_only_a_little() {
-        let lane = Lane::new(0, 1);
+        let directed = DirectedLink::new(0, 1);
         let start = Instant::now();
         let ms = Duration::from_millis;
-        assert_eq!(lane.reserve(100, 1000, start), start);
-        assert_eq!(lane.reserve(100, 1000, start), start + ms(100));
-        assert_eq!(lane.reserve(100, 1000, start), start + ms(200));
+        assert_eq!(directed.reserve(100, 1000, start), start);
+        assert_eq!(directed.reserve(100, 1000, start), start + ms(100));
+        assert_eq!(directed.reserve(100, 1000, start), start + ms(200));
         // 7 ms late: the turn counts from its due time.
-        assert_eq!(lane.reserve(100, 1000, start + ms(307)), start + ms(300));
+        assert_eq!(directed.reserve(100, 1000, start + ms(307)), start + ms(300));
         // A second of idle time does not allow a burst of a second's worth of data.
-        assert_eq!(lane.reserve(100, 1000, start + ms(1400)), start + ms(1380));
+        assert_eq!(directed.reserve(100, 1000, start + ms(1400)), start + ms(1380));
     }
 
     #[test]
     fn a_reset_that_was_lifted_again_is_remembered() {
-        let lane = Lane::new(0, 1);
-        let before = lane.state();
-        lane.set(LinkPolicy { reset: true, ..LinkPolicy::default() });
-        lane.set(LinkPolicy::default());
-        let after = lane.state();
+        let directed = DirectedLink::new(0, 1);
+        let before = directed.state();
+        directed.set(LinkPolicy { reset: true, ..LinkPolicy::default() });
+        directed.set(LinkPolicy::default());
+        let after = directed.state();
         assert_eq!((before.resets, after.resets), (0, 1));
         assert_eq!(after.policy, LinkPolicy::default());
         assert_ne!(before.generation, after.generation);
@@ -202,10 +213,10 @@ mod tests {
 
     #[test]
     fn setting_the_same_policy_changes_nothing() {
-        let lane = Lane::new(0, 1);
-        lane.set(LinkPolicy { rate: Some(5), ..LinkPolicy::default() });
-        let generation = lane.generation();
-        lane.set(LinkPolicy { rate: Some(5), ..LinkPolicy::default() });
-        assert_eq!(lane.generation(), generation);
+        let directed = DirectedLink::new(0, 1);
+        directed.set(LinkPolicy { rate: Some(5), ..LinkPolicy::default() });
+        let generation = directed.generation();
+        directed.set(LinkPolicy { rate: Some(5), ..LinkPolicy::default() });
+        assert_eq!(directed.generation(), generation);
     }
 }

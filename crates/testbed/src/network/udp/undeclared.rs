@@ -9,25 +9,25 @@ use std::time::Duration;
 
 use tokio::task::AbortHandle;
 
-use super::core::Core;
-use super::error::Trouble;
 use super::forwarder;
-use super::lock;
-use super::udp_proxy::{self, Real, UdpProxy};
+use super::{RealSocket, UdpProxy};
 use crate::machine::Site;
+use crate::network::core::Core;
+use crate::network::error::LinkProblem;
+use crate::network::lock;
 
-/// Maximum number of flows; the one idle for longest is closed to make room. Each needs a file descriptor.
+/// Maximum number of proxies; the one idle for longest is closed to make room. Each needs a file descriptor.
 const MOST: usize = 512;
-/// Idle flows are closed after this time, the minimum that RFC 4787 (REQ-5) requires of NATs.
+/// Idle proxies are closed after this time, the minimum that RFC 4787 (REQ-5) requires of NATs.
 const IDLE: Duration = Duration::from_secs(120);
 
 /// Owner, viewer, real address of the socket, and whether the viewer sees it on loopback.
 type Key = (usize, usize, SocketAddr, bool);
 
 #[derive(Default)]
-pub(super) struct Flows {
+pub(in crate::network) struct UndeclaredProxies {
     open: HashMap<Key, (Arc<UdpProxy>, AbortHandle)>,
-    /// Number of flows so far: flows with the same number draw the same fates.
+    /// Number of proxies so far: those with the same number draw the same faults.
     begun: u64,
 }
 
@@ -55,14 +55,15 @@ impl Core {
             return Ok(Arc::clone(&link.udp_proxy));
         }
         let key = (owner, viewer, real, on_loopback);
-        let mut flows = lock(&self.flows);
-        if let Some((udp_proxy, _)) = flows.open.get(&key) {
+        let mut undeclared = lock(&self.undeclared);
+        if let Some((udp_proxy, _)) = undeclared.open.get(&key) {
             return Ok(Arc::clone(udp_proxy));
         }
-        if flows.open.len() >= MOST {
-            let silent = flows.open.iter().min_by_key(|(_, (udp_proxy, _))| udp_proxy.used_ms.load(Relaxed));
+        if undeclared.open.len() >= MOST {
+            let silent =
+                undeclared.open.iter().min_by_key(|(_, (udp_proxy, _))| udp_proxy.used_ms.load(Relaxed));
             if let Some(key) = silent.map(|(key, _)| *key) {
-                flows.end(&key);
+                undeclared.end(&key);
             }
         }
         // At the owner's address as the viewer knows it, so that the viewer recognises it.
@@ -79,36 +80,37 @@ impl Core {
                 SocketAddr::new(ip, 0).into()
             }
         };
-        let udp_proxy = Arc::new(UdpProxy::new(owner, viewer, Real::Socket(real), site.clone(), machine));
+        let udp_proxy =
+            Arc::new(UdpProxy::new(owner, viewer, RealSocket::Socket(real), site.clone(), machine));
         udp_proxy.open(|| {
-            udp_proxy::bound(&site).or_else(|_| {
+            super::bound(&site).or_else(|_| {
                 site.address.set_port(0);
-                udp_proxy::bound(&site)
+                super::bound(&site)
             })
         })?;
         udp_proxy.touch(self.now_ms());
-        let number = flows.begun;
-        flows.begun += 1;
+        let number = undeclared.begun;
+        undeclared.begun += 1;
         let task = forwarder::serve(self, &udp_proxy, &format!("flow {number}"));
-        flows.open.insert(key, (Arc::clone(&udp_proxy), task));
+        undeclared.open.insert(key, (Arc::clone(&udp_proxy), task));
         Ok(udp_proxy)
     }
 
-    /// Closes flows that have been idle for [`IDLE`].
+    /// Closes proxies that have been idle for [`IDLE`].
     pub fn sweep_flows(&self) {
         let before_ms = self.now_ms().saturating_sub(IDLE.as_millis() as u64);
-        let mut flows = lock(&self.flows);
+        let mut undeclared = lock(&self.undeclared);
         let silent =
-            flows.open.iter().filter(|(_, (udp_proxy, _))| udp_proxy.used_ms.load(Relaxed) < before_ms);
+            undeclared.open.iter().filter(|(_, (udp_proxy, _))| udp_proxy.used_ms.load(Relaxed) < before_ms);
         for key in silent.map(|(key, _)| *key).collect::<Vec<_>>() {
-            flows.end(&key);
+            undeclared.end(&key);
         }
     }
 
     pub fn end_flows(&self) {
-        let mut flows = lock(&self.flows);
-        for key in flows.open.keys().copied().collect::<Vec<_>>() {
-            flows.end(&key);
+        let mut undeclared = lock(&self.undeclared);
+        for key in undeclared.open.keys().copied().collect::<Vec<_>>() {
+            undeclared.end(&key);
         }
     }
 
@@ -119,12 +121,12 @@ impl Core {
             [io::ErrorKind::WouldBlock, io::ErrorKind::ConnectionRefused, io::ErrorKind::NotConnected];
         if !usual.contains(&error.kind()) {
             let (from, to) = (self.nodes[from].id.clone(), self.nodes[to].id.clone());
-            self.trouble(Trouble::CannotSend { from, to, error: error.to_string() });
+            self.trouble(LinkProblem::CannotSend { from, to, error: error.to_string() });
         }
     }
 }
 
-impl Flows {
+impl UndeclaredProxies {
     fn end(&mut self, key: &Key) {
         if let Some((udp_proxy, task)) = self.open.remove(key) {
             udp_proxy.close();

@@ -1,6 +1,6 @@
-//! Forwards datagrams from one node to one socket of another, under their lane's policy.
+//! Forwards datagrams from one node to one socket of another, under their directed link's policy.
 //!
-//! Without a policy a datagram is forwarded immediately. Otherwise its fate is drawn on receipt and it waits
+//! Without a policy a datagram is forwarded immediately. Otherwise its faults are drawn on receipt and it waits
 //! in a queue ordered by due time, so datagrams can overtake each other.
 
 use std::collections::{BinaryHeap, HashMap};
@@ -14,13 +14,13 @@ use std::time::{Duration, Instant};
 use tokio::io::ReadBuf;
 use tokio::task::AbortHandle;
 
-use super::buffer;
-use super::core::Core;
-use super::counters::add;
-use super::fate::{Fates, Waiting};
-use super::lane::{Kind, Lane, State, Supervised};
-use super::policy::LinkPolicy;
-use super::udp_proxy::UdpProxy;
+use super::UdpProxy;
+use super::draws::{Draws, Waiting};
+use crate::network::buffer;
+use crate::network::core::Core;
+use crate::network::link::counters::add;
+use crate::network::link::policy::LinkPolicy;
+use crate::network::link::{DirectedLink, PolicyState, Supervised, TaskKind};
 
 /// Maximum bytes in transit, as for a link. Under a rate the queue is that of a small router; the excess is lost.
 const UNDER_WAY: usize = 16 * 1024 * 1024;
@@ -30,17 +30,17 @@ const COST: usize = 128;
 /// Cached senders, to avoid a lookup per datagram.
 const REMEMBERED: usize = 256;
 
-/// Starts the task that forwards what is sent to `udp_proxy`. Forwarders with the same `name`, lane and seed draw
-/// the same fates. Must be called within the network's runtime.
-pub(super) fn serve(core: &Arc<Core>, udp_proxy: &Arc<UdpProxy>, name: &str) -> AbortHandle {
-    let (lane, pair) = core.lane(udp_proxy.viewer, udp_proxy.owner);
+/// Starts the task that forwards what is sent to `udp_proxy`. Forwarders with the same `name`, directed link and seed draw
+/// the same faults. Must be called within the network's runtime.
+pub(in crate::network) fn serve(core: &Arc<Core>, udp_proxy: &Arc<UdpProxy>, name: &str) -> AbortHandle {
+    let (directed, pair) = core.directed(udp_proxy.viewer, udp_proxy.owner);
     let number = core.forwarders.fetch_add(1, Relaxed);
     let mut forwarder = Forwarder {
-        fates: Fates::new(core.seed, &format!("datagrams {}>{} {name}", lane.from, lane.to)),
-        state: lane.state(),
+        draws: Draws::new(core.seed, &format!("datagrams {}>{} {name}", directed.from, directed.to)),
+        state: directed.state(),
         core: Arc::clone(core),
         udp_proxy: Arc::clone(udp_proxy),
-        lane: Arc::clone(lane),
+        directed: Arc::clone(directed),
         queue: BinaryHeap::new(),
         held_back: Vec::new(),
         queued: 0,
@@ -50,15 +50,15 @@ pub(super) fn serve(core: &Arc<Core>, udp_proxy: &Arc<UdpProxy>, name: &str) -> 
         armed: None,
     };
     let task = poll_fn(move |cx| forwarder.poll(cx));
-    core.handle.spawn(Supervised::new(Arc::clone(pair), Kind::Forwarder, number, task)).abort_handle()
+    core.handle.spawn(Supervised::new(Arc::clone(pair), TaskKind::Forwarder, number, task)).abort_handle()
 }
 
 struct Forwarder {
     core: Arc<Core>,
     udp_proxy: Arc<UdpProxy>,
-    lane: Arc<Lane>,
-    state: State,
-    fates: Fates,
+    directed: Arc<DirectedLink>,
+    state: PolicyState,
+    draws: Draws,
     queue: BinaryHeap<Waiting>,
     /// Datagrams that are due but held back until later ones have overtaken them or their time is up.
     held_back: Vec<(Instant, Waiting)>,
@@ -95,14 +95,14 @@ impl Forwarder {
 
     /// Applies a changed policy.
     fn refresh(&mut self) {
-        if self.lane.generation() == self.state.generation {
+        if self.directed.generation() == self.state.generation {
             return;
         }
-        let before = std::mem::replace(&mut self.state, self.lane.state()).policy;
+        let before = std::mem::replace(&mut self.state, self.directed.state()).policy;
         let policy = self.state.policy;
         if policy.cut && !before.cut {
             // Datagrams in transit are lost when the link is cut.
-            add(&self.lane.counters.cut_datagrams, self.queue.len() + self.held_back.len());
+            add(&self.directed.counters.cut_datagrams, self.queue.len() + self.held_back.len());
             self.drop_queued();
             return;
         }
@@ -128,7 +128,7 @@ impl Forwarder {
 
     /// When the rate allows a datagram that is ready `now` to leave.
     fn departure(&self, length: usize, now: Instant, policy: LinkPolicy) -> Instant {
-        policy.rate.map_or(now, |rate| self.lane.reserve(length.max(1), rate, now))
+        policy.rate.map_or(now, |rate| self.directed.reserve(length.max(1), rate, now))
     }
 
     fn receive(&mut self, bytes: &mut [u8], from: SocketAddr) {
@@ -136,16 +136,16 @@ impl Forwarder {
         self.record_activity(&self.udp_proxy);
         let policy = self.state.policy;
         if policy.is_plain() && self.queue.is_empty() && self.held_back.is_empty() {
-            self.lane.tap.push_datagram(bytes, false);
+            self.directed.tap.push_datagram(bytes, false);
             return self.forward(bytes, from, self.received, Instant::now());
         }
-        let counters = &self.lane.counters;
-        let fate = self.fates.draw(&policy);
+        let counters = &self.directed.counters;
+        let draw = self.draws.draw(&policy);
         if policy.cut {
             add(&counters.cut_datagrams, 1);
             return self.lose(bytes);
         }
-        if fate.dropped {
+        if draw.dropped {
             add(&counters.dropped_datagrams, 1);
             return self.lose(bytes);
         }
@@ -154,23 +154,23 @@ impl Forwarder {
             add(&counters.overflowed_datagrams, 1);
             return self.lose(bytes);
         }
-        self.lane.tap.push_datagram(bytes, false);
-        if let Some(flips) = fate.corrupted.filter(|_| !bytes.is_empty()) {
+        self.directed.tap.push_datagram(bytes, false);
+        if let Some(flips) = draw.corrupted.filter(|_| !bytes.is_empty()) {
             flips.apply(bytes);
             add(&counters.corrupted_datagrams, 1);
         }
         let received = Instant::now();
-        if let Some(jitter) = fate.duplicated {
+        if let Some(jitter) = draw.duplicated {
             add(&counters.duplicated_datagrams, 1);
             // The copy is never held back: otherwise the original could not be overtaken.
             self.enqueue(bytes, from, received, jitter, 0);
         }
-        self.enqueue(bytes, from, received, fate.jitter, fate.overtaken_by);
+        self.enqueue(bytes, from, received, draw.jitter, draw.overtaken_by);
     }
 
     fn lose(&self, bytes: &[u8]) {
-        self.lane.tap.push_datagram(bytes, true);
-        self.lane.record_transfer(Kind::Forwarder, Instant::now(), None, bytes.len());
+        self.directed.tap.push_datagram(bytes, true);
+        self.directed.record_transfer(TaskKind::Forwarder, Instant::now(), None, bytes.len());
     }
 
     fn enqueue(
@@ -184,10 +184,10 @@ impl Forwarder {
         let policy = self.state.policy;
         let leaves = self.departure(bytes.len(), received, policy);
         if leaves > received {
-            add(&self.lane.counters.throttled_datagrams, 1);
+            add(&self.directed.counters.throttled_datagrams, 1);
         }
         if policy.has_delay() {
-            add(&self.lane.counters.delayed_datagrams, 1);
+            add(&self.directed.counters.delayed_datagrams, 1);
         }
         let (number, due) = (self.received, policy.arrival(leaves, jitter));
         self.queued += bytes.len() + COST;
@@ -234,7 +234,7 @@ impl Forwarder {
         self.queued -= datagram.bytes.len() + COST;
         if datagram.due > datagram.leaves {
             let added = u64::try_from(datagram.received.elapsed().as_nanos()).unwrap_or(u64::MAX);
-            self.lane.counters.max_delay_added_ns.fetch_max(added, Relaxed);
+            self.directed.counters.max_delay_added_ns.fetch_max(added, Relaxed);
         }
         self.forward(&datagram.bytes, datagram.from, datagram.number, datagram.received);
     }
@@ -252,8 +252,13 @@ impl Forwarder {
             }
             sender.send(bytes, to).unwrap_or_else(|| sender.send_posthumously(bytes, to))
         });
-        self.lane.record_transfer(Kind::Forwarder, received, sent.is_ok().then(Instant::now), bytes.len());
-        let counters = &self.lane.counters;
+        self.directed.record_transfer(
+            TaskKind::Forwarder,
+            received,
+            sent.is_ok().then(Instant::now),
+            bytes.len(),
+        );
+        let counters = &self.directed.counters;
         match sent {
             Ok(_) => {
                 add(&counters.datagrams, 1);
@@ -265,12 +270,12 @@ impl Forwarder {
             }
             Err(error) => {
                 add(&counters.discarded_datagrams, 1);
-                self.core.report_send_error(self.lane.from, self.lane.to, &error);
+                self.core.report_send_error(self.directed.from, self.directed.to, &error);
             }
         }
     }
 
-    /// Records activity of flows: those expire when idle, declared ports do not.
+    /// Records activity of undeclared sockets: their proxies expire when idle, declared ports do not.
     fn record_activity(&self, udp_proxy: &UdpProxy) {
         if udp_proxy.port().is_none() {
             udp_proxy.touch(self.core.now_ms());
@@ -297,7 +302,7 @@ impl Forwarder {
     /// Drops all queued datagrams.
     fn drop_queued(&mut self) {
         for waiting in self.queue.drain().chain(self.held_back.drain(..).map(|(_, waiting)| waiting)) {
-            self.lane.record_transfer(Kind::Forwarder, waiting.received, None, waiting.bytes.len());
+            self.directed.record_transfer(TaskKind::Forwarder, waiting.received, None, waiting.bytes.len());
         }
         self.queued = 0;
     }
@@ -305,7 +310,7 @@ impl Forwarder {
 
 impl Drop for Forwarder {
     fn drop(&mut self) {
-        add(&self.lane.counters.discarded_datagrams, self.queue.len() + self.held_back.len());
+        add(&self.directed.counters.discarded_datagrams, self.queue.len() + self.held_back.len());
         self.drop_queued();
     }
 }

@@ -95,21 +95,21 @@ impl LinkPolicy {
     }
 
     /// Whether bytes pass unaffected, regardless of datagram faults.
-    pub(super) fn is_plain_for_bytes(&self) -> bool {
+    pub(in crate::network) fn is_plain_for_bytes(&self) -> bool {
         Self { datagram_faults: DatagramFaults::NONE, ..*self }.is_plain()
     }
 
     /// Arrival time of data that left at `sent`, given its jitter.
-    pub(super) fn arrival(&self, sent: Instant, jitter: Duration) -> Instant {
+    pub(in crate::network) fn arrival(&self, sent: Instant, jitter: Duration) -> Instant {
         sent + self.delay.saturating_add(jitter).min(FOR_EVER)
     }
 
     /// Arrival time of data already in transit under this policy: a shorter delay applies to it, a longer one does not.
-    pub(super) fn reschedule(&self, sent: Instant, due: Option<Instant>) -> Option<Instant> {
+    pub(in crate::network) fn reschedule(&self, sent: Instant, due: Option<Instant>) -> Option<Instant> {
         due.map(|due| due.min(self.arrival(sent, self.jitter)))
     }
 
-    pub(super) fn has_delay(&self) -> bool {
+    pub(in crate::network) fn has_delay(&self) -> bool {
         !self.delay.is_zero() || !self.jitter.is_zero()
     }
 }

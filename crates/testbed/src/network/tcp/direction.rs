@@ -1,4 +1,4 @@
-//! One direction of a connection: copies bytes from source to sink under its lane's policy.
+//! One direction of a connection: copies bytes from source to sink under its directed link's policy.
 //!
 //! Without a policy a chunk is written as soon as it is read. Otherwise it waits in a queue with its time of
 //! receipt. The end of the stream, whether orderly or a reset, is queued behind it.
@@ -14,11 +14,11 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-use super::buffer::{self, Buffer, Bytes};
-use super::core::Core;
-use super::counters::{add, subtract};
-use super::lane::{Kind, Lane, State};
-use super::policy::LinkPolicy;
+use crate::network::buffer::{self, Buffer, Bytes};
+use crate::network::core::Core;
+use crate::network::link::counters::{add, subtract};
+use crate::network::link::policy::LinkPolicy;
+use crate::network::link::{DirectedLink, PolicyState, TaskKind};
 use histories::seed::Rng;
 
 /// Without a policy nothing is read ahead of a slow sink: kernel buffers suffice, and using more buffers than
@@ -26,28 +26,28 @@ use histories::seed::Rng;
 const AHEAD: usize = 1;
 /// Maximum bytes queued under a rate; the rest stays with the sender.
 const THROTTLED: usize = 256 * 1024;
-/// Maximum bytes queued under a delay, on all connections of a lane together: 32 Gbit/s over 16 ms, so that a delay does not
+/// Maximum bytes queued under a delay, on all connections of a directed link together: 32 Gbit/s over 16 ms, so that a delay does not
 /// limit the rate.
 const DELAYED: usize = 64 * 1024 * 1024;
 /// Bookkeeping cost per chunk, bytes, so that many tiny chunks count with the memory they use.
 const CHUNK_COST: usize = 128;
 
 /// What both pipes of a connection share.
-pub(super) struct ConnectionInfo {
+pub(in crate::network) struct ConnectionInfo {
     pub core: Arc<Core>,
     /// The node that opened the connection, and the number of connections it had opened to the same peer
-    /// before. Pipes with equal values, lane and seed draw the same jitter.
+    /// before. Directions with equal values, directed link and seed draw the same jitter.
     pub opener: usize,
     pub number: u64,
 }
 
-pub(super) struct Pipe {
-    lane: Arc<Lane>,
-    state: State,
+pub(in crate::network) struct Direction {
+    directed: Arc<DirectedLink>,
+    state: PolicyState,
     queue: VecDeque<Chunk>,
     /// Memory used by the queue, bytes.
     queued: usize,
-    end: Option<End>,
+    end: Option<QueuedEnd>,
     /// The end of the stream has been forwarded.
     finished: bool,
     /// The sink was reset: nothing can be forwarded any more.
@@ -79,7 +79,7 @@ struct Chunk {
 /// What a socket error revealed about a reset; the error is reported only once. Reads continue until all data
 /// received before it has been read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SocketFailure {
+pub(in crate::network) enum SocketFailure {
     /// There was no end of the stream: an end that is read later is the reset.
     Reset,
     /// Unknown: an end of the stream that is read later preceded the reset.
@@ -93,7 +93,7 @@ impl SocketFailure {
 }
 
 #[derive(Clone, Copy)]
-struct End {
+struct QueuedEnd {
     /// The stream ended with a FIN (`orderly`), a reset, or a FIN followed by a reset.
     orderly: bool,
     reset: bool,
@@ -101,9 +101,9 @@ struct End {
     due: Option<Instant>,
 }
 
-/// Result of polling a pipe.
+/// Result of polling a direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(in crate::network) enum PollResult {
     /// Waiting for a socket, a policy change or the clock.
     Waits,
     /// The policy resets the connection.
@@ -116,11 +116,11 @@ pub(super) enum Step {
     SinkDied(SocketFailure),
 }
 
-impl Pipe {
-    pub fn new(lane: &Arc<Lane>) -> Self {
+impl Direction {
+    pub fn new(directed: &Arc<DirectedLink>) -> Self {
         Self {
-            state: lane.state(),
-            lane: Arc::clone(lane),
+            state: directed.state(),
+            directed: Arc::clone(directed),
             queue: VecDeque::new(),
             queued: 0,
             end: None,
@@ -152,8 +152,8 @@ impl Pipe {
 
     /// Applies a changed policy. Returns whether the connection must be reset.
     pub fn refresh(&mut self) -> bool {
-        if self.lane.generation() != self.state.generation {
-            let before = std::mem::replace(&mut self.state, self.lane.state());
+        if self.directed.generation() != self.state.generation {
+            let before = std::mem::replace(&mut self.state, self.directed.state());
             self.apply_policy(before.policy);
             return self.state.policy.reset || self.state.resets != before.resets;
         }
@@ -193,11 +193,11 @@ impl Pipe {
         source: &mut TcpStream,
         sink: &mut TcpStream,
         info: &ConnectionInfo,
-    ) -> Step {
+    ) -> PollResult {
         let mut scratch = None;
         let step = loop {
             if self.refresh() {
-                break Step::ResetByPolicy;
+                break PollResult::ResetByPolicy;
             }
             if !self.queue.is_empty()
                 && let Err(error) = self.deliver(cx, sink, info)
@@ -208,10 +208,10 @@ impl Pipe {
                 break self.finish(cx, sink, end, info);
             }
             if self.sink_dead || self.queued >= self.room(info) {
-                break Step::Waits;
+                break PollResult::Waits;
             }
             match self.read_once(cx, source, &mut scratch, info) {
-                Poll::Pending => break Step::Waits,
+                Poll::Pending => break PollResult::Waits,
                 Poll::Ready(Err(_)) => break self.source_died(info),
                 Poll::Ready(Ok(())) => {}
             }
@@ -276,8 +276,9 @@ impl Pipe {
             *scratch = Some((buffer, 0));
             return polled;
         };
-        let (connection, is_opener) = (info.number << 8 | info.opener as u64, info.opener == self.lane.from);
-        self.lane.tap.push(connection, is_opener, &buffer[..length]);
+        let (connection, is_opener) =
+            (info.number << 8 | info.opener as u64, info.opener == self.directed.from);
+        self.directed.tap.push(connection, is_opener, &buffer[..length]);
         if length == 0 {
             *scratch = Some((buffer, 0));
             self.end_with(self.source_dead != Some(SocketFailure::Reset), self.source_dead.is_some(), info);
@@ -302,17 +303,17 @@ impl Pipe {
             match Pin::new(&mut *sink).poll_write(cx, &buffer[sent..length]) {
                 Poll::Ready(Ok(more)) => sent += more,
                 Poll::Ready(Err(error)) => {
-                    add(&self.lane.counters.bytes, sent);
-                    add(&self.lane.counters.discarded_bytes, length - sent);
-                    self.lane.record_transfer(Kind::Connection, received, None, length);
+                    add(&self.directed.counters.bytes, sent);
+                    add(&self.directed.counters.discarded_bytes, length - sent);
+                    self.directed.record_transfer(TaskKind::Connection, received, None, length);
                     return Err(error);
                 }
                 Poll::Pending => break,
             }
         }
-        add(&self.lane.counters.bytes, sent);
+        add(&self.directed.counters.bytes, sent);
         // The part that does not fit into the sink's kernel buffer follows as soon as there is room.
-        self.lane.record_transfer(Kind::Connection, received, Some(received), length);
+        self.directed.record_transfer(TaskKind::Connection, received, Some(received), length);
         if sent == length {
             return Ok(Some(buffer));
         }
@@ -326,7 +327,7 @@ impl Pipe {
         let due = self.due(received, info);
         let (bytes, back) = Bytes::keep(buffer, start, end);
         if due.is_some() {
-            add(&self.lane.counters.delayed_bytes, bytes.rest().len());
+            add(&self.directed.counters.delayed_bytes, bytes.rest().len());
         }
         self.push(Chunk { bytes, length: end - start, received: Some(received), due, held: false });
         if self.state.policy.cut || self.unconnected {
@@ -338,7 +339,7 @@ impl Pipe {
     fn push(&mut self, chunk: Chunk) {
         let size = chunk.bytes.footprint() + CHUNK_COST;
         self.queued += size;
-        self.lane.queued.fetch_add(size, Relaxed);
+        self.directed.queued.fetch_add(size, Relaxed);
         self.queue.push_back(chunk);
     }
 
@@ -354,7 +355,8 @@ impl Pipe {
         } else {
             let most = u64::try_from(policy.jitter.as_nanos()).unwrap_or(u64::MAX - 1);
             let rng = self.rng.get_or_insert_with(|| {
-                let (Lane { from, to, .. }, ConnectionInfo { opener, number, .. }) = (&*self.lane, info);
+                let (DirectedLink { from, to, .. }, ConnectionInfo { opener, number, .. }) =
+                    (&*self.directed, info);
                 Box::new(Rng::new(info.core.seed, &format!("jitter {from}>{to} {opener}.{number}")))
             });
             Duration::from_nanos(rng.below(most + 1))
@@ -370,7 +372,7 @@ impl Pipe {
             info.core.hold_limit
         } else if policy.has_delay() {
             // One that has to wait has something queued, which wakes it.
-            let others = self.lane.queued.load(Relaxed).saturating_sub(self.queued);
+            let others = self.directed.queued.load(Relaxed).saturating_sub(self.queued);
             DELAYED.saturating_sub(others).max(AHEAD)
         } else if policy.rate.is_some() {
             THROTTLED
@@ -403,7 +405,7 @@ impl Pipe {
             };
             let sent = sent?;
             chunk.bytes.advance(sent);
-            let counters = &self.lane.counters;
+            let counters = &self.directed.counters;
             add(&counters.bytes, sent);
             if chunk.held {
                 subtract(&counters.held_bytes_now, sent);
@@ -422,13 +424,13 @@ impl Pipe {
         let Some(chunk) = self.queue.pop_front() else { return };
         let size = chunk.bytes.footprint() + CHUNK_COST;
         self.queued -= size;
-        self.lane.queued.fetch_sub(size, Relaxed);
+        self.directed.queued.fetch_sub(size, Relaxed);
         if let (true, Some(received)) = (chunk.due.is_some(), chunk.received) {
             let added = u64::try_from(received.elapsed().as_nanos()).unwrap_or(u64::MAX);
-            self.lane.counters.max_delay_added_ns.fetch_max(added, Relaxed);
+            self.directed.counters.max_delay_added_ns.fetch_max(added, Relaxed);
         }
         if let Some(received) = chunk.received {
-            self.lane.record_transfer(Kind::Connection, received, Some(Instant::now()), chunk.length);
+            self.directed.record_transfer(TaskKind::Connection, received, Some(Instant::now()), chunk.length);
         }
         chunk.bytes.recycle();
         if self.queue.is_empty() {
@@ -445,9 +447,9 @@ impl Pipe {
             // 1/100 s worth of bytes per turn: smooth and fair, without a system call per byte.
             let share = usize::try_from(rate / 100).unwrap_or(usize::MAX).clamp(1, buffer::SIZE);
             self.grant = share.min(length);
-            let turn = self.lane.reserve(self.grant, rate, now);
+            let turn = self.directed.reserve(self.grant, rate, now);
             if turn > now {
-                add(&self.lane.counters.throttled_bytes, self.grant);
+                add(&self.directed.counters.throttled_bytes, self.grant);
             }
             self.turn = Some(turn);
         }
@@ -469,15 +471,15 @@ impl Pipe {
         &mut self,
         cx: &mut Context<'_>,
         sink: &mut TcpStream,
-        end: End,
+        end: QueuedEnd,
         info: &ConnectionInfo,
-    ) -> Step {
+    ) -> PollResult {
         if self.finished && !end.reset || self.state.policy.cut || !self.queue.is_empty() {
-            return Step::Waits;
+            return PollResult::Waits;
         }
         if let Some(due) = end.due.filter(|due| *due > Instant::now()) {
             self.wake_at(cx, due, info);
-            return Step::Waits;
+            return PollResult::Waits;
         }
         if end.orderly && !self.finished {
             if !self.sink_dead
@@ -487,65 +489,65 @@ impl Pipe {
             }
             self.finished = true;
         }
-        if end.reset { Step::ResetArrived } else { Step::Waits }
+        if end.reset { PollResult::ResetArrived } else { PollResult::Waits }
     }
 
     fn end_with(&mut self, orderly: bool, reset: bool, info: &ConnectionInfo) {
         let received = Instant::now();
         let due = self.due(received, info);
-        self.end = Some(End { orderly, reset, received, due });
+        self.end = Some(QueuedEnd { orderly, reset, received, due });
         if self.state.policy.cut {
             self.count_cut();
         }
     }
 
-    fn source_died(&mut self, info: &ConnectionInfo) -> Step {
+    fn source_died(&mut self, info: &ConnectionInfo) -> PollResult {
         if self.state.policy.cut {
             // A sender that aborts does not retransmit.
             self.discard();
         }
         self.source_dead = Some(SocketFailure::Reset);
         self.end_with(false, true, info);
-        Step::SourceDied
+        PollResult::SourceDied
     }
 
-    fn sink_died(&mut self, error: &io::Error) -> Step {
+    fn sink_died(&mut self, error: &io::Error) -> PollResult {
         self.sink_gone();
-        Step::SinkDied(SocketFailure::of(error))
+        PollResult::SinkDied(SocketFailure::of(error))
     }
 
     fn hold(&mut self, at: usize) {
         let Some(chunk) = self.queue.get_mut(at).filter(|chunk| !chunk.held) else { return };
         chunk.held = true;
         let length = chunk.bytes.rest().len();
-        add(&self.lane.counters.held_bytes, length);
-        add(&self.lane.counters.held_bytes_now, length);
+        add(&self.directed.counters.held_bytes, length);
+        add(&self.directed.counters.held_bytes_now, length);
         self.count_cut();
     }
 
     fn count_cut(&mut self) {
         if !self.cut_counted && self.state.policy.cut {
             self.cut_counted = true;
-            add(&self.lane.counters.held_connections, 1);
+            add(&self.directed.counters.held_connections, 1);
         }
     }
 
     fn discard(&mut self) {
         for chunk in self.queue.drain(..) {
             let length = chunk.bytes.rest().len();
-            add(&self.lane.counters.discarded_bytes, length);
+            add(&self.directed.counters.discarded_bytes, length);
             if chunk.held {
-                subtract(&self.lane.counters.held_bytes_now, length);
+                subtract(&self.directed.counters.held_bytes_now, length);
             }
             if let Some(received) = chunk.received {
-                self.lane.record_transfer(Kind::Connection, received, None, chunk.length);
+                self.directed.record_transfer(TaskKind::Connection, received, None, chunk.length);
             }
         }
-        self.lane.queued.fetch_sub(std::mem::take(&mut self.queued), Relaxed);
+        self.directed.queued.fetch_sub(std::mem::take(&mut self.queued), Relaxed);
     }
 }
 
-impl Drop for Pipe {
+impl Drop for Direction {
     fn drop(&mut self) {
         self.discard();
     }

@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 use std::time::Instant;
 
-use super::lock;
+use crate::network::lock;
 
 /// Maximum transfers kept per direction until taken; the excess is only counted. A busy link passes several
 /// thousand per second.
@@ -25,10 +25,10 @@ pub struct Transfer {
 
 /// Transfers of one direction that have not been taken yet.
 #[derive(Debug, Default)]
-pub(super) struct Transfers(Mutex<Kept>);
+pub(in crate::network) struct Transfers(Mutex<TransferBuffer>);
 
 #[derive(Debug, Default)]
-struct Kept {
+struct TransferBuffer {
     list: Vec<Transfer>,
     beyond: u64,
 }
@@ -45,7 +45,7 @@ impl Transfers {
 
     /// Takes the transfers, in the order in which their outcome was known, and the number of those not kept.
     pub fn take(&self) -> (Vec<Transfer>, u64) {
-        let Kept { list, beyond } = std::mem::take(&mut *lock(&self.0));
+        let TransferBuffer { list, beyond } = std::mem::take(&mut *lock(&self.0));
         (list, beyond)
     }
 }

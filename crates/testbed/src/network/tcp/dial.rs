@@ -17,12 +17,12 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot::{self, Receiver, Sender};
 
-use super::core::{Core, Link, Upstream};
-use super::lock;
-use super::pipe::{Pipe, SocketFailure};
+use super::direction::{Direction, SocketFailure};
 #[cfg(target_os = "linux")]
-use super::silence::DROP_ALL;
+use super::drop_syn::DROP_ALL;
 use crate::machine::Site;
+use crate::network::core::{Core, Link, Upstream};
+use crate::network::lock;
 
 /// Retry interval, at first and at most. The kernel would retry after a second and then at ever longer
 /// intervals, long after the queue has room again.
@@ -34,10 +34,10 @@ const STOPPED: Duration = Duration::from_millis(500);
 /// Makes connections of a link reach the node in the order in which they were opened. On loopback, a node
 /// that receives one connection per message accepts them in that order.
 #[derive(Default)]
-pub(super) struct Queue(Mutex<Option<Receiver<()>>>);
+pub(in crate::network) struct Queue(Mutex<Option<Receiver<()>>>);
 
 /// A place in a [`Queue`]. Dropping it lets the next connection proceed.
-pub(super) struct Turn {
+pub(in crate::network) struct Turn {
     /// Resolves when the previous turn ends.
     before: Option<Receiver<()>>,
     _next: Sender<()>,
@@ -50,7 +50,7 @@ impl Queue {
     }
 }
 
-pub(super) enum Dialled {
+pub(in crate::network) enum Dialled {
     /// With the reset the node has sent since, if any.
     Reached(TcpStream, Option<SocketFailure>),
     /// The node does not listen.
@@ -61,19 +61,19 @@ pub(super) enum Dialled {
     Reset,
 }
 
-enum Attempt {
+enum ConnectResult {
     Connected(Socket, Option<SocketFailure>),
     Failed(io::Error),
     /// The node's kernel has not answered.
     Unanswered(Socket),
 }
 
-pub(super) async fn dial(
+pub(in crate::network) async fn dial(
     core: &Arc<Core>,
     link: &Link,
     turn: &mut Turn,
-    up: &mut Pipe,
-    down: &mut Pipe,
+    up: &mut Direction,
+    down: &mut Direction,
 ) -> Dialled {
     if let Some(before) = &mut turn.before {
         let waited = unless_interrupted(up, down, |cx| Pin::new(&mut *before).poll(cx).map(|_| ()));
@@ -89,7 +89,7 @@ pub(super) async fn dial(
     let (mut crowd, began) = (None, Instant::now());
     loop {
         let Some(way) = each.next() else { return Dialled::Refused };
-        let mut attempt = Attempt::begin(way);
+        let mut attempt = ConnectResult::begin(way);
         let mut interrupted = None;
         if !attempt.is_settled() {
             let again_at = Instant::now() + pause;
@@ -109,19 +109,19 @@ pub(super) async fn dial(
         }
         match (attempt, interrupted) {
             (_, Some(Dialled::Reset)) => return Dialled::Reset,
-            (Attempt::Connected(socket, failure), _) => match TcpStream::from_std(socket.into()) {
+            (ConnectResult::Connected(socket, failure), _) => match TcpStream::from_std(socket.into()) {
                 Ok(socket) => return Dialled::Reached(socket, failure),
                 Err(error) => core.report_dial_error(link, &error),
             },
             (_, Some(interrupted)) => return interrupted,
-            (Attempt::Failed(error), None) if error.kind() == ErrorKind::ConnectionRefused => {
+            (ConnectResult::Failed(error), None) if error.kind() == ErrorKind::ConnectionRefused => {
                 refused += 1;
                 if refused == ways.len() {
                     return Dialled::Refused;
                 }
             }
-            (Attempt::Failed(error), None) => core.report_dial_error(link, &error),
-            (Attempt::Unanswered(_), None) => {
+            (ConnectResult::Failed(error), None) => core.report_dial_error(link, &error),
+            (ConnectResult::Unanswered(_), None) => {
                 refused = 0;
                 if crowd.is_none() && began.elapsed() >= STOPPED && core.is_full(link) {
                     crowd = Some(link.turn_away());
@@ -133,8 +133,8 @@ pub(super) async fn dial(
 
 /// Runs `step` unless a policy change ends it first; returns the outcome of that change.
 async fn unless_interrupted(
-    up: &mut Pipe,
-    down: &mut Pipe,
+    up: &mut Direction,
+    down: &mut Direction,
     mut step: impl FnMut(&mut Context<'_>) -> Poll<()>,
 ) -> Option<Dialled> {
     poll_fn(|cx| {
@@ -149,7 +149,7 @@ async fn unless_interrupted(
     .await
 }
 
-impl Attempt {
+impl ConnectResult {
     fn begin(Upstream { site: Site { network, address }, from }: &Upstream) -> Self {
         let (address, protocol) = (*address, Some(Protocol::TCP));
         let connect = || {

@@ -1,10 +1,10 @@
-//! Draws the fate of each datagram from the run's seed.
+//! Draws what happens to each datagram from the run's seed.
 
 use std::cmp::Ordering;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use super::policy::LinkPolicy;
+use crate::network::link::policy::LinkPolicy;
 use histories::seed::Rng;
 
 /// Maximum number of datagrams that overtake a held one.
@@ -12,16 +12,16 @@ const OVERTAKEN_BY: u64 = 3;
 /// Maximum number of flipped bits.
 const FLIPS: u64 = 3;
 
-/// Draws fates. Each datagram consumes the same number of random values whatever the policy, so the effect of
+/// Draws faults. Each datagram consumes the same number of random values whatever the policy, so the effect of
 /// one fault does not depend on which other faults are active.
-pub(super) struct Fates {
+pub(in crate::network) struct Draws {
     label: String,
     seed: u64,
     rng: Option<Box<Rng>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(super) struct Fate {
+pub(in crate::network) struct Draw {
     pub dropped: bool,
     pub corrupted: Option<Flips>,
     /// Jitter of the copy.
@@ -31,12 +31,12 @@ pub(super) struct Fate {
     pub jitter: Duration,
 }
 
-impl Fates {
+impl Draws {
     pub fn new(seed: u64, label: &str) -> Self {
         Self { label: label.to_owned(), seed, rng: None }
     }
 
-    pub fn draw(&mut self, policy: &LinkPolicy) -> Fate {
+    pub fn draw(&mut self, policy: &LinkPolicy) -> Draw {
         let rng = self.rng.get_or_insert_with(|| Box::new(Rng::new(self.seed, &self.label)));
         let mut happens = |share: f64| rng.unit() < share;
         let datagram_faults = &policy.datagram_faults;
@@ -46,7 +46,7 @@ impl Fates {
         let mut jitter = || Duration::from_nanos(rng.below(most_ns.saturating_add(1)));
         let (own, copy) = (jitter(), jitter());
         let (flips, overtaken_by) = (Flips(rng.bits()), rng.between(1, OVERTAKEN_BY));
-        Fate {
+        Draw {
             dropped,
             corrupted: corrupted.then_some(flips),
             duplicated: duplicated.then_some(copy),
@@ -58,7 +58,7 @@ impl Fates {
 
 /// Seed that determines which bits are flipped.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Flips(u64);
+pub(in crate::network) struct Flips(u64);
 
 impl Flips {
     /// Flips 1 to 3 different bits of `bytes`, which has at least one byte.
@@ -76,7 +76,7 @@ impl Flips {
 }
 
 /// A datagram in transit.
-pub(super) struct Waiting {
+pub(in crate::network) struct Waiting {
     pub due: Instant,
     /// Sequence number in order of receipt.
     pub number: u64,
@@ -112,8 +112,8 @@ impl Ord for Waiting {
 
 #[cfg(test)]
 mod tests {
-    use super::super::policy::DatagramFaults;
     use super::*;
+    use crate::network::super::policy::DatagramFaults;
 
     #[test]
     fn between_one_and_three_bits_are_flipped() {
@@ -132,25 +132,25 @@ mod tests {
 
     #[test]
     fn enabling_other_faults_does_not_change_which_datagrams_are_dropped() {
-        let fates = |datagram_faults| {
+        let draws = |datagram_faults| {
             let policy = LinkPolicy { datagram_faults, ..LinkPolicy::default() };
-            let mut fates = Fates::new(7, "x");
-            (0..200).map(|_| fates.draw(&policy)).collect::<Vec<_>>()
+            let mut fates = Draws::new(7, "x");
+            (0..200).map(|_| draws.draw(&policy)).collect::<Vec<_>>()
         };
-        let lossy = fates(DatagramFaults { drop: 0.5, ..DatagramFaults::NONE });
-        let all = fates(DatagramFaults {
+        let lossy = draws(DatagramFaults { drop: 0.5, ..DatagramFaults::NONE });
+        let all = draws(DatagramFaults {
             drop: 0.5,
             duplicate: 0.5,
             reorder: 0.5,
             corrupt: 0.5,
             ..DatagramFaults::NONE
         });
-        let dropped = |fates: &[Fate]| fates.iter().map(|fate| fate.dropped).collect::<Vec<_>>();
+        let dropped = |draws: &[Draw]| draws.iter().map(|draw| draw.dropped).collect::<Vec<_>>();
         assert_eq!(dropped(&lossy), dropped(&all));
         let count = dropped(&lossy).iter().filter(|dropped| **dropped).count();
         assert!((60..140).contains(&count), "{count} of 200");
-        assert!(all.iter().all(|fate| fate.overtaken_by <= 3));
-        let certain = fates(DatagramFaults { drop: 1.0, ..DatagramFaults::NONE });
-        assert!(certain.iter().all(|fate| fate.dropped && fate.corrupted.is_none()));
+        assert!(all.iter().all(|draw| draw.overtaken_by <= 3));
+        let certain = draws(DatagramFaults { drop: 1.0, ..DatagramFaults::NONE });
+        assert!(certain.iter().all(|draw| draw.dropped && draw.corrupted.is_none()));
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 
-use super::lock;
+use crate::network::lock;
 
 /// Maximum bytes kept per direction until taken; the excess is not copied.
 const MOST: usize = 1 << 20;
@@ -25,14 +25,14 @@ pub struct Piece {
 
 /// Copies of one direction that have not been taken yet.
 #[derive(Debug, Default)]
-pub(super) struct Tap {
+pub(in crate::network) struct Tap {
     wanted: AtomicBool,
     copied: Mutex<Copied>,
 }
 
 /// What was copied since the last call.
 #[derive(Debug, Default)]
-pub(super) struct Copied {
+pub(in crate::network) struct Copied {
     pub pieces: Vec<Piece>,
     bytes: usize,
     /// Whether there was more than could be kept.

@@ -4,7 +4,11 @@
 //! therefore knows A by a single address, whoever speaks first: whether B replies to a datagram's source
 //! address or uses its own table of peers, the reply reaches the same UDP proxy and obeys the policy of (B, A).
 //! The UDP proxy of a declared port is at the link's address, the one that peers are given; other sockets get a
-//! UDP proxy of their own while they are active ([`super::flows`]).
+//! UDP proxy of their own while they are active ([`self::undeclared`]).
+
+mod draws;
+pub(super) mod forwarder;
+pub(super) mod undeclared;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket as Plain};
@@ -32,7 +36,7 @@ pub(super) struct UdpProxy {
     pub owner: usize,
     /// The node that sees it.
     pub viewer: usize,
-    real: Real,
+    real: RealSocket,
     /// The address of the UDP proxy.
     site: Site,
     /// The viewer's address as reached from here; `None`: all nodes share one.
@@ -41,12 +45,12 @@ pub(super) struct UdpProxy {
     socket: RwLock<Option<UdpSocket>>,
     /// Waker of the receiving task, used when the UDP proxy opens or closes.
     sleeper: Mutex<Option<Waker>>,
-    /// Time of the last activity, in milliseconds since the network's epoch; flows only.
+    /// Time of the last activity, in milliseconds since the network's epoch; of undeclared sockets only.
     pub used_ms: AtomicU64,
 }
 
 /// The socket that a UDP proxy represents.
-pub(super) enum Real {
+pub(super) enum RealSocket {
     /// A declared port.
     Port(Arc<Port>),
     /// A socket the node opened at a port that was not declared.
@@ -55,7 +59,7 @@ pub(super) enum Real {
 
 impl UdpProxy {
     /// `machine`: the viewer's machine, if any.
-    pub fn new(owner: usize, viewer: usize, real: Real, site: Site, machine: Option<&Machine>) -> Self {
+    pub fn new(owner: usize, viewer: usize, real: RealSocket, site: Site, machine: Option<&Machine>) -> Self {
         let (socket, sleeper, used_ms) = (RwLock::default(), Mutex::default(), AtomicU64::new(0));
         let reaches = machine.map(|machine| match site.address.ip().is_loopback() {
             true => Ipv4Addr::LOCALHOST,
@@ -67,17 +71,17 @@ impl UdpProxy {
     /// The real address of the represented socket, as reached by the node behind `speaker`.
     pub fn real(&self, speaker: &UdpProxy) -> SocketAddr {
         match (&self.real, speaker.reaches) {
-            (Real::Port(port), ip) => (ip.unwrap_or(Ipv4Addr::LOCALHOST), port.number).into(),
-            (Real::Socket(address), Some(ip)) => (ip, address.port()).into(),
-            (Real::Socket(address), None) => *address,
+            (RealSocket::Port(port), ip) => (ip.unwrap_or(Ipv4Addr::LOCALHOST), port.number).into(),
+            (RealSocket::Socket(address), Some(ip)) => (ip, address.port()).into(),
+            (RealSocket::Socket(address), None) => *address,
         }
     }
 
     /// Whether the owner received on loopback what was sent to it from `from` (nodes with machines only).
     pub fn is_heard_on_loopback(&self, from: SocketAddr) -> bool {
         match &self.real {
-            Real::Socket(address) => address.ip().is_loopback(),
-            Real::Port(port) => match port.receives() {
+            RealSocket::Socket(address) => address.ip().is_loopback(),
+            RealSocket::Port(port) => match port.receives() {
                 Some(heard) if !heard.wildcard => !heard.only_own,
                 _ => from.ip().is_loopback(),
             },
@@ -87,8 +91,8 @@ impl UdpProxy {
     /// The declared port this represents, if any.
     pub fn port(&self) -> Option<&Arc<Port>> {
         match &self.real {
-            Real::Port(port) => Some(port),
-            Real::Socket(_) => None,
+            RealSocket::Port(port) => Some(port),
+            RealSocket::Socket(_) => None,
         }
     }
 
@@ -204,7 +208,7 @@ mod tests {
         let any = SocketAddr::from((host, 0)).into();
         let address = bound(&any).unwrap().local_addr().unwrap().as_socket().unwrap();
         let port = Arc::new(Port::new(0, address.port()));
-        let udp_proxy = UdpProxy::new(0, 1, Real::Port(port), address.into(), None);
+        let udp_proxy = UdpProxy::new(0, 1, RealSocket::Port(port), address.into(), None);
         let over = AtomicBool::new(false);
         std::thread::scope(|scope| {
             scope.spawn(|| {

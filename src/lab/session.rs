@@ -13,6 +13,7 @@ use super::fault::{self, ManualFault};
 use super::request::ManualRequest;
 use super::{Refusal, lock};
 use crate::fault::world::Message;
+use crate::history::Impact;
 use crate::history::LoadKind;
 use crate::load::{LoadSpeed, ManualClient, Plan};
 use crate::network::LinkPolicy;
@@ -29,10 +30,6 @@ const MAX_REQUESTS: usize = 10_000;
 const PAST_FAULTS: usize = 50;
 /// The highest rate that can be asked for, operations per second.
 const MAX_RATE: f64 = 100_000.0;
-/// Faults that keep a node down.
-const DOWN: &[&str] = &["kill", "stop", "restart"];
-/// Faults that pause a node.
-const PAUSED: &[&str] = &["pause", "slow"];
 
 /// The running system. Does not keep it alive: the run ends whether or not somebody still looks at it.
 pub(super) struct Session {
@@ -167,11 +164,12 @@ impl Session {
         Ok(())
     }
 
-    /// Ends all faults, or those of `kinds` on `node`. Returns their numbers.
-    pub fn lift_all(&self, of: Option<(&[&str], &str)>) -> Vec<u64> {
+    /// Ends all faults, or those with one of `impacts` on `node`. Returns their numbers.
+    pub fn lift_all(&self, of: Option<(&[Impact], &str)>) -> Vec<u64> {
         let meant = |fault: &ManualFault| {
-            of.is_none_or(|(kinds, node)| {
-                kinds.contains(&fault.f) && fault.target.iter().any(|target| target == node)
+            of.is_none_or(|(impacts, node)| {
+                Impact::of(fault.f).is_some_and(|impact| impacts.contains(&impact))
+                    && fault.target.iter().any(|target| target == node)
             })
         };
         let ids: Vec<u64> =
@@ -182,13 +180,13 @@ impl Session {
 
     /// Ends everything that keeps `node` down, and starts it if it has ended by itself.
     pub fn start(&self, node: &str) {
-        self.lift_all(Some((DOWN, node)));
+        self.lift_all(Some((&[Impact::EndsProcess], node)));
         self.tell(Message::Start(node.to_owned()));
     }
 
     /// Ends everything that pauses `node`.
     pub fn resume(&self, node: &str) -> Vec<u64> {
-        self.lift_all(Some((PAUSED, node)))
+        self.lift_all(Some((&[Impact::PausesProcess, Impact::SlowsProcess], node)))
     }
 
     /// All faults so far.
@@ -305,18 +303,18 @@ impl Session {
 
     /// `up`, `starting`, `paused`, `slow` or `down`.
     pub fn state(&self, shared: &Shared, node: &str) -> &'static str {
-        let under = |kind: &str| {
-            self.in_force()
-                .iter()
-                .any(|fault| fault.f == kind && fault.target.iter().any(|target| target == node))
+        let under = |impact: Impact| {
+            self.in_force().iter().any(|fault| {
+                Impact::of(fault.f) == Some(impact) && fault.target.iter().any(|target| target == node)
+            })
         };
         if !shared.cluster.is_started(node) {
             "down"
-        } else if under("pause") {
+        } else if under(Impact::PausesProcess) {
             "paused"
         } else if shared.readiness.waiting().iter().any(|waiting| waiting == node) {
             "starting"
-        } else if under("slow") {
+        } else if under(Impact::SlowsProcess) {
             "slow"
         } else {
             "up"

@@ -25,6 +25,7 @@
 use super::problems;
 use super::results::{BypassRow, CheckRow, Failure, FaultRow, NodeRow, Results};
 use checks::{CheckMode, Verdict, list};
+use histories::history::Impact;
 
 /// Exit code: all required checks are valid.
 pub const EXIT_VALID: u8 = 0;
@@ -34,9 +35,6 @@ pub const EXIT_INVALID: u8 = 1;
 pub const EXIT_UNKNOWN: u8 = 3;
 /// Exit code: the system under test or the harness could not be run.
 pub const EXIT_BROKEN: u8 = 4;
-
-/// Faults on processes. All others are on links, and are void if traffic bypasses these.
-const PROCESS_FAULTS: [&str; 7] = ["kill", "stop", "restart", "pause", "slow", "clock", "disk"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conclusion {
@@ -151,9 +149,9 @@ fn unknown(check: &CheckRow) -> String {
     format!("{} could not be decided: {reason}", check.name)
 }
 
-/// Whether the fault affects links rather than processes.
+/// Whether the fault may affect links, and so is void if traffic bypasses these.
 pub(super) fn is_link_fault(fault: &FaultRow) -> bool {
-    !PROCESS_FAULTS.contains(&fault.f.as_str())
+    Impact::of(&fault.f).is_none_or(Impact::is_on_links)
 }
 
 fn is_aimless(fault: &FaultRow) -> bool {

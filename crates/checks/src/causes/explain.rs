@@ -21,7 +21,7 @@ use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Wr
 use crate::findings::text::{at, duration};
 use histories::history::model::Held;
 use histories::history::sent::SentWrite;
-use histories::history::{Fault, Level, Outcome};
+use histories::history::{Fault, Impact, Level, Outcome};
 
 /// Minimum number of writes for statements such as "none was ever shown".
 const MIN_WRITES: usize = 5;
@@ -30,7 +30,8 @@ const AT_ONCE_NS: u64 = 100_000_000;
 /// Time after which a node that acknowledges first has replicated a write, ns.
 const SENT_ON_NS: u64 = 1_000_000_000;
 /// Faults that keep a write from arriving. Delayed and slow links deliver eventually.
-const KEEPING_AWAY: [&str; 4] = ["pause", "partition", "reset", "drop"];
+const KEEPING_AWAY: [Impact; 4] =
+    [Impact::PausesProcess, Impact::CutsLink, Impact::ResetsConnections, Impact::LosesDatagrams];
 
 /// The write and version that a key held at some point, as far as known.
 #[derive(Clone, Copy)]
@@ -498,7 +499,7 @@ fn blocking_fault<'h>(
             || (links.is_empty() && fault.target.iter().any(|target| **target == *name));
         let throughout =
             fault.began_ns <= from_ns && fault.ended_ns.is_none_or(|ended_ns| until_ns <= ended_ns);
-        fault.took_effect && here && throughout && KEEPING_AWAY.contains(&&*fault.f)
+        fault.took_effect && here && throughout && fault.does(&KEEPING_AWAY)
     })
 }
 

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use crate::causes::Cause;
 use crate::findings::text::{at, duration, list, times};
 use histories::history::sent::{ANSWERED_WITHIN_NS, MAX_REPEATS, MIN_RECOGNISED, SentWrite, words};
-use histories::history::{Fault, History, Op, SentWrites, Value};
+use histories::history::{Fault, History, Impact, Op, SentWrites, Value};
 
 /// Messages that are sent within this time, ns, are one for the reader of a cause.
 pub const SAME_MOMENT_NS: u64 = 100_000_000;
@@ -98,7 +98,8 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     }
     // A partition holds what is sent over a connection, and may let it through later.
     let came_ns = all.arrival(arrived);
-    let fault = losing_fault(history, arrived).filter(|fault| came_ns.is_none() || &*fault.f != "partition");
+    let fault =
+        losing_fault(history, arrived).filter(|fault| came_ns.is_none() || !fault.does(&[Impact::CutsLink]));
     let ended_ns = fault.and_then(|fault| fault.ended_ns);
     let was_last = ended_ns.is_some_and(|ended_ns| last.time < ended_ns);
     Some(match (&arrived.answer, fault) {
@@ -149,8 +150,7 @@ fn not_reached(history: &History, op: &Op, others: &[&str]) -> Option<String> {
         return None;
     }
     let keeps_from = |fault: &&Fault, to: &str| {
-        let is_down =
-            matches!(&*fault.f, "kill" | "stop" | "restart") && fault.target.iter().any(|node| &**node == to);
+        let is_down = fault.does(&[Impact::EndsProcess]) && fault.target.iter().any(|node| &**node == to);
         is_down || fault.evidence.links.totals(from, to).is_some_and(|totals| totals.lost_connects > 0)
     };
     let blocked = others.iter().filter_map(|to| {
@@ -524,7 +524,9 @@ pub fn lost_in(history: &History, sent: &SentWrite) -> String {
 
 /// [`lost_in`], for the fault that may have let a message arrive late.
 pub fn held_up(history: &History, sent: &SentWrite) -> String {
-    during(faults_on(history, sent).find(|fault| !matches!(&*fault.f, "drop" | "duplicate" | "corrupt")))
+    during(faults_on(history, sent).find(|fault| {
+        !fault.does(&[Impact::LosesDatagrams, Impact::DuplicatesDatagrams, Impact::CorruptsDatagrams])
+    }))
 }
 
 fn during(fault: Option<&Fault>) -> String {
@@ -534,11 +536,11 @@ fn during(fault: Option<&Fault>) -> String {
 /// The fault that has lost a message, or may have if it is not a datagram. Others, such as a delay or a pause, only hold
 /// it up.
 fn losing_fault<'h>(history: &'h History, sent: &SentWrite) -> Option<&'h Fault> {
-    faults_on(history, sent).find(|fault| match &*fault.f {
-        "partition" => true,
+    faults_on(history, sent).find(|fault| match fault.impact() {
+        Some(Impact::CutsLink) => true,
         // A queue may be full.
-        "drop" | "throttle" => sent.lost,
-        "reset" | "kill" | "stop" | "restart" => !sent.lost,
+        Some(Impact::LosesDatagrams | Impact::LimitsRate) => sent.lost,
+        Some(Impact::ResetsConnections | Impact::EndsProcess) => !sent.lost,
         _ => false,
     })
 }
@@ -548,8 +550,9 @@ fn losing_fault<'h>(history: &'h History, sent: &SentWrite) -> Option<&'h Fault>
 fn shortly_before(history: &History, sent: &SentWrite) -> Option<String> {
     const SOON_NS: u64 = 100_000_000;
     let faults = history.faults_on_the_way(&sent.from, &sent.to, sent.time, sent.time + SOON_NS).into_iter();
-    let interrupts =
-        |fault: &&Fault| matches!(&*fault.f, "kill" | "stop" | "restart" | "pause" | "partition" | "reset");
+    let interrupts = |fault: &&Fault| {
+        fault.does(&[Impact::EndsProcess, Impact::PausesProcess, Impact::CutsLink, Impact::ResetsConnections])
+    };
     // A cut link has no part in what had come by then.
     let came_ns = history.sent.as_ref().and_then(|all| all.arrival(sent)).unwrap_or(u64::MAX);
     let matters = |fault: &&Fault| fault.links().is_empty() || fault.began_ns < came_ns;

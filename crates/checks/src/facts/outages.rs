@@ -1,7 +1,7 @@
 //! Counts the nodes that were out of service over time.
 
 use crate::facts::reach::merge;
-use histories::history::{History, Life, Phase};
+use histories::history::{History, Impact, Life, Phase};
 
 /// The main phase; the whole history if it has no phases.
 pub fn main_phase(history: &History) -> std::ops::Range<u64> {
@@ -25,7 +25,10 @@ impl Outages {
         let mut edges: Vec<(u64, i64)> = Vec::new();
         for (node, lives) in &history.lives {
             let mut spans = down(lives);
-            let paused = history.faults.iter().filter(|fault| &*fault.f == "pause" && fault.took_effect);
+            let paused = history
+                .faults
+                .iter()
+                .filter(|fault| fault.does(&[Impact::PausesProcess]) && fault.took_effect);
             let mine = paused.filter(|fault| fault.target.contains(node));
             spans.extend(mine.map(|fault| (fault.began_ns, fault.ended_ns.unwrap_or(u64::MAX))));
             merge(&mut spans);

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use histories::history::sent::Piece;
-use histories::history::{History, Level, Op, Value};
+use histories::history::{History, Impact, Level, Op, Value};
 
 use crate::facts::phantom::looks_like_default;
 use crate::facts::reach::Reach;
@@ -19,7 +19,7 @@ use crate::findings::text::times;
 pub fn note(history: &mut History) {
     // Nodes may learn values from folders that they share, and from tokens that clients pass on.
     let carries_tokens = || history.ops.iter().any(|op| op.level() == Some(Level::Session));
-    let is_cut = history.faults.iter().any(|fault| &*fault.f == "partition" && fault.took_effect);
+    let is_cut = history.faults.iter().any(|fault| fault.does(&[Impact::CutsLink]) && fault.took_effect);
     if !is_cut || history.contract.shares || carries_tokens() {
         return;
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Value;
+use super::impact::Impact;
 use super::model::{Durability, Fault, History, Life, Phase};
 use super::sent::{MIN_RECOGNISED, SentWrites};
 
@@ -89,9 +90,8 @@ impl History {
             next.and_then(|life| life.ready_ns).is_some_and(|ready_ns| ready_ns > from_ns)
         };
         let lasts = |fault: &&Fault| {
-            let ends_process = matches!(&*fault.f, "kill" | "stop" | "restart");
             fault.overlaps(from_ns, to_ns)
-                || ends_process
+                || fault.does(&[Impact::EndsProcess])
                     && fault.began_ns <= to_ns
                     && fault.target.iter().any(|node| is_starting(fault, node))
         };

@@ -8,6 +8,7 @@ pub mod event;
 mod excuses;
 pub mod export;
 pub mod hash;
+mod impact;
 pub mod import;
 mod line;
 mod load_kind;
@@ -22,6 +23,7 @@ pub mod spelling;
 pub mod starved;
 
 pub use event::{Number, Value, Version};
+pub use impact::Impact;
 pub use load_kind::LoadKind;
 pub use model::{
     Claim, Contract, Delivery, Durability, Entry, Fault, History, Level, Life, Logged, MAX_UNREAD_FORMS, Op,

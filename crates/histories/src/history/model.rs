@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::impact::Impact;
 use super::nemesis::Evidence;
 use super::refused::RefusedKeys;
 use super::starved::Starved;
@@ -274,6 +275,16 @@ pub struct Fault {
 }
 
 impl Fault {
+    /// What it does; `None`: this version has no such fault.
+    pub fn impact(&self) -> Option<Impact> {
+        Impact::of(&self.f)
+    }
+
+    /// Whether it has one of these impacts.
+    pub fn does(&self, impacts: &[Impact]) -> bool {
+        self.impact().is_some_and(|impact| impacts.contains(&impact))
+    }
+
     /// Whether it was active at some time in `[from_ns, to_ns]`.
     pub fn overlaps(&self, from_ns: u64, to_ns: u64) -> bool {
         self.began_ns <= to_ns && self.ended_ns.is_none_or(|ended_ns| from_ns <= ended_ns)

@@ -85,7 +85,7 @@ pub fn decode(field: &Field<'_>, nodes: Option<&[String]>, load: Option<Duration
         return None;
     }
     for kind in &chaos.kinds {
-        let problem = match (kind.on_links, chaos.asked_for_a_majority()) {
+        let problem = match (kind.is_on_links(), chaos.asked_for_a_majority()) {
             (true, _) if nodes.len() < 2 => "needs a link, and one node has none",
             (false, false) if minority(nodes.len()) == 0 => "leaves no majority of so few nodes",
             _ => continue,
@@ -93,7 +93,7 @@ pub fn decode(field: &Field<'_>, nodes: Option<&[String]>, load: Option<Duration
         section.fail(
             format!("[chaos] cannot draw {}: it {problem}", kind.name),
             "expected other `faults` or more nodes",
-            (!kind.on_links).then(|| "targets = \"all\" asks for it".to_owned()),
+            (!kind.is_on_links()).then(|| "targets = \"all\" asks for it".to_owned()),
         );
         return None;
     }

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::reach::merge;
-use histories::history::{Fault, History, Phase};
+use histories::history::{Fault, History, Impact, Phase};
 
 /// How long after an outage a process may still be removed for it.
 const LATE_NS: u64 = 2_000_000_000;
@@ -129,7 +129,10 @@ fn without_majority(out: impl Iterator<Item = Spans>, nodes: usize) -> Spans {
 fn outages(history: &History) -> BTreeMap<&str, Spans> {
     let nodes = &history.contract.nodes;
     // Duplicated messages still arrive.
-    let faults = history.faults.iter().filter(|fault| !fault.did_nothing() && &*fault.f != "duplicate");
+    let faults = history
+        .faults
+        .iter()
+        .filter(|fault| !fault.did_nothing() && !fault.does(&[Impact::DuplicatesDatagrams]));
     let (of_nodes, mut of_links): (Vec<_>, Vec<_>) = faults.partition(|fault| fault.links().is_empty());
     of_links.retain(|fault| !only_delays(history, fault));
     let span = |fault: &Fault| (fault.began_ns, fault.ended_ns.unwrap_or(u64::MAX));
@@ -190,5 +193,5 @@ fn only_delays(history: &History, fault: &Fault) -> bool {
             held.all(|held_ns| held_ns < SHORTEST_NS)
         })
     };
-    matches!(&*fault.f, "delay" | "jitter" | "reorder") && fault.links().into_iter().all(is_short)
+    fault.does(&[Impact::DelaysMessages]) && fault.links().into_iter().all(is_short)
 }

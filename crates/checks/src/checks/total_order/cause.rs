@@ -10,7 +10,7 @@ use crate::causes::sent::{held_up, lost_in, sent_again, sent_less, sent_to, sent
 use crate::facts::misread;
 use crate::findings::text::{at, duration, list, times};
 use histories::history::sent::SentWrite;
-use histories::history::{Delivery, Value};
+use histories::history::{Delivery, Impact, Value};
 
 /// Shorter texts occur in messages by chance.
 const MIN_PART: usize = 3;
@@ -176,7 +176,8 @@ fn why_twice(facts: &Broadcasts, again: &Delivery) -> Cause {
 /// If two processes disagree only while a node is silent. Compares neighbours in the order of `here`.
 fn only_in_silence(facts: &Broadcasts, here: ProcessId, there: ProcessId) -> Cause {
     let [here, there] = [here, there].map(|process| &facts.sequences[process]);
-    let silences = facts.history.faults.iter().filter(|fault| matches!(&*fault.f, "partition" | "pause"));
+    let silences =
+        facts.history.faults.iter().filter(|fault| fault.does(&[Impact::CutsLink, Impact::PausesProcess]));
     let silence = |delivery: &Delivery| {
         silences.clone().find(|fault| fault.overlaps(delivery.time_ns, delivery.time_ns))
     };

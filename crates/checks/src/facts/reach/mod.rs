@@ -33,7 +33,7 @@ pub mod windows;
 
 use std::collections::HashMap;
 
-use histories::history::{Fault, History};
+use histories::history::{Fault, History, Impact};
 
 /// Maximum delay between recording a fault and applying it, or between lifting it and recording that, ns. Both take a
 /// few system calls; half a second allows for a machine that is swapping heavily.
@@ -66,7 +66,7 @@ impl<'h> Reach<'h> {
         for node in 0..reach.names.len() {
             reach.idle[node] = reach.idle_of(history, node);
         }
-        for fault in history.faults.iter().filter(|fault| &*fault.f == "partition") {
+        for fault in history.faults.iter().filter(|fault| fault.does(&[Impact::CutsLink])) {
             let Some((from_ns, to_ns)) = certainly_in_force(fault) else { continue };
             for (from, to) in fault.links() {
                 let since_ns = if delivered_nothing(fault, from, to) { fault.began_ns } else { from_ns };
@@ -98,7 +98,7 @@ impl<'h> Reach<'h> {
         if !lives.is_empty() {
             spans.push((dead_ns, u64::MAX));
         }
-        for fault in history.faults.iter().filter(|fault| &*fault.f == "pause") {
+        for fault in history.faults.iter().filter(|fault| fault.does(&[Impact::PausesProcess])) {
             let stopped = fault.evidence.stopped.contains(name);
             let Some((mut from_ns, to_ns)) = certainly_in_force(fault).filter(|_| stopped) else { continue };
             for life in lives.iter().filter(|life| (fault.began_ns..to_ns).contains(&life.started_ns)) {

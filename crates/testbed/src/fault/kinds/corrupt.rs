@@ -6,7 +6,6 @@ use crate::fault::Toll;
 pub(super) static CORRUPT: FaultKind = FaultKind {
     name: "corrupt",
     about: "A share of the datagrams on the links arrives with some bits flipped.",
-    on_links: true,
     decode: |field, nodes| datagram_fault::decode(field, nodes, "corrupt", toll),
     schema: datagram_fault::schema,
     draw: |draw, target| datagram_fault::draw_any(draw, target, "corrupt", toll),

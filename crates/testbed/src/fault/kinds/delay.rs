@@ -13,7 +13,6 @@ use crate::fault::links::{FROM, LinkFault, Links, TO};
 pub(super) static DELAY: FaultKind = FaultKind {
     name: "delay",
     about: "What flows on the links arrives later by a fixed time, plus up to `jitter`, in order.",
-    on_links: true,
     decode,
     schema,
     draw: |draw, target| {

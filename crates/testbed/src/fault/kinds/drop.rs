@@ -6,7 +6,6 @@ use crate::fault::Toll;
 pub(super) static DROP: FaultKind = FaultKind {
     name: "drop",
     about: "A share of the datagrams on the links is lost.",
-    on_links: true,
     decode: |field, nodes| datagram_fault::decode(field, nodes, "drop", toll),
     schema: datagram_fault::schema,
     draw: |draw, target| datagram_fault::draw_any(draw, target, "drop", toll),

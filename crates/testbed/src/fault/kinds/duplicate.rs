@@ -6,7 +6,6 @@ use crate::fault::Toll;
 pub(super) static DUPLICATE: FaultKind = FaultKind {
     name: "duplicate",
     about: "A share of the datagrams on the links arrives twice.",
-    on_links: true,
     decode: |field, nodes| datagram_fault::decode(field, nodes, "duplicate", toll),
     schema: datagram_fault::schema,
     draw: |draw, target| datagram_fault::draw_any(draw, target, "duplicate", toll),

@@ -13,7 +13,6 @@ use crate::fault::links::{FROM, LinkFault, Links, TO};
 pub(super) static JITTER: FaultKind = FaultKind {
     name: "jitter",
     about: "What flows on the links arrives later by a random time up to the one given, in order.",
-    on_links: true,
     decode,
     schema,
     draw: |draw, target| fault(Links::from_target(target), Duration::from_millis(draw.rng.between(20, 300))),

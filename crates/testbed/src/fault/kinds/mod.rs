@@ -9,6 +9,7 @@ use super::Demand;
 use super::roles::{ResolvedRole, Roles};
 use super::target::Target;
 use crate::document::Field;
+use histories::history::Impact;
 use histories::seed::Rng;
 
 mod corrupt;
@@ -37,8 +38,6 @@ pub struct FaultKind {
     pub name: &'static str,
     /// What it does, in one sentence.
     pub about: &'static str,
-    /// Whether it affects links rather than nodes.
-    pub on_links: bool,
     /// Decodes the value of its key, and reports errors in it.
     pub decode: Decode,
     /// The JSON Schema of the value of its key.
@@ -49,7 +48,14 @@ pub struct FaultKind {
     pub absent_for: Option<Duration>,
 }
 
-/// All kinds of faults. To add one, add its file and a line here.
+impl FaultKind {
+    /// Whether it affects links rather than nodes.
+    pub fn is_on_links(&self) -> bool {
+        Impact::of(self.name).is_some_and(Impact::is_on_links)
+    }
+}
+
+/// All kinds of faults. To add one, add its file, a line here, and its name to [`Impact::of`].
 pub static FAULTS: &[&FaultKind] = &[
     &kill::KILL,
     &stop::STOP,
@@ -142,6 +148,7 @@ mod tests {
         let names: BTreeSet<_> = FAULTS.iter().map(|kind| kind.name).collect();
         assert_eq!(names.len(), FAULTS.len(), "names are unique");
         for kind in FAULTS {
+            assert!(Impact::of(kind.name).is_some(), "{}: `Impact::of` must say what it does", kind.name);
             assert!(kind.about.ends_with('.'), "{}: a sentence", kind.name);
             assert!(kind.about.len() <= 120, "{}: one line", kind.name);
             assert!(!crate::document::PLANNED.contains(&kind.name), "{} is supported now", kind.name);

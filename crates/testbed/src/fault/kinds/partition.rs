@@ -13,7 +13,6 @@ use crate::fault::{Demand, Toll};
 pub(super) static PARTITION: FaultKind = FaultKind {
     name: "partition",
     about: "Links are cut: what is sent on them is held in silence, and arrives when it heals.",
-    on_links: true,
     decode,
     schema,
     draw: draw_any,

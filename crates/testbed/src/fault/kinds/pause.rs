@@ -8,7 +8,6 @@ use crate::fault::target::Target;
 pub(super) static PAUSE: FaultKind = FaultKind {
     name: "pause",
     about: "SIGSTOP to the node's process group, SIGCONT when `for` has passed; connections stay open meanwhile.",
-    on_links: false,
     decode: |field, nodes| Target::decode(field, nodes).map(fault),
     schema: Target::schema,
     draw: |_, target| fault(target),

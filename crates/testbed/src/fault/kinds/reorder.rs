@@ -12,7 +12,6 @@ use crate::fault::links::{FROM, TO};
 pub(super) static REORDER: FaultKind = FaultKind {
     name: "reorder",
     about: "A share of the datagrams on the links is held back until later ones have overtaken it.",
-    on_links: true,
     decode,
     schema,
     draw: |draw, target| {

@@ -11,7 +11,6 @@ use crate::fault::{Demand, Toll};
 pub(super) static RESET: FaultKind = FaultKind {
     name: "reset",
     about: "Connections on the links are reset, and new ones too while it is in force.",
-    on_links: true,
     decode,
     schema,
     draw: |_, target| Box::new(Reset::Touching(target)),

@@ -10,7 +10,6 @@ use crate::fault::{Demand, HowDown};
 pub(super) static RESTART: FaultKind = FaultKind {
     name: "restart",
     about: "SIGTERM, then started again: at once when it has ended, or when `for` has passed.",
-    on_links: false,
     decode: |field, nodes| Target::decode(field, nodes).map(fault),
     schema: Target::schema,
     draw: |_, target| fault(target),

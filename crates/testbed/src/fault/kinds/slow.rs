@@ -12,7 +12,6 @@ use crate::fault::target::Target;
 pub(super) static SLOW: FaultKind = FaultKind {
     name: "slow",
     about: "The node runs only a share of the time: it is stopped and continued once each period.",
-    on_links: false,
     decode,
     schema,
     draw: draw_any,

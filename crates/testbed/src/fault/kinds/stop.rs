@@ -8,7 +8,6 @@ use crate::fault::{Demand, HowDown};
 pub(super) static STOP: FaultKind = FaultKind {
     name: "stop",
     about: "SIGTERM (SIGKILL after 2 s) to the node's process group; it is started again when `for` has passed.",
-    on_links: false,
     decode: |field, nodes| Target::decode(field, nodes).map(fault),
     schema: Target::schema,
     draw: |_, target| fault(target),

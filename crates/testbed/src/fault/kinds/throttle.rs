@@ -11,7 +11,6 @@ use crate::fault::links::{FROM, LinkFault, Links, TO};
 pub(super) static THROTTLE: FaultKind = FaultKind {
     name: "throttle",
     about: "The links carry at most so many bytes a second.",
-    on_links: true,
     decode,
     schema,
     draw: |draw, target| fault(Links::from_target(target), draw.rng.between(2, 32) << 10),

@@ -161,7 +161,7 @@ fn recorded_load(server: SocketAddr, round: Duration, path: &Path) -> Result<f64
         subscribers: 0,
         repeat: 0.0,
         once: 0.0,
-        kind: LoadKind::Register,
+        kind: LoadKind::REGISTER,
         clients: CLIENTS,
         rate: 0.0,
         duration: round,

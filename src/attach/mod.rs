@@ -33,7 +33,7 @@ use std::time::{Duration, Instant, SystemTime};
 use crate::check::{self, CheckMode, Need};
 use crate::client::{Answer, Exchange, Protocol, Request};
 use crate::cluster::LoggedError;
-use crate::history::{LoadKind, Outcome, Value};
+use crate::history::{Outcome, ReplicaState, Value};
 use crate::run::engine::Options;
 use crate::run::folder::Folder;
 use crate::run::setup::{self, SetupError, System};
@@ -294,14 +294,16 @@ pub fn attempt(
     system.shared.network.tap(|_, _, _| {});
     match started {
         Err(trouble) => attempt.trouble = Some(trouble),
-        Ok(()) => match workload.load.kind {
-            LoadKind::Register => ask::store(workload, &system, &mut attempt),
-            LoadKind::Broadcast => attempt.trouble = messages::chat(workload, &system, &mut attempt).err(),
-            LoadKind::Log => attempt.trouble = messages::log(workload, &system, &mut attempt).err(),
+        Ok(()) => match workload.load.kind.state {
+            ReplicaState::Values => ask::store(workload, &system, &mut attempt),
+            ReplicaState::Deliveries => {
+                attempt.trouble = messages::chat(workload, &system, &mut attempt).err()
+            }
+            ReplicaState::Logs => attempt.trouble = messages::log(workload, &system, &mut attempt).err(),
         },
     }
     if let Some(trouble) = &mut attempt.trouble {
-        let is_open = trouble.sets.is_empty() && workload.load.kind != LoadKind::Broadcast;
+        let is_open = trouble.sets.is_empty() && workload.load.kind.state != ReplicaState::Deliveries;
         if let Some(unlinked) = is_open.then(|| start::unlinked(workload, &system)).flatten() {
             *trouble = unlinked;
         }

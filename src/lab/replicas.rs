@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use super::Refusal;
 use super::session::Session;
 use crate::cluster::Mark;
-use crate::history::{Entry, LoadKind};
+use crate::history::{Entry, ReplicaState};
 use crate::load::Prober;
 use crate::run::world::Shared;
 
@@ -53,10 +53,10 @@ impl Looker {
             }
         }
         let up: Vec<bool> = session.nodes.iter().map(|node| session.state(&shared, node) == "up").collect();
-        let (rows, answered) = match session.kind {
-            LoadKind::Register => self.stores(session, &shared, &up).await,
-            LoadKind::Log => self.logs(session, &shared, &up).await,
-            LoadKind::Broadcast => (self.chats(session, &shared), up),
+        let (rows, answered) = match session.kind.state {
+            ReplicaState::Values => self.stores(session, &shared, &up).await,
+            ReplicaState::Logs => self.logs(session, &shared, &up).await,
+            ReplicaState::Deliveries => (self.chats(session, &shared), up),
         };
         Ok(describe(rows, &answered))
     }

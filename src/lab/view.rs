@@ -10,6 +10,7 @@ use tokio::time::MissedTickBehavior;
 
 use super::session::Session;
 use super::{Lab, Tour, lock, replicas, saved};
+use crate::history::LoadKind;
 use crate::report::progress::RunEvent;
 use crate::run::stage::Stage;
 use crate::run::world::Shared;
@@ -69,7 +70,7 @@ impl View {
             "file": workload.file.display().to_string(),
             "seed": workload.seed,
             "nodes": workload.cluster.nodes,
-            "kind": workload.load.kind.name(),
+            "kind": workload.load.kind.name,
             "clients": workload.load.clients,
             "rate": workload.load.rate,
             "tour": tour.map(Tour::describe),
@@ -296,7 +297,7 @@ async fn look(lab: Arc<Lab>, session: Arc<Session>) {
 
 fn operations(shared: &Shared) -> Vec<Json> {
     let protocol = shared.targets.protocol();
-    let describe = |f| json!({"f": f, "key": f != "broadcast", "value": protocol.carries_value(f)});
+    let describe = |f| json!({"f": f, "key": LoadKind::has_key(f), "value": protocol.carries_value(f)});
     protocol.operations().map(describe).collect()
 }
 

@@ -25,7 +25,7 @@ use crate::check::{self, Checked, Need};
 use crate::fault::nemesis::{Ineffective, Nemesis};
 use crate::fault::world::Message;
 use crate::history::nemesis::Event;
-use crate::history::{History, LoadKind, Phase, reader};
+use crate::history::{History, Keys, Phase, ReplicaState, reader};
 use crate::load::{self, LoadClock, LoadStats, Plan, StatusWatch, Subscribers};
 use crate::report::build::RunFacts;
 use crate::report::progress::ProgressMode;
@@ -199,7 +199,7 @@ fn drive(
     let began = Instant::now();
     let (speed, clock) = LoadClock::starting(began, if control.is_some() { 0.0 } else { 1.0 });
     let load = runtime.spawn(load::run(Arc::clone(&plan), Arc::clone(&shared.targets), clock, stopped));
-    let epoch = if workload.load.kind == LoadKind::Broadcast && control.is_none() {
+    let epoch = if workload.load.kind.state == ReplicaState::Deliveries && control.is_none() {
         let is_cut_short = || options.interrupt.asked() || shared.recorder.is_full();
         began + first_messages::wait(workload, &shared, (began, &speed), &is_cut_short)
     } else {
@@ -291,7 +291,7 @@ fn drive(
     Ok(())
 }
 
-/// Subscribers of every topic at every node, if the load is of kind `log` and the protocol can subscribe.
+/// Subscribers of every topic at every node, if the load has topics and the protocol can subscribe.
 fn subscribers(
     workload: &Workload,
     shared: &Arc<Shared>,
@@ -299,7 +299,7 @@ fn subscribers(
     runtime: &Runtime,
 ) -> Option<Subscribers> {
     let each = workload.load.subscribers;
-    if workload.load.kind != LoadKind::Log || each == 0 || !shared.targets.can_subscribe() {
+    if workload.load.kind.keys != Keys::Topics || each == 0 || !shared.targets.can_subscribe() {
         return None;
     }
     Some(Subscribers::start(runtime.handle(), &shared.targets, &plan.topics(), plan.subscribers(each)))

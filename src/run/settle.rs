@@ -12,7 +12,7 @@ use super::world::Shared;
 use crate::client::Answer;
 use crate::cluster::CpuWaits;
 use crate::history::model::{Held, Settled};
-use crate::history::{Entry, LoadKind, Value};
+use crate::history::{Entry, ReplicaState, Value};
 use crate::load::{Plan, Prober, Subscribers, Written};
 use crate::report::{RunEvent, Unsettled};
 use crate::traffic::FirstMessage;
@@ -41,10 +41,10 @@ pub async fn settle(
     cut_short: &impl Fn() -> bool,
 ) -> Option<Settled> {
     let waiting = Waiting { settle: workload.settle, nodes: &workload.cluster.nodes, shared, cut_short };
-    match workload.load.kind {
-        LoadKind::Broadcast => waiting.until(POLL, async || delivered(workload, shared)).await,
-        LoadKind::Log => logs(&waiting, &shared.targets.all_keys(plan.topics()), subscribers).await,
-        LoadKind::Register => replicas(&waiting, &written_keys(shared, plan)).await,
+    match workload.load.kind.state {
+        ReplicaState::Deliveries => waiting.until(POLL, async || delivered(workload, shared)).await,
+        ReplicaState::Logs => logs(&waiting, &shared.targets.all_keys(plan.topics()), subscribers).await,
+        ReplicaState::Values => replicas(&waiting, &written_keys(shared, plan)).await,
     }
 }
 

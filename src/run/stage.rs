@@ -19,7 +19,7 @@ use crate::check;
 use crate::fault::world::Message;
 use crate::history::model::Agreement;
 use crate::history::nemesis::Event;
-use crate::history::{LoadKind, Phase};
+use crate::history::{Phase, ReplicaState};
 use crate::load::{LoadSpeed, Plan, Subscribers, read_back};
 use crate::workload::Workload;
 
@@ -105,7 +105,7 @@ impl Stage<'_> {
         }
         self.traffic.borrow().abort();
         let protocol = shared.targets.protocol();
-        if self.workload.load.kind == LoadKind::Register && !protocol.shows_replicas() {
+        if self.workload.load.kind.state == ReplicaState::Values && !protocol.shows_replicas() {
             self.read_back();
             return Ok(true);
         }
@@ -130,7 +130,7 @@ impl Stage<'_> {
         let is_judged = |name: &str| check::find(name).is_some_and(|check| check.plain.is_some());
         let is_asked = checks.iter().any(|(name, _)| is_judged(name))
             || self.plan.operations().any(|f| &**f == "strong-read");
-        if load.kind == LoadKind::Register && is_asked {
+        if load.kind.state == ReplicaState::Values && is_asked {
             let keys = written_keys(self.shared, self.plan);
             let reading = read_back(self.plan, &self.shared.targets, &keys, READ_BACK_WITHIN);
             self.runtime.block_on(reading);

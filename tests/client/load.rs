@@ -28,7 +28,7 @@ pub fn spec(clients: u32, rate: f64, duration_ms: u64) -> LoadSpec {
         subscribers: 0,
         repeat: 0.0,
         once: 0.0,
-        kind: LoadKind::Register,
+        kind: LoadKind::REGISTER,
         clients,
         rate,
         duration: Duration::from_millis(duration_ms),

@@ -2,7 +2,7 @@
 
 use crate::plain::PlainCheck;
 use crate::{CheckMode, CheckResult, Run, as_check};
-use histories::history::{History, LoadKind};
+use histories::history::{History, LoadKind, ReplicaState};
 
 /// A check, registered in [`CHECKS`](crate::CHECKS).
 #[derive(Debug)]
@@ -99,7 +99,7 @@ impl Check {
     pub(crate) const DEFAULT: Check = Check {
         name: "",
         about: "",
-        load_kind: Some(LoadKind::Register),
+        load_kind: Some(LoadKind::REGISTER),
         default_mode: |_| Some(CheckMode::Required),
         needs: &[],
         timeless: false,
@@ -136,11 +136,13 @@ impl Check {
         self.judge(&Run::new(history))
     }
 
+    /// Whether it is for a kind of load whose nodes hold `state`.
+    pub fn reads(&self, state: ReplicaState) -> bool {
+        self.load_kind.is_some_and(|kind| kind.state == state)
+    }
+
     /// Whether it judges messages rather than the values of keys.
     pub fn is_of_messages(&self) -> bool {
-        match self.load_kind {
-            Some(LoadKind::Broadcast | LoadKind::Log) => true,
-            Some(LoadKind::Register) | None => false,
-        }
+        self.load_kind.is_some_and(LoadKind::has_messages)
     }
 }

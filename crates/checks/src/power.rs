@@ -26,7 +26,7 @@ use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::{Check, Noticed, Run, find};
-use histories::history::{History, Level, LoadKind, Op, Phase, Value};
+use histories::history::{History, Level, Op, Phase, ReplicaState, Value};
 
 /// Share of affected operations for which reports state the probability.
 pub const FAULT_SHARE: f64 = 0.01;
@@ -43,7 +43,7 @@ impl Power {
     /// What `checks` could have detected; `None` if this is not computed for any of them.
     pub fn of(run: &Run, checks: &[&str]) -> Option<Self> {
         let checks: Vec<&Check> = checks.iter().filter_map(|name| find(name)).collect();
-        if checks.iter().any(|check| check.load_kind == Some(LoadKind::Broadcast)) {
+        if checks.iter().any(|check| check.reads(ReplicaState::Deliveries)) {
             return Some(Power { writes: total_order::blamable(run.history), reads: 0 });
         }
         if checks.iter().any(|check| check.is_of_messages()) {

@@ -15,7 +15,7 @@ use super::verdict::conclude;
 use checks::{Check, CheckMode, Measures, Verdict};
 use histories::history::model::Settled;
 use histories::history::nemesis::Evidence;
-use histories::history::{Durability, LoadKind, Outcome, Phase};
+use histories::history::{Durability, Outcome, Phase, ReplicaState};
 
 /// The schema version written and read by this build.
 pub const SCHEMA: u64 = 1;
@@ -132,9 +132,9 @@ pub struct CheckRow {
 }
 
 impl CheckRow {
-    /// The only kind of load that it is for, if it is for one.
-    pub(super) fn load_kind(&self) -> Option<LoadKind> {
-        checks::find(&self.name)?.load_kind
+    /// Whether it is for a kind of load whose nodes hold `state`.
+    pub(super) fn reads(&self, state: ReplicaState) -> bool {
+        checks::find(&self.name).is_some_and(|check| check.reads(state))
     }
 
     /// Whether it judges messages rather than the values of keys.
@@ -149,7 +149,7 @@ impl CheckRow {
     /// What was excused, and by which declaration, if anything.
     pub(super) fn excuse(&self) -> Option<String> {
         let plural = if self.excused == 1 { "loss" } else { "losses" };
-        let by = match self.load_kind() == Some(LoadKind::Broadcast) {
+        let by = match self.reads(ReplicaState::Deliveries) {
             true => "`views`: the group may remove a node that it did not hear for a while",
             false => "the declared durability",
         };

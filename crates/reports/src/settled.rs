@@ -4,7 +4,7 @@ use super::figures;
 use super::results::{CheckRow, Results};
 use super::table::number;
 use checks::{Measures, Verdict};
-use histories::history::LoadKind;
+use histories::history::ReplicaState;
 use histories::history::model::Agreement;
 
 /// Reading the state of all nodes usually takes less.
@@ -35,16 +35,15 @@ pub(super) fn settled(results: &Results) -> Option<String> {
         };
         return Some(format!("{agreed} {at_most}{after} after the heal{promised}{reading}"));
     }
-    let end = settle
-        .end
-        .filter(|_| !results.checks.iter().any(|check| check.load_kind() == Some(LoadKind::Broadcast)))?;
+    let end =
+        settle.end.filter(|_| !results.checks.iter().any(|check| check.reads(ReplicaState::Deliveries)))?;
     let seconds = |ms: u64| number(ms as f64 / 1e3);
     Some(match end.how {
         Agreement::Agreed => return None,
         Agreement::Stuck => {
             // Explains why the verdict is valid nevertheless.
             let is_excused = |check: &&CheckRow| check.verdict == Verdict::Valid && check.excused > 0;
-            let log = results.checks.iter().find(|check| check.load_kind() == Some(LoadKind::Log));
+            let log = results.checks.iter().find(|check| check.reads(ReplicaState::Logs));
             if let Some(log) = log.filter(is_excused) {
                 return Some(format!(
                     "{} acknowledged messages are in no log. The declared durability allows that: killed nodes may lose them",

@@ -11,7 +11,7 @@ pub mod hash;
 mod impact;
 pub mod import;
 mod line;
-mod load_kind;
+mod load_kinds;
 pub mod model;
 pub mod nemesis;
 pub mod oversized;
@@ -24,7 +24,7 @@ pub mod starved;
 
 pub use event::{Number, Value, Version};
 pub use impact::Impact;
-pub use load_kind::LoadKind;
+pub use load_kinds::{Keys, LoadKind, ReplicaState};
 pub use model::{
     Claim, Contract, Delivery, Durability, Entry, Fault, History, Level, Life, Logged, MAX_UNREAD_FORMS, Op,
     Outcome, Phase, Removal, Sessions, Tie, Unread,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::impact::Impact;
+use super::load_kinds::LoadKind;
 use super::nemesis::Evidence;
 use super::refused::RefusedKeys;
 use super::starved::Starved;
@@ -200,7 +201,7 @@ impl Op {
 
     /// Whether it asks a node to take a value.
     pub fn writes(&self) -> bool {
-        matches!(&*self.f, "write" | "publish" | "broadcast")
+        LoadKind::is_write(&self.f)
     }
 
     /// Whether it asks a node to change something.

@@ -46,7 +46,7 @@ pub use written::{BinaryWrite, Written};
 use crate::client::{Answer, Client, Protocol, Request};
 use crate::workload::Route;
 use histories::history::recorder::Asked;
-use histories::history::{Outcome, Value};
+use histories::history::{LoadKind, Outcome, Value};
 
 /// How often an operation is redirected at most: to the leader that a node names, and to its successor.
 const MAX_HOPS: usize = 2;
@@ -118,8 +118,8 @@ impl Operation {
             f: Arc::clone(f),
             mutates: protocol.mutates(f),
             carries_value: protocol.carries_value(f),
-            keyed: &**f != "broadcast",
-            sends: matches!(&**f, "broadcast" | "publish"),
+            keyed: LoadKind::has_key(f),
+            sends: LoadKind::is_send(f),
             repeats: &**f == "publish" && protocol.publishes_ids(),
         }
     }

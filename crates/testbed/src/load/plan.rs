@@ -15,7 +15,7 @@ use std::time::Duration;
 use super::{Numbers, Repeats};
 use crate::workload::{LoadSpec, Route};
 use histories::history::model::single_copy_name;
-use histories::history::{LoadKind, Value};
+use histories::history::{Keys, Value};
 use histories::seed::Rng;
 
 /// With `rate = 0` operations have no scheduled time; keys are rotated as if each client performed one per millisecond.
@@ -81,9 +81,9 @@ impl Plan {
             mix: mix.collect(),
             status_probes: false,
             message_bytes: spec.message_bytes(),
-            subscribers: match spec.kind {
-                LoadKind::Log => u64::from(spec.keys) * nodes as u64 * u64::from(spec.subscribers),
-                LoadKind::Register | LoadKind::Broadcast => 0,
+            subscribers: match spec.kind.keys {
+                Keys::Topics => u64::from(spec.keys) * nodes as u64 * u64::from(spec.subscribers),
+                Keys::Absent | Keys::Rotating => 0,
             },
             repeat: spec.repeat,
             once: spec.once,
@@ -354,11 +354,12 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use histories::history::LoadKind;
     use histories::history::Sessions;
 
     fn spec() -> LoadSpec {
         LoadSpec {
-            kind: LoadKind::Register,
+            kind: LoadKind::REGISTER,
             clients: 6,
             rate: 200.0,
             duration: Duration::from_secs(12),
@@ -481,10 +482,9 @@ mod tests {
 
     #[test]
     fn planned_values_are_recognised() {
-        for kind in [LoadKind::Register, LoadKind::Log] {
+        for &kind in LoadKind::ALL {
             let spec = LoadSpec { kind, size: 9, ..spec() };
-            let f = if kind == LoadKind::Register { "write" } else { "publish" };
-            let may_write = |value: &Value| crate::workload::request::is_of_the_load(f, value);
+            let may_write = |value: &Value| crate::workload::request::is_of_the_load(kind.write, value);
             assert!(operations(&spec, 5, 20).iter().all(|(_, planned)| may_write(&planned.value)));
             for other in [Value::Text("me".into()), Value::Text("hello".into()), Value::int(-3)] {
                 assert!(!may_write(&other), "{other}");

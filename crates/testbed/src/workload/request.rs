@@ -10,7 +10,7 @@ use crate::client::{Protocol, Transport};
 use crate::document::units::show_duration;
 use crate::document::{Field, Key, Val, did_you_mean, key, list, table_schema};
 use crate::fault::kinds::duration_schema;
-use histories::history::{Number, Value};
+use histories::history::{LoadKind, Number, Value};
 
 /// The longest key and value, in bytes.
 const MAX_BYTES: usize = 1000;
@@ -64,9 +64,10 @@ impl SingleRequest {
                 did_you_mean(f, known.iter().copied(), &format!("expected {}", list(&known, "or")));
             return invalid(format!("there is no operation {f:?}: {expected}"));
         };
-        let (key, text) = (if f == "broadcast" { "" } else { key.trim() }, value.trim());
+        let has_key = LoadKind::has_key(f);
+        let (key, text) = (if has_key { key.trim() } else { "" }, value.trim());
         let is_name = |letter: char| letter.is_alphanumeric() || matches!(letter, '-' | '_' | '.');
-        if f != "broadcast" && (key.is_empty() || key.len() > MAX_BYTES || !key.chars().all(is_name)) {
+        if has_key && (key.is_empty() || key.len() > MAX_BYTES || !key.chars().all(is_name)) {
             return invalid("expected a `key` of letters, digits, `-`, `_` and `.`".to_owned());
         }
         if !protocol.carries_value(f) {
@@ -74,7 +75,7 @@ impl SingleRequest {
         }
         let is_plain = |letter: char| is_name(letter) || matches!(letter, ',' | ':' | '!' | '?');
         // In a line, blanks separate the words of a request, unless the message is all of it.
-        let may_have_blanks = f == "broadcast" || protocol.transport() == Transport::Http;
+        let may_have_blanks = !has_key || protocol.transport() == Transport::Http;
         let fits = |letter: char| is_plain(letter) || letter == ' ' && may_have_blanks;
         if text.is_empty() || text.len() > MAX_BYTES || !text.chars().all(fits) {
             let blanks = if may_have_blanks { "blanks" } else { "no blanks" };
@@ -113,7 +114,7 @@ pub(crate) fn is_of_the_load(f: &str, value: &Value) -> bool {
         Value::Number(Number::Int(number)) => *number > 0,
         // Programs that print other text right after a message are told apart by this form too.
         Value::Text(text) => {
-            f != "write"
+            LoadKind::is_send(f)
                 && text
                     .strip_prefix('m')
                     .is_some_and(|rest| rest.starts_with(|digit: char| digit.is_ascii_digit()))

@@ -8,7 +8,7 @@ use super::Workload;
 use crate::client::Protocol;
 use crate::document::Table;
 use crate::document::units::show_duration;
-use histories::history::LoadKind;
+use histories::history::Keys;
 
 /// `workload` as TOML that loads as the same workload with the same schedule, from any folder: `root`, the document with
 /// its defaults, and what was decided when it was decoded.
@@ -46,7 +46,7 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
     }
     client.probe.iter().for_each(|period| put("client", "probe", show_duration(*period).into()));
     put("load", "keys", integer(load.keys));
-    if load.kind != LoadKind::Log {
+    if load.kind.keys != Keys::Topics {
         put("load", "rotate", load.rotate.map_or("never".to_owned(), show_duration).into());
     }
     put(

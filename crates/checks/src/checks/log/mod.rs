@@ -62,7 +62,7 @@ pub static LOG: Check = Check {
     about: "Every node's log has every acknowledged message, once, in one order, and subscribers are sent that order.",
     default_mode: |_| None,
     measures: Measures::Failover,
-    load_kind: Some(LoadKind::Log),
+    load_kind: Some(LoadKind::LOG),
     check: |run| {
         let history = run.history;
         let cleaned = WithoutOwnTexts::new(history, "publish");

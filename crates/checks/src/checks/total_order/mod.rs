@@ -114,7 +114,7 @@ pub static FIFO_ORDER: Check = Check {
 };
 
 const ORDER: Check = Check {
-    load_kind: Some(LoadKind::Broadcast),
+    load_kind: Some(LoadKind::BROADCAST),
     default_mode: |_| None,
     counted: &[("processes", "process", "processes")],
     ..Check::DEFAULT

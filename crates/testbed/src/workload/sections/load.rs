@@ -10,10 +10,10 @@ use crate::client::Protocol;
 use crate::document::{Field, Key, Section, Val, did_you_mean, key, list, nearest};
 use crate::fault::kinds::duration_schema;
 use crate::workload::{LoadSpec, Route};
-use histories::history::{LoadKind, Sessions};
+use histories::history::{Keys, LoadKind, Sessions};
 
 pub(in crate::workload) const KEYS: &[Key] = &[
-    key("kind", "the kind of operations", || json!({ "enum": LoadKind::NAMES })).or("register"),
+    key("kind", "the kind of operations", || json!({ "enum": LoadKind::names() })).or("register"),
     key("clients", "the number of clients", || whole_schema(1, MAX_CLIENTS)).or("6"),
     key(
         "rate",
@@ -51,7 +51,7 @@ pub(in crate::workload) const KEYS: &[Key] = &[
         whole_schema(0, MAX_SUBSCRIBERS)
     }),
     key("mix", "operations and their weights (default read 1, write 1)", || {
-        let names = LoadKind::ALL.iter().flat_map(|kind| kind.operations());
+        let names = LoadKind::ALL.iter().flat_map(|kind| kind.operations);
         let properties: serde_json::Map<String, Json> =
             names.map(|name| ((*name).to_owned(), whole_schema(0, MAX_WEIGHT))).collect();
         json!({ "type": "object", "minProperties": 1, "additionalProperties": false, "properties": properties })
@@ -68,7 +68,7 @@ pub(in crate::workload) const KEYS: &[Key] = &[
              roaming (default: as `sessions`)",
         || {
             let words = Route::NAMES;
-            let names = LoadKind::ALL.iter().flat_map(|kind| kind.operations());
+            let names = LoadKind::ALL.iter().flat_map(|kind| kind.operations);
             let properties: serde_json::Map<String, Json> =
                 names.map(|name| ((*name).to_owned(), json!({ "enum": words }))).collect();
             json!({ "anyOf": [
@@ -100,28 +100,26 @@ pub(in crate::workload) fn load(
     duration: Option<Duration>,
     protocol: Option<&Protocol>,
 ) -> Option<LoadSpec> {
-    let kind = section.field("kind")?.word(&LoadKind::NAMES).and_then(LoadKind::from_name);
+    let kind = section.field("kind")?.word(&LoadKind::names()).and_then(LoadKind::from_name);
     let whole = |name, default, range: std::ops::RangeInclusive<u64>| {
         or_default(section.field(name), default, |field| field.whole(range.clone()))
             .and_then(|int| u32::try_from(int).ok())
     };
     let clients = whole("clients", 6, 1..=MAX_CLIENTS);
     let rate = section.field("rate")?.number(0.0..=MAX_RATE);
-    // The keys of a log are its topics. They are not rotated, as the whole log is checked.
-    let is_log = kind == Some(LoadKind::Log);
-    let keys = whole("keys", if is_log { 2 } else { 8 }, 1..=MAX_KEYS);
-    let has_one_log = is_log && protocol.is_some_and(|protocol| !protocol.has_topics());
+    let has_topics = kind.is_some_and(|kind| kind.keys == Keys::Topics);
+    let keys = whole("keys", if has_topics { 2 } else { 8 }, 1..=MAX_KEYS);
+    let has_one_log = has_topics && protocol.is_some_and(|protocol| !protocol.has_topics());
     let keys = if has_one_log { Some(1) } else { keys };
-    let every_second = Some(Duration::from_secs(1)).filter(|_| !is_log);
-    if let (true, Some(field)) = (is_log, section.field("rotate")) {
+    let every_second = Some(Duration::from_secs(1)).filter(|_| !has_topics);
+    if let (true, Some(field)) = (has_topics, section.field("rotate")) {
         field.fail("does not apply to a log, whose keys are its topics", "expected no `rotate`");
     }
-    let rotate = or_default(section.field("rotate").filter(|_| !is_log), every_second, |field| match &field
-        .node
-        .val
-    {
-        Val::Text(text) if text == "never" => Some(None),
-        _ => field.duration(Duration::from_millis(10)..=Duration::from_secs(7 * 86_400)).map(Some),
+    let rotate = or_default(section.field("rotate").filter(|_| !has_topics), every_second, |field| {
+        match &field.node.val {
+            Val::Text(text) if text == "never" => Some(None),
+            _ => field.duration(Duration::from_millis(10)..=Duration::from_secs(7 * 86_400)).map(Some),
+        }
     });
     let burst = whole("burst", 1, 1..=MAX_BURST);
     if let (Some(clients), Some(burst), Some(field)) = (clients, burst, section.field("burst"))
@@ -183,7 +181,7 @@ fn default_mix(
     kind: LoadKind,
     protocol: Option<&Protocol>,
 ) -> Option<Vec<(String, u32)>> {
-    let default = kind.default_mix();
+    let default = kind.default_mix;
     if let Some(protocol) = protocol
         && let Some((missing, _)) = default.iter().find(|(name, _)| !protocol.has(name))
     {
@@ -213,7 +211,7 @@ fn routes(field: &Field<'_>, kind: LoadKind, mix: &[(String, u32)]) -> Option<BT
         let name = entry.key.as_str();
         if !mix.iter().any(|(mixed, _)| mixed == name) {
             let mixed: Vec<&str> = mix.iter().map(|(name, _)| name.as_str()).collect();
-            let (title, label) = match kind.operations().contains(&name) {
+            let (title, label) = match kind.operations.contains(&name) {
                 true => (
                     format!("`load.route` names an operation that is not in `load.mix`: `{name}`"),
                     format!("expected {}", list(&mixed, "or")),
@@ -246,7 +244,7 @@ fn route(field: &Field<'_>) -> Option<Route> {
 }
 
 fn mix(field: &Field<'_>, kind: LoadKind, protocol: Option<&Protocol>) -> Option<Vec<(String, u32)>> {
-    let known = kind.operations();
+    let known = kind.operations;
     let mut mix = Vec::new();
     let mut is_valid = true;
     for (entry, weight) in field.entries("a table such as { read = 1, write = 1 }")? {

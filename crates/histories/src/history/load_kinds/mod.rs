@@ -1,0 +1,87 @@
+//! Kinds of load: which operations clients perform on a system. One file per kind; see [`LoadKind::ALL`].
+
+mod broadcast;
+mod log;
+mod register;
+
+/// What the clients of a run do. The harness asks for these properties, never for the name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LoadKind {
+    /// The value of `load.kind` in a workload.
+    pub name: &'static str,
+    /// The operations that clients may perform. A protocol must define those of the mix.
+    pub operations: &'static [&'static str],
+    /// The operation that gives a node a new value, unique in the run.
+    pub write: &'static str,
+    /// The operations that clients perform by default, with their weights.
+    pub default_mix: &'static [(&'static str, u32)],
+    pub keys: Keys,
+    pub state: ReplicaState,
+}
+
+/// What the keys of a load's operations are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Keys {
+    /// Operations have none.
+    Absent,
+    /// Names of objects, which are replaced by new ones from time to time (`load.rotate`).
+    Rotating,
+    /// Names of logs, which have subscribers. They are never replaced, as the whole log is checked.
+    Topics,
+}
+
+/// What a node holds. The settle phase waits until all nodes agree on it; `harness try` and `harness lab` read it too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReplicaState {
+    /// A value for each key, shown by the protocol's `snapshot` or `read`.
+    Values,
+    /// The messages that it has printed.
+    Deliveries,
+    /// A log for each topic, shown by the protocol's `history`.
+    Logs,
+}
+
+impl LoadKind {
+    /// All kinds. To add one, add its file and its name here.
+    pub const ALL: &[Self] = &[Self::REGISTER, Self::BROADCAST, Self::LOG];
+
+    pub fn names() -> Vec<&'static str> {
+        Self::ALL.iter().map(|kind| kind.name).collect()
+    }
+
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|kind| kind.name == name)
+    }
+
+    /// Whether `f` is the [`Self::write`] of some kind.
+    pub fn is_write(f: &str) -> bool {
+        Self::ALL.iter().any(|kind| kind.write == f)
+    }
+
+    /// Whether operation `f` sends a message for others to receive.
+    pub fn is_send(f: &str) -> bool {
+        Self::ALL.iter().any(|kind| kind.write == f && kind.has_messages())
+    }
+
+    /// Whether operation `f` needs a key.
+    pub fn has_key(f: &str) -> bool {
+        !Self::ALL.iter().any(|kind| kind.keys == Keys::Absent && kind.operations.contains(&f))
+    }
+
+    /// Whether clients send messages for others to receive, instead of setting values.
+    pub fn has_messages(self) -> bool {
+        self.state != ReplicaState::Values
+    }
+}
+
+impl Default for LoadKind {
+    fn default() -> Self {
+        Self::REGISTER
+    }
+}
+
+impl std::fmt::Display for LoadKind {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name)
+    }
+}

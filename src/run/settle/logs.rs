@@ -1,0 +1,55 @@
+//! Settling of nodes that hold a log for each topic.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::Waiting;
+use crate::history::Entry;
+use crate::history::model::Settled;
+use crate::load::Subscribers;
+use crate::run::patience::Look;
+
+/// The shortest pause between two reads of the logs, which are long.
+const POLL: Duration = Duration::from_millis(250);
+
+/// Reads every topic's log at every node until all are equal, every subscriber is up to date, and no entry is missing
+/// that was acknowledged, delivered or read. Equality alone is not enough: nodes that have all been restarted may
+/// agree on too little for a while, and a message of unknown outcome may be appended between two reads.
+pub(super) async fn settle(
+    waiting: &Waiting<'_, impl Fn() -> bool>,
+    topics: &[Arc<str>],
+    subscribers: Option<&Subscribers>,
+) -> Option<Settled> {
+    let targets = &waiting.shared.targets;
+    let mut probers = waiting.probers();
+    waiting
+        .until(POLL, async || {
+            let mut look = Look::default();
+            for topic in topics {
+                let answers = join_all(probers.iter_mut().map(|prober| prober.history(topic))).await;
+                let shown: Vec<&[Entry]> =
+                    answers.iter().filter_map(|answer| Some(answer.entries.as_deref()?.as_slice())).collect();
+                look.silent = look.silent.max((answers.len() - shown.len()) as u64);
+                let values =
+                    |entries: &[Entry]| entries.iter().map(|entry| entry.value.clone()).collect::<Vec<_>>();
+                let mut missing = 0;
+                for log in &shown {
+                    let (there, lacking) = targets.count_expected(topic, log);
+                    look.passed_on += there;
+                    missing += lacking;
+                }
+                let log = shown.first().copied().unwrap_or_default();
+                if let Some(subscribers) = subscribers {
+                    look.passed_on += subscribers.reached(topic, log);
+                    missing += u64::from(!subscribers.are_complete(targets, topic, log));
+                }
+                // Logs with the same entries may differ in their order.
+                let differ = shown.windows(2).any(|pair| values(pair[0]) != values(pair[1]));
+                look.missing += missing.max(u64::from(differ));
+            }
+            look
+        })
+        .await
+}

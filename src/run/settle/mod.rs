@@ -1,0 +1,158 @@
+//! The settle phase: waiting until the replicas agree or make no more progress. One file for each [`ReplicaState`].
+
+mod deliveries;
+mod logs;
+mod values;
+
+use std::collections::HashSet;
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::time::{Duration, Instant};
+
+pub(super) use self::deliveries::delivered;
+pub(super) use self::values::written_keys;
+use super::patience::{LONGEST_RETRY, Look, Patience, Processes};
+use super::world::Shared;
+use crate::cluster::CpuWaits;
+use crate::history::ReplicaState;
+use crate::history::model::Settled;
+use crate::load::{Plan, Prober, Subscribers};
+use crate::report::{RunEvent, Unsettled};
+use crate::workload::{Settle, Workload};
+
+/// The shortest pause between two reads of the replicas' state.
+const POLL: Duration = Duration::from_millis(50);
+/// The pause grows to 1 / this of the time since the start: every look is recorded, and a long wait needs no more of
+/// them than a short one.
+const PAUSE_SHARE: u32 = 20;
+/// The longest pause, except to limit the growth of the history
+const LONGEST_POLL: Duration = Duration::from_secs(5);
+/// to this many bytes per second.
+const MAX_RECORDED_RATE: f64 = 5e5;
+/// The most replicated writes that are remembered.
+const MAX_SEEN: usize = 1 << 20;
+
+/// Waits until the replicas agree, make no more progress or the time is up. `None`: it was cut short.
+pub async fn settle(
+    workload: &Workload,
+    shared: &Shared,
+    plan: &Plan,
+    subscribers: Option<&Subscribers>,
+    cut_short: &impl Fn() -> bool,
+) -> Option<Settled> {
+    let waiting = Waiting { settle: workload.settle, nodes: &workload.cluster.nodes, shared, cut_short };
+    match workload.load.kind.state {
+        ReplicaState::Deliveries => waiting.until(POLL, async || delivered(workload, shared)).await,
+        ReplicaState::Logs => {
+            logs::settle(&waiting, &shared.targets.all_keys(plan.topics()), subscribers).await
+        }
+        ReplicaState::Values => values::settle(&waiting, &written_keys(shared, plan)).await,
+    }
+}
+
+/// The nodes to wait for, and how long.
+struct Waiting<'a, C> {
+    settle: Settle,
+    nodes: &'a [String],
+    shared: &'a Shared,
+    cut_short: &'a C,
+}
+
+impl<C: Fn() -> bool> Waiting<'_, C> {
+    /// Repeats `look` until the waiting is over.
+    async fn until(&self, poll: Duration, mut look: impl AsyncFnMut() -> Look) -> Option<Settled> {
+        let began = Instant::now();
+        let nodes = Nodes { nodes: self.nodes, shared: self.shared };
+        let waits_before = nodes.cpu_waits();
+        let retried_by = self.shared.outages.retried_by();
+        let not_before = retried_by.map_or(Duration::ZERO, |moment| moment.saturating_duration_since(began));
+        let mut patience = Patience::new(self.settle.within, self.settle.at_most, not_before);
+        let mut sent = PassedOn::default();
+        self.shared.traffic.restart();
+        loop {
+            let (asked, recorded) = (began.elapsed(), self.shared.recorder.written().bytes);
+            let mut seen = look().await;
+            sent.sent(self.shared);
+            seen.passed_on += sent.count;
+            let now = began.elapsed();
+            if let Some(how) = patience.judge(seen, now, &nodes) {
+                let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+                return Some(Settled {
+                    how,
+                    missing: seen.missing,
+                    took_ms: ms(now),
+                    unchanged_ms: ms(patience.unchanged(now)),
+                    starved_ms: ms(nodes.cpu_waits().longest_since(&waits_before)),
+                    look_ms: ms(now - asked),
+                    asks_others: false,
+                    reads_ask_others: false,
+                });
+            }
+            if (self.cut_short)() {
+                return None;
+            }
+            let Look { silent, missing, .. } = seen;
+            let (timer, starved) = (patience.timer(now), patience.is_starved(now));
+            let (ends_in, at_most) = patience.left(now);
+            let left = Unsettled { silent, missing, timer, starved, ends_in, at_most };
+            self.shared.progress.event(&RunEvent::Unsettled(left));
+            // Pauses at least as long as the nodes took to answer, to spare slow ones.
+            let pause = (now / PAUSE_SHARE).max(now - asked).min(LONGEST_POLL);
+            let recorded = self.shared.recorder.written().bytes - recorded;
+            let rate_limit = Duration::from_secs_f64(recorded as f64 / MAX_RECORDED_RATE);
+            tokio::time::sleep(pause.max(poll).max(rate_limit)).await;
+        }
+    }
+
+    fn probers(&self) -> Vec<Prober> {
+        let places = 0..self.nodes.len();
+        places.filter_map(|place| Prober::new(&self.shared.targets, self.shared.clients, place)).collect()
+    }
+}
+
+struct Nodes<'a> {
+    nodes: &'a [String],
+    shared: &'a Shared,
+}
+
+impl Processes for Nodes<'_> {
+    fn cpu_waits(&self) -> CpuWaits {
+        self.shared.cpu_waits(self.nodes)
+    }
+
+    fn harness_waits(&self) -> CpuWaits {
+        self.shared.cluster.cpu_waits(None)
+    }
+
+    fn wake_within(&self) -> Option<Duration> {
+        self.nodes.iter().filter_map(|node| self.shared.cluster.longest_sleep(node, LONGEST_RETRY)).max()
+    }
+
+    fn bypass_count(&self) -> u64 {
+        self.shared.bypasses.count()
+    }
+}
+
+/// Counts replicated writes: each once for every node that came to hold it, and once for every link on which it was
+/// seen. So messages that circulate for ever, and values that no client wrote, are not progress. A retry queue that
+/// is being drained is, even if the receiver already has what it sends.
+#[derive(Default)]
+struct PassedOn {
+    seen: HashSet<u64>,
+    count: u64,
+    begun: bool,
+}
+
+impl PassedOn {
+    fn note(&mut self, what: impl Hash) {
+        let mut hasher = DefaultHasher::new();
+        what.hash(&mut hasher);
+        if self.seen.len() < MAX_SEEN && self.seen.insert(hasher.finish()) {
+            self.count += 1;
+        }
+    }
+
+    /// Adds the writes that passed the links since the last look.
+    fn sent(&mut self, shared: &Shared) {
+        shared.traffic.search(&shared.search_scope(), |from, to, write| self.note((from, to, write)));
+    }
+}

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use harness::fault::nemesis::Nemesis;
 use harness::fault::world::{Exit, LeaderStatus, Message, NodeSignal, World};
-use harness::fault::{Demand, ScheduledFault, Toll};
+use harness::fault::{Demand, Impairment, ScheduledFault};
 use harness::history::nemesis::{FaultChange, LinkTotals};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -37,7 +37,7 @@ impl World for OneProcess {
     fn is_stopped(&self, _: &str) -> bool {
         true
     }
-    fn link(&mut self, _: &str, _: &str, _: &[Toll]) {}
+    fn link(&mut self, _: &str, _: &str, _: &[Impairment]) {}
     fn link_totals(&self, _: &str, _: &str) -> LinkTotals {
         LinkTotals::default()
     }

@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use harness::client::{Client, Protocol, Request};
-use harness::history::recorder::{Asked, Completion, Recorder};
+use harness::history::recorder::{Completion, RecordedRequest, Recorder};
 use harness::history::{LoadKind, Number, Outcome, Sessions, Value, Version};
 use harness::load::{self, Plan, Targets};
 use harness::workload::LoadSpec;
@@ -144,7 +144,7 @@ fn record(recorder: &Recorder, process: u64, operations: u64) {
     let version = Version { ts: Number::Int(9), origin: "A".into() };
     for number in 0..operations {
         let value = Value::int(number as i64);
-        let asked = Asked { process, f: "write", key: Some("k1"), value: &value, node: "A" };
+        let asked = RecordedRequest { process, f: "write", key: Some("k1"), value: &value, node: "A" };
         recorder.invoke(asked);
         let how = Completion { outcome: Outcome::Ok, version: Some(&version), ..Completion::default() };
         recorder.complete(asked, how);

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use harness::history::Value;
-use harness::load::Written;
+use harness::load::WrittenValues;
 use harness::network::{Endpoint, Network, Options};
 use harness::traffic::{self, SearchScope, TrafficLog};
 
@@ -29,7 +29,7 @@ fn main() {
     let nodes = [endpoint("A", vec![]), endpoint("B", vec![port])];
     let network = Network::start(&nodes, &Options::default()).expect("the links");
 
-    let written = Written::default();
+    let written = WrittenValues::default();
     let message = |number: usize| {
         let (key, value) = (format!("k{}", number % 500), 100_000 + number as i64);
         written.note(Some(&key), &Value::int(value));

@@ -9,7 +9,7 @@ use super::RETRY_INTERVAL;
 use super::distinct::MAX_REFUSED;
 use super::interface::{EFFECT_LIMIT, HTTP_ERRORS};
 use super::place::{self, quoted};
-use super::search::{SLOW_LIMIT, Search, Table};
+use super::search::{OperationTable, ProtocolSearch, SLOW_LIMIT};
 use crate::client::{Exchange, Request};
 use crate::history::Value;
 
@@ -20,10 +20,15 @@ const LESS: i64 = 100_000;
 /// How long a write at another node may take to be shown.
 const COPY_LIMIT: Duration = Duration::from_secs(3);
 
-impl Search<'_> {
+impl ProtocolSearch<'_> {
     /// Writes an unused key at the node with this index. Returns the key, the answer, and that of the searched node to a
     /// read, if it shows the value in time.
-    fn written(&mut self, node: usize, write: &Table, read: &Table) -> Option<(String, String, String)> {
+    fn written(
+        &mut self,
+        node: usize,
+        write: &OperationTable,
+        read: &OperationTable,
+    ) -> Option<(String, String, String)> {
         let (key, value) = self.fresh();
         let (protocol, number) = (self.parsed(&[("write", write)])?, Value::int(value));
         let request = Request::new("write", &key, &number);
@@ -35,7 +40,12 @@ impl Search<'_> {
 
     /// Words that other answers to `read` may have in the place of those in `answer`: the names of nodes, and what an answer
     /// about a write elsewhere does not have.
-    pub(super) fn varying(&mut self, write: &Table, read: &Table, answer: &str) -> Vec<String> {
+    pub(super) fn varying(
+        &mut self,
+        write: &OperationTable,
+        read: &OperationTable,
+        answer: &str,
+    ) -> Vec<String> {
         let (own, mut words) = (self.node, self.system.nodes.clone());
         let elsewhere = (0..words.len()).filter(|node| *node != own).chain([own]);
         let read = read.with("value", String::new());
@@ -51,15 +61,19 @@ impl Search<'_> {
 
     /// Both requests with the places of a version, if their answers have one: a number that grows with writes of the key, but
     /// not with writes of other keys, and the name of the node that took the write.
-    pub(super) fn with_version(&mut self, write: &Table, read: &Table) -> (Table, Table) {
+    pub(super) fn with_version(
+        &mut self,
+        write: &OperationTable,
+        read: &OperationTable,
+    ) -> (OperationTable, OperationTable) {
         let (taken, shown) = self.find_version(write, read).unwrap_or_default();
-        let add = |table: &Table, places: Places| {
+        let add = |table: &OperationTable, places: Places| {
             places.into_iter().fold(table.clone(), |table, (name, place)| table.with(name, place))
         };
         (add(write, taken), add(read, shown))
     }
 
-    fn find_version(&mut self, write: &Table, read: &Table) -> Option<(Places, Places)> {
+    fn find_version(&mut self, write: &OperationTable, read: &OperationTable) -> Option<(Places, Places)> {
         let ((key, value), (other, _)) = (self.fresh(), self.fresh());
         let written = |key: &str, value: i64| self.ask("write", write, key, value).answered;
         let shown = |value| self.shown(read, &key, value, EFFECT_LIMIT);
@@ -104,7 +118,7 @@ impl Search<'_> {
     }
 
     /// Which of the node's names in an answer to a read is that of the node that took the write.
-    fn origin(&mut self, write: &Table, read: &Table) -> Option<usize> {
+    fn origin(&mut self, write: &OperationTable, read: &OperationTable) -> Option<usize> {
         let (own, nodes) = (self.node, self.system.nodes.clone());
         let (_, _, mine) = self.written(own, write, read)?;
         let (by, (_, _, theirs)) = (0..nodes.len())
@@ -116,7 +130,7 @@ impl Search<'_> {
     }
 
     /// Rules that distinguish acknowledgements of writes from errors.
-    pub(super) fn acknowledgement_rules(&mut self, write: &Table, read: &Table) -> String {
+    pub(super) fn acknowledgement_rules(&mut self, write: &OperationTable, read: &OperationTable) -> String {
         if self.transport == "http" {
             return HTTP_ERRORS.to_owned();
         }
@@ -146,7 +160,7 @@ impl Search<'_> {
     }
 
     /// The answer to a read once it has the value, which may take until `limit`. If it never has, the write was refused.
-    fn shown(&self, read: &Table, key: &str, value: i64, limit: Duration) -> Option<String> {
+    fn shown(&self, read: &OperationTable, key: &str, value: i64, limit: Duration) -> Option<String> {
         let patience = self.system.allow(limit);
         loop {
             let shown = self.ask("read", read, key, 0).answered;
@@ -159,7 +173,7 @@ impl Search<'_> {
     }
 
     /// The rule for the answer about a key that does not exist.
-    pub(super) fn missing_key_rule(&mut self, write: &Table, read: &Table) -> String {
+    pub(super) fn missing_key_rule(&mut self, write: &OperationTable, read: &OperationTable) -> String {
         // A leader may still be elected, perhaps for a part of the keys.
         let (key, _) = self.fresh();
         let patience = self.system.allow(ELECTION_LIMIT);

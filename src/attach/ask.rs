@@ -4,10 +4,10 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::limit::Allowance;
-use super::version::{Answers, Found};
+use super::limit::AttemptTimeout;
+use super::version::{Answers, VersionSource};
 use super::writers::{Refusal, Writer};
-use super::{Attempt, RETRY_INTERVAL, Row, Running, Trouble, interface, logs, peers, start, writers};
+use super::{Obstacle, RETRY_INTERVAL, Row, Running, TryOutcome, interface, logs, peers, start, writers};
 use crate::check::Need;
 use crate::client::{Answer, Exchange, Protocol, Request};
 use crate::history::spelling::names_a_node;
@@ -28,17 +28,17 @@ const UNWRITTEN: &str = "nobody-wrote-this";
 const EXIT_LIMIT: Duration = Duration::from_millis(500);
 
 /// Tries a store with the workload's protocol or, if that does not fit, with one that a search finds.
-pub(super) fn store(workload: &Workload, system: &Running, attempt: &mut Attempt) {
+pub(super) fn store(workload: &Workload, system: &Running, attempt: &mut TryOutcome) {
     let plain = writers::with_plain_reads(workload);
     let mut workload = workload;
     let began = system.shared.recorder.elapsed();
-    let mut asker = Asker::new(workload, system, Arc::clone(system.shared.targets.protocol()));
-    let tried = system.if_in_time(asker.all()).map_err(|stop| stop.unless_unlinked(workload, system));
+    let mut runner = OperationRunner::new(workload, system, Arc::clone(system.shared.targets.protocol()));
+    let tried = system.if_in_time(runner.all()).map_err(|stop| stop.unless_unlinked(workload, system));
     let refused = system.shared.recorder.elapsed();
     match tried {
         Ok(()) => {}
-        Err(Stop::Trouble(trouble)) => attempt.trouble = Some(trouble),
-        Err(Stop::Misfit(trouble)) => match interface::find(workload, system).or_else(|error| {
+        Err(Stop::Trouble(obstacle)) => attempt.obstacle = Some(obstacle),
+        Err(Stop::Misfit(obstacle)) => match interface::find(workload, system).or_else(|error| {
             let Some(plain) = &plain else { return Err(error) };
             let found = interface::find(&plain.workload, system)?;
             workload = &plain.workload;
@@ -48,10 +48,10 @@ pub(super) fn store(workload: &Workload, system: &Running, attempt: &mut Attempt
         }) {
             Ok(found) => {
                 system.ignore_errors_since(began);
-                let rows = std::mem::take(&mut asker.rows);
+                let rows = std::mem::take(&mut runner.rows);
                 let name = found.protocol.name().to_owned();
-                asker = Asker::new(workload, system, found.protocol);
-                attempt.trouble = system.if_in_time(asker.all()).err().map(Stop::into_trouble);
+                runner = OperationRunner::new(workload, system, found.protocol);
+                attempt.obstacle = system.if_in_time(runner.all()).err().map(Stop::into_obstacle);
                 match found.text {
                     None => {
                         attempt.notes.push(format!("It uses the built-in protocol `{name}`."));
@@ -59,7 +59,7 @@ pub(super) fn store(workload: &Workload, system: &Running, attempt: &mut Attempt
                     }
                     // In the file, not as an override, so that it applies to every workload.
                     Some(text) => {
-                        attempt.protocol = Some(match asker.version.take() {
+                        attempt.protocol = Some(match runner.version.take() {
                             Some(version) => interface::with_version(&text, &version),
                             None => text,
                         });
@@ -69,37 +69,37 @@ pub(super) fn store(workload: &Workload, system: &Running, attempt: &mut Attempt
             }
             Err(nearest) => {
                 system.ignore_errors_since(refused);
-                let mut trouble = system.after_search(trouble, nearest);
-                if system.shared.cluster.reads_input(asker.node(0)) {
+                let mut obstacle = system.after_search(obstacle, nearest);
+                if system.shared.cluster.reads_input(runner.node(0)) {
                     let what = "It waits for commands at its standard input, where the harness types only for chats.";
-                    trouble = trouble.help(what);
+                    obstacle = obstacle.help(what);
                 }
-                attempt.trouble = Some(trouble);
+                attempt.obstacle = Some(obstacle);
             }
         },
     }
-    attempt.rows.append(&mut asker.rows);
-    attempt.notes.append(&mut asker.notes);
-    let only_writer = asker.only_writer.take();
+    attempt.rows.append(&mut runner.rows);
+    attempt.notes.append(&mut runner.notes);
+    let only_writer = runner.only_writer.take();
     let has_only_writer = only_writer.is_some();
     if let Some(writer) = only_writer {
-        attempt.send_writes_to(workload, &asker.protocol, writer);
+        attempt.send_writes_to(workload, &runner.protocol, writer);
     }
-    if let Some((leader, refusal)) = asker.refused_read.take() {
-        attempt.send_reads_to_leader(workload, &asker.protocol, (asker.node(leader), refusal));
+    if let Some((leader, refusal)) = runner.refused_read.take() {
+        attempt.send_reads_to_leader(workload, &runner.protocol, (runner.node(leader), refusal));
     }
-    if attempt.trouble.is_none() && asker.writes_later {
+    if attempt.obstacle.is_none() && runner.writes_later {
         let why = "Writes are answered with status 202: accepted, but not done yet";
         attempt.only_report(workload, Need::DoneWrites, why);
     }
-    if attempt.trouble.is_none() && !asker.has_roles {
+    if attempt.obstacle.is_none() && !runner.has_roles {
         attempt.make_optional(workload, &[Need::Roles], "No answer tells who leads");
     }
     let has_plain_reads = workload.load.mix.iter().any(|(f, _)| f == "read");
-    if attempt.trouble.is_none() && has_plain_reads && !asker.is_versioned() {
+    if attempt.obstacle.is_none() && has_plain_reads && !runner.is_versioned() {
         let needs = [Need::Versions, Need::VersionsOrQuorum];
         let lacking = if workload.cluster.write_quorum.is_some() { &needs[..1] } else { &needs };
-        let why = match &asker.possible_version {
+        let why = match &runner.possible_version {
             Some(version) => format!("It is not certain that `{version}` tells which of two writes is newer"),
             None => {
                 "No answer tells which of two writes is newer, as `ts` and `origin` beside each value would"
@@ -107,35 +107,35 @@ pub(super) fn store(workload: &Workload, system: &Running, attempt: &mut Attempt
             }
         };
         attempt.make_optional(workload, lacking, &why);
-    } else if attempt.trouble.is_none() && has_plain_reads && has_only_writer {
+    } else if attempt.obstacle.is_none() && has_plain_reads && has_only_writer {
         let why = "A client's reads may be answered by a node that does not have its last write yet";
         attempt.make_optional(workload, &[Need::OwnWrites], why);
     }
-    attempt.sets.extend(asker.version.map(|version| format!("client.version={version}")));
+    attempt.sets.extend(runner.version.map(|version| format!("client.version={version}")));
 }
 
 /// Why the operations were not completed.
 pub(super) enum Stop {
     /// The program does not work.
-    Trouble(Trouble),
+    Trouble(Obstacle),
     /// The protocol may be the wrong one.
-    Misfit(Trouble),
+    Misfit(Obstacle),
 }
 
 impl Stop {
     /// A protocol may only seem to be the wrong one as the nodes do not reach each other.
     pub(super) fn unless_unlinked(self, workload: &Workload, system: &Running) -> Self {
         match self {
-            Self::Misfit(trouble) => {
-                start::unlinked(workload, system).map_or(Self::Misfit(trouble), Self::Trouble)
+            Self::Misfit(obstacle) => {
+                start::unlinked(workload, system).map_or(Self::Misfit(obstacle), Self::Trouble)
             }
             Self::Trouble(_) => self,
         }
     }
 
-    pub(super) fn into_trouble(self) -> Trouble {
+    pub(super) fn into_obstacle(self) -> Obstacle {
         match self {
-            Self::Trouble(trouble) | Self::Misfit(trouble) => trouble,
+            Self::Trouble(obstacle) | Self::Misfit(obstacle) => obstacle,
         }
     }
 }
@@ -150,7 +150,7 @@ pub(super) fn is_temporary(exchange: &Exchange) -> bool {
 
 /// Whether the request will never be accepted, in contrast to one that waits for the election of a leader or, while the
 /// node is `starting`, for its first contact with the others.
-pub(super) fn is_unsupported(answer: &Answer, exchange: &Exchange, starting: &Allowance<'_>) -> bool {
+pub(super) fn is_unsupported(answer: &Answer, exchange: &Exchange, starting: &AttemptTimeout<'_>) -> bool {
     match exchange.status {
         Some(400 | 422) if is_temporary(exchange) => false,
         Some(405) => starting.is_over(),
@@ -162,8 +162,8 @@ pub(super) fn is_unsupported(answer: &Answer, exchange: &Exchange, starting: &Al
 /// Repeats a write until it is accepted, will never be, or `patience` is over. Returns the last answer.
 pub(super) fn until_decided(
     mut write: impl FnMut() -> (Answer, Exchange),
-    starting: &Allowance<'_>,
-    patience: &Allowance<'_>,
+    starting: &AttemptTimeout<'_>,
+    patience: &AttemptTimeout<'_>,
 ) -> (Answer, Exchange) {
     loop {
         let (answer, exchange) = write();
@@ -176,13 +176,13 @@ pub(super) fn until_decided(
 }
 
 /// Performs operations with one protocol.
-pub(super) struct Asker<'a> {
+pub(super) struct OperationRunner<'a> {
     workload: &'a Workload,
     pub(super) system: &'a Running,
     pub(super) protocol: Arc<Protocol>,
     pub(super) answers: RefCell<Answers>,
     /// Until it is over, nodes may refuse all writes as if they did not know them.
-    pub(super) starting: Allowance<'a>,
+    pub(super) starting: AttemptTimeout<'a>,
     rows: Vec<Row>,
     notes: Vec<String>,
     /// The names of versions in answers, as in `client.version`, if the protocol does not define them.
@@ -205,7 +205,7 @@ pub(super) struct Asker<'a> {
     only_writer: Option<Writer>,
 }
 
-impl<'a> Asker<'a> {
+impl<'a> OperationRunner<'a> {
     fn new(workload: &'a Workload, system: &'a Running, protocol: Arc<Protocol>) -> Self {
         Self {
             workload,
@@ -259,15 +259,15 @@ impl<'a> Asker<'a> {
         self.delete(writer, &key)?;
         let unknown = self.protocol.finds_versions() && !self.is_versioned();
         if let Some(found) = unknown.then(|| self.find_version(writer)).flatten() {
-            self.shows_versions = matches!(found, Found::Usual(_) | Found::Other(_));
+            self.shows_versions = matches!(found, VersionSource::Usual(_) | VersionSource::Other(_));
             let (names, advice) = match found {
-                Found::Usual(names) => (names.join(" "), String::new()),
-                Found::Other(name) => (self.version.insert(name).clone(), String::new()),
-                Found::Possible(name) => {
+                VersionSource::Usual(names) => (names.join(" "), String::new()),
+                VersionSource::Other(name) => (self.version.insert(name).clone(), String::new()),
+                VersionSource::Possible(name) => {
                     let advice = format!(" If it decides which write wins: --set 'client.version={name}'.");
                     (self.possible_version.insert(name).clone(), advice)
                 }
-                Found::Either(usual, other) => (
+                VersionSource::Either(usual, other) => (
                     format!("{usual}` or `{other}"),
                     " The one that decides which write wins can be named: --set 'client.version=…'."
                         .to_owned(),
@@ -344,12 +344,12 @@ impl<'a> Asker<'a> {
         f: &str,
         key: &str,
         value: &Value,
-        allowance: &Allowance<'_>,
+        time_limit: &AttemptTimeout<'_>,
     ) -> (Answer, Exchange) {
         loop {
             let (answer, exchange) = self.ask(place, f, key, &Value::Nil);
             let is_shown = answer.outcome == Outcome::Ok && answer.value == *value;
-            if is_shown || allowance.is_over() {
+            if is_shown || time_limit.is_over() {
                 return (answer, exchange);
             }
             std::thread::sleep(RETRY_INTERVAL);
@@ -358,7 +358,7 @@ impl<'a> Asker<'a> {
 
     /// Writes at the first node that accepts the write; returns its index.
     fn write(&mut self, key: &str, value: &Value) -> Result<usize, Stop> {
-        let allowance = self.system.allow(self.workload.cluster.elect_within.unwrap_or(WRITE_LIMIT));
+        let time_limit = self.system.allow(self.workload.cluster.elect_within.unwrap_or(WRITE_LIMIT));
         loop {
             let (mut first, mut named) = (None, Vec::new());
             for place in writers::places(self.workload) {
@@ -370,13 +370,13 @@ impl<'a> Asker<'a> {
                     self.note(place, "write", &exchange, meaning("write", &answer));
                     return Ok(place);
                 }
-                if let Some(trouble) = self.exited_instead(&exchange) {
-                    return Err(Stop::Trouble(trouble));
+                if let Some(obstacle) = self.exited_instead(&exchange) {
+                    return Err(Stop::Trouble(obstacle));
                 }
                 first.get_or_insert((place, answer, exchange));
             }
             let Some((place, answer, exchange)) = first else { return Ok(0) };
-            if is_unsupported(&answer, &exchange, &self.starting) || allowance.is_over() {
+            if is_unsupported(&answer, &exchange, &self.starting) || time_limit.is_over() {
                 let misfit = self.misfit(place, "write", &answer, &exchange);
                 return Err(self.nobody_leads(&named).map_or(misfit, Stop::Trouble));
             }
@@ -386,7 +386,7 @@ impl<'a> Asker<'a> {
 
     /// Reports that every node names the address of a leader, but none leads: stores that compare their id with the
     /// addresses of their peers need their own address as id.
-    fn nobody_leads(&self, named: &[String]) -> Option<Trouble> {
+    fn nobody_leads(&self, named: &[String]) -> Option<Obstacle> {
         let ids = self.workload.cluster.env.iter().filter(|(_, value)| value.trim() == "{{ id }}");
         let sets: Vec<String> =
             ids.map(|(name, _)| format!("cluster.env.{name}=http://{{{{ host }}}}:{{{{ port }}}}")).collect();
@@ -396,7 +396,7 @@ impl<'a> Asker<'a> {
         let said = |(place, named): (usize, &String)| format!("{} names {named}", self.node(place));
         let said: Vec<String> = named.iter().enumerate().map(said).collect();
         let what = format!("Nobody leads: as the leader {}", said.join(", "));
-        Some(Trouble { sets, ..Trouble::new(what) })
+        Some(Obstacle { sets, ..Obstacle::new(what) })
     }
 
     /// Performs each kind of read of the workload at the node that accepted the write.
@@ -416,7 +416,7 @@ impl<'a> Asker<'a> {
                     if answer.value.is_nil() { "no such key".to_owned() } else { answer.value.to_string() };
                 let what =
                     format!("{node} accepted {key} = {value}, but answers the {f} of {key} with: {got}");
-                return Err(Stop::Misfit(Trouble::new(what)));
+                return Err(Stop::Misfit(Obstacle::new(what)));
             }
         }
         Ok(())
@@ -432,20 +432,20 @@ impl<'a> Asker<'a> {
         let sent = shared.traffic.so_far(&shared.search_scope()).unwrap_or_default();
         self.asks_others = !sent.of(&unwritten).is_empty();
         self.note(place, f, &exchange, meaning(f, &answer));
-        if let Some(trouble) = self.ended(&exchange) {
-            return Err(Stop::Trouble(trouble));
+        if let Some(obstacle) = self.ended(&exchange) {
+            return Err(Stop::Trouble(obstacle));
         }
         if answer.outcome != Outcome::Ok {
             let node = self.node(place);
             let what = format!("{node}'s answer for a key that does not exist is not understood");
-            return Err(Stop::Misfit(Trouble::new(what)));
+            return Err(Stop::Misfit(Obstacle::new(what)));
         }
         if answer.value == *value {
             let node = self.node(place);
             let what = format!(
                 "{node} answers the read of a key that was never written with {value}, the value of another"
             );
-            return Err(Stop::Misfit(Trouble::new(what)));
+            return Err(Stop::Misfit(Obstacle::new(what)));
         }
         Ok(())
     }
@@ -453,13 +453,13 @@ impl<'a> Asker<'a> {
     /// Waits until the other nodes return the written value.
     fn check_replication(&mut self, writer: usize, key: &str, value: &Value) -> Result<(), Stop> {
         let Some(f) = self.protocol.local_read() else { return Ok(()) };
-        let (began, allowance) = (Instant::now(), self.system.allow(REPLICATION_LIMIT));
+        let (began, time_limit) = (Instant::now(), self.system.allow(REPLICATION_LIMIT));
         for place in (0..self.nodes()).filter(|place| *place != writer) {
-            let (answer, exchange) = self.read(place, f, key, value, &allowance);
+            let (answer, exchange) = self.read(place, f, key, value, &time_limit);
             let waited = format!("{:.1} s", began.elapsed().as_secs_f64());
             self.note(place, f, &exchange, format!("{}, {waited} after the write", meaning(f, &answer)));
-            if let Some(trouble) = self.ended(&exchange) {
-                return Err(Stop::Trouble(trouble));
+            if let Some(obstacle) = self.ended(&exchange) {
+                return Err(Stop::Trouble(obstacle));
             }
             if answer.outcome != Outcome::Ok {
                 let leads = |text: &str| self.system.shared.targets.place_of(text) == Some(writer);
@@ -473,9 +473,10 @@ impl<'a> Asker<'a> {
             if answer.value != *value {
                 let (from, to) = (self.node(writer), self.node(place));
                 let what = format!("{to} does not have the value written at {from} {waited} before");
-                let trouble = Trouble::new(what).help(peers::describe_traffic(self.system, value, from, to));
+                let obstacle =
+                    Obstacle::new(what).help(peers::describe_traffic(self.system, value, from, to));
                 let log = self.system.last_lines(from);
-                return Err(Stop::Trouble(Trouble { log, ..trouble }));
+                return Err(Stop::Trouble(Obstacle { log, ..obstacle }));
             }
         }
         Ok(())
@@ -494,16 +495,16 @@ impl<'a> Asker<'a> {
     }
 
     /// Reports a node that has exited, perhaps because of the last request.
-    fn ended(&self, exchange: &Exchange) -> Option<Trouble> {
+    fn ended(&self, exchange: &Exchange) -> Option<Obstacle> {
         start::ended(self.system, &format!("after `{}`", exchange.asked))
     }
 
     /// Reports a node that exited instead of answering. Waits, as the connection may break before the exit is reported.
-    fn exited_instead(&self, exchange: &Exchange) -> Option<Trouble> {
-        let allowance = self.system.allow(EXIT_LIMIT);
-        while exchange.answered.is_none() && !allowance.is_over() {
-            if let Some(trouble) = self.ended(exchange) {
-                return Some(trouble);
+    fn exited_instead(&self, exchange: &Exchange) -> Option<Obstacle> {
+        let time_limit = self.system.allow(EXIT_LIMIT);
+        while exchange.answered.is_none() && !time_limit.is_over() {
+            if let Some(obstacle) = self.ended(exchange) {
+                return Some(obstacle);
             }
             std::thread::sleep(RETRY_INTERVAL);
         }
@@ -514,8 +515,8 @@ impl<'a> Asker<'a> {
     fn misfit(&mut self, place: usize, f: &str, answer: &Answer, exchange: &Exchange) -> Stop {
         self.note(place, f, exchange, meaning(f, answer));
         let node = self.node(place);
-        if let Some(trouble) = self.exited_instead(exchange) {
-            return Stop::Trouble(trouble);
+        if let Some(obstacle) = self.exited_instead(exchange) {
+            return Stop::Trouble(obstacle);
         }
         let asked = &exchange.asked;
         let error = answer.error.as_deref().unwrap_or_default();
@@ -534,16 +535,16 @@ impl<'a> Asker<'a> {
             },
         };
         let log = self.system.last_lines(node);
-        let mut trouble = Trouble { log, ..Trouble::new(what) };
+        let mut obstacle = Obstacle { log, ..Obstacle::new(what) };
         if exchange.answered.is_none() && !answer.value.is_nil() {
             // The node may be waiting for others.
-            trouble.help.extend(peers::describe_all(self.system, &answer.value));
+            obstacle.help.extend(peers::describe_all(self.system, &answer.value));
         }
         Stop::Misfit(match exchange.status {
-            Some(415) => trouble.help(
+            Some(415) => obstacle.help(
                 "It wants to be told the kind of body: headers = { Content-Type = \"application/json\" } in the protocol file.",
             ),
-            _ => trouble,
+            _ => obstacle,
         })
     }
 }

@@ -29,9 +29,9 @@ pub(super) fn find(system: &Running) -> Option<String> {
         Some(())
     };
     let becomes = |is_so: &dyn Fn() -> bool| {
-        let allowance = system.allow(SHOWN_LIMIT);
+        let time_limit = system.allow(SHOWN_LIMIT);
         while !is_so() {
-            if allowance.is_over() {
+            if time_limit.is_over() {
                 return false;
             }
             std::thread::sleep(RETRY_INTERVAL);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::interface::EFFECT_LIMIT;
-use super::search::{SLOW_LIMIT, Search, Table};
+use super::search::{OperationTable, ProtocolSearch, SLOW_LIMIT};
 use super::{RETRY_INTERVAL, Running};
 use crate::client::{Protocol, Request};
 use crate::history::{Outcome, Value};
@@ -46,9 +46,14 @@ pub(super) fn are_keys_distinct(
     None
 }
 
-impl Search<'_> {
+impl ProtocolSearch<'_> {
     /// Whether these requests distinguish keys, of which `key` has `value`.
-    pub(super) fn are_distinct(&mut self, write: &Table, read: &Table, (key, value): (&str, i64)) -> bool {
+    pub(super) fn are_distinct(
+        &mut self,
+        write: &OperationTable,
+        read: &OperationTable,
+        (key, value): (&str, i64),
+    ) -> bool {
         let Some(protocol) = self.parsed(&[("write", write), ("read", read)]) else { return false };
         let place = (self.system, self.node);
         let are_distinct = are_keys_distinct(place, (&protocol, "read"), (key, Value::int(value)), || {

@@ -10,7 +10,9 @@ use serde_json::Value as Json;
 
 use super::distinct::are_keys_distinct;
 use super::place;
-use super::search::{ANSWER_LIMIT, Search, Table, json_commands, parse, wants_other_form, words};
+use super::search::{
+    ANSWER_LIMIT, OperationTable, ProtocolSearch, json_commands, parse, wants_other_form, words,
+};
 use super::{RETRY_INTERVAL, Running, ask, logs, paths};
 use crate::client::protocol::BUILT_IN;
 use crate::client::{Protocol, Request};
@@ -18,7 +20,7 @@ use crate::history::{Outcome, Value};
 use crate::workload::Workload;
 
 /// A protocol that the store supports.
-pub(super) struct Found {
+pub(super) struct SupportedProtocol {
     /// The text of its file; `None`: it is built in.
     pub text: Option<String>,
     pub protocol: Arc<Protocol>,
@@ -114,7 +116,7 @@ const GETS: [&str; 5] = ["GET", "READ", "FETCH", "LOAD", "SELECT"];
 const COMMAND_PATHS: [&str; 6] = ["/", "/rpc", "/jsonrpc", "/api", "/command", "/execute"];
 
 /// The built-in protocol that the store supports, if any.
-fn built_in(workload: &Workload, system: &Running) -> Option<Found> {
+fn built_in(workload: &Workload, system: &Running) -> Option<SupportedProtocol> {
     let mix = || workload.load.mix.iter().map(|(f, _)| f.as_str());
     let read = mix().find(|f| f.ends_with("read"))?;
     let own = system.shared.targets.protocol().name();
@@ -144,7 +146,7 @@ fn built_in(workload: &Workload, system: &Running) -> Option<Found> {
                 && shown.value == value
                 && are_keys_distinct((system, node), (protocol, read), (&key, value), fresh) == Some(true)
             {
-                return Some(Found { text: None, protocol: Arc::clone(protocol) });
+                return Some(SupportedProtocol { text: None, protocol: Arc::clone(protocol) });
             }
         }
         if !answers {
@@ -156,7 +158,7 @@ fn built_in(workload: &Workload, system: &Running) -> Option<Found> {
 
 /// A protocol that the running store supports: a built-in one or, if the load consists only of reads, writes and
 /// deletes, a new one.
-pub(super) fn find(workload: &Workload, system: &Running) -> Result<Found, String> {
+pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedProtocol, String> {
     if let Some(found) = built_in(workload, system) {
         return Ok(found);
     }
@@ -171,7 +173,7 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<Found, Strin
     let (mut tries, mut nearest, mut advice) = (0, None, None);
     // In a system with a leader, other nodes may refuse writes.
     for node in 0..workload.cluster.nodes.len() {
-        let mut search = Search::new(system, node, tries);
+        let mut search = ProtocolSearch::new(system, node, tries);
         let found = match search.speaks_http() {
             true => {
                 let served = served.get_or_init(|| paths::roots(system));
@@ -203,7 +205,7 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<Found, Strin
         nearest = nearest.or(search.nearest);
         // The other nodes want the same.
         let is_misfit = search.misfit.is_some() && !search.others_may_take;
-        advice = advice.or(search.misfit.as_ref().map(Table::description));
+        advice = advice.or(search.misfit.as_ref().map(OperationTable::description));
         if !search.answers.get() || search.hangs.get() || is_misfit {
             break;
         }
@@ -246,8 +248,8 @@ fn denies(answer: &str) -> bool {
     errors.into_iter().any(|error| !matches!(error, Json::Null | Json::Bool(false)) && error != "")
 }
 
-impl<'a> Search<'a> {
-    fn search_http(&mut self) -> Option<(Table, Table)> {
+impl<'a> ProtocolSearch<'a> {
+    fn search_http(&mut self) -> Option<(OperationTable, OperationTable)> {
         // Paths at which writes were accepted that no read returned.
         let mut misleading = 0;
         // The most common forms first, at all paths.
@@ -281,7 +283,7 @@ impl<'a> Search<'a> {
             // Then with key and value in the address, where the program is known to have a path.
             let is_common = (method, has_key) == ("POST", false);
             let served = if is_common { self.roots[..self.served].to_vec() } else { Vec::new() };
-            let in_query = |root| Table::http(method, format!("{root}{IN_QUERY}"), None);
+            let in_query = |root| OperationTable::http(method, format!("{root}{IN_QUERY}"), None);
             let found = self
                 .late()
                 .or_else(|| served.into_iter().find_map(|root| self.try_in_path(root, in_query(root))));
@@ -301,7 +303,7 @@ impl<'a> Search<'a> {
                 format!("{root}/{{{{ key }}}}/{{{{ value | url }}}}"),
             ];
             let asks = move |path: String| {
-                ["POST", "PUT", "GET"].map(|method| (root, Table::http(method, path.clone(), None)))
+                ["POST", "PUT", "GET"].map(|method| (root, OperationTable::http(method, path.clone(), None)))
             };
             paths.into_iter().flat_map(asks)
         });
@@ -310,12 +312,18 @@ impl<'a> Search<'a> {
             return found;
         }
         let commands = json_commands();
-        let at = |path: &'static str| move |text: String| Table::http("POST", path.to_owned(), Some(&text));
+        let at = |path: &'static str| {
+            move |text: String| OperationTable::http("POST", path.to_owned(), Some(&text))
+        };
         COMMAND_PATHS.iter().find_map(|path| self.search_commands(&commands, at(path)))
     }
 
     /// Tries a write without a body.
-    fn try_in_path(&mut self, root: &'a str, write: Table) -> Option<(Table, Table)> {
+    fn try_in_path(
+        &mut self,
+        root: &'a str,
+        write: OperationTable,
+    ) -> Option<(OperationTable, OperationTable)> {
         if self.is_over() {
             return None;
         }
@@ -332,11 +340,11 @@ impl<'a> Search<'a> {
         (method, path): (&str, &str),
         usual: &[&str],
         suggested: impl Fn(&String) -> Vec<String>,
-    ) -> Option<(Table, Table)> {
+    ) -> Option<(OperationTable, OperationTable)> {
         let mut bodies: VecDeque<String> = usual.iter().map(|body| (*body).to_owned()).collect();
         let mut is_refused = false;
         while let Some(body) = bodies.pop_front().filter(|_| !self.is_over()) {
-            let write = Table::http(method, path.to_owned(), Some(&body));
+            let write = OperationTable::http(method, path.to_owned(), Some(&body));
             let (key, value) = self.fresh();
             let mut answer = self.ask("write", &write, &key, value);
             while answer.status.is_some_and(is_temporary) && !self.election.is_over() {
@@ -390,11 +398,11 @@ impl<'a> Search<'a> {
     /// that of the read.
     fn read(
         &mut self,
-        write: &Table,
+        write: &OperationTable,
         own: &'a str,
         body: Option<String>,
         written: (&str, i64),
-    ) -> Option<Table> {
+    ) -> Option<OperationTable> {
         // Before the path of the write, as `GET /set?key=k1` may write nothing under the key.
         let mut known = self.readable.clone().into_iter().take(MAX_READABLE).filter(|other| *other != own);
         let read = known.find_map(|root| self.read_at(root, write, body.as_deref(), written));
@@ -437,7 +445,7 @@ impl<'a> Search<'a> {
     }
 
     /// The first of the accepted writes that took effect only after it had been read.
-    fn late(&mut self) -> Option<(Table, Table)> {
+    fn late(&mut self) -> Option<(OperationTable, OperationTable)> {
         let unread = std::mem::take(&mut self.unread);
         if !unread.is_empty() {
             std::thread::sleep(EFFECT_LIMIT);
@@ -452,16 +460,16 @@ impl<'a> Search<'a> {
     fn read_at(
         &mut self,
         root: &str,
-        write: &Table,
+        write: &OperationTable,
         body: Option<&str>,
         written: (&str, i64),
-    ) -> Option<Table> {
+    ) -> Option<OperationTable> {
         if self.is_over() {
             return None;
         }
         let path = if root.is_empty() { "/" } else { root };
         let reads = [format!("{root}/{{{{ key }}}}"), format!("{path}?key={{{{ key }}}}")];
-        let mut reads = reads.into_iter().map(|path| Table::http("GET", path, body));
+        let mut reads = reads.into_iter().map(|path| OperationTable::http("GET", path, body));
         let one = reads.find_map(|read| self.shows(write, &read, written));
         one.or_else(|| self.shows_all(write, (path, body), written))
     }
@@ -469,11 +477,11 @@ impl<'a> Search<'a> {
     /// A read of everything, with the places of keys and values, if it has the value.
     fn shows_all(
         &mut self,
-        write: &Table,
+        write: &OperationTable,
         (path, body): (&str, Option<&str>),
         (key, value): (&str, i64),
-    ) -> Option<Table> {
-        let read = Table::http("GET", path.to_owned(), body);
+    ) -> Option<OperationTable> {
+        let read = OperationTable::http("GET", path.to_owned(), body);
         let answer = self.ask("read", &read.with_any_answer(), key, 0);
         let answer = answer.answered.filter(|_| answer.status.is_some_and(|status| status / 100 == 2))?;
         let places = place::among_all(&answer, key, &value.to_string())?;
@@ -482,7 +490,12 @@ impl<'a> Search<'a> {
     }
 
     /// `read` with the place of the value, if the answer contains what `write` has written under this key, and not under all.
-    fn shows(&mut self, write: &Table, read: &Table, (key, value): (&str, i64)) -> Option<Table> {
+    fn shows(
+        &mut self,
+        write: &OperationTable,
+        read: &OperationTable,
+        (key, value): (&str, i64),
+    ) -> Option<OperationTable> {
         let answer = self.ask("read", &read.with("value", String::new()), key, 0);
         if self.transport == "http" {
             self.note_path(&answer);
@@ -497,18 +510,18 @@ impl<'a> Search<'a> {
         self.are_distinct(write, &read, (key, value)).then_some(read)
     }
 
-    fn search_lines(&mut self) -> Option<(Table, Table)> {
+    fn search_lines(&mut self) -> Option<(OperationTable, OperationTable)> {
         let plain = ["NAME {{ key }} {{ value }}", "NAME {{ key }}={{ value }}"];
         let plain = plain.map(|write| [write.to_owned(), "NAME {{ key }}".to_owned()]);
-        self.search_commands(&[&plain[..], &json_commands()].concat(), Table::line)
+        self.search_commands(&[&plain[..], &json_commands()].concat(), OperationTable::line)
     }
 
     /// Tries commands, each a write and a read with `NAME` in the place of its name, of which `ask` makes a request.
     fn search_commands(
         &mut self,
         commands: &[[String; 2]],
-        ask: impl Fn(String) -> Table,
-    ) -> Option<(Table, Table)> {
+        ask: impl Fn(String) -> OperationTable,
+    ) -> Option<(OperationTable, OperationTable)> {
         for [write, read] in commands {
             for set in SETS.iter().flat_map(|word| [(*word).to_owned(), word.to_lowercase()]) {
                 if self.is_over() {
@@ -537,7 +550,12 @@ impl<'a> Search<'a> {
         None
     }
 
-    fn protocol(&mut self, write: &Table, read: &Table, deletes: bool) -> Option<Found> {
+    fn protocol(
+        &mut self,
+        write: &OperationTable,
+        read: &OperationTable,
+        deletes: bool,
+    ) -> Option<SupportedProtocol> {
         let mut text = format!("transport = \"{}\"\n{}", self.transport, self.framing);
         let is_text = |(name, place): &(&str, String)| *name == "value" && place.starts_with("re:");
         let (write, read) = &match self.transport == "line" || read.0.iter().any(is_text) {
@@ -562,28 +580,28 @@ impl<'a> Search<'a> {
             text.push_str(&logs::status(self).map(|status| status.table("status")).unwrap_or_default());
         }
         let protocol = parse(&text).ok()?;
-        Some(Found { text: Some(text), protocol: Arc::new(protocol) })
+        Some(SupportedProtocol { text: Some(text), protocol: Arc::new(protocol) })
     }
 
     /// A request that deletes a key.
-    fn delete(&mut self, write: &Table, read: &Table) -> Option<Table> {
-        let asks: Vec<Table> = match self.transport {
+    fn delete(&mut self, write: &OperationTable, read: &OperationTable) -> Option<OperationTable> {
+        let asks: Vec<OperationTable> = match self.transport {
             "http" => {
                 let paths = [write, read].into_iter().flat_map(|ask| &ask.0);
                 let paths = paths.filter(|(name, text)| *name == "path" && text.contains("key"));
-                let own = paths.map(|(_, path)| Table::http("DELETE", path.clone(), None));
+                let own = paths.map(|(_, path)| OperationTable::http("DELETE", path.clone(), None));
                 let others = ["/delete", "/remove", "/del"].into_iter().flat_map(|root| {
                     let body = Some(r#"{"key": {{ key }}}"#);
                     [
-                        Table::http("DELETE", format!("{root}/{{{{ key }}}}"), None),
-                        Table::http("POST", root.to_owned(), body),
-                        Table::http("DELETE", format!("{root}?key={{{{ key }}}}"), None),
+                        OperationTable::http("DELETE", format!("{root}/{{{{ key }}}}"), None),
+                        OperationTable::http("POST", root.to_owned(), body),
+                        OperationTable::http("DELETE", format!("{root}?key={{{{ key }}}}"), None),
                     ]
                 });
                 own.chain(others).collect()
             }
             _ => ["DELETE", "DEL", "REMOVE", "delete", "del", "remove"]
-                .map(|word| Table::line(format!("{word} {{{{ key }}}}")))
+                .map(|word| OperationTable::line(format!("{word} {{{{ key }}}}")))
                 .into(),
         };
         asks.into_iter().find(|delete| {

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::ask::Stop;
-use super::search::Table;
-use super::{RETRY_INTERVAL, Running, Trouble};
-use crate::run::allowance;
+use super::search::OperationTable;
+use super::{Obstacle, RETRY_INTERVAL, Running};
 use crate::run::interrupt::Interrupt;
+use crate::run::time_limit::CpuAwareTimeout;
 
 /// What an attempt does at the moment, for those who wait for it.
 #[derive(Clone, Debug, Default)]
@@ -43,12 +43,12 @@ impl Limit {
 }
 
 /// A timeout for an action of the nodes, which ends at the latest with the attempt.
-pub(super) struct Allowance<'a> {
-    own: allowance::Allowance<'a>,
+pub(super) struct AttemptTimeout<'a> {
+    own: CpuAwareTimeout<'a>,
     system: &'a Running,
 }
 
-impl Allowance<'_> {
+impl AttemptTimeout<'_> {
     pub(super) fn is_over(&self) -> bool {
         self.own.is_over() || self.system.is_over()
     }
@@ -56,8 +56,8 @@ impl Allowance<'_> {
 
 impl Running {
     /// A timeout for an action of the nodes, starting now.
-    pub(super) fn allow(&self, within: Duration) -> Allowance<'_> {
-        Allowance { own: allowance::Allowance::new(within, &self.shared, &self.nodes), system: self }
+    pub(super) fn allow(&self, within: Duration) -> AttemptTimeout<'_> {
+        AttemptTimeout { own: CpuAwareTimeout::new(within, &self.shared, &self.nodes), system: self }
     }
 
     /// Begins the time for requests: the nodes are up.
@@ -101,23 +101,23 @@ impl Running {
     /// `tried`, unless the time was over: what was not asked says nothing of the program.
     pub(super) fn if_in_time<T>(&self, tried: Result<T, Stop>) -> Result<T, Stop> {
         match self.limit.is_over.get() {
-            true => Err(Stop::Trouble(Trouble::new(ENDED).help(LONGER))),
+            true => Err(Stop::Trouble(Obstacle::new(ENDED).help(LONGER))),
             false => tried,
         }
     }
 
-    /// The `trouble` for which other requests were searched for, of which `found` is known. Says first if the search was not
+    /// The `obstacle` for which other requests were searched for, of which `found` is known. Says first if the search was not
     /// complete.
-    pub(super) fn after_search(&self, trouble: Trouble, found: String) -> Trouble {
+    pub(super) fn after_search(&self, obstacle: Obstacle, found: String) -> Obstacle {
         if !self.is_search_over() {
-            return trouble.help(found);
+            return obstacle.help(found);
         }
-        let help = [vec![LONGER.to_owned(), trouble.what, found], trouble.help].concat();
-        Trouble { what: ENDED.to_owned(), help, ..trouble }
+        let help = [vec![LONGER.to_owned(), obstacle.what, found], obstacle.help].concat();
+        Obstacle { what: ENDED.to_owned(), help, ..obstacle }
     }
 
     /// What a search had found when the time was over; `None`: it was not.
-    pub(super) fn found_so_far(&self, write: &Table, read: &Table) -> Option<String> {
+    pub(super) fn found_so_far(&self, write: &OperationTable, read: &OperationTable) -> Option<String> {
         let found =
             || format!("`{}` writes and `{}` reads, as far as was tried.", write.request(), read.request());
         self.limit.is_over.get().then(found)

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use super::interface::{Found, HTTP_ERRORS, is_temporary};
-use super::search::{NEWEST_FIRST, NO_OPS, SLOW_LIMIT, Search, Table, parse, words};
+use super::interface::{HTTP_ERRORS, SupportedProtocol, is_temporary};
+use super::search::{NEWEST_FIRST, NO_OPS, OperationTable, ProtocolSearch, SLOW_LIMIT, parse, words};
 use super::{RETRY_INTERVAL, Running, ask, paths, place};
 use crate::client::{Answer, Exchange, Request};
 use crate::history::Value;
@@ -89,12 +89,12 @@ const MEMBERS: [&str; 10] =
 const COUNTS: [&str; 4] = ["w", "write_concern", "writeConcern", "write-concern"];
 
 /// A protocol by which the running log takes and shows messages.
-pub(super) fn find(workload: &Workload, system: &Running) -> Result<Found, String> {
+pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedProtocol, String> {
     let served = OnceCell::new();
     let (mut nearest, mut unshown) = (None, None);
     // Replicas may have no path for writes.
     for node in 0..workload.cluster.nodes.len() {
-        let mut search = Search::new(system, node, 0);
+        let mut search = ProtocolSearch::new(system, node, 0);
         if !search.speaks_http() {
             continue;
         }
@@ -112,7 +112,7 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<Found, Strin
                 return Err(found);
             }
             let protocol = parse(&text).map_err(|error| error.to_string())?;
-            return Ok(Found { text: Some(text), protocol: Arc::new(protocol) });
+            return Ok(SupportedProtocol { text: Some(text), protocol: Arc::new(protocol) });
         }
         nearest = nearest.or(search.nearest);
         unshown = unshown.or(search.unshown);
@@ -133,14 +133,14 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<Found, Strin
 }
 
 /// The requests that publish and show a message.
-fn publish(search: &mut Search<'_>) -> Option<(Table, Table)> {
+fn publish(search: &mut ProtocolSearch<'_>) -> Option<(OperationTable, OperationTable)> {
     let object = |member: &str| format!("{{\"{member}\": {{{{ value }}}}}}");
     for root in search.roots.clone() {
         let usual = MEMBERS.iter().map(|member| object(member));
         let mut bodies: Vec<String> = usual.chain(["{{ value }}".to_owned()]).rev().collect();
         let (mut is_refused, mut has_id) = (false, false);
         while let Some(body) = bodies.pop().filter(|_| !search.is_over()) {
-            let publish = Table::http("POST", root.to_owned(), Some(&body));
+            let publish = OperationTable::http("POST", root.to_owned(), Some(&body));
             let (key, number) = search.fresh();
             let text = format!("m{number}");
             let message = Value::Text(text.as_str().into());
@@ -192,8 +192,13 @@ fn publish(search: &mut Search<'_>) -> Option<(Table, Table)> {
 /// Where the answer says how much of the log is committed, if it does: the rest may still change. The message published
 /// last is committed, so the number is either that of all entries or the index of the last one.
 /// `list`: the place of its entries.
-fn committed(search: &Search<'_>, ask: &Table, key: &str, list: &str) -> Option<(&'static str, String)> {
-    let allowance = search.system.allow(COMMIT_LIMIT);
+fn committed(
+    search: &ProtocolSearch<'_>,
+    ask: &OperationTable,
+    key: &str,
+    list: &str,
+) -> Option<(&'static str, String)> {
+    let time_limit = search.system.allow(COMMIT_LIMIT);
     loop {
         let answer = search.ask_with("history", ask, key, &Value::Nil).answered?;
         let json: Json = serde_json::from_str(&answer).ok()?;
@@ -203,7 +208,7 @@ fn committed(search: &Search<'_>, ask: &Table, key: &str, list: &str) -> Option<
         match number {
             _ if number == entries => return Some(("committed", place)),
             _ if number + 1 == entries => return Some(("last-committed", place)),
-            _ if allowance.is_over() => return None,
+            _ if time_limit.is_over() => return None,
             _ => std::thread::sleep(RETRY_INTERVAL),
         }
     }
@@ -233,9 +238,9 @@ pub(super) fn usable(answer: &str, members: &[String], has_version: bool) -> Vec
 }
 
 /// The request that shows a node's role.
-pub(super) fn status(search: &Search<'_>) -> Option<Table> {
+pub(super) fn status(search: &ProtocolSearch<'_>) -> Option<OperationTable> {
     STATUS.iter().take_while(|_| !search.is_over()).find_map(|path| {
-        let ask = Table::http("GET", (*path).to_owned(), None);
+        let ask = OperationTable::http("GET", (*path).to_owned(), None);
         let answer = search.ask("read", &ask.with_any_answer(), "", 0).answered?;
         let answer: Json = serde_json::from_str(&answer).ok()?;
         let member =
@@ -247,17 +252,22 @@ pub(super) fn status(search: &Search<'_>) -> Option<Table> {
 }
 
 /// The request that shows the message `text` and others. Tries the path of the publication first.
-fn history(search: &mut Search<'_>, root: &str, publish: &Table, (key, text): (&str, &str)) -> Option<Table> {
+fn history(
+    search: &mut ProtocolSearch<'_>,
+    root: &str,
+    publish: &OperationTable,
+    (key, text): (&str, &str),
+) -> Option<OperationTable> {
     let others = search.roots.clone().into_iter().chain(READS).filter(|other| *other != root);
     for path in [root].into_iter().chain(others) {
         if search.is_over() {
             return None;
         }
-        let history = Table::http("GET", path.to_owned(), None);
+        let history = OperationTable::http("GET", path.to_owned(), None);
         let Some(history) = shows(search, &history, key, text) else { continue };
         match order(search, publish, &history, (key, text)) {
-            Some(Order::OldestFirst) => return Some(history),
-            Some(Order::NewestFirst) => return Some(history.with(NEWEST_FIRST, "true".to_owned())),
+            Some(ListingOrder::OldestFirst) => return Some(history),
+            Some(ListingOrder::NewestFirst) => return Some(history.with(NEWEST_FIRST, "true".to_owned())),
             None => {}
         }
     }
@@ -265,7 +275,12 @@ fn history(search: &mut Search<'_>, root: &str, publish: &Table, (key, text): (&
 }
 
 /// `history` with the places of messages, if the answer contains this one.
-fn shows(search: &Search<'_>, history: &Table, key: &str, text: &str) -> Option<Table> {
+fn shows(
+    search: &ProtocolSearch<'_>,
+    history: &OperationTable,
+    key: &str,
+    text: &str,
+) -> Option<OperationTable> {
     let any = history.with_any_answer();
     let answer = search.ask_with("history", &any, key, &Value::Nil).answered?;
     if let Some(entry) = place::in_text(&answer, text) {
@@ -287,13 +302,13 @@ fn shows(search: &Search<'_>, history: &Table, key: &str, text: &str) -> Option<
 /// The order in which `history` shows messages that were published one after another, of which `first` is one. `None`: not
 /// all are shown.
 fn order(
-    search: &mut Search<'_>,
-    publish: &Table,
-    history: &Table,
+    search: &mut ProtocolSearch<'_>,
+    publish: &OperationTable,
+    history: &OperationTable,
     (topic, first): (&str, &str),
-) -> Option<Order> {
+) -> Option<ListingOrder> {
     let protocol = search.parsed(&[("publish", publish), ("history", history)])?;
-    let ask = |search: &Search<'_>, f: &str, value: &Value| {
+    let ask = |search: &ProtocolSearch<'_>, f: &str, value: &Value| {
         let request = Request::new(f, topic, value);
         search.system.ask(search.node, &protocol, &request, SLOW_LIMIT).0
     };
@@ -303,10 +318,10 @@ fn order(
         ask(search, "publish", &message);
         messages.push(message);
     }
-    let allowance = search.system.allow(COMMIT_LIMIT);
+    let time_limit = search.system.allow(COMMIT_LIMIT);
     loop {
-        let order = Order::of(&messages, &ask(search, "history", &Value::Nil));
-        if order.is_some() || allowance.is_over() {
+        let order = ListingOrder::of(&messages, &ask(search, "history", &Value::Nil));
+        if order.is_some() || time_limit.is_over() {
             return order;
         }
         std::thread::sleep(RETRY_INTERVAL);
@@ -315,12 +330,12 @@ fn order(
 
 /// How a log shows its messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Order {
+pub(super) enum ListingOrder {
     OldestFirst,
     NewestFirst,
 }
 
-impl Order {
+impl ListingOrder {
     /// The order of `messages`, which were published one after another, in a history. `None`: not all are there. Any but the
     /// opposite one counts as the oldest first: whether the log is in order is for the checks to say.
     pub(super) fn of(messages: &[Value], history: &Answer) -> Option<Self> {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::ask::{START_LIMIT, Stop, is_unsupported, meaning, until_decided};
-use super::limit::Allowance;
-use super::logs::{self, Order};
+use super::limit::AttemptTimeout;
+use super::logs::{self, ListingOrder};
 use super::writers::{Refusal, Writer};
 use super::{
-    Attempt, OUTPUT_LINES, RETRY_INTERVAL, Row, Running, Trouble, commands, deliveries, last_different,
+    OUTPUT_LINES, Obstacle, RETRY_INTERVAL, Row, Running, TryOutcome, commands, deliveries, last_different,
     peers, search, start, with_controls, writers,
 };
 use crate::check::{CheckMode, Need};
@@ -60,16 +60,16 @@ fn delivers(protocol: &Protocol, line: Option<&String>, text: &str) -> bool {
 }
 
 /// Sends a message at each node of a chat. If nobody shows it, a command may have to be typed before it.
-pub(super) fn chat(workload: &Workload, system: &Running, attempt: &mut Attempt) -> Result<(), Trouble> {
+pub(super) fn chat(workload: &Workload, system: &Running, attempt: &mut TryOutcome) -> Result<(), Obstacle> {
     let protocol = Arc::clone(system.shared.targets.protocol());
     let said = system.if_in_time(say(workload, system, attempt, (protocol, None)));
-    let Err(Stop::Misfit(trouble)) = said else { return said.map_err(Stop::into_trouble) };
-    let Some(line) = commands::find(system) else { return Err(trouble) };
+    let Err(Stop::Misfit(obstacle)) = said else { return said.map_err(Stop::into_obstacle) };
+    let Some(line) = commands::find(system) else { return Err(obstacle) };
     attempt.rows.clear();
-    let Ok(protocol) = search::parse(&deliveries::unknown(&line)) else { return Err(trouble) };
+    let Ok(protocol) = search::parse(&deliveries::unknown(&line)) else { return Err(obstacle) };
     let said = system.if_in_time(say(workload, system, attempt, (Arc::new(protocol), Some(&line))));
     attempt.notes.insert(0, format!("What is typed has to be {line:?}, not the message alone."));
-    said.map_err(Stop::into_trouble)
+    said.map_err(Stop::into_obstacle)
 }
 
 /// Sends a message at each node. If the others show it in another form than the protocol expects, the protocol is changed.
@@ -77,7 +77,7 @@ pub(super) fn chat(workload: &Workload, system: &Running, attempt: &mut Attempt)
 fn say(
     workload: &Workload,
     system: &Running,
-    attempt: &mut Attempt,
+    attempt: &mut TryOutcome,
     (mut protocol, line): (Arc<Protocol>, Option<&str>),
 ) -> Result<(), Stop> {
     let nodes = &workload.cluster.nodes;
@@ -98,11 +98,9 @@ fn say(
         if answer.outcome != Outcome::Ok {
             let why = answer.error.unwrap_or_default();
             let ended = start::ended(system, "after a message was typed");
-            return Err(Stop::Trouble(
-                ended.unwrap_or_else(|| {
-                    Trouble::new(format!("{node} does not accept a typed message: {why}"))
-                }),
-            ));
+            return Err(Stop::Trouble(ended.unwrap_or_else(|| {
+                Obstacle::new(format!("{node} does not accept a typed message: {why}"))
+            })));
         }
         let [own, all, late] =
             [OWN_DELIVERY_LIMIT, DELIVERY_LIMIT, LATE_DELIVERY_LIMIT].map(|limit| system.allow(limit));
@@ -173,8 +171,8 @@ fn say(
             },
             ..Row::default()
         });
-        if let Some(trouble) = start::ended(system, "after a message was typed") {
-            return Err(Stop::Trouble(trouble));
+        if let Some(obstacle) = start::ended(system, "after a message was typed") {
+            return Err(Stop::Trouble(obstacle));
         }
         if missing == [sender] {
             hiding_own.push(sender);
@@ -185,19 +183,19 @@ fn say(
         let log = system.last_lines(other);
         if let Some(shown) = shown {
             let what = format!("{other} shows what is typed at {node} in another form: `{shown}`");
-            return Err(Stop::Trouble(Trouble { log, ..Trouble::new(what) }));
+            return Err(Stop::Trouble(Obstacle { log, ..Obstacle::new(what) }));
         }
-        let mut trouble = Trouble::new(format!("{other} does not show what was typed at {node}"));
+        let mut obstacle = Obstacle::new(format!("{other} does not show what was typed at {node}"));
         let printed = last_different(system.readable(&printed_since(&before, output(node))));
         if !printed.is_empty() {
-            trouble = trouble.help(format!("{node} printed then: `{}`", printed.join("`, `")));
+            obstacle = obstacle.help(format!("{node} printed then: `{}`", printed.join("`, `")));
         }
         let traffic = peers::describe_traffic(system, &Value::Text(text.as_str().into()), node, other);
-        let trouble = Trouble { log, ..trouble.help(traffic) };
+        let obstacle = Obstacle { log, ..obstacle.help(traffic) };
         // Where another node has shown what was typed, it needs no command.
         let is_understood =
             sender > 0 || (0..nodes.len()).filter(is_of_other).any(|place| lines[place].is_some());
-        return Err(if is_understood { Stop::Trouble(trouble) } else { Stop::Misfit(trouble) });
+        return Err(if is_understood { Stop::Trouble(obstacle) } else { Stop::Misfit(obstacle) });
     }
     // A slow node may have shown its own message meanwhile.
     let shows_own = |place: &usize| {
@@ -233,7 +231,7 @@ fn say(
         }
         let what =
             format!("{what}, so their orders can be compared only where there are {COMPARABLE_NODES} nodes");
-        return Err(Stop::Trouble(Trouble { sets, ..Trouble::new(what) }));
+        return Err(Stop::Trouble(Obstacle { sets, ..Obstacle::new(what) }));
     }
     if let Some(declared) = declared {
         attempt.notes.push(format!("{what}."));
@@ -261,20 +259,20 @@ fn with_others(nodes: &[String]) -> Vec<String> {
 
 /// Publishes a message in a log and reads the log at every node, with the workload's protocol or, if that does not fit,
 /// with one that a search finds.
-pub(super) fn log(workload: &Workload, system: &Running, attempt: &mut Attempt) -> Result<(), Trouble> {
+pub(super) fn log(workload: &Workload, system: &Running, attempt: &mut TryOutcome) -> Result<(), Obstacle> {
     let began = system.shared.recorder.elapsed();
     let tried = publish_and_read(workload, system, system.shared.targets.protocol(), attempt)
         .map_err(|stop| stop.unless_unlinked(workload, system));
     let refused = system.shared.recorder.elapsed();
     match tried {
         Ok(()) => Ok(()),
-        Err(Stop::Trouble(trouble)) => Err(trouble),
-        Err(Stop::Misfit(trouble)) => {
+        Err(Stop::Trouble(obstacle)) => Err(obstacle),
+        Err(Stop::Misfit(obstacle)) => {
             let found = logs::find(workload, system);
             system.ignore_errors_since(if found.is_ok() { began } else { refused });
-            let found = found.map_err(|nearest| system.after_search(trouble, nearest))?;
+            let found = found.map_err(|nearest| system.after_search(obstacle, nearest))?;
             attempt.protocol = found.text;
-            publish_and_read(workload, system, &found.protocol, attempt).map_err(Stop::into_trouble)
+            publish_and_read(workload, system, &found.protocol, attempt).map_err(Stop::into_obstacle)
         }
     }
 }
@@ -284,7 +282,7 @@ fn only_publisher(
     workload: &Workload,
     system: &Running,
     protocol: &Arc<Protocol>,
-    (publisher, starting): (usize, &Allowance<'_>),
+    (publisher, starting): (usize, &AttemptTimeout<'_>),
 ) -> Option<Writer> {
     let nodes = &workload.cluster.nodes;
     let leads = |text: &str| system.shared.targets.place_of(text) == Some(publisher);
@@ -314,12 +312,12 @@ fn publish_and_read(
     workload: &Workload,
     system: &Running,
     protocol: &Arc<Protocol>,
-    attempt: &mut Attempt,
+    attempt: &mut TryOutcome,
 ) -> Result<(), Stop> {
     let nodes = &workload.cluster.nodes;
     let (topic, text) = ("try", "m91000");
     let value = Value::Text(text.into());
-    let allowance = system.allow(workload.cluster.elect_within.unwrap_or_default().max(REFUSAL_LIMIT));
+    let time_limit = system.allow(workload.cluster.elect_within.unwrap_or_default().max(REFUSAL_LIMIT));
     let starting = system.allow(START_LIMIT);
     let mut rows = Vec::new();
     let mut note = |place: usize, f: &str, answer: &Answer, exchange: Exchange, entries: Option<usize>| {
@@ -341,7 +339,7 @@ fn publish_and_read(
             let is_misfit =
                 answers.iter().all(|(answer, exchange)| is_unsupported(answer, exchange, &starting));
             let first = taken.unwrap_or_default();
-            if taken.is_none() && !is_misfit && !allowance.is_over() {
+            if taken.is_none() && !is_misfit && !time_limit.is_over() {
                 std::thread::sleep(RETRY_INTERVAL);
                 continue;
             }
@@ -351,9 +349,9 @@ fn publish_and_read(
             note(shown, "publish", &answer, exchange, None);
             if taken.is_none() {
                 let what = format!("{} does not accept `{asked}`: {error}", nodes[shown]);
-                return Err(Stop::Misfit(Trouble {
+                return Err(Stop::Misfit(Obstacle {
                     log: system.last_lines(&nodes[shown]),
-                    ..Trouble::new(what)
+                    ..Obstacle::new(what)
                 }));
             }
             if let Some(writer) = only_publisher(workload, system, protocol, (shown, &starting)) {
@@ -370,20 +368,21 @@ fn publish_and_read(
             note(writer, "publish", &answer, exchange, None);
             messages.extend(Some(value).filter(|_| answer.outcome == Outcome::Ok));
         }
-        let allowance = system.allow(DELIVERY_LIMIT);
+        let time_limit = system.allow(DELIVERY_LIMIT);
         let mut orders = Vec::new();
         for place in 0..nodes.len() {
-            let has_it = |answer: &Answer| Order::of(&messages, answer).is_some();
+            let has_it = |answer: &Answer| ListingOrder::of(&messages, answer).is_some();
             let (answer, exchange) = loop {
                 let history = Request::new("history", topic, &Value::Nil);
                 let (answer, exchange) = ask(workload, system, (place, protocol), &history);
-                if has_it(&answer) || allowance.is_over() {
+                if has_it(&answer) || time_limit.is_over() {
                     break (answer, exchange);
                 }
                 std::thread::sleep(RETRY_INTERVAL);
             };
-            let (order, asked) = (Order::of(&messages, &answer), exchange.asked.clone());
-            let is_missing = |message: &&Value| Order::of(slice::from_ref(*message), &answer).is_none();
+            let (order, asked) = (ListingOrder::of(&messages, &answer), exchange.asked.clone());
+            let is_missing =
+                |message: &&Value| ListingOrder::of(slice::from_ref(*message), &answer).is_none();
             let missing: Vec<&Value> = messages.iter().filter(is_missing).collect();
             let shows_others = missing.len() < messages.len();
             let first_missing = missing.first().map_or(&value, |missing| *missing);
@@ -407,22 +406,22 @@ fn publish_and_read(
                         format!("{to}'s answer to `{asked}` lacks the message published at {from}")
                     }
                 };
-                let trouble = Trouble { log: system.last_lines(to), ..Trouble::new(what) };
+                let obstacle = Obstacle { log: system.last_lines(to), ..Obstacle::new(what) };
                 return Err(match place == writer {
                     true if shows_others => Stop::Misfit(
-                        trouble.help("It shows others: does each message need an id of its own?"),
+                        obstacle.help("It shows others: does each message need an id of its own?"),
                     ),
-                    true => Stop::Trouble(trouble),
+                    true => Stop::Trouble(obstacle),
                     false => {
-                        Stop::Trouble(trouble.help(peers::describe_traffic(system, first_missing, from, to)))
+                        Stop::Trouble(obstacle.help(peers::describe_traffic(system, first_missing, from, to)))
                     }
                 });
             }
         }
-        if messages.len() > 1 && orders.iter().all(|order| *order == Order::NewestFirst) {
-            let trouble = Trouble::new("The nodes show the newest message first")
+        if messages.len() > 1 && orders.iter().all(|order| *order == ListingOrder::NewestFirst) {
+            let obstacle = Obstacle::new("The nodes show the newest message first")
                 .help("Say so in the protocol file: `newest-first = true` in `[history]`.");
-            return Err(Stop::Misfit(trouble));
+            return Err(Stop::Misfit(obstacle));
         }
         let mut role = None;
         if protocol.has("status") {

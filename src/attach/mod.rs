@@ -43,11 +43,11 @@ use limit::Limit;
 pub use limit::Progress;
 
 #[derive(Debug, Default)]
-pub struct Attempt {
+pub struct TryOutcome {
     /// How much of the time for requests it has used.
     pub used: Duration,
     /// What prevents a run; `None`: nothing.
-    pub trouble: Option<Trouble>,
+    pub obstacle: Option<Obstacle>,
     /// The requests and their answers, in order.
     pub rows: Vec<Row>,
     /// The text of a protocol file for this program, if the workload's protocol does not fit and another was found.
@@ -60,7 +60,7 @@ pub struct Attempt {
 
 /// A problem that prevents a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Trouble {
+pub struct Obstacle {
     /// The problem in a sentence, with the node's id.
     pub what: String,
     /// Details and advice, in sentences.
@@ -71,7 +71,7 @@ pub struct Trouble {
     pub log: Vec<String>,
 }
 
-impl Attempt {
+impl TryOutcome {
     /// Makes required checks with one of `needs` optional, as they may never be able to decide, and would make every run
     /// inconclusive. `why`: the first half of a sentence.
     fn make_optional(&mut self, workload: &Workload, needs: &[Need], why: &str) {
@@ -110,7 +110,7 @@ fn quoted(names: &[&str]) -> String {
     names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
 }
 
-impl Trouble {
+impl Obstacle {
     fn new(what: impl Into<String>) -> Self {
         Self { what: what.into(), ..Self::default() }
     }
@@ -191,7 +191,7 @@ impl Running {
             let key = Some(request.key).filter(|key| !key.is_empty());
             self.shared.targets.written().note(key, request.value);
         }
-        let allowance = self.allow(timeout);
+        let time_limit = self.allow(timeout);
         let unasked = |why| (Answer::broken(Outcome::Fail, request.value, why), Exchange::default());
         loop {
             let Some(mut client) = self.shared.targets.client_with(place, protocol) else {
@@ -209,7 +209,7 @@ impl Running {
             self.note_request(place, &exchange.asked);
             self.speaks_http.set(self.speaks_http.get() || exchange.status.is_some());
             // A node that was waiting for a CPU may answer next time.
-            if exchange.answered.is_some() || asked.elapsed() < timeout || allowance.is_over() {
+            if exchange.answered.is_some() || asked.elapsed() < timeout || time_limit.is_over() {
                 return (answer, exchange);
             }
         }
@@ -270,7 +270,7 @@ pub fn attempt(
     options: &Options,
     within: Duration,
     progress: &Progress,
-) -> Result<Attempt, String> {
+) -> Result<TryOutcome, String> {
     progress.tell("the nodes are started".to_owned());
     let folder = Folder::create(&options.results, &workload.name, workload.seed, &[], SystemTime::now());
     let folder = folder.map_err(|error| error.to_string())?;
@@ -287,30 +287,30 @@ pub fn attempt(
         speaks_http: Cell::default(),
         limit: Limit::new(within, options.interrupt.clone(), progress.clone()),
     };
-    let mut attempt = Attempt::default();
+    let mut attempt = TryOutcome::default();
     let started = start::all(workload, &system, options);
     system.begin();
     // Starts recording the traffic between nodes.
     system.shared.network.tap(|_, _, _| {});
     match started {
-        Err(trouble) => attempt.trouble = Some(trouble),
+        Err(obstacle) => attempt.obstacle = Some(obstacle),
         Ok(()) => match workload.load.kind.state {
             ReplicaState::Values => ask::store(workload, &system, &mut attempt),
             ReplicaState::Deliveries => {
-                attempt.trouble = messages::chat(workload, &system, &mut attempt).err()
+                attempt.obstacle = messages::chat(workload, &system, &mut attempt).err()
             }
-            ReplicaState::Logs => attempt.trouble = messages::log(workload, &system, &mut attempt).err(),
+            ReplicaState::Logs => attempt.obstacle = messages::log(workload, &system, &mut attempt).err(),
         },
     }
-    if let Some(trouble) = &mut attempt.trouble {
-        let is_open = trouble.sets.is_empty() && workload.load.kind.state != ReplicaState::Deliveries;
+    if let Some(obstacle) = &mut attempt.obstacle {
+        let is_open = obstacle.sets.is_empty() && workload.load.kind.state != ReplicaState::Deliveries;
         if let Some(unlinked) = is_open.then(|| start::unlinked(workload, &system)).flatten() {
-            *trouble = unlinked;
+            *obstacle = unlinked;
         }
         let ended = start::ended(&system, "meanwhile");
-        trouble.help.extend(ended.map(|ended| ended.what));
-        for (node, error) in system.errors().iter().filter(|(_, error)| !trouble.what.contains(*error)) {
-            trouble.help.push(format!("{node}'s log says: {error}"));
+        obstacle.help.extend(ended.map(|ended| ended.what));
+        for (node, error) in system.errors().iter().filter(|(_, error)| !obstacle.what.contains(*error)) {
+            obstacle.help.push(format!("{node}'s log says: {error}"));
         }
     }
     attempt.used = system.used();

@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 use regex::Regex;
 use serde_json::Value as Json;
 
-use super::search::{ANSWER_LIMIT, Table, parse};
+use super::search::{ANSWER_LIMIT, OperationTable, parse};
 use super::{Running, binary};
 use crate::client::Request;
 use crate::history::Value;
@@ -89,7 +89,7 @@ pub(super) fn with_usual<'p>(served: &'p [String], usual: &[&'p str]) -> Vec<&'p
 
 fn described(system: &Running) -> Vec<String> {
     let paths = |path: &&str| {
-        let read = Table::http("GET", (*path).to_owned(), None).with_any_answer();
+        let read = OperationTable::http("GET", (*path).to_owned(), None).with_any_answer();
         let protocol = Arc::new(parse(&read.table("read")).ok()?);
         let request = Request::new("read", "", &Value::Nil);
         let answer = system.ask(0, &protocol, &request, ANSWER_LIMIT).1.answered?;

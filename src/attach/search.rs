@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::Running;
-use super::limit::Allowance;
+use super::limit::AttemptTimeout;
 use super::place::{self, quoted};
 use crate::client::{Exchange, Protocol, Request};
 use crate::document::Problems;
@@ -35,9 +35,9 @@ pub(super) fn parse(text: &str) -> Result<Protocol, Problems> {
 
 /// An operation's table in a protocol file: keys and values.
 #[derive(Clone, Debug)]
-pub(super) struct Table(pub(super) Vec<(&'static str, String)>);
+pub(super) struct OperationTable(pub(super) Vec<(&'static str, String)>);
 
-impl Table {
+impl OperationTable {
     pub(super) fn http(method: &str, path: String, body: Option<&str>) -> Self {
         let mut lines = vec![("method", method.to_owned()), ("path", path)];
         lines.extend(body.map(|body| ("body", body.to_owned())));
@@ -82,12 +82,12 @@ impl Table {
     }
 }
 
-pub(super) struct Search<'a> {
+pub(super) struct ProtocolSearch<'a> {
     pub(super) system: &'a Running,
     /// The index of the node.
     pub(super) node: usize,
     /// How long writes may be refused because no leader is elected yet.
-    pub(super) election: Allowance<'a>,
+    pub(super) election: AttemptTimeout<'a>,
     pub(super) transport: &'static str,
     /// Further keys of the protocol file.
     pub(super) framing: &'static str,
@@ -113,7 +113,7 @@ pub(super) struct Search<'a> {
     /// The paths at which it has answered a read otherwise.
     pub(super) readable: Vec<&'a str>,
     /// Accepted writes that were read only once: the write, its path, the body of the read, key and value.
-    pub(super) unread: Vec<(Table, &'a str, Option<String>, String, i64)>,
+    pub(super) unread: Vec<(OperationTable, &'a str, Option<String>, String, i64)>,
     /// How many paths have refused writes with an answer of this pattern.
     pub(super) refusals: HashMap<String, u32>,
     /// Whether a write was shown under another key: only paths may distinguish keys.
@@ -121,14 +121,14 @@ pub(super) struct Search<'a> {
     /// The first request that was probably refused only because of its body, with the answer.
     pub(super) nearest: Option<String>,
     /// The first write whose body was taken for one in another form: by its error it was decoded, but does not fit.
-    pub(super) misfit: Option<Table>,
+    pub(super) misfit: Option<OperationTable>,
     /// Whether a write was refused for a reason that another node may not have.
     pub(super) others_may_take: bool,
     /// The first message that was accepted, but that no request showed.
     pub(super) unshown: Option<String>,
 }
 
-impl<'a> Search<'a> {
+impl<'a> ProtocolSearch<'a> {
     /// A search at the node with this index, after `tries` requests.
     pub(super) fn new(system: &'a Running, node: usize, tries: i64) -> Self {
         // Once, at the first node.
@@ -161,7 +161,7 @@ impl<'a> Search<'a> {
     }
 
     pub(super) fn speaks_http(&self) -> bool {
-        let hello = Table::http("GET", "/{{ key }}".into(), None).with("value", String::new());
+        let hello = OperationTable::http("GET", "/{{ key }}".into(), None).with("value", String::new());
         // A program may answer nothing to a path that it does not know.
         self.ask("read", &hello, "", 0).status.is_some() || self.system.speaks_http.get()
     }
@@ -173,7 +173,7 @@ impl<'a> Search<'a> {
             place::pattern(&answer.answered.as_deref().unwrap_or_default().replace(path, ""), &[])
         };
         if self.no_path.is_none() {
-            let none = Table::http("GET", "/no-such-path/{{ key }}".into(), None);
+            let none = OperationTable::http("GET", "/no-such-path/{{ key }}".into(), None);
             self.no_path = Some(form(&self.ask("read", &none.with("value", String::new()), "0", 0)));
         }
         self.has_path |= self.no_path.as_ref() != Some(&form(answer));
@@ -189,17 +189,17 @@ impl<'a> Search<'a> {
         (format!("key{}", self.tries), 910_000 + self.tries)
     }
 
-    pub(super) fn ask(&self, f: &str, ask: &Table, key: &str, value: i64) -> Exchange {
+    pub(super) fn ask(&self, f: &str, ask: &OperationTable, key: &str, value: i64) -> Exchange {
         self.ask_with(f, ask, key, &Value::int(value))
     }
 
-    pub(super) fn parsed(&self, operations: &[(&str, &Table)]) -> Option<Arc<Protocol>> {
+    pub(super) fn parsed(&self, operations: &[(&str, &OperationTable)]) -> Option<Arc<Protocol>> {
         let tables: String = operations.iter().map(|(f, ask)| ask.table(f)).collect();
         let text = format!("transport = \"{}\"\n{}{tables}", self.transport, self.framing);
         Some(Arc::new(parse(&text).ok()?))
     }
 
-    pub(super) fn ask_with(&self, f: &str, ask: &Table, key: &str, value: &Value) -> Exchange {
+    pub(super) fn ask_with(&self, f: &str, ask: &OperationTable, key: &str, value: &Value) -> Exchange {
         let Some(protocol) = self.parsed(&[(f, ask)]) else { return Exchange::default() };
         let request = Request::new(f, key, value);
         let ask = |limit| {

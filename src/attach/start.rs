@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use super::limit::Allowance;
-use super::{Running, Trouble, files, usage};
+use super::limit::AttemptTimeout;
+use super::{Obstacle, Running, files, usage};
 use crate::cluster::{LoggedError, NodeEvent};
-use crate::run::allowance::{Idleness, MAX_EXTENSION};
 use crate::run::engine::Options;
-use crate::run::order::{Again, StartOrder};
+use crate::run::order::{RestartPolicy, StartOrder};
 use crate::run::setup::SetupError;
 use crate::run::steps;
+use crate::run::time_limit::{Idleness, MAX_EXTENSION};
 use crate::workload::Workload;
 
 /// How often a starting node is checked.
@@ -23,38 +23,38 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const SETTLE_LIMIT: Duration = Duration::from_secs(2);
 
 /// Starts every node as [`bring_up`], and explains what a program may miss: its own files, or other arguments.
-pub(super) fn all(workload: &Workload, system: &Running, options: &Options) -> Result<(), Trouble> {
-    bring_up(workload, system, options).map_err(|trouble| {
+pub(super) fn all(workload: &Workload, system: &Running, options: &Options) -> Result<(), Obstacle> {
+    bring_up(workload, system, options).map_err(|obstacle| {
         let complains = |line: &String| {
             let line = line.to_lowercase();
             ["usage", "argument", "flag", "option"].iter().any(|word| line.contains(word))
         };
         let argv = system.shared.cluster.argv(&workload.cluster.nodes[0]);
         let starts_elsewhere = workload.cluster.copy.is_some() || workload.cluster.cwd.is_some();
-        let folder = files::folder_of_missing(argv, &trouble.log).filter(|_| !starts_elsewhere);
+        let folder = files::folder_of_missing(argv, &obstacle.log).filter(|_| !starts_elsewhere);
         if let Some(folder) = folder {
-            return Trouble { sets: vec![format!("cluster.copy={}", folder.display())], ..trouble };
+            return Obstacle { sets: vec![format!("cluster.copy={}", folder.display())], ..obstacle };
         }
-        if let Some(known) = trouble.log.iter().find_map(|line| other_ids(line, &workload.cluster.nodes)) {
-            return Trouble { sets: vec![format!("cluster.nodes={known:?}")], ..trouble };
+        if let Some(known) = obstacle.log.iter().find_map(|line| other_ids(line, &workload.cluster.nodes)) {
+            return Obstacle { sets: vec![format!("cluster.nodes={known:?}")], ..obstacle };
         }
-        let sets = occupied_port(workload, system, &trouble.log);
+        let sets = occupied_port(workload, system, &obstacle.log);
         if !sets.is_empty() {
-            return Trouble { sets, ..trouble };
+            return Obstacle { sets, ..obstacle };
         }
         let added = workload.cluster.command.strip_prefix("{{ node }} ");
-        let wanted = trouble.log.iter().find_map(|line| usage::wanted_arguments(line));
-        let wanted = wanted.or_else(|| trouble.log.iter().find_map(|line| usage::ports_alone(line, added?)));
+        let wanted = obstacle.log.iter().find_map(|line| usage::wanted_arguments(line));
+        let wanted = wanted.or_else(|| obstacle.log.iter().find_map(|line| usage::ports_alone(line, added?)));
         if let Some(wanted) = wanted.filter(|wanted| added.is_some_and(|added| added != wanted)) {
-            return Trouble { sets: vec![format!("cluster.command={{{{ node }}}} {wanted}")], ..trouble };
+            return Obstacle { sets: vec![format!("cluster.command={{{{ node }}}} {wanted}")], ..obstacle };
         }
         match added {
-            Some(added) if trouble.log.iter().any(complains) => trouble.help(format!(
+            Some(added) if obstacle.log.iter().any(complains) => obstacle.help(format!(
                 "The workload adds `{added}` to the command. For other arguments, say where they go: \
                  --node 'PROGRAM --port {{{{ port }}}}'; nothing is added then. If it needs none: --set \
                  'cluster.command={{{{ node }}}}'"
             )),
-            _ => trouble,
+            _ => obstacle,
         }
     })
 }
@@ -90,26 +90,26 @@ fn other_ids(line: &str, nodes: &[String]) -> Option<Vec<String>> {
 }
 
 /// Starts every node, waits until each listens or has printed that it is ready, and performs the steps of the setup.
-fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<(), Trouble> {
+fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<(), Obstacle> {
     let (nodes, shared) = (&workload.cluster.nodes, &system.shared);
     let mut order = StartOrder::new(workload, shared);
     // Nodes that have exited and may be started again.
-    let exited: RefCell<Vec<(String, Trouble)>> = RefCell::default();
+    let exited: RefCell<Vec<(String, Obstacle)>> = RefCell::default();
     // How nodes ended that were started again.
-    let restarted: RefCell<BTreeMap<String, Trouble>> = RefCell::default();
+    let restarted: RefCell<BTreeMap<String, Obstacle>> = RefCell::default();
     let check_exits = |order: &mut StartOrder<'_>| {
         let mut exited = exited.borrow_mut();
         exited.extend(std::iter::from_fn(|| next_end(system, "at once")));
         let mut is_hopeless = false;
-        for (node, trouble) in std::mem::take(&mut *exited) {
-            match order.again(&node, &trouble.log) {
-                Again::Now(_) => {
-                    order.start(&node).map_err(Trouble::new)?;
-                    restarted.borrow_mut().insert(node, trouble);
+        for (node, obstacle) in std::mem::take(&mut *exited) {
+            match order.again(&node, &obstacle.log) {
+                RestartPolicy::Now(_) => {
+                    order.start(&node).map_err(Obstacle::new)?;
+                    restarted.borrow_mut().insert(node, obstacle);
                 }
                 again => {
-                    is_hopeless |= again == Again::Never;
-                    exited.push((node, trouble));
+                    is_hopeless |= again == RestartPolicy::Never;
+                    exited.push((node, obstacle));
                 }
             }
         }
@@ -121,12 +121,12 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
     };
     while !order.is_complete() && !options.interrupt.asked() {
         match order.next_due() {
-            Some(place) => drop(order.start(&nodes[place]).map_err(Trouble::new)?),
+            Some(place) => drop(order.start(&nodes[place]).map_err(Obstacle::new)?),
             None => std::thread::sleep(POLL_INTERVAL),
         }
         check_exits(&mut order)?;
     }
-    let (began, allowance) = (Instant::now(), system.allow(workload.cluster.ready_within));
+    let (began, time_limit) = (Instant::now(), system.allow(workload.cluster.ready_within));
     for (place, node) in nodes.iter().enumerate() {
         let mut idleness = Idleness::default();
         let has_console = shared.targets.console(place).is_some();
@@ -139,7 +139,7 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
             let has_opened =
                 |node: &String| open_ports(system, node).iter().any(|port| !declared.contains(port));
             let end =
-                || exited.borrow().iter().find(|(own, _)| own == node).map(|(_, trouble)| trouble.clone());
+                || exited.borrow().iter().find(|(own, _)| own == node).map(|(_, obstacle)| obstacle.clone());
             let is_settling = match end() {
                 // It may be started again, but only for others that listen where they should.
                 Some(_) => nodes.iter().filter(|other| *other != node).all(has_opened),
@@ -152,16 +152,16 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
             }
             // What is typed at may be waiting for that. Others have as long as in a run.
             let patience = workload.cluster.ready_within * if has_console { 1 } else { MAX_EXTENSION };
-            let settled =
-                idleness.lasts(shared, node, patience) || settling.as_ref().is_some_and(Allowance::is_over);
-            let given_up = settled || allowance.is_over();
+            let settled = idleness.lasts(shared, node, patience)
+                || settling.as_ref().is_some_and(AttemptTimeout::is_over);
+            let given_up = settled || time_limit.is_over();
             // It has opened its port only now.
             if given_up && !has_console && listeners(system, node).contains(&first) {
                 break;
             }
             let ended_before = || restarted.borrow().get(node).filter(|_| !has_opened(node)).cloned();
-            if given_up && let Some(trouble) = end().or_else(ended_before) {
-                return Err(trouble);
+            if given_up && let Some(obstacle) = end().or_else(ended_before) {
+                return Err(obstacle);
             }
             if given_up && has_console {
                 let sets = own_ports(workload, system);
@@ -169,9 +169,9 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
                     // It may be waiting for input.
                     break;
                 }
-                return Err(Trouble {
+                return Err(Obstacle {
                     sets,
-                    ..Trouble::new("The nodes do not use the ports that they are given")
+                    ..Obstacle::new("The nodes do not use the ports that they are given")
                 });
             }
             if given_up || options.interrupt.asked() {
@@ -184,8 +184,8 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
     }
     check_exits(&mut order)?;
     steps::carry_out(workload, options, system).map_err(|error| match error {
-        SetupError::Folder(error) => Trouble::new(error.to_string()),
-        SetupError::System(failure) => Trouble { log: failure.log, ..Trouble::new(failure.what) },
+        SetupError::Folder(error) => Obstacle::new(error.to_string()),
+        SetupError::System(failure) => Obstacle { log: failure.log, ..Obstacle::new(failure.what) },
     })
 }
 
@@ -197,12 +197,12 @@ fn is_up(system: &Running, place: usize, node: &str) -> bool {
 }
 
 /// Reports a node that has exited, with its last error. `when` completes "A ended …".
-pub(super) fn ended(system: &Running, when: &str) -> Option<Trouble> {
-    next_end(system, when).map(|(_, trouble)| trouble)
+pub(super) fn ended(system: &Running, when: &str) -> Option<Obstacle> {
+    next_end(system, when).map(|(_, obstacle)| obstacle)
 }
 
 /// Like [`ended`], with the node's id.
-fn next_end(system: &Running, when: &str) -> Option<(String, Trouble)> {
+fn next_end(system: &Running, when: &str) -> Option<(String, Obstacle)> {
     let mut errors = system.logged.borrow_mut();
     let events = std::iter::from_fn(|| system.events.try_recv().ok());
     for event in events {
@@ -220,15 +220,15 @@ fn next_end(system: &Running, when: &str) -> Option<(String, Trouble)> {
                 let logged = logged.map(|last| with_place(&errors.remove(last).1));
                 let error = logged.or_else(|| likely_reason(&log_tail));
                 let error = error.map_or_else(|| ", without output".to_owned(), |error| format!(": {error}"));
-                let mut trouble = Trouble::new(format!("{node} ended {when}, {how}{error}"));
+                let mut obstacle = Obstacle::new(format!("{node} ended {when}, {how}{error}"));
                 if status.code == Some(0) {
-                    trouble = trouble.help("a node has to stay in the foreground until it is killed");
+                    obstacle = obstacle.help("a node has to stay in the foreground until it is killed");
                 }
-                trouble.log = log_tail;
-                return Some((node, trouble));
+                obstacle.log = log_tail;
+                return Some((node, obstacle));
             }
             NodeEvent::WardenLost { .. } => {
-                let lost = Trouble::new("the process that supervises the nodes was killed");
+                let lost = Obstacle::new("the process that supervises the nodes was killed");
                 return Some((String::new(), lost));
             }
             NodeEvent::BypassesLink { .. } => {}
@@ -282,7 +282,7 @@ fn all_have(open: &[Vec<u16>], first: u16, step: u16) -> bool {
 
 /// Reports that all nodes have successive further ports, which are refused to each other as the workload does not name them,
 /// with overrides that name them.
-pub(super) fn unlinked(workload: &Workload, system: &Running) -> Option<Trouble> {
+pub(super) fn unlinked(workload: &Workload, system: &Running) -> Option<Obstacle> {
     /// The distance of the further ports if the others can be chosen.
     const DISTANCE: u16 = 1000;
     let cluster = &workload.cluster;
@@ -303,7 +303,7 @@ pub(super) fn unlinked(workload: &Workload, system: &Running) -> Option<Trouble>
         sets.insert(0, format!("cluster.port={port}"));
     }
     let what = format!("{} also listens on port {first}, where no other node can reach it", cluster.nodes[0]);
-    Some(Trouble { sets, ..Trouble::new(what) })
+    Some(Obstacle { sets, ..Obstacle::new(what) })
 }
 
 /// The ports at which others reach a node, by TCP or UDP, in order.
@@ -323,11 +323,11 @@ fn listeners(system: &Running, node: &str) -> Vec<u16> {
 }
 
 /// Why a node that runs cannot be asked, after it was waited for.
-fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), waited: Duration) -> Trouble {
+fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), waited: Duration) -> Obstacle {
     let port = system.ports.ports().nth(place).unwrap_or_default();
     let log = system.last_lines(node);
-    let has_to_listen = |trouble: Trouble| {
-        trouble.help(format!(
+    let has_to_listen = |obstacle: Obstacle| {
+        obstacle.help(format!(
             "it has to listen on port {port}, which is passed to it at the start; after {:.0} s it did not. If it only starts \
              slowly, or this machine is busy: {}",
             waited.as_secs_f64(),
@@ -336,8 +336,9 @@ fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), w
     };
     let Some([listeners_of_it, datagrams]) = system.shared.network.listeners(node) else {
         // It shares its network with others, so its other ports are not known.
-        let trouble = has_to_listen(Trouble::new(format!("{node} runs, but does not listen on port {port}")));
-        return Trouble { log, ..trouble };
+        let obstacle =
+            has_to_listen(Obstacle::new(format!("{node} runs, but does not listen on port {port}")));
+        return Obstacle { log, ..obstacle };
     };
     let named = |port: u16| {
         let mut names = workload.cluster.ports.iter();
@@ -346,19 +347,19 @@ fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), w
     let (further, others): (Vec<SocketAddr>, Vec<SocketAddr>) =
         listeners_of_it.into_iter().partition(|address| named(address.port()).is_some());
     let further = further.first().and_then(|address| named(address.port())).map(|(name, _)| name);
-    let trouble = match (reached_ports(&others).as_slice(), datagrams.is_empty()) {
-        ([], _) if further.is_some() => Trouble::new(format!(
+    let obstacle = match (reached_ports(&others).as_slice(), datagrams.is_empty()) {
+        ([], _) if further.is_some() => Obstacle::new(format!(
             "{node} listens on its port `{}`, but not on {port}, where clients ask it",
             further.map_or("", String::as_str)
         )),
-        ([], true) => has_to_listen(Trouble::new(format!("{node} runs, but listens on no port"))),
-        ([], false) => Trouble::new(format!(
+        ([], true) => has_to_listen(Obstacle::new(format!("{node} runs, but listens on no port"))),
+        ([], false) => Obstacle::new(format!(
             "{node} receives datagrams (UDP) on port {}, but accepts no connections",
             datagrams[0].port()
         )),
         (&[elsewhere, ..], _) => {
             let addresses = histories::sorted(others.iter().map(SocketAddr::to_string)).join(", ");
-            let mut trouble = Trouble::new(format!(
+            let mut obstacle = Obstacle::new(format!(
                 "{node} listens on {addresses}, not on port {port}, which it was given"
             ));
             // With a network namespace for each node, all can use the same port, or each any other.
@@ -368,9 +369,9 @@ fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), w
                     false => listeners(system, other).first().copied().unwrap_or(elsewhere),
                 });
                 let ports = format!("cluster.port={:?}", others.collect::<Vec<u16>>());
-                trouble.sets = vec![ports, "cluster.same-port=false".to_owned()];
+                obstacle.sets = vec![ports, "cluster.same-port=false".to_owned()];
             } else if workload.cluster.port != Some(elsewhere) {
-                trouble.sets = match own_ports(workload, system) {
+                obstacle.sets = match own_ports(workload, system) {
                     // The other nodes do not listen yet.
                     none if none.is_empty() => {
                         vec![format!("cluster.port={elsewhere}"), "cluster.same-port=true".to_owned()]
@@ -378,10 +379,10 @@ fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), w
                     own => own,
                 };
             }
-            trouble
+            obstacle
         }
     };
-    Trouble { log, ..trouble }
+    Obstacle { log, ..obstacle }
 }
 
 #[cfg(test)]

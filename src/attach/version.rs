@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
 
-use super::ask::{Asker, FIRST_VALUE};
+use super::ask::{FIRST_VALUE, OperationRunner};
 use crate::client::{Answer, Request};
 use crate::history::spelling::{Spelling, detect_versions};
 use crate::history::{History, Number, Op, Outcome, Value, Version};
@@ -73,7 +73,7 @@ impl Answers {
 }
 
 /// What shows which of two writes is newer.
-pub(super) enum Found {
+pub(super) enum VersionSource {
     /// Members that a run detects by itself.
     Usual(Vec<String>),
     /// A number with a usual name, without the name of a node: a run uses it, but blames nobody because of it.
@@ -84,9 +84,9 @@ pub(super) enum Found {
     Either(String, String),
 }
 
-impl Asker<'_> {
+impl OperationRunner<'_> {
     /// Finds the members of answers that are versions. `None`: no member behaves like one.
-    pub(super) fn find_version(&mut self, writer: usize) -> Option<Found> {
+    pub(super) fn find_version(&mut self, writer: usize) -> Option<VersionSource> {
         let other = (0..self.nodes()).find(|place| *place != writer)?;
         let (mine, value) = self.fresh();
         let (theirs, _) = self.fresh();
@@ -100,7 +100,7 @@ impl Asker<'_> {
         let again = self.written(writer, writer, &mine, &Value::int(FIRST_VALUE - 2))?;
         let usual = self.answers.borrow_mut().detect();
         if usual.sure && !usual.taken.is_empty() {
-            return Some(Found::Usual(usual.taken));
+            return Some(VersionSource::Usual(usual.taken));
         }
         let elsewhere = elsewhere.as_ref().unwrap_or(&beside);
         let number = |members: &Members, name: &str| match members.get(name)? {
@@ -131,12 +131,12 @@ impl Asker<'_> {
             (timestamp, _) => timestamp.cloned().filter(|_| usual.taken.is_empty()),
         };
         match other.filter(|other| usual.taken != [other.as_str()]) {
-            Some(other) if usual.taken.is_empty() => Some(Found::Other(other)),
-            Some(other) => Some(Found::Either(usual.taken.join(" "), other)),
+            Some(other) if usual.taken.is_empty() => Some(VersionSource::Other(other)),
+            Some(other) => Some(VersionSource::Either(usual.taken.join(" "), other)),
             None => match usual.taken.as_slice() {
                 [] => None,
-                [name] if !name.contains(" of ") => Some(Found::Possible(name.clone())),
-                _ => Some(Found::Usual(usual.taken)),
+                [name] if !name.contains(" of ") => Some(VersionSource::Possible(name.clone())),
+                _ => Some(VersionSource::Usual(usual.taken)),
             },
         }
     }

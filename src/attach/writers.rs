@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 use regex::Regex;
 use serde_json::Value as Json;
 
-use super::Attempt;
-use super::ask::{Asker, WRITE_LIMIT, meaning, until_decided};
+use super::TryOutcome;
+use super::ask::{OperationRunner, WRITE_LIMIT, meaning, until_decided};
 use super::place::{self, quoted};
 use crate::check::{self, Need};
 use crate::client::protocol::BUILT_IN;
@@ -91,7 +91,7 @@ impl Writer {
     }
 }
 
-impl Attempt {
+impl TryOutcome {
     /// Lets a run send writes to the only node that takes them.
     pub(super) fn send_writes_to(&mut self, workload: &Workload, protocol: &Protocol, writer: Writer) {
         if workload.cluster.leader.is_some() {
@@ -184,7 +184,7 @@ impl Attempt {
     }
 }
 
-impl Asker<'_> {
+impl OperationRunner<'_> {
     /// The node that accepted a write, if all others refuse them: with an error, without a path for them, or with another
     /// answer after which the value is nowhere.
     pub(super) fn only_writer(&mut self, writer: usize) -> Option<Writer> {

@@ -17,11 +17,11 @@ use crate::node::serve::NodeError;
 #[derive(Args, Debug)]
 pub struct NodeArgs {
     #[command(subcommand)]
-    kind: Kind,
+    kind: BundledSystem,
 }
 
 #[derive(Subcommand, Debug)]
-enum Kind {
+enum BundledSystem {
     Lww(LwwArgs),
     Quorum(QuorumArgs),
     Broadcast(BroadcastArgs),
@@ -163,10 +163,10 @@ fn parse_peer(text: &str) -> Result<Option<Url>, String> {
 /// Runs `harness node`. Exit codes: 0 after SIGTERM, 1 if the node cannot run, 2 for bad usage.
 pub fn main(args: NodeArgs) -> ExitCode {
     let (id, outcome) = match args.kind {
-        Kind::Lww(args) => (args.id.clone(), run_lww(args)),
-        Kind::Quorum(args) => (args.id.clone(), run_quorum(args)),
-        Kind::Broadcast(args) => (args.id.clone(), run_broadcast(args)),
-        Kind::Pubsub(args) => (args.id.clone(), run_pubsub(args)),
+        BundledSystem::Lww(args) => (args.id.clone(), run_lww(args)),
+        BundledSystem::Quorum(args) => (args.id.clone(), run_quorum(args)),
+        BundledSystem::Broadcast(args) => (args.id.clone(), run_broadcast(args)),
+        BundledSystem::Pubsub(args) => (args.id.clone(), run_pubsub(args)),
     };
     match outcome {
         Ok(Ok(())) => ExitCode::SUCCESS,

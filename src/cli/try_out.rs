@@ -11,7 +11,7 @@ use super::client::parse_seconds;
 use super::overrides::{OverrideArgs, flags, show_errors};
 use super::run::{command, print};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
-use crate::attach::{self, Attempt, Progress, Trouble};
+use crate::attach::{self, Obstacle, Progress, TryOutcome};
 use crate::machine;
 use crate::report::progress::ProgressMode;
 use crate::report::style::{Paint, Style, one_line};
@@ -63,16 +63,16 @@ pub fn main(args: &TryArgs) -> ExitCode {
     let reports = report(progress.clone());
     let mut left = args.within;
     let mut overrides = args.overrides.overrides();
-    let mut changed: Vec<Trouble> = Vec::new();
+    let mut changed: Vec<Obstacle> = Vec::new();
     let mut nodes = Vec::new();
     // The attempt before the last change, with its overrides, if the nodes answered in it.
-    let mut previous: Option<(Attempt, Overrides)> = None;
+    let mut previous: Option<(TryOutcome, Overrides)> = None;
     if args.overrides.protocol.is_some()
         && Workload::load_cells(&args.file, &overrides).is_err()
-        && let Some(trouble) = with_plain_reads(args, &overrides)
+        && let Some(obstacle) = with_plain_reads(args, &overrides)
     {
-        overrides.sets.extend(trouble.sets.iter().cloned());
-        changed.push(trouble);
+        overrides.sets.extend(obstacle.sets.iter().cloned());
+        changed.push(obstacle);
     }
     loop {
         let workload = match Workload::load_cells(&args.file, &overrides) {
@@ -103,32 +103,32 @@ pub fn main(args: &TryArgs) -> ExitCode {
         };
         left = left.saturating_sub(attempt.used);
         let before = std::mem::replace(&mut nodes, workload.cluster.nodes);
-        if let Some(trouble) = &attempt.trouble
+        if let Some(obstacle) = &attempt.obstacle
             && let Some(added) = nodes.strip_prefix(before.as_slice())
-            && let Some(unknown) = added.iter().find(|id| trouble.what.starts_with(&format!("{id} ")))
+            && let Some(unknown) = added.iter().find(|id| obstacle.what.starts_with(&format!("{id} ")))
             && let Some((mut fewer, overrides)) = previous.take()
             && let Some(reason) = changed.pop()
         {
             fewer.notes.push(format!(
                 "{}. Until the program knows a further process, {unknown}, runs find all else. {}",
-                reason.what, trouble.what
+                reason.what, obstacle.what
             ));
             drop(reports);
             return show(args, &overrides, &changed, fewer);
         }
-        let can_change = |trouble: &mut Trouble| !trouble.sets.is_empty() && changed.len() < MAX_CHANGES;
-        match attempt.trouble.take_if(can_change) {
-            Some(trouble) => {
+        let can_change = |obstacle: &mut Obstacle| !obstacle.sets.is_empty() && changed.len() < MAX_CHANGES;
+        match attempt.obstacle.take_if(can_change) {
+            Some(obstacle) => {
                 previous = (!attempt.rows.is_empty()).then(|| (attempt, overrides.clone()));
                 // What was proposed before may not fit the new settings.
                 let key = |set: &String| set.split('=').next().unwrap_or_default().to_owned();
-                let keys: Vec<String> = trouble.sets.iter().map(key).collect();
+                let keys: Vec<String> = obstacle.sets.iter().map(key).collect();
                 let is_replaced = |set: &String| {
                     keys.contains(&key(set)) && changed.iter().any(|earlier| earlier.sets.contains(set))
                 };
                 overrides.sets.retain(|set| !is_replaced(set));
-                overrides.sets.extend(trouble.sets.iter().cloned());
-                changed.push(trouble);
+                overrides.sets.extend(obstacle.sets.iter().cloned());
+                changed.push(obstacle);
             }
             None => {
                 drop(reports);
@@ -153,14 +153,14 @@ fn report(progress: Progress) -> mpsc::Sender<()> {
 }
 
 /// The overrides for a protocol that has only plain reads, if the workload can be loaded with them.
-fn with_plain_reads(args: &TryArgs, overrides: &Overrides) -> Option<Trouble> {
+fn with_plain_reads(args: &TryArgs, overrides: &Overrides) -> Option<Obstacle> {
     let mut others = overrides.clone();
     others.sets.retain(|set| !set.starts_with("client.protocol=") && !set.starts_with("load."));
     let sets = attach::plain_reads(&Workload::load(&args.file, &others).ok()?)?;
     let all = [overrides.sets.as_slice(), &sets].concat();
     Workload::load_cells(&args.file, &Overrides { sets: all, ..overrides.clone() }).ok()?;
     let what = "The protocol has only plain reads".to_owned();
-    Some(Trouble { what, sets, ..Trouble::default() })
+    Some(Obstacle { what, sets, ..Obstacle::default() })
 }
 
 fn broken(why: &str) -> ExitCode {
@@ -168,15 +168,15 @@ fn broken(why: &str) -> ExitCode {
     ExitCode::from(EXIT_BROKEN)
 }
 
-fn show(args: &TryArgs, overrides: &Overrides, changed: &[Trouble], attempt: Attempt) -> ExitCode {
+fn show(args: &TryArgs, overrides: &Overrides, changed: &[Obstacle], attempt: TryOutcome) -> ExitCode {
     let style = Style::stdout();
     let is_started_otherwise =
         !changed.is_empty() || attempt.sets.iter().any(|set| !set.starts_with("checks."));
     let mut out = Vec::new();
-    match &attempt.trouble {
-        Some(trouble) => {
-            out.push(style.paint(Paint::Bad, &style.wrap(&trouble.what, 0)));
-            out.extend(trouble.help.iter().map(|help| style.wrap(help, 0)));
+    match &attempt.obstacle {
+        Some(obstacle) => {
+            out.push(style.paint(Paint::Bad, &style.wrap(&obstacle.what, 0)));
+            out.extend(obstacle.help.iter().map(|help| style.wrap(help, 0)));
         }
         None if attempt.protocol.is_some() && !is_started_otherwise => {
             out.push(style.paint(Paint::Good, "It can be run, with its own protocol file."));
@@ -186,17 +186,17 @@ fn show(args: &TryArgs, overrides: &Overrides, changed: &[Trouble], attempt: Att
         }
         None => out.push(style.paint(Paint::Good, "It can be run.")),
     }
-    for trouble in changed {
-        let sets: Vec<String> = trouble.sets.iter().map(|set| format!("--set {set}")).collect();
-        out.push(style.wrap(&format!("{}; so it was tried with {}.", trouble.what, sets.join(" ")), 0));
+    for obstacle in changed {
+        let sets: Vec<String> = obstacle.sets.iter().map(|set| format!("--set {set}")).collect();
+        out.push(style.wrap(&format!("{}; so it was tried with {}.", obstacle.what, sets.join(" ")), 0));
     }
     out.extend(attempt.notes.iter().map(|note| style.wrap(note, 0)));
     if !attempt.rows.is_empty() {
         out.push(format!("\n{}", table(&attempt, &style)));
     }
-    if let Some(trouble) = attempt.trouble.as_ref().filter(|trouble| !trouble.log.is_empty()) {
+    if let Some(obstacle) = attempt.obstacle.as_ref().filter(|obstacle| !obstacle.log.is_empty()) {
         out.push("\nIts last lines:".to_owned());
-        out.extend(trouble.log.iter().map(|line| format!("  {}", style.text(&one_line(line, MAX_CHARS)))));
+        out.extend(obstacle.log.iter().map(|line| format!("  {}", style.text(&one_line(line, MAX_CHARS)))));
     }
     let mut saving = String::new();
     let mut words = vec!["run".to_owned(), args.file.display().to_string()];
@@ -207,7 +207,7 @@ fn show(args: &TryArgs, overrides: &Overrides, changed: &[Trouble], attempt: Att
     words.extend(flags(&overrides));
     if let (None, Some(path)) = (&attempt.protocol, &args.write) {
         let has_settings = !changed.is_empty() || !attempt.sets.is_empty();
-        let reason = match &attempt.trouble {
+        let reason = match &attempt.obstacle {
             Some(_) => Some("neither a protocol nor settings were found with which it can be run"),
             None => (!has_settings).then_some("it needs no other protocol or settings"),
         };
@@ -226,7 +226,7 @@ fn show(args: &TryArgs, overrides: &Overrides, changed: &[Trouble], attempt: Att
                 if let Err(error) = std::fs::write(path, text) {
                     return broken(&format!("{}: {error}", path.display()));
                 }
-                let what = match attempt.trouble {
+                let what = match attempt.obstacle {
                     Some(_) => "What was found of its protocol, which does not fit yet,",
                     None => "Its protocol",
                 };
@@ -244,11 +244,11 @@ fn show(args: &TryArgs, overrides: &Overrides, changed: &[Trouble], attempt: Att
             }
         }
     }
-    if attempt.trouble.is_none() {
+    if attempt.obstacle.is_none() {
         out.push(format!("\nRun it:\n  {saving}{}", command(words)));
     }
     print(&out.join("\n"));
-    ExitCode::from(if attempt.trouble.is_some() { EXIT_INVALID } else { EXIT_VALID })
+    ExitCode::from(if attempt.obstacle.is_some() { EXIT_INVALID } else { EXIT_VALID })
 }
 
 /// Saves the workload with these overrides, and says so.
@@ -267,7 +267,7 @@ fn save_workload(args: &TryArgs, overrides: &Overrides, path: &Path) -> Result<S
     ))
 }
 
-fn table(attempt: &Attempt, style: &Style) -> String {
+fn table(attempt: &TryOutcome, style: &Style) -> String {
     let mut reported = Vec::new();
     let rows = attempt.rows.iter().map(|row| {
         let lines = |mark: &str, text: &str| {

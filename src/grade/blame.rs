@@ -20,8 +20,8 @@
 
 use super::class::ATTEMPTS;
 use super::record::{Blame, CheckMark, FoundViolation, Mark};
-use super::rubric::Item;
-use super::run_unit::{Attempt, End};
+use super::rubric::RubricItem;
+use super::run_unit::{RunEnd, RunOutcome};
 use crate::check::{self, CheckMode, Need, Verdict};
 use crate::report::problems;
 use crate::report::results::{CheckRow, ExitRow, Results, ViolationRow};
@@ -62,7 +62,7 @@ struct OwnFailure {
 }
 
 /// Judges attempt `number` of a unit of `item`. `alone`: nothing else was running.
-pub fn judge(item: &Item, attempt: &Attempt, number: u32, alone: bool) -> Judgement {
+pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) -> Judgement {
     let overload = attempt.machine.overload.as_deref().filter(|_| !(alone && is_own_load(attempt)));
     let last = number >= ATTEMPTS;
     let blame = |harness: bool| match overload {
@@ -70,12 +70,12 @@ pub fn judge(item: &Item, attempt: &Attempt, number: u32, alone: bool) -> Judgem
         None if harness => Blame::Harness,
         None => Blame::Unknown,
     };
-    let Some(results) = attempt.results.as_ref().filter(|_| !matches!(attempt.end, End::TimedOut)) else {
+    let Some(results) = attempt.results.as_ref().filter(|_| !matches!(attempt.end, RunEnd::TimedOut)) else {
         let what = harness_failed(item, attempt);
         let mark = |check: &str| mark(check, Mark::Undecided, &what);
         let checks = item.checks.iter().map(|points| mark(&points.check)).collect();
         let again = overload.filter(|_| !last).map(str::to_owned);
-        let blame = blame(attempt.end != End::TimedOut);
+        let blame = blame(attempt.end != RunEnd::TimedOut);
         return Judgement { checks, blame, why: vec![what], log: Vec::new(), again };
     };
     let own = own_failure(results, attempt.machine.out_of_memory);
@@ -127,7 +127,7 @@ fn stays_open(check: &str, results: &Results) -> bool {
 }
 
 /// Whether the run itself caused most of the machine's load.
-fn is_own_load(attempt: &Attempt) -> bool {
+fn is_own_load(attempt: &RunOutcome) -> bool {
     let all = attempt.machine.cpu_s.unwrap_or(0.0);
     all > 0.0 && attempt.own_cpu_s / all >= OWN_LOAD
 }
@@ -136,16 +136,16 @@ fn sentence(text: &str) -> String {
     one_line(&clean(text), LONG)
 }
 
-fn harness_failed(item: &Item, attempt: &Attempt) -> String {
+fn harness_failed(item: &RubricItem, attempt: &RunOutcome) -> String {
     let said = if attempt.said.is_empty() { String::new() } else { format!(": {}", attempt.said) };
     match attempt.end {
-        End::TimedOut => {
+        RunEnd::TimedOut => {
             let limit = humantime::format_duration(item.timeout);
             format!("the run was not over within {limit}")
         }
-        End::Code(code) => format!("the harness ended with code {code} and left no results{said}"),
-        End::Signal(signal) => format!("the harness was ended by signal {signal}{said}"),
-        End::Interrupted => "the grading was interrupted".to_owned(),
+        RunEnd::Code(code) => format!("the harness ended with code {code} and left no results{said}"),
+        RunEnd::Signal(signal) => format!("the harness was ended by signal {signal}{said}"),
+        RunEnd::Interrupted => "the grading was interrupted".to_owned(),
     }
 }
 
@@ -214,7 +214,7 @@ fn not_run(check: &str, own: &OwnFailure) -> CheckMark {
 }
 
 /// Judges one check as if it were the only one in the run.
-fn of_check(name: &str, item: &Item, results: &Results, own: Option<&OwnFailure>) -> CheckMark {
+fn of_check(name: &str, item: &RubricItem, results: &Results, own: Option<&OwnFailure>) -> CheckMark {
     let Some(row) = results.checks.iter().find(|row| row.name == name) else {
         return match own {
             Some(own) => not_run(name, own),
@@ -265,7 +265,7 @@ fn violated(row: &CheckRow) -> String {
 
 /// The violations shown to the student. A problem found by several checks of the item is described only for
 /// the first of them.
-fn found(row: &CheckRow, item: &Item, results: &Results) -> Vec<FoundViolation> {
+fn found(row: &CheckRow, item: &RubricItem, results: &Results) -> Vec<FoundViolation> {
     let asked = |name: &str| item.checks.iter().any(|points| points.check == name);
     let asked: Vec<CheckRow> = results.checks.iter().filter(|check| asked(&check.name)).cloned().collect();
     let problems = problems::group(&asked);

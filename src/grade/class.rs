@@ -17,9 +17,9 @@ use super::journal::{self, Journal, JournalError, KnownResults};
 use super::outputs::{self, OutputError, folder_of};
 use super::plan::Fingerprints;
 use super::prepare::{self, BuildIsolation, PreparedSubmission};
-use super::record::{Blame, ClassPart, Mark, Record, UnitId, UnitRecord};
-use super::rubric::{Item, Rubric};
-use super::run_unit::{self, Attempt, End, Unit};
+use super::record::{Blame, ClassPart, JournalLine, Mark, UnitId, UnitRecord};
+use super::rubric::{Rubric, RubricItem};
+use super::run_unit::{self, RunEnd, RunOutcome, Unit};
 use super::score::{ClassScore, score};
 use crate::sandbox;
 
@@ -110,11 +110,11 @@ pub enum GradeError {
 
 struct PendingUnit<'a> {
     id: UnitId,
-    item: &'a Item,
+    item: &'a RubricItem,
     attempts: u32,
 }
 
-struct State {
+struct ClassProgress {
     journal: Journal,
     known: KnownResults,
     again: Vec<UnitId>,
@@ -132,8 +132,8 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
     check_part(grading, &mut journal, &mut known)?;
     let fingerprints = Fingerprints::of(grading.rubric);
     known.units.retain(|_, unit| fingerprints.still_valid(unit));
-    let state = Mutex::new(State { journal, known, again: Vec::new(), failed: None });
-    let items: BTreeMap<&str, &Item> =
+    let state = Mutex::new(ClassProgress { journal, known, again: Vec::new(), failed: None });
+    let items: BTreeMap<&str, &RubricItem> =
         grading.rubric.items.iter().map(|item| (item.name.as_str(), item)).collect();
     let all = units(grading);
     discard_outdated(grading, &mut lock(&state).known);
@@ -184,7 +184,7 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
     }
 }
 
-fn lock(state: &Mutex<State>) -> std::sync::MutexGuard<'_, State> {
+fn lock(state: &Mutex<ClassProgress>) -> std::sync::MutexGuard<'_, ClassProgress> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -219,7 +219,7 @@ fn check_part(
         });
     }
     if known.part.as_ref() != Some(&grading.part) {
-        let record = Record::Part(grading.part.clone());
+        let record = JournalLine::Part(grading.part.clone());
         journal.write(&record)?;
         known.add(record);
     }
@@ -240,7 +240,7 @@ fn discard_outdated(grading: &Grading<'_>, known: &mut KnownResults) {
 /// Prepares a submission; `Ok(None)`: it cannot be run, or the grading was interrupted.
 fn prepare_submission(
     grading: &Grading<'_>,
-    state: &Mutex<State>,
+    state: &Mutex<ClassProgress>,
     name: &str,
 ) -> Result<Option<PreparedSubmission>, GradeError> {
     let Some(submission) = grading.submissions.iter().find(|submission| submission.name == name) else {
@@ -261,16 +261,16 @@ fn prepare_submission(
     if let Some(why) = &made.prepared.refused {
         (grading.tell)(&Event::Refused(name, why));
     }
-    write_down(grading, state, name, &Record::Prepared(made.prepared.clone()))?;
+    write_down(grading, state, name, &JournalLine::Prepared(made.prepared.clone()))?;
     Ok(made.prepared.refused.is_none().then_some(made))
 }
 
 /// Adds a record of a submission to the journal, and writes its results so far.
 fn write_down(
     grading: &Grading<'_>,
-    state: &Mutex<State>,
+    state: &Mutex<ClassProgress>,
     name: &str,
-    record: &Record,
+    record: &JournalLine,
 ) -> Result<(), GradeError> {
     with_room(grading.stop, || {
         let mut state = lock(state);
@@ -287,7 +287,7 @@ fn write_down(
 /// Processes the queue, one submission after another, so that the first ones are complete early.
 fn work(
     grading: &Grading<'_>,
-    state: &Mutex<State>,
+    state: &Mutex<ClassProgress>,
     ready: &Mutex<BTreeMap<String, PreparedSubmission>>,
     beside: (&HostWatch, &Fingerprints),
     queue: Mutex<VecDeque<Vec<PendingUnit<'_>>>>,
@@ -355,7 +355,7 @@ fn is_disk_full(error: &(dyn Error + 'static)) -> bool {
 
 fn run_pending(
     grading: &Grading<'_>,
-    state: &Mutex<State>,
+    state: &Mutex<ClassProgress>,
     ready: &PreparedSubmission,
     (watch, fingerprints): (&HostWatch, &Fingerprints),
     todo: &PendingUnit<'_>,
@@ -383,7 +383,7 @@ fn run_pending(
             source,
         })
     })?;
-    if attempt.end == End::Interrupted {
+    if attempt.end == RunEnd::Interrupted {
         return Ok(());
     }
     // Before anything is written: they may have filled the disk.
@@ -402,7 +402,7 @@ fn run_pending(
         seed: unit.seed(),
         attempts: todo.attempts,
         exit_code: match attempt.end {
-            End::Code(code) => Some(code),
+            RunEnd::Code(code) => Some(code),
             _ => None,
         },
         checks,
@@ -417,11 +417,11 @@ fn run_pending(
         isolation: isolation(&attempt, grading.own_network),
     };
     (grading.tell)(&Event::Done(&record));
-    write_down(grading, state, name, &Record::Unit(record))
+    write_down(grading, state, name, &JournalLine::Unit(record))
 }
 
 /// Names of the active kinds of isolation; empty if the run has not told them.
-fn isolation(attempt: &Attempt, own_network: bool) -> String {
+fn isolation(attempt: &RunOutcome, own_network: bool) -> String {
     let Some(results) = &attempt.results else { return String::new() };
     let row = results.isolation.clone().unwrap_or_default();
     let mut words = sandbox::protections(row.files, row.signals, &row.parts);

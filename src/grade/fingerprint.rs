@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use super::tree::{self, Found, TreeError};
+use super::tree::{self, TreeEntry, TreeError};
 
 /// FNV-1a, 64 bits (<http://www.isthe.com/chongo/tech/comp/fnv/>): identical on all machines and in all
 /// versions. Not cryptographically secure.
@@ -67,17 +67,17 @@ pub fn folder(root: &Path, most_bytes: u64) -> Result<String, TreeError> {
     let mut print = Fingerprint::default();
     let mut bytes = 0;
     tree::read(root, &mut |path, found| {
-        if !matches!(found, Found::End) {
+        if !matches!(found, TreeEntry::End) {
             print.text(&path.file_name().unwrap_or_default().to_string_lossy());
         }
         match found {
-            Found::Folder => print.text("folder"),
-            Found::End => print.text("end"),
-            Found::Link(to) => {
+            TreeEntry::Folder => print.text("folder"),
+            TreeEntry::End => print.text("end"),
+            TreeEntry::Link(to) => {
                 print.text("link");
                 print.text(&to.to_string_lossy());
             }
-            Found::File(file, about) => {
+            TreeEntry::File(file, about) => {
                 let runs = about.permissions().mode() & 0o111 != 0;
                 print.text(if runs { "program" } else { "file" });
                 print.bytes(&about.len().to_le_bytes());
@@ -86,7 +86,7 @@ pub fn folder(root: &Path, most_bytes: u64) -> Result<String, TreeError> {
                     add_file(&mut print, file).map_err(tree::failed(path))?;
                 }
             }
-            Found::Other => print.text("other"),
+            TreeEntry::Other => print.text("other"),
         }
         Ok(())
     })?;

@@ -35,12 +35,12 @@ const SPACE_EVERY: Duration = Duration::from_millis(500);
 pub struct HostWatch {
     /// A folder on the disk to monitor.
     folder: PathBuf,
-    shared: Arc<Shared>,
+    shared: Arc<HostSamples>,
     thread: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
+struct HostSamples {
     windows: Mutex<Windows>,
     stop: Condvar,
 }
@@ -105,7 +105,7 @@ impl HostWatch {
     /// Starts monitoring the machine, and the disk that has `folder`. If the thread cannot be started, no overload is ever
     /// detected.
     pub fn start(folder: &Path) -> Self {
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(HostSamples::default());
         let (own, folder) = (Arc::clone(&shared), folder.to_owned());
         let on = folder.clone();
         let thread = std::thread::Builder::new().name("host".into()).spawn(move || own.watch(&on)).ok();
@@ -132,7 +132,7 @@ impl Drop for HostWatch {
     }
 }
 
-impl Shared {
+impl HostSamples {
     /// Ignores poisoning: the data is consistent after each change.
     fn lock(&self) -> MutexGuard<'_, Windows> {
         self.windows.lock().unwrap_or_else(PoisonError::into_inner)

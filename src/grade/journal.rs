@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
 
-use super::record::{ClassPart, Prepared, Record, UnitId, UnitRecord};
+use super::record::{ClassPart, JournalLine, Prepared, UnitId, UnitRecord};
 
 /// The journal's name in the output folder.
 pub const JOURNAL: &str = "grading.jsonl";
@@ -50,17 +50,17 @@ pub struct KnownResults {
 }
 
 impl KnownResults {
-    pub fn add(&mut self, record: Record) {
+    pub fn add(&mut self, record: JournalLine) {
         match record {
-            Record::Part(part) => self.part = Some(part),
-            Record::Prepared(prepared) => {
+            JournalLine::Part(part) => self.part = Some(part),
+            JournalLine::Prepared(prepared) => {
                 let name = prepared.submission.clone();
                 let before = self.prepared.insert(name.clone(), prepared);
                 if before.is_some_and(|before| before.fingerprint != self.prepared[&name].fingerprint) {
                     self.units.retain(|unit, _| unit.submission != name);
                 }
             }
-            Record::Unit(unit) => {
+            JournalLine::Unit(unit) => {
                 self.units.insert(unit.unit.clone(), unit);
             }
         }
@@ -126,14 +126,14 @@ impl Journal {
             Err((_, errno)) => return Err(io(errno.into())),
         };
         let mut journal = Journal { file, path, len: 0 };
-        let prepared = known.prepared.values().cloned().map(Record::Prepared);
-        let units = known.units.values().cloned().map(Record::Unit);
-        let part = known.part.iter().cloned().map(Record::Part);
+        let prepared = known.prepared.values().cloned().map(JournalLine::Prepared);
+        let units = known.units.values().cloned().map(JournalLine::Unit);
+        let part = known.part.iter().cloned().map(JournalLine::Part);
         part.chain(prepared).chain(units).try_for_each(|record| journal.write(&record))
     }
 
     /// Appends a record, and waits until it is on disk.
-    pub fn write(&mut self, record: &Record) -> Result<(), JournalError> {
+    pub fn write(&mut self, record: &JournalLine) -> Result<(), JournalError> {
         let mut line = serde_json::to_vec(record).unwrap_or_default();
         line.push(b'\n');
         // A crash or a full disk may have left an incomplete line.
@@ -149,9 +149,9 @@ impl Journal {
 mod tests {
     use super::*;
 
-    fn prepared(name: &str, fingerprint: &str) -> Record {
+    fn prepared(name: &str, fingerprint: &str) -> JournalLine {
         let (submission, fingerprint) = (name.to_owned(), fingerprint.to_owned());
-        Record::Prepared(Prepared {
+        JournalLine::Prepared(Prepared {
             submission,
             fingerprint,
             refused: None,
@@ -165,7 +165,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let mut known = KnownResults::default();
         let class = ClassPart { which: 1, of: 2, submissions: vec!["ann".into(), "bob".into()] };
-        for record in [Record::Part(class), prepared("ann", "1"), unit("ann", 1, 1), unit("ann", 2, 2)] {
+        for record in [JournalLine::Part(class), prepared("ann", "1"), unit("ann", 1, 1), unit("ann", 2, 2)] {
             known.add(record);
         }
         Journal::begin(dir.path(), &known).unwrap();
@@ -173,9 +173,9 @@ mod tests {
         assert!(Journal::begin(dir.path(), &known).is_err());
     }
 
-    fn unit(name: &str, repeat: u32, attempts: u32) -> Record {
+    fn unit(name: &str, repeat: u32, attempts: u32) -> JournalLine {
         let unit = UnitId { submission: name.to_owned(), item: "outage".to_owned(), repeat };
-        Record::Unit(UnitRecord { unit, attempts, ..UnitRecord::default() })
+        JournalLine::Unit(UnitRecord { unit, attempts, ..UnitRecord::default() })
     }
 
     #[test]

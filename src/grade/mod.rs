@@ -26,6 +26,6 @@ pub mod tree;
 pub mod unpack;
 
 pub use record::{
-    Blame, CheckMark, ClassPart, FoundViolation, HostLoad, Mark, Prepared, Record, UnitId, UnitRecord,
+    Blame, CheckMark, ClassPart, FoundViolation, HostLoad, JournalLine, Mark, Prepared, UnitId, UnitRecord,
 };
-pub use rubric::{CheckPoints, Credit, Item, Rubric, SubmissionRules};
+pub use rubric::{CheckPoints, Credit, Rubric, RubricItem, SubmissionRules};

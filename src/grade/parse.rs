@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
-use super::rubric::{CheckPoints, Credit, DIR, Item, Rubric, SubmissionRules};
+use super::rubric::{CheckPoints, Credit, DIR, Rubric, RubricItem, SubmissionRules};
 use crate::document::units::{show_duration, size};
 use crate::document::{self, Field, Problems, Section, Sink, Source, Table, Val, did_you_mean, list};
 use crate::sandbox::Limits;
@@ -55,7 +55,7 @@ fn rubric(top: &Section<'_>, path: &Path) -> Option<Rubric> {
         let item = |field: &Field<'_>| item(&field.section("[[item]]", ITEM)?, path, fallback, limits);
         items.iter().map(|field| (field.clone(), item(field))).collect::<Vec<_>>()
     });
-    let mut found: Vec<Item> = Vec::new();
+    let mut found: Vec<RubricItem> = Vec::new();
     for (field, item) in items? {
         let item = item?;
         if found.iter().any(|other| other.name == item.name) {
@@ -162,7 +162,12 @@ fn texts(field: &Field<'_>) -> Option<BTreeMap<String, String>> {
     table.entries.iter().map(text).collect()
 }
 
-fn item(section: &Section<'_>, rubric: &Path, fallback: (u64, Duration), limits: &[String]) -> Option<Item> {
+fn item(
+    section: &Section<'_>,
+    rubric: &Path,
+    fallback: (u64, Duration),
+    limits: &[String],
+) -> Option<RubricItem> {
     let workload = section.required("workload", "workload = \"../lab2/outage.toml\"")?;
     let beside = rubric.parent().unwrap_or(Path::new("."));
     let file = beside.join(workload.text()?);
@@ -200,7 +205,7 @@ fn item(section: &Section<'_>, rubric: &Path, fallback: (u64, Duration), limits:
     }
     let protocol = PathBuf::from(&parsed.client.protocol);
     let is_file = file.parent().is_some_and(|beside| beside.join(&protocol).is_file());
-    Some(Item {
+    Some(RubricItem {
         name,
         about: text_of(section, "about"),
         workload: std::path::absolute(&file).unwrap_or(file),

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::fingerprint::{self, Fingerprint};
 use super::record::UnitRecord;
-use super::rubric::{Item, Rubric, SubmissionRules};
+use super::rubric::{Rubric, RubricItem, SubmissionRules};
 
 /// Fingerprints of everything that affects runs, by item. Points, credit, visibility, descriptions and time
 /// limits are not included: after changing these, a class only needs to be scored again.
@@ -29,7 +29,7 @@ impl Fingerprints {
     }
 }
 
-fn of_item(rubric: &Rubric, item: &Item) -> String {
+fn of_item(rubric: &Rubric, item: &RubricItem) -> String {
     // Uses the files' contents, as their paths differ between machines.
     let content = |path: &Path| fingerprint::file(path).unwrap_or_default();
     let mut parts = vec![

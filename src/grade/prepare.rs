@@ -66,16 +66,18 @@ pub struct PreparedSubmission {
 /// Unreadable submissions have a fingerprint too, which lasts until they become readable.
 pub fn fingerprint(submission: &Submission, rules: &SubmissionRules) -> String {
     let content = match kind(submission, rules) {
-        Ok(Kind::Folder) => {
+        Ok(SubmissionFormat::Folder) => {
             fingerprint::folder(&submission.path, rules.max_size).map_err(|error| error.to_string())
         }
-        Ok(Kind::Archive) => fingerprint::file(&submission.path).map_err(|error| error.to_string()),
+        Ok(SubmissionFormat::Archive) => {
+            fingerprint::file(&submission.path).map_err(|error| error.to_string())
+        }
         Err(why) => Err(why),
     };
     Fingerprint::of([content.unwrap_or_else(|why| why), plan::of_rules(rules)])
 }
 
-enum Kind {
+enum SubmissionFormat {
     Folder,
     Archive,
 }
@@ -85,17 +87,17 @@ enum Kind {
 /// # Errors
 /// Neither a folder nor a file. Whoever may put links there could otherwise hand in what only the grader can read.
 /// Or an archive that is much larger than what it may unpack to: a sparse file of terabytes takes hours to read.
-fn kind(submission: &Submission, rules: &SubmissionRules) -> Result<Kind, String> {
+fn kind(submission: &Submission, rules: &SubmissionRules) -> Result<SubmissionFormat, String> {
     let about = fs::symlink_metadata(&submission.path).map_err(|error| error.to_string())?;
     let most_bytes = rules.max_size.saturating_mul(ARCHIVE_FACTOR).max(SMALL_ARCHIVE_BYTES);
     match () {
-        () if about.is_dir() => Ok(Kind::Folder),
+        () if about.is_dir() => Ok(SubmissionFormat::Folder),
         () if about.is_file() && about.len() > most_bytes => Err(format!(
             "the archive has {}, and may unpack to {} (the rubric's `max-size`)",
             show_size(about.len()),
             show_size(rules.max_size)
         )),
-        () if about.is_file() => Ok(Kind::Archive),
+        () if about.is_file() => Ok(SubmissionFormat::Archive),
         () if about.is_symlink() => Err("it is a link, and links are not followed".to_owned()),
         () => Err("it is neither a folder nor a file".to_owned()),
     }
@@ -129,11 +131,11 @@ pub fn prepare(
         isolation: String::new(),
     };
     let taken = match kind(submission, rules) {
-        Ok(Kind::Folder) => match tree::copy(&submission.path, &unpacked, rules.max_size) {
+        Ok(SubmissionFormat::Folder) => match tree::copy(&submission.path, &unpacked, rules.max_size) {
             Err(TreeError::Io { error, .. }) if is_local_failure(&error) => return Err(error),
             taken => taken.map_err(|error| error.to_string()),
         },
-        Ok(Kind::Archive) => match unpack::unpack(&submission.path, &unpacked, rules.max_size) {
+        Ok(SubmissionFormat::Archive) => match unpack::unpack(&submission.path, &unpacked, rules.max_size) {
             Err(UnpackError::Io { error, .. }) if is_local_failure(&error) => return Err(error),
             taken => taken.map_err(|error| format!("the archive cannot be used: {error}")),
         },
@@ -397,7 +399,7 @@ pub fn node_command(rules: &SubmissionRules) -> String {
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
-    use crate::sandbox::Room;
+    use crate::sandbox::NodeView;
 
     fn rules() -> SubmissionRules {
         SubmissionRules {
@@ -461,7 +463,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let dir = folder.path();
         let log = File::options().read(true).append(true).create_new(true).open(dir.join("log")).unwrap();
-        let room = Room { places: vec![(dir.to_owned(), dir.to_owned())], ..Room::default() };
+        let room = NodeView { places: vec![(dir.to_owned(), dir.to_owned())], ..NodeView::default() };
         let jail = (Jail { room: Some(room), ..Jail::default() }, dir.to_owned());
         let command = format!("sh -c {}", shell_words::quote(SLOWS));
         let Ok(child) = start(&command, (dir, &rules()), jail, &log) else {
@@ -505,7 +507,7 @@ mod tests {
             start("./missing", (dir, &rules), (jail, dir.to_owned()), &log)
         };
         let missing = dir.join("missing");
-        let room = Room { places: vec![(missing.clone(), missing)], ..Room::default() };
+        let room = NodeView { places: vec![(missing.clone(), missing)], ..NodeView::default() };
         let error = start("one.log", Jail { room: Some(room), ..Jail::default() }).unwrap_err();
         assert!(error.to_string().starts_with("the build cannot be isolated: isolation: "), "{error}");
         let why = start("other.log", Jail::default()).unwrap().unwrap_err();

@@ -160,7 +160,7 @@ pub struct ClassPart {
 /// One line of the journal.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "record", rename_all = "kebab-case")]
-pub enum Record {
+pub enum JournalLine {
     /// The start of a grading.
     Part(ClassPart),
     /// A submission was prepared or refused.

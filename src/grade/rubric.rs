@@ -18,7 +18,7 @@ pub struct Rubric {
     /// The requirements for submissions, and how they are started.
     pub submission: SubmissionRules,
     /// The graded items, in order, with distinct names.
-    pub items: Vec<Item>,
+    pub items: Vec<RubricItem>,
 }
 
 /// The requirements for submissions, and how they are started.
@@ -44,7 +44,7 @@ pub struct SubmissionRules {
 
 /// A workload and its points.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Item {
+pub struct RubricItem {
     /// Its name; by default the workload's file name without extension.
     pub name: String,
     /// A description; may be empty.
@@ -103,11 +103,11 @@ impl Rubric {
     }
 
     pub fn points(&self) -> f64 {
-        self.items.iter().map(Item::points).sum()
+        self.items.iter().map(RubricItem::points).sum()
     }
 }
 
-impl Item {
+impl RubricItem {
     /// The total number of points of its checks.
     pub fn points(&self) -> f64 {
         self.checks.iter().map(|check| check.points).sum()

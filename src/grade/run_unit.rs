@@ -12,7 +12,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::host::{HostWatch, MachineState};
-use super::rubric::{Item, Rubric};
+use super::rubric::{Rubric, RubricItem};
 use crate::report::results::Results;
 use crate::seed::Rng;
 use crate::workload::OWN_FILE;
@@ -26,7 +26,7 @@ const GRACE: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, Debug)]
 pub struct Unit<'a> {
     pub rubric: &'a Rubric,
-    pub item: &'a Item,
+    pub item: &'a RubricItem,
     /// The number of the repeat, from 1.
     pub repeat: u32,
     /// The command that starts a node of the submission.
@@ -74,7 +74,7 @@ impl Unit<'_> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum RunEnd {
     /// It exited with this code.
     Code(u8),
     /// It was killed by a signal that the harness did not send.
@@ -87,8 +87,8 @@ pub enum End {
 
 /// The outcome of a run.
 #[derive(Clone, Debug)]
-pub struct Attempt {
-    pub end: End,
+pub struct RunOutcome {
+    pub end: RunEnd,
     /// Its results, if any.
     pub results: Option<Results>,
     /// Its error output, truncated.
@@ -110,7 +110,7 @@ pub fn run(
     folder: &Path,
     watch: &HostWatch,
     stop: &(dyn Fn() -> bool + Sync),
-) -> io::Result<Attempt> {
+) -> io::Result<RunOutcome> {
     super::tree::remove(folder)?;
     fs::create_dir_all(folder)?;
     let (out, err) = (folder.join("run.json"), folder.join("run.log"));
@@ -143,7 +143,7 @@ pub fn run(
     let began = Instant::now();
     let pid = Pid::from_raw(command.spawn()?.id().cast_signed());
     // No early returns from here on: the process must be reaped.
-    let mut asked: Option<(Instant, End)> = None;
+    let mut asked: Option<(Instant, RunEnd)> = None;
     let mut killed = false;
     let (status, own_cpu_s) = loop {
         if let Some(ended) = reap(pid)? {
@@ -151,8 +151,8 @@ pub fn run(
         }
         if asked.is_none() {
             let why = match (stop(), began.elapsed() > unit.item.timeout) {
-                (true, _) => Some(End::Interrupted),
-                (false, true) => Some(End::TimedOut),
+                (true, _) => Some(RunEnd::Interrupted),
+                (false, true) => Some(RunEnd::TimedOut),
                 (false, false) => None,
             };
             if let Some(why) = why {
@@ -174,12 +174,12 @@ pub fn run(
     let machine = period.end();
     let end = match asked {
         Some((_, why)) => why,
-        None if libc::WIFEXITED(status) => End::Code(libc::WEXITSTATUS(status) as u8),
-        None => End::Signal(libc::WTERMSIG(status)),
+        None if libc::WIFEXITED(status) => RunEnd::Code(libc::WEXITSTATUS(status) as u8),
+        None => RunEnd::Signal(libc::WTERMSIG(status)),
     };
     // Read from its standard output, not from its folder, which nodes may have modified.
     let results = fs::read(&out).ok().and_then(|text| serde_json::from_slice(&text).ok());
-    Ok(Attempt { end, results, said: read_words(&err), machine, own_cpu_s, took: began.elapsed() })
+    Ok(RunOutcome { end, results, said: read_words(&err), machine, own_cpu_s, took: began.elapsed() })
 }
 
 /// Status of a child that has ended, and the CPU time of the child and its descendants, seconds (wait4(2)).

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use super::journal::KnownResults;
 use super::record::{Mark, UnitId, UnitRecord};
-use super::rubric::{CheckPoints, Credit, Item, Rubric};
+use super::rubric::{CheckPoints, Credit, Rubric, RubricItem};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClassScore {
@@ -152,7 +152,7 @@ pub fn score(rubric: &Rubric, submissions: &[String], known: &KnownResults) -> C
     ClassScore { submissions: names.into_iter().map(scored).collect() }
 }
 
-fn of_item(item: &Item, name: &str, refused: bool, units: &BTreeMap<UnitId, UnitRecord>) -> ItemScore {
+fn of_item(item: &RubricItem, name: &str, refused: bool, units: &BTreeMap<UnitId, UnitRecord>) -> ItemScore {
     let check = |wanted: &CheckPoints| {
         let mut score =
             CheckScore { check: wanted.check.clone(), of: wanted.points, ..CheckScore::default() };
@@ -196,14 +196,14 @@ fn points(score: &CheckScore, credit: Credit) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::grade::record::{CheckMark, Prepared, Record};
+    use crate::grade::record::{CheckMark, JournalLine, Prepared};
     use crate::grade::rubric::SubmissionRules;
     use proptest::prelude::*;
     use std::time::Duration;
 
     fn rubric(repeats: u32, credit: Credit) -> Rubric {
         let check = |check: &str, points| CheckPoints { check: check.to_owned(), points };
-        let item = Item {
+        let item = RubricItem {
             name: "outage".into(),
             about: String::new(),
             workload: "outage.toml".into(),
@@ -230,7 +230,7 @@ mod tests {
         Rubric { name: "Lab".into(), about: String::new(), seed: 1, submission, items: vec![item] }
     }
 
-    fn unit(repeat: u32, marks: [Mark; 2]) -> Record {
+    fn unit(repeat: u32, marks: [Mark; 2]) -> JournalLine {
         let mark = |check: &str, mark| CheckMark {
             check: check.to_owned(),
             mark,
@@ -240,10 +240,10 @@ mod tests {
         };
         let unit = UnitId { submission: "ann".into(), item: "outage".into(), repeat };
         let checks = vec![mark("convergence", marks[0]), mark("lww", marks[1])];
-        Record::Unit(UnitRecord { unit, checks, ..UnitRecord::default() })
+        JournalLine::Unit(UnitRecord { unit, checks, ..UnitRecord::default() })
     }
 
-    fn scored(records: &[Record], repeats: u32, credit: Credit) -> SubmissionScore {
+    fn scored(records: &[JournalLine], repeats: u32, credit: Credit) -> SubmissionScore {
         let mut known = KnownResults::default();
         records.iter().cloned().for_each(|record| known.add(record));
         score(&rubric(repeats, credit), &["ann".to_owned()], &known).submissions.remove(0)
@@ -275,7 +275,7 @@ mod tests {
             log: Vec::new(),
             isolation: String::new(),
         };
-        let ann = scored(&[Record::Prepared(refused)], 3, Credit::Share);
+        let ann = scored(&[JournalLine::Prepared(refused)], 3, Credit::Share);
         assert_eq!((ann.points(), ann.needs_review()), ((0.0, 15.0), false));
         assert_eq!(ann.items[0].checks[0].failed, 3);
     }
@@ -304,7 +304,7 @@ mod tests {
         #[test]
         fn the_order_of_records_does_not_matter(marks in prop::collection::vec((0u8..3, 0u8..3), 1..8), turn in 0usize..8, whole: bool) {
             let mark = |number| [Mark::Passed, Mark::Failed, Mark::Undecided][usize::from(number)];
-            let mut records: Vec<Record> =
+            let mut records: Vec<JournalLine> =
                 marks.iter().zip(1..).map(|((one, other), repeat)| unit(repeat, [mark(*one), mark(*other)])).collect();
             let credit = if whole { Credit::AllOrNothing } else { Credit::Share };
             let repeats = u32::try_from(records.len()).unwrap();

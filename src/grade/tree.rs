@@ -36,7 +36,7 @@ pub fn failed(path: &Path) -> impl Fn(io::Error) -> TreeError + '_ {
 }
 
 /// What [`read`] finds in a submission.
-pub enum Found {
+pub enum TreeEntry {
     /// Its content follows.
     Folder,
     /// The end of the last folder that has not ended.
@@ -58,7 +58,7 @@ pub fn read(top: &Path, each: Each<'_>) -> Result<(), TreeError> {
     read_folder(folder, Path::new(""), &mut 0, each)
 }
 
-type Each<'a> = &'a mut dyn FnMut(&Path, Found) -> Result<(), TreeError>;
+type Each<'a> = &'a mut dyn FnMut(&Path, TreeEntry) -> Result<(), TreeError>;
 
 /// `name`: the folder's path relative to the top.
 fn read_folder(mut folder: Level, name: &Path, files: &mut u64, each: Each<'_>) -> Result<(), TreeError> {
@@ -78,18 +78,18 @@ fn read_folder(mut folder: Level, name: &Path, files: &mut u64, each: Each<'_>) 
         let (path, name) = (folder.path(&entry), name.join(&entry));
         let kind = path.symlink_metadata().map_err(failed(&name))?.file_type();
         if kind.is_dir() {
-            each(&name, Found::Folder)?;
+            each(&name, TreeEntry::Folder)?;
             let inner = Level::open(&path).map_err(failed(&name))?;
             read_folder(inner, &name, files, each)?;
-            each(&name, Found::End)?;
+            each(&name, TreeEntry::End)?;
         } else if kind.is_symlink() {
-            each(&name, Found::Link(fs::read_link(&path).map_err(failed(&name))?))?;
+            each(&name, TreeEntry::Link(fs::read_link(&path).map_err(failed(&name))?))?;
         } else if kind.is_file() {
             let file = open(&path).map_err(failed(&name))?;
             let about = file.metadata().map_err(failed(&name))?;
-            each(&name, if about.is_file() { Found::File(file, about) } else { Found::Other })?;
+            each(&name, if about.is_file() { TreeEntry::File(file, about) } else { TreeEntry::Other })?;
         } else {
-            each(&name, Found::Other)?;
+            each(&name, TreeEntry::Other)?;
         }
     }
     Ok(())
@@ -106,12 +106,12 @@ pub fn copy(from: &Path, to: &Path, most_bytes: u64) -> Result<(), TreeError> {
     read(from, &mut |name, found| {
         let copy = to.join(name);
         let copied = match found {
-            Found::Folder => fs::create_dir_all(copy),
-            Found::Link(leads) => std::os::unix::fs::symlink(leads, copy),
-            Found::File(file, about) => {
+            TreeEntry::Folder => fs::create_dir_all(copy),
+            TreeEntry::Link(leads) => std::os::unix::fs::symlink(leads, copy),
+            TreeEntry::File(file, about) => {
                 copy_file(file, &about, &copy, most_bytes - bytes).map(|size| bytes += size)
             }
-            Found::End | Found::Other => Ok(()),
+            TreeEntry::End | TreeEntry::Other => Ok(()),
         };
         copied.map_err(|error| match error.kind() {
             io::ErrorKind::FileTooLarge => TreeError::TooLarge(most_bytes),
@@ -265,9 +265,9 @@ mod tests {
         let mut files = Vec::new();
         let ended = read(&top, &mut |name, found| {
             match (name.to_str().unwrap(), found) {
-                ("a/b", Found::Folder) => swap("a"),
-                ("c", Found::Folder) => swap("c"),
-                (_, Found::File(..)) => files.push(name.to_owned()),
+                ("a/b", TreeEntry::Folder) => swap("a"),
+                ("c", TreeEntry::Folder) => swap("c"),
+                (_, TreeEntry::File(..)) => files.push(name.to_owned()),
                 _ => {}
             }
             Ok(())

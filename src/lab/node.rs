@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use super::session::Session;
 use super::{Lab, Order, Refusal};
 use crate::cluster::NodeState;
-use crate::run::world::Shared;
+use crate::run::world::RunContext;
 
 /// How often a condition is checked.
 const POLL: Duration = Duration::from_millis(5);
@@ -47,7 +47,7 @@ pub(super) async fn act(session: &Session, node: &str, action: &str) -> Result<J
     match action {
         "restart" if runs => {
             session.begin(&json!({"restart": node}))?;
-            let again = |shared: &Shared| shared.cluster.pid(node) != pid && answers(shared, node);
+            let again = |shared: &RunContext| shared.cluster.pid(node) != pid && answers(shared, node);
             until(session, END_WITHIN + within, &what, again).await?;
         }
         "start" | "restart" => {
@@ -57,14 +57,14 @@ pub(super) async fn act(session: &Session, node: &str, action: &str) -> Result<J
         }
         "resume" => {
             let ids = session.resume(node);
-            let lifted = |_: &Shared| {
+            let lifted = |_: &RunContext| {
                 session.faults().iter().all(|fault| fault.ended.is_some() || !ids.contains(&fault.id))
             };
             until(session, END_WITHIN, &what, lifted).await?;
         }
         "pause" => {
             session.begin(&json!({"pause": node}))?;
-            let stopped = |shared: &Shared| shared.cluster.state(node) == Some(NodeState::Stopped);
+            let stopped = |shared: &RunContext| shared.cluster.state(node) == Some(NodeState::Stopped);
             until(session, END_WITHIN, &what, stopped).await?;
         }
         _ => {
@@ -130,7 +130,7 @@ pub(super) async fn stop_all(session: &Session) -> Result<Json, Refusal> {
     Ok(json!({"status": "ok", "stopped": running}))
 }
 
-fn answers(shared: &Shared, node: &str) -> bool {
+fn answers(shared: &RunContext, node: &str) -> bool {
     shared.cluster.is_started(node) && !shared.readiness.waiting().iter().any(|waiting| waiting == node)
 }
 
@@ -139,7 +139,7 @@ async fn until(
     session: &Session,
     within: Duration,
     what: &str,
-    mut holds: impl FnMut(&Shared) -> bool,
+    mut holds: impl FnMut(&RunContext) -> bool,
 ) -> Result<(), Refusal> {
     let deadline = Instant::now() + within;
     while !holds(&*session.shared()?) {

@@ -11,7 +11,7 @@ use super::session::Session;
 use crate::cluster::Mark;
 use crate::history::{Entry, ReplicaState};
 use crate::load::Prober;
-use crate::run::world::Shared;
+use crate::run::world::RunContext;
 
 /// The most rows that are shown.
 const ROWS: usize = 40;
@@ -61,7 +61,7 @@ impl Looker {
         Ok(describe(rows, &answered))
     }
 
-    async fn stores(&mut self, session: &Session, shared: &Shared, up: &[bool]) -> (Vec<Row>, Vec<bool>) {
+    async fn stores(&mut self, session: &Session, shared: &RunContext, up: &[bool]) -> (Vec<Row>, Vec<bool>) {
         let mut keys =
             shared.targets.all_keys(session.plan.recent_keys(shared.targets.live().scheduled_until()));
         let excess = keys.len().saturating_sub(KEYS);
@@ -84,7 +84,7 @@ impl Looker {
         (rows, held.iter().map(Option::is_some).collect())
     }
 
-    async fn logs(&mut self, session: &Session, shared: &Shared, up: &[bool]) -> (Vec<Row>, Vec<bool>) {
+    async fn logs(&mut self, session: &Session, shared: &RunContext, up: &[bool]) -> (Vec<Row>, Vec<bool>) {
         let (mut rows, mut answered) = (Vec::new(), up.to_vec());
         for topic in shared.targets.all_keys(session.plan.topics()) {
             let looks = self.probers.iter_mut().zip(up).map(async |(prober, up)| match prober {
@@ -104,7 +104,7 @@ impl Looker {
     }
 
     /// What the nodes have printed. Positions are those that they print, or else counted.
-    fn chats(&mut self, session: &Session, shared: &Shared) -> Vec<Row> {
+    fn chats(&mut self, session: &Session, shared: &RunContext) -> Vec<Row> {
         let protocol = shared.targets.protocol();
         for (place, node) in session.nodes.iter().enumerate() {
             for line in shared.cluster.log_since(node, self.lines[place]) {

@@ -9,7 +9,7 @@ use super::Refusal;
 use super::session::Session;
 use crate::history::Value;
 use crate::load::ManualClient;
-use crate::run::world::Shared;
+use crate::run::world::RunContext;
 use crate::traffic::FirstMessage;
 use crate::workload::{RequestRefusal, ScheduledRequest, SingleRequest};
 
@@ -94,7 +94,7 @@ pub(super) async fn perform(session: &Session, asked: Asked) -> Result<Json, Ref
 }
 
 /// The links that carried the value, in the order of time.
-async fn messages(session: &Session, shared: &Shared, value: &Value, since: Instant) -> Vec<Json> {
+async fn messages(session: &Session, shared: &RunContext, value: &Value, since: Instant) -> Vec<Json> {
     let deadline = Instant::now() + WATCH;
     while shared.traffic.passage_count(value) + 1 < session.nodes.len() && Instant::now() < deadline {
         shared.traffic.search(&shared.search_scope(), |_, _, _| {});

@@ -19,7 +19,7 @@ use crate::load::{LoadSpeed, ManualClient, Plan};
 use crate::network::LinkPolicy;
 use crate::report::progress::RunEvent;
 use crate::run::stage::Stage;
-use crate::run::world::Shared;
+use crate::run::world::RunContext;
 use crate::workload::{LEADER, ScheduledRequest, SingleRequest};
 
 /// The most faults of a session.
@@ -39,7 +39,7 @@ pub(super) struct Session {
     pub folder: PathBuf,
     pub plan: Arc<Plan>,
     pub kind: LoadKind,
-    shared: Weak<Shared>,
+    shared: Weak<RunContext>,
     nemesis: Mutex<Sender<Message>>,
     epoch: Instant,
     /// The start of the main phase, since the start of the run.
@@ -94,7 +94,7 @@ impl Session {
     ///
     /// # Errors
     /// It has ended.
-    pub fn shared(&self) -> Result<Arc<Shared>, Refusal> {
+    pub fn shared(&self) -> Result<Arc<RunContext>, Refusal> {
         self.shared.upgrade().ok_or_else(|| Refusal::conflict("the cluster has ended"))
     }
 
@@ -228,7 +228,12 @@ impl Session {
     ///
     /// # Errors
     /// It writes what an earlier one has written, or there are too many.
-    pub fn note_request(&self, shared: &Shared, node: &str, request: &SingleRequest) -> Result<(), Refusal> {
+    pub fn note_request(
+        &self,
+        shared: &RunContext,
+        node: &str,
+        request: &SingleRequest,
+    ) -> Result<(), Refusal> {
         let mut requests = lock(&self.requests);
         if requests.len() >= MAX_REQUESTS {
             return Err(Refusal::conflict(format!(
@@ -302,7 +307,7 @@ impl Session {
     // The state.
 
     /// `up`, `starting`, `paused`, `slow` or `down`.
-    pub fn state(&self, shared: &Shared, node: &str) -> &'static str {
+    pub fn state(&self, shared: &RunContext, node: &str) -> &'static str {
         let under = |impact: Impact| {
             self.in_force().iter().any(|fault| {
                 Impact::of(fault.f) == Some(impact) && fault.target.iter().any(|target| target == node)
@@ -322,7 +327,7 @@ impl Session {
     }
 
     /// The nodes as JSON.
-    pub fn describe_nodes(&self, shared: &Shared) -> Vec<Json> {
+    pub fn describe_nodes(&self, shared: &RunContext) -> Vec<Json> {
         let leaders = shared.targets.leaders();
         let leader = leaders.leader_id();
         let claims = leaders.claims();
@@ -344,7 +349,7 @@ impl Session {
     }
 
     /// The impaired links as JSON.
-    pub fn describe_links(&self, shared: &Shared) -> Vec<Json> {
+    pub fn describe_links(&self, shared: &RunContext) -> Vec<Json> {
         let mut links = Vec::new();
         for (from, to) in self.links() {
             let Ok(policy) = shared.network.policy(from, to) else { continue };
@@ -361,7 +366,7 @@ impl Session {
     }
 
     /// Whether the nodes have sent each other datagrams; faults on these have no effect on connections.
-    pub fn has_datagrams(&self, shared: &Shared) -> bool {
+    pub fn has_datagrams(&self, shared: &RunContext) -> bool {
         let mut counters = self.links().filter_map(|(from, to)| shared.network.counters(from, to).ok());
         counters.any(|counters| counters.datagrams > 0)
     }

@@ -13,7 +13,7 @@ use super::{Lab, Tour, lock, replicas, saved};
 use crate::history::LoadKind;
 use crate::report::progress::RunEvent;
 use crate::run::stage::Stage;
-use crate::run::world::Shared;
+use crate::run::world::RunContext;
 use crate::workload::Workload;
 
 /// How often the system is looked at.
@@ -295,13 +295,13 @@ async fn look(lab: Arc<Lab>, session: Arc<Session>) {
     }
 }
 
-fn operations(shared: &Shared) -> Vec<Json> {
+fn operations(shared: &RunContext) -> Vec<Json> {
     let protocol = shared.targets.protocol();
     let describe = |f| json!({"f": f, "key": LoadKind::has_key(f), "value": protocol.carries_value(f)});
     protocol.operations().map(describe).collect()
 }
 
-fn look_at_figures(lab: &Lab, session: &Session, shared: &Shared, before: &mut Before) {
+fn look_at_figures(lab: &Lab, session: &Session, shared: &RunContext, before: &mut Before) {
     let load = shared.targets.live();
     let (mut sums, mut nodes) = ([0; 3], Vec::new());
     for (place, before) in before.counts.iter_mut().enumerate() {
@@ -339,7 +339,7 @@ fn look_at_figures(lab: &Lab, session: &Session, shared: &Shared, before: &mut B
     lab.view.figures(figures, &now);
 }
 
-fn look_at_logs(lab: &Lab, session: &Session, shared: &Shared, before: &mut Before) {
+fn look_at_logs(lab: &Lab, session: &Session, shared: &RunContext, before: &mut Before) {
     let mut lines = serde_json::Map::new();
     for (node, next) in session.nodes.iter().zip(&mut before.lines) {
         let new = shared.cluster.log_since(node, *next);

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
 
 use super::engine::{Events, Options};
-use super::order::{Again, StartOrder, listening};
+use super::order::{RestartPolicy, StartOrder, listening};
 use super::setup::{LOG_LINES, SetupError, System, WARDEN_LOST, exit_of, note_error};
 use super::steps;
-use super::world::Shared;
+use super::world::RunContext;
 use crate::cluster::{NodeEvent, NodeState};
 use crate::fault::world::Exit;
 use crate::report::results::Failure;
@@ -23,7 +23,7 @@ const POLL: Duration = Duration::from_millis(2);
 const EXIT_EVENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A process that ended before every node was ready.
-enum End {
+enum EarlyExit {
     Node {
         id: String,
         exit: Exit,
@@ -33,10 +33,10 @@ enum End {
     Warden,
 }
 
-impl End {
+impl EarlyExit {
     /// Records the exit and returns it as the reason why the setup failed.
-    fn failure(self, shared: &Shared) -> Failure {
-        let End::Node { id, exit, left_behind } = self else {
+    fn failure(self, shared: &RunContext) -> Failure {
+        let EarlyExit::Node { id, exit, left_behind } = self else {
             return Failure { what: WARDEN_LOST.to_owned(), ..Failure::default() };
         };
         shared.note_exit(&id, &exit, false);
@@ -53,14 +53,14 @@ impl End {
 }
 
 /// The next process to end within `timeout`.
-fn next_end(shared: &Shared, events: &Events, timeout: Duration) -> Option<End> {
+fn next_end(shared: &RunContext, events: &Events, timeout: Duration) -> Option<EarlyExit> {
     let deadline = Instant::now() + timeout;
     loop {
         match events.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok()? {
             NodeEvent::Exited { node, pid, status, left_behind, log_tail, .. } => {
-                return Some(End::Node { id: node, exit: exit_of(pid, status, log_tail), left_behind });
+                return Some(EarlyExit::Node { id: node, exit: exit_of(pid, status, log_tail), left_behind });
             }
-            NodeEvent::WardenLost { .. } => return Some(End::Warden),
+            NodeEvent::WardenLost { .. } => return Some(EarlyExit::Warden),
             // No fault is active yet.
             NodeEvent::BypassesLink { .. } => {}
             NodeEvent::Logged { node, error } => note_error(&shared.recorder, &node, &error),
@@ -69,7 +69,7 @@ fn next_end(shared: &Shared, events: &Events, timeout: Duration) -> Option<End> 
 }
 
 /// The failure of a node that has exited before the load began, or exits within `timeout`.
-pub(super) fn early_exit(shared: &Shared, events: &Events, timeout: Duration) -> Option<Failure> {
+pub(super) fn early_exit(shared: &RunContext, events: &Events, timeout: Duration) -> Option<Failure> {
     next_end(shared, events, timeout).map(|end| end.failure(shared))
 }
 
@@ -81,7 +81,7 @@ struct Starting {
     /// Waits for its first answer; `None` once it has answered.
     ready: Option<JoinHandle<Result<(), String>>>,
     /// How it ended, if it has.
-    end: Option<End>,
+    end: Option<EarlyExit>,
 }
 
 impl Starting {
@@ -99,7 +99,7 @@ impl Starting {
 }
 
 /// The nodes after a successful start.
-pub(super) struct Up {
+pub(super) struct StartedNodes {
     /// Each node and its pid.
     pub nodes: Vec<(String, u32)>,
     /// Notes for the report about how they started.
@@ -110,7 +110,11 @@ pub(super) struct Up {
 ///
 /// # Errors
 /// A node ends or does not answer in time, or a step fails.
-pub(super) fn bring_up(workload: &Workload, options: &Options, system: &System) -> Result<Up, SetupError> {
+pub(super) fn bring_up(
+    workload: &Workload,
+    options: &Options,
+    system: &System,
+) -> Result<StartedNodes, SetupError> {
     let System { shared, events, .. } = system;
     let ids = &workload.cluster.nodes;
     let mut order = StartOrder::new(workload, shared);
@@ -136,13 +140,15 @@ pub(super) fn bring_up(workload: &Workload, options: &Options, system: &System) 
         std::thread::sleep(POLL);
     }
     nodes.sort_by_key(|node| node.place);
-    Ok(Up { nodes: nodes.into_iter().map(|node| (node.id, node.pid)).collect(), notes })
+    Ok(StartedNodes { nodes: nodes.into_iter().map(|node| (node.id, node.pid)).collect(), notes })
 }
 
-fn note_end(nodes: &mut [Starting], end: End, shared: &Shared) -> Result<(), SetupError> {
+fn note_end(nodes: &mut [Starting], end: EarlyExit, shared: &RunContext) -> Result<(), SetupError> {
     let node = match &end {
-        End::Node { id, exit, .. } => nodes.iter_mut().find(|node| node.id == *id && node.pid == exit.pid),
-        End::Warden => None,
+        EarlyExit::Node { id, exit, .. } => {
+            nodes.iter_mut().find(|node| node.id == *id && node.pid == exit.pid)
+        }
+        EarlyExit::Warden => None,
     };
     match node {
         Some(node) => node.end = Some(end),
@@ -187,11 +193,11 @@ fn start_again(
     for node in nodes.iter_mut() {
         let Some(end) = node.end.take() else { continue };
         let log: &[String] = match &end {
-            End::Node { exit, .. } => &exit.log,
-            End::Warden => &[],
+            EarlyExit::Node { exit, .. } => &exit.log,
+            EarlyExit::Warden => &[],
         };
         match (order.again(&node.id, log), end) {
-            (Again::Now(why), End::Node { exit, .. }) => {
+            (RestartPolicy::Now(why), EarlyExit::Node { exit, .. }) => {
                 shared.note_exit(&node.id, &exit, true);
                 let note = format!("{} exited when it was first started, and was restarted {why}", node.id);
                 if !notes.contains(&note) {
@@ -200,7 +206,7 @@ fn start_again(
                 *node = Starting::new(workload, system, order, node.place)?;
             }
             (again, end) => {
-                is_hopeless |= again != Again::Later;
+                is_hopeless |= again != RestartPolicy::Later;
                 node.end = Some(end);
             }
         }
@@ -212,7 +218,7 @@ fn start_again(
     }
 }
 
-fn never_ready(workload: &Workload, shared: &Shared, id: &str, why: &str) -> Failure {
+fn never_ready(workload: &Workload, shared: &RunContext, id: &str, why: &str) -> Failure {
     let within = humantime::format_duration(workload.cluster.ready_within);
     let longer = workload.cluster.longer_ready_within();
     let protocol = shared.targets.protocol().name();

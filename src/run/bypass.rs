@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::world::Shared;
+use super::world::RunContext;
 use crate::network::NetworkError;
 
 /// How often the connection table is polled: more often than most requests time out, so that few are missed.
@@ -57,7 +57,7 @@ impl Bypasses {
 ///
 /// # Errors
 /// When this system has no connection table that can be read; the run can continue without.
-pub fn watch(shared: &Arc<Shared>, nodes: &[String]) -> Result<(), NetworkError> {
+pub fn watch(shared: &Arc<RunContext>, nodes: &[String]) -> Result<(), NetworkError> {
     let is_closed = |node: &String| shared.network.machine(node).is_some() || shared.cluster.is_guarded(node);
     if nodes.iter().all(is_closed) {
         return Ok(());
@@ -82,6 +82,6 @@ pub fn watch(shared: &Arc<Shared>, nodes: &[String]) -> Result<(), NetworkError>
     Ok(())
 }
 
-fn processes(shared: &Shared, nodes: &[String]) -> Vec<(String, Vec<u32>)> {
+fn processes(shared: &RunContext, nodes: &[String]) -> Vec<(String, Vec<u32>)> {
     nodes.iter().map(|node| (node.clone(), shared.cluster.pids(node))).collect()
 }

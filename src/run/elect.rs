@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use super::allowance::Allowance;
 use super::bring_up::early_exit;
 use super::engine::Options;
 use super::setup::{SetupError, System};
+use super::time_limit::CpuAwareTimeout;
 use crate::load::StatusWatch;
 use crate::workload::Workload;
 
@@ -28,8 +28,8 @@ pub(super) fn watch(workload: &Workload, options: &Options, system: &mut System)
     // A slow node may not have joined the election yet.
     let within = elect_within.max(workload.cluster.ready_within);
     let began = Instant::now();
-    let allowance = Allowance::new(within, shared, &workload.cluster.nodes);
-    let election = Allowance::new(elect_within, shared, &workload.cluster.nodes);
+    let time_limit = CpuAwareTimeout::new(within, shared, &workload.cluster.nodes);
+    let election = CpuAwareTimeout::new(elect_within, shared, &workload.cluster.nodes);
     while leaders.leader().is_none() {
         if let Some(failure) = early_exit(shared, &system.events, Duration::ZERO) {
             return Err(SetupError::System(failure));
@@ -38,11 +38,11 @@ pub(super) fn watch(workload: &Workload, options: &Options, system: &mut System)
             return Ok(());
         }
         let unknowable = leaders.are_unknowable();
-        if allowance.is_over() || unknowable && election.is_over() {
+        if time_limit.is_over() || unknowable && election.is_over() {
             let words = leaders.describe().join("; ");
             match end(unknowable, began.elapsed(), &words) {
-                End::Unknown(note) => system.notes.push(note),
-                End::Leaderless(line) => system.leaderless = Some(line),
+                NoLeader::Unknown(note) => system.notes.push(note),
+                NoLeader::Leaderless(line) => system.leaderless = Some(line),
             }
             return Ok(());
         }
@@ -53,17 +53,19 @@ pub(super) fn watch(workload: &Workload, options: &Options, system: &mut System)
 
 /// The end of a wait in which no node said that it leads.
 #[derive(Debug, PartialEq, Eq)]
-enum End {
+enum NoLeader {
     /// There may be a leader: a note.
     Unknown(String),
     /// There is none: a failure.
     Leaderless(String),
 }
 
-fn end(unknowable: bool, waited: Duration, words: &str) -> End {
+fn end(unknowable: bool, waited: Duration, words: &str) -> NoLeader {
     match unknowable {
-        true => End::Unknown(format!("the leader is not known, because no node reports its role: {words}")),
-        false => End::Leaderless(format!(
+        true => {
+            NoLeader::Unknown(format!("the leader is not known, because no node reports its role: {words}"))
+        }
+        false => NoLeader::Leaderless(format!(
             "no leader was ever elected, {:.1} s after every node was up: {words}",
             waited.as_secs_f64()
         )),
@@ -78,8 +80,8 @@ mod tests {
     fn nodes_that_do_not_report_their_role_may_have_a_leader_however_long_it_took() {
         for seconds in [1, 10, 60] {
             let end = |unknowable| end(unknowable, Duration::from_secs(seconds), "A: the answer has no role");
-            assert!(matches!(end(true), End::Unknown(_)));
-            assert!(matches!(end(false), End::Leaderless(_)));
+            assert!(matches!(end(true), NoLeader::Unknown(_)));
+            assert!(matches!(end(false), NoLeader::Leaderless(_)));
         }
     }
 }

@@ -20,7 +20,7 @@ use super::messages::MessageLog;
 use super::requests;
 use super::setup::{self, System};
 use super::stage::{self, Stage, WATCH_POLL};
-use super::world::{Real, Shared};
+use super::world::{RealWorld, RunContext};
 use crate::check::{self, Checked, Need};
 use crate::fault::nemesis::{Ineffective, Nemesis};
 use crate::fault::world::Message;
@@ -185,7 +185,7 @@ fn drive(
     shared.phase(Phase::Main);
     let (outbox, inbox) = mpsc::channel();
     let nodes_in_order = workload.cluster.nodes.clone();
-    let world = Real { shared: Arc::clone(&shared), nodes: nodes_in_order, nemesis: outbox.clone() };
+    let world = RealWorld { shared: Arc::clone(&shared), nodes: nodes_in_order, nemesis: outbox.clone() };
     let nemesis = Nemesis::new(world, workload.faults.clone(), &nodes);
     let lost = Arc::new(Mutex::new(None));
     setup::route(events, outbox.clone(), &shared, Arc::clone(&lost))?;
@@ -294,7 +294,7 @@ fn drive(
 /// Subscribers of every topic at every node, if the load has topics and the protocol can subscribe.
 fn subscribers(
     workload: &Workload,
-    shared: &Arc<Shared>,
+    shared: &Arc<RunContext>,
     plan: &Plan,
     runtime: &Runtime,
 ) -> Option<Subscribers> {
@@ -307,7 +307,7 @@ fn subscribers(
 
 fn leave(
     nemesis: &Sender<Message>,
-    thread: JoinHandle<(Vec<Ineffective>, Real)>,
+    thread: JoinHandle<(Vec<Ineffective>, RealWorld)>,
     outcome: &mut Outcome,
 ) -> Vec<Ineffective> {
     // An error means that the thread has ended already; joining it tells why.
@@ -321,12 +321,12 @@ fn leave(
     }
 }
 
-fn shut_down(shared: Arc<Shared>, runtime: Runtime, messages: MessageLog, outcome: &mut Outcome) {
+fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, outcome: &mut Outcome) {
     shared.bypasses.stop();
     for (from, to, seen) in shared.bypasses.all() {
         shared.recorder.nemesis(None, &Event::Bypass { from, to, seen });
     }
-    for trouble in shared.network.troubles() {
+    for trouble in shared.network.link_problems() {
         outcome.fail(trouble.to_string());
     }
     if let Err(error) = shared.cluster.shutdown() {

@@ -5,9 +5,9 @@
 
 use std::time::{Duration, Instant};
 
-use super::allowance::Allowance;
 use super::settle::delivered;
-use super::world::Shared;
+use super::time_limit::CpuAwareTimeout;
+use super::world::RunContext;
 use crate::load::LoadSpeed;
 use crate::workload::Workload;
 
@@ -22,7 +22,7 @@ const SHOWN_WITHIN: Duration = Duration::from_secs(5);
 /// Returns the time that the load stood still.
 pub(super) fn wait(
     workload: &Workload,
-    shared: &Shared,
+    shared: &RunContext,
     (epoch, speed): (Instant, &LoadSpeed),
     is_cut_short: &dyn Fn() -> bool,
 ) -> Duration {
@@ -32,8 +32,8 @@ pub(super) fn wait(
     }
     speed.set(0.0);
     let stopped = Instant::now();
-    let allowance = Allowance::new(SHOWN_WITHIN, shared, &workload.cluster.nodes);
-    while delivered(workload, shared).missing > 0 && !allowance.is_over() && !is_cut_short() {
+    let time_limit = CpuAwareTimeout::new(SHOWN_WITHIN, shared, &workload.cluster.nodes);
+    while delivered(workload, shared).missing > 0 && !time_limit.is_over() && !is_cut_short() {
         std::thread::sleep(POLL);
     }
     speed.set(1.0);

@@ -16,7 +16,7 @@ use crate::workload::Workload;
 const BUILD_TOOLS: [&str; 9] = ["bazel", "cargo", "dotnet", "go", "gradle", "gradlew", "make", "mvn", "mvnw"];
 
 /// A node to be isolated.
-pub struct Inmate<'a> {
+pub struct NodeToIsolate<'a> {
     /// Index among the cluster's nodes.
     pub place: usize,
     /// Its own directory, which must exist.
@@ -27,7 +27,7 @@ pub struct Inmate<'a> {
     pub argv: &'a [String],
 }
 
-impl Inmate<'_> {
+impl NodeToIsolate<'_> {
     /// The node's restrictions. Adds the variables for its temporary files and its home to `env`.
     pub fn jail(
         &self,
@@ -102,7 +102,7 @@ impl Hosts {
     /// node runs without.
     pub fn add(
         &mut self,
-        node: &Inmate<'_>,
+        node: &NodeToIsolate<'_>,
         (workload, folder): (&Workload, &Folder),
         (inside, names): (&Namespace, &[(String, Ipv4Addr)]),
         jail: &mut Jail,
@@ -161,7 +161,7 @@ impl Hosts {
     }
 
     /// Determined for the first node only: all are started in the same way.
-    fn own(&mut self, node: &Inmate<'_>, near: &[PathBuf]) -> Vec<PathBuf> {
+    fn own(&mut self, node: &NodeToIsolate<'_>, near: &[PathBuf]) -> Vec<PathBuf> {
         let find = || {
             let program = node.argv.first().and_then(|program| Path::new(program).file_name()?.to_str());
             if let Some(builder) = program.filter(|program| BUILD_TOOLS.contains(program)) {

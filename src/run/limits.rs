@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::world::Shared;
+use super::world::RunContext;
 use crate::history::History;
 use crate::history::nemesis::Event;
 use crate::report::results::Failure;
@@ -43,14 +43,14 @@ impl Drop for LimitWatch {
 
 impl LimitWatch {
     /// Starts the thread; `None` if there are no limits.
-    pub fn start(shared: &Arc<Shared>, workload: &Workload) -> io::Result<Option<Self>> {
+    pub fn start(shared: &Arc<RunContext>, workload: &Workload) -> io::Result<Option<Self>> {
         let limits = workload.cluster.limits;
         if limits.memory.is_none() && limits.processes.is_none() && limits.disk.is_none() {
             return Ok(None);
         }
         let over = Arc::new(AtomicBool::new(false));
-        let nodes: BTreeMap<String, Watched> =
-            workload.cluster.nodes.iter().map(|node| (node.clone(), Watched::default())).collect();
+        let nodes: BTreeMap<String, NodeUsage> =
+            workload.cluster.nodes.iter().map(|node| (node.clone(), NodeUsage::default())).collect();
         let (shared, done) = (Arc::clone(shared), Arc::clone(&over));
         let thread = std::thread::Builder::new()
             .name("limits".into())
@@ -72,7 +72,7 @@ impl LimitWatch {
 
 /// The state of a node between two checks.
 #[derive(Default)]
-struct Watched {
+struct NodeUsage {
     /// What the kernel had refused at the last check. The counters continue when the node is restarted.
     refused: Refusals,
     /// When to scan its directory and its open files again.
@@ -80,9 +80,9 @@ struct Watched {
 }
 
 fn watch(
-    shared: &Shared,
+    shared: &RunContext,
     limits: &Limits,
-    mut nodes: BTreeMap<String, Watched>,
+    mut nodes: BTreeMap<String, NodeUsage>,
     done: &AtomicBool,
 ) -> Vec<Failure> {
     let (mut failures, mut reported, mut ended) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
@@ -133,7 +133,7 @@ pub fn add_file_size_failures(history: &mut History, limits: &Limits, failures: 
 }
 
 /// The limit that a node exceeds, such as `memory 512 MiB exceeded (631 MiB)`.
-fn exceeded(shared: &Shared, node: &str, limits: &Limits, watched: &mut Watched) -> Option<String> {
+fn exceeded(shared: &RunContext, node: &str, limits: &Limits, watched: &mut NodeUsage) -> Option<String> {
     let pids = shared.cluster.program_pids(node);
     let refused = shared.cluster.refusals(node);
     let before = std::mem::replace(&mut watched.refused, refused);

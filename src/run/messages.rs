@@ -17,7 +17,7 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::world::Shared;
+use super::world::RunContext;
 use crate::network::Transfer;
 
 /// How often new messages are written.
@@ -33,7 +33,7 @@ pub struct MessageLog {
 
 impl MessageLog {
     /// Starts to write to `path`.
-    pub fn start(shared: &Arc<Shared>, path: &Path) -> io::Result<Self> {
+    pub fn start(shared: &Arc<RunContext>, path: &Path) -> io::Result<Self> {
         let mut writer = Writer { out: BufWriter::new(File::create(path)?), rows: 0, beyond: 0 };
         writer.out.write_all(b"from,to,kind,bytes,sent_ms,received_ms\n")?;
         let (stop, stopped) = mpsc::channel();
@@ -75,7 +75,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn take(&mut self, shared: &Shared) -> io::Result<()> {
+    fn take(&mut self, shared: &RunContext) -> io::Result<()> {
         let epoch = shared.recorder.clock();
         let mut written = Ok(());
         let beyond = shared.network.take_transfers(|from, to, transfer| {

@@ -1,6 +1,5 @@
 //! One run, start to end: setup, main, heal, settle, check, report, clean up.
 
-pub mod allowance;
 mod bring_up;
 pub mod bypass;
 mod elect;
@@ -13,7 +12,6 @@ mod limits;
 mod messages;
 pub mod order;
 mod outages;
-mod patience;
 pub mod provision;
 mod requests;
 pub mod settle;
@@ -21,4 +19,5 @@ pub mod setup;
 pub mod stage;
 mod starved;
 pub mod steps;
+pub mod time_limit;
 pub mod world;

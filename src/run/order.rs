@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::allowance::Allowance;
-use super::world::Shared;
+use super::time_limit::CpuAwareTimeout;
+use super::world::RunContext;
 use crate::cluster::NodeState;
 use crate::workload::Workload;
 
@@ -24,11 +24,11 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// Starts nodes, and remembers which others were listening at that time.
 pub struct StartOrder<'a> {
     workload: &'a Workload,
-    shared: &'a Arc<Shared>,
+    shared: &'a Arc<RunContext>,
     /// The indexes of the nodes that have never been started.
     due: VecDeque<usize>,
     /// The node started last, and how long the next one waits for it.
-    starting: Option<(&'a str, Allowance<'a>)>,
+    starting: Option<(&'a str, CpuAwareTimeout<'a>)>,
     /// Whether a node did not listen in time, so that the rest is started at once.
     hurries: bool,
     starts: BTreeMap<String, Start<'a>>,
@@ -42,12 +42,12 @@ struct Start<'a> {
     /// What [`StartOrder::sent`] was.
     sent: u64,
     /// How long others may not be ready for it, since its first start.
-    patience: Allowance<'a>,
+    patience: CpuAwareTimeout<'a>,
 }
 
 /// Whether to restart a node that exited during its start.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Again {
+pub enum RestartPolicy {
     /// Yes, for this reason.
     Now(String),
     /// Not yet.
@@ -58,7 +58,7 @@ pub enum Again {
 
 impl<'a> StartOrder<'a> {
     /// Nothing is started yet.
-    pub fn new(workload: &'a Workload, shared: &'a Arc<Shared>) -> Self {
+    pub fn new(workload: &'a Workload, shared: &'a Arc<RunContext>) -> Self {
         let ids = &workload.cluster.nodes;
         let mut due: Vec<usize> = (0..ids.len()).collect();
         due.sort_by_key(|place| workload.cluster.leader.as_ref() != Some(&ids[*place]));
@@ -68,9 +68,9 @@ impl<'a> StartOrder<'a> {
     /// The index of the next node to start for the first time; `None` while the previous one does not listen yet, and
     /// once all were started.
     pub fn next_due(&mut self) -> Option<usize> {
-        if let Some((node, allowance)) = &self.starting {
+        if let Some((node, time_limit)) = &self.starting {
             // It may need the others, or listen on other ports than the workload says.
-            self.hurries |= allowance.is_over();
+            self.hurries |= time_limit.is_over();
             let is_waited_for = !self.shared.is_listening(node) && self.shared.cluster.is_started(node);
             if is_waited_for && !self.hurries {
                 return None;
@@ -80,8 +80,8 @@ impl<'a> StartOrder<'a> {
         }
         let place = self.due.pop_front()?;
         let ids = &self.workload.cluster.nodes;
-        let allowance = Allowance::new(self.workload.cluster.ready_within / 4, self.shared, ids);
-        self.starting = Some((&ids[place], allowance));
+        let time_limit = CpuAwareTimeout::new(self.workload.cluster.ready_within / 4, self.shared, ids);
+        self.starting = Some((&ids[place], time_limit));
         Some(place)
     }
 
@@ -93,7 +93,7 @@ impl<'a> StartOrder<'a> {
     /// Starts `node` and returns its pid.
     pub fn start(&mut self, node: &str) -> Result<u32, String> {
         let cluster = &self.workload.cluster;
-        let first = || Allowance::new(cluster.ready_within, self.shared, &cluster.nodes);
+        let first = || CpuAwareTimeout::new(cluster.ready_within, self.shared, &cluster.nodes);
         let start = Start {
             at: Instant::now(),
             listening: listening(self.shared, &cluster.nodes),
@@ -112,32 +112,32 @@ impl<'a> StartOrder<'a> {
     }
 
     /// Whether to restart `node`, which has exited and printed `log` last.
-    pub fn again(&self, node: &str, log: &[String]) -> Again {
+    pub fn again(&self, node: &str, log: &[String]) -> RestartPolicy {
         let nodes = &self.workload.cluster.nodes;
-        let Some(start) = self.starts.get(node) else { return Again::Never };
+        let Some(start) = self.starts.get(node) else { return RestartPolicy::Never };
         let listening = listening(self.shared, nodes);
         if let Some(new) = listening.difference(&start.listening).next() {
-            return Again::Now(format!("once {new} was listening"));
+            return RestartPolicy::Now(format!("once {new} was listening"));
         }
         let is_coming = |(place, other): (usize, &String)| {
             let is_alive = || self.shared.cluster.state(other).is_some_and(NodeState::is_alive);
             !listening.contains(other) && (self.due.contains(&place) || is_alive())
         };
         if nodes.iter().enumerate().any(is_coming) {
-            return Again::Later;
+            return RestartPolicy::Later;
         }
         // Such as "Connection refused" or ECONNREFUSED: a link to a closed port counts no connection.
         let is_refused = || log.iter().any(|line| line.to_lowercase().contains("refused"));
         let needs_others = !listening.is_empty() && (self.sent(node) > start.sent || is_refused());
         match needs_others && !start.patience.is_over() {
-            true if start.at.elapsed() < RETRY_INTERVAL => Again::Later,
-            true => Again::Now("until the others were ready for it".to_owned()),
-            false => Again::Never,
+            true if start.at.elapsed() < RETRY_INTERVAL => RestartPolicy::Later,
+            true => RestartPolicy::Now("until the others were ready for it".to_owned()),
+            false => RestartPolicy::Never,
         }
     }
 }
 
 /// The nodes that can be reached.
-pub fn listening(shared: &Shared, nodes: &[String]) -> BTreeSet<String> {
+pub fn listening(shared: &RunContext, nodes: &[String]) -> BTreeSet<String> {
     nodes.iter().filter(|node| shared.is_listening(node)).cloned().collect()
 }

@@ -11,17 +11,17 @@ use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
-use super::bring_up::{Up, bring_up};
+use super::bring_up::{StartedNodes, bring_up};
 use super::elect;
 use super::engine::{Events, Options};
 use super::folder::Folder;
-use super::jail::{Hosts, Inmate};
+use super::jail::{Hosts, NodeToIsolate};
 use super::limits::LimitWatch;
 use super::messages::MessageLog;
 use super::outages::Outages;
-use super::world::{Readiness, Shared};
+use super::world::{Readiness, RunContext};
 use super::{provision, starved, steps};
-use crate::client::{Address, Console, Protocol, Transport, Way};
+use crate::client::{Address, Console, NodeRoute, Protocol, Transport};
 use crate::cluster::console::Console as Listen;
 use crate::cluster::files;
 use crate::cluster::ports::{self, PortBlock};
@@ -44,7 +44,7 @@ const SHARED_HOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
 /// A running system, and everything needed to operate it.
 pub struct System {
     /// State shared by several threads.
-    pub shared: Arc<Shared>,
+    pub shared: Arc<RunContext>,
     pub events: Events,
     /// Where clients and probes run.
     pub runtime: Runtime,
@@ -116,7 +116,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     };
     let attempt = |addressing| {
         let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
-        let Up { nodes, notes: brought_up } = match bring_up(workload, options, &system) {
+        let StartedNodes { nodes, notes: brought_up } = match bring_up(workload, options, &system) {
             Ok(up) => up,
             // If a node was stopped by a limit, that is why it did not become ready.
             Err(error) => {
@@ -129,7 +129,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     let watched = |mut system| elect::watch(workload, options, &mut system).map(|()| system);
     let system = attempt(Addressing::default())?;
     let conflict = |trouble: &LinkProblem| matches!(trouble, LinkProblem::WildcardConflict { .. });
-    let Some(trouble) = system.shared.network.troubles().into_iter().find(conflict) else {
+    let Some(trouble) = system.shared.network.link_problems().into_iter().find(conflict) else {
         return watched(system);
     };
     system
@@ -199,7 +199,7 @@ fn assemble(
     let (outbox, events) = mpsc::channel();
     let launch = Launch { run_id: workload.name.clone(), epoch: recorder.clock(), program: None };
     let cluster = Cluster::launch(launch, specs, outbox).map_err(SetupError::harness)?;
-    let shared = Arc::new(Shared {
+    let shared = Arc::new(RunContext {
         cluster,
         hosts,
         network,
@@ -317,10 +317,12 @@ fn targets(
     let protocol = protocol(workload)?;
     let way = |(id, port): (&String, u16)| {
         let way = match protocol.transport() {
-            Transport::Stdio => Way::Console(Console::new(id, Arc::clone(&protocol), Arc::clone(recorder))),
+            Transport::Stdio => {
+                NodeRoute::Console(Console::new(id, Arc::clone(&protocol), Arc::clone(recorder)))
+            }
             Transport::Http | Transport::Line => match network.machine(id) {
-                Some(machine) => Way::Net(Address::inside(machine, port)),
-                None => Way::from(SocketAddr::from((SHARED_HOST, port))),
+                Some(machine) => NodeRoute::Net(Address::inside(machine, port)),
+                None => NodeRoute::from(SocketAddr::from((SHARED_HOST, port))),
             },
         };
         (id.clone(), way)
@@ -398,12 +400,12 @@ fn specs(
         provision::write(&dir, &rendered.files).map_err(SetupError::harness)?;
         let cwd = workload.cluster.cwd.clone().unwrap_or(dir.clone());
         let mut env = rendered.env;
-        let inmate = Inmate { place, dir: &dir, cwd: &cwd, argv: &rendered.argv };
-        let mut jail = inmate.jail(workload, options, folder, &mut env).map_err(SetupError::Folder)?;
+        let isolated = NodeToIsolate { place, dir: &dir, cwd: &cwd, argv: &rendered.argv };
+        let mut jail = isolated.jail(workload, options, folder, &mut env).map_err(SetupError::Folder)?;
         if let Some(machine) = machine {
             jail.machine.extend(machine.inside.path());
             hosts
-                .add(&inmate, (workload, folder), (&machine.inside, &names), &mut jail)
+                .add(&isolated, (workload, folder), (&machine.inside, &names), &mut jail)
                 .map_err(SetupError::Folder)?;
         }
         let node = NodeSpec {
@@ -493,7 +495,7 @@ pub(super) fn note_error(recorder: &Recorder, node: &str, error: &LoggedError) {
 pub(super) fn route(
     events: Events,
     nemesis: Sender<Message>,
-    shared: &Shared,
+    shared: &RunContext,
     lost: Arc<Mutex<Option<String>>>,
 ) -> io::Result<()> {
     // Must not hold `shared`: the events end when it is dropped.

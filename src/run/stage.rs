@@ -10,11 +10,11 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::allowance::Allowance;
 use super::engine::Options;
 use super::folder::Folder;
 use super::settle::{settle, written_keys};
-use super::world::Shared;
+use super::time_limit::CpuAwareTimeout;
+use super::world::RunContext;
 use crate::check;
 use crate::fault::world::Message;
 use crate::history::model::Agreement;
@@ -37,7 +37,7 @@ pub struct Stage<'a> {
     pub workload: &'a Workload,
     /// The results folder.
     pub folder: &'a Folder,
-    pub shared: &'a Arc<Shared>,
+    pub shared: &'a Arc<RunContext>,
     /// The operations of the clients.
     pub plan: &'a Arc<Plan>,
     /// Takes faults.
@@ -96,8 +96,8 @@ impl Stage<'_> {
         self.heal()?;
         let healed = Instant::now();
         let Workload { cluster, .. } = self.workload;
-        let allowance = Allowance::new(cluster.ready_within, shared, &cluster.nodes);
-        while !shared.readiness.waiting().is_empty() && !allowance.is_over() {
+        let time_limit = CpuAwareTimeout::new(cluster.ready_within, shared, &cluster.nodes);
+        while !shared.readiness.waiting().is_empty() && !time_limit.is_over() {
             if self.is_cut_short() {
                 return Ok(false);
             }
@@ -157,7 +157,7 @@ impl Stage<'_> {
 }
 
 /// Searches the traffic for writes until it is aborted.
-pub(super) fn search_traffic(runtime: &Runtime, shared: &Arc<Shared>) -> JoinHandle<()> {
+pub(super) fn search_traffic(runtime: &Runtime, shared: &Arc<RunContext>) -> JoinHandle<()> {
     let shared = Arc::clone(shared);
     runtime.spawn(async move { shared.traffic.watch(&shared.search_scope()).await })
 }

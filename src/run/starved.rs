@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::world::Shared;
+use super::world::RunContext;
 use crate::history::nemesis::Event;
 
 /// How often each node is checked.
@@ -14,7 +14,7 @@ const EVERY: Duration = Duration::from_secs(1);
 const NORMAL: Duration = Duration::from_millis(100);
 
 /// Records long waits of the nodes and of the harness, until it is aborted.
-pub async fn watch(shared: Arc<Shared>, nodes: Vec<String>) {
+pub async fn watch(shared: Arc<RunContext>, nodes: Vec<String>) {
     let watched: Vec<Option<&str>> = nodes.iter().map(|node| Some(node.as_str())).chain([None]).collect();
     let waits = |who: &Option<&str>| shared.cluster.cpu_waits(*who);
     let mut before: Vec<_> = watched.iter().map(waits).collect();

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use super::allowance::Allowance;
 use super::engine::Options;
 use super::setup::{LOG_LINES, SetupError, System, WARDEN_LOST, note_error};
+use super::time_limit::CpuAwareTimeout;
 use crate::cluster::NodeEvent;
 use crate::report::results::Failure;
 use crate::workload::{Action, SetupStep, Workload};
@@ -32,7 +32,7 @@ pub fn carry_out(workload: &Workload, options: &Options, system: &System) -> Res
         let step = describe(workload, number, step);
         system.shared.cluster.start(&name(number)).map_err(|error| fail(format!("{step}: {error}")))?;
         let within = workload.cluster.ready_within;
-        let allowance = Allowance::new(within, &system.shared, &workload.cluster.nodes);
+        let time_limit = CpuAwareTimeout::new(within, &system.shared, &workload.cluster.nodes);
         while !options.interrupt.asked() {
             match system.events.recv_timeout(POLL) {
                 Ok(NodeEvent::Exited { node, status, .. }) if node == name(number) => match status.code {
@@ -45,7 +45,7 @@ pub fn carry_out(workload: &Workload, options: &Options, system: &System) -> Res
                 Ok(NodeEvent::WardenLost { .. }) => return Err(fail(WARDEN_LOST.to_owned())),
                 Ok(NodeEvent::Logged { node, error }) => note_error(&system.shared.recorder, &node, &error),
                 Ok(NodeEvent::BypassesLink { .. }) => {}
-                Err(_) if allowance.is_over() => {
+                Err(_) if time_limit.is_over() => {
                     let within = humantime::format_duration(within);
                     let longer = workload.cluster.longer_ready_within();
                     return Err(fail(format!(

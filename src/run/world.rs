@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-use super::allowance::{Allowance, Idleness};
 use super::bypass::Bypasses;
 use super::jail::Hosts;
 use super::outages::Outages;
+use super::time_limit::{CpuAwareTimeout, Idleness};
 use crate::cluster::{Cluster, CpuWaits, NodeState};
 use crate::fault::world::{Exit, LeaderStatus, Message, NodeSignal, World};
-use crate::fault::{HowDown, Toll};
+use crate::fault::{HowDown, Impairment};
 use crate::history::Phase;
 use crate::history::nemesis::{DatagramTotals, Edge, Event, FaultChange, LinkTotals};
 use crate::history::recorder::Recorder;
@@ -64,7 +64,7 @@ impl Readiness {
 }
 
 /// The parts of a run that several threads share.
-pub struct Shared {
+pub struct RunContext {
     pub cluster: Cluster,
     /// Private files of the nodes; dropped after their processes.
     pub hosts: Hosts,
@@ -92,7 +92,7 @@ pub struct Shared {
     pub ready_within: Duration,
 }
 
-impl Shared {
+impl RunContext {
     /// Where and for what the traffic is searched.
     pub fn search_scope(&self) -> SearchScope<'_> {
         SearchScope { network: &self.network, written: self.targets.written(), epoch: self.recorder.clock() }
@@ -140,10 +140,10 @@ impl Shared {
         };
         let mut last = String::from("nothing came");
         let nodes = [node.clone()];
-        let allowance = Allowance::new(self.ready_within, &self, &nodes);
+        let time_limit = CpuAwareTimeout::new(self.ready_within, &self, &nodes);
         // A node on a console whose protocol has no readiness request is ready once its port is open, as earlier
         // messages of its peers would be lost. One that is idle, apart from timers, will not open a port.
-        let until_open = Allowance::new(self.ready_within / 2, &self, &nodes);
+        let until_open = CpuAwareTimeout::new(self.ready_within / 2, &self, &nodes);
         let mut idleness = Idleness::default();
         let typed_at = self.targets.console(place).is_some();
         let mut is_open = || {
@@ -155,7 +155,7 @@ impl Shared {
             until_open.is_over() || idleness.lasts(&self, &nodes[0], self.ready_within)
         };
         let may_lack_a_port = typed_at && prober.lacks_readiness();
-        while self.readiness.awaits(&node, pid) && (may_lack_a_port || !allowance.is_over()) {
+        while self.readiness.awaits(&node, pid) && (may_lack_a_port || !time_limit.is_over()) {
             match prober.ready().await {
                 Ok(()) if prober.lacks_readiness() && !is_open() => {
                     last = String::from("it has opened no port")
@@ -210,16 +210,16 @@ impl Shared {
 const READY_POLL: Duration = Duration::from_millis(10);
 
 /// The real cluster and network, in contrast to those simulated in tests.
-pub struct Real {
+pub struct RealWorld {
     /// State shared with other threads.
-    pub shared: Arc<Shared>,
+    pub shared: Arc<RunContext>,
     /// Node ids, in the workload's order.
     pub nodes: Vec<String>,
     /// Reports to the nemesis whether a start succeeded.
     pub nemesis: Sender<Message>,
 }
 
-impl World for Real {
+impl World for RealWorld {
     fn signal(&mut self, orders: &[(&str, NodeSignal)]) -> Vec<Option<u32>> {
         for (node, order) in orders {
             match order {
@@ -264,8 +264,8 @@ impl World for Real {
         self.shared.cluster.state(node) == Some(NodeState::Stopped)
     }
 
-    fn link(&mut self, from: &str, to: &str, tolls: &[Toll]) {
-        let policy = LinkPolicy::compose(tolls);
+    fn link(&mut self, from: &str, to: &str, impairments: &[Impairment]) {
+        let policy = LinkPolicy::compose(impairments);
         self.shared.outages.note(&[from, to], !(policy.cut || policy.reset), Instant::now());
         if let Err(error) = self.shared.network.set(from, to, policy) {
             self.shared.progress.event(&RunEvent::Warning(error.to_string()));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use harness::check::Verdict;
-use harness::history::{Entry, History, Op, Outcome, Phase, Unread, Value};
+use harness::history::{Entry, History, Op, Outcome, Phase, UnmatchedLine, Value};
 use harness::seed::Rng;
 
 use crate::less::{Hiding, contradictions, soak};
@@ -66,7 +66,7 @@ fn unread(history: &mut History, mut is_hidden: impl FnMut(&Value) -> bool) {
     deliveries.retain(|delivery| {
         let hidden = is_hidden(&delivery.entry.value);
         if hidden && nodes.insert((delivery.node.clone(), delivery.subscriber)) {
-            unread.push(Unread {
+            unread.push(UnmatchedLine {
                 node: delivery.node.clone(),
                 subscriber: delivery.subscriber,
                 line: format!("got {}", delivery.entry.value.plain()).into(),

@@ -9,7 +9,7 @@ use harness::history::model::Held;
 use harness::history::nemesis::{
     DatagramTotals, Edge, Event, Evidence, Exit, FaultChange, Link, LinkTotals, Links,
 };
-use harness::history::recorder::{Asked, Completion, Recorder};
+use harness::history::recorder::{Completion, RecordedRequest, Recorder};
 use harness::history::{Number, Outcome, Phase, Value, Version, reader};
 use serde_json::{Value as Json, json};
 
@@ -39,7 +39,7 @@ fn events_are_written_as_documented() {
     let path = folder.path().join("history.jsonl");
     let recorder = Recorder::create(&path).unwrap();
     let value = Value::int(17);
-    let asked = Asked { process: 3, f: "write", key: Some("k1"), value: &value, node: "B" };
+    let asked = RecordedRequest { process: 3, f: "write", key: Some("k1"), value: &value, node: "B" };
     let version = Version { ts: Number::Int(9), origin: "B".into() };
     recorder.nemesis(None, &Event::Converged { ms: 812 });
     recorder.nemesis(None, &Event::Phase(Phase::Main));
@@ -48,7 +48,7 @@ fn events_are_written_as_documented() {
         asked,
         Completion { outcome: Outcome::Ok, version: Some(&version), ..Completion::default() },
     );
-    let read = Asked { process: 4, f: "read", key: Some("k \"1\""), value: &Value::Nil, node: "C" };
+    let read = RecordedRequest { process: 4, f: "read", key: Some("k \"1\""), value: &Value::Nil, node: "C" };
     recorder.invoke(read);
     recorder.complete(
         read,
@@ -62,7 +62,7 @@ fn events_are_written_as_documented() {
     let held = Held { value: Value::int(17), version: Some(version.clone()) };
     let bare = Held { value: Value::int(3), version: None };
     let snapshot = [("k1".into(), held), ("k2".into(), bare)].into();
-    let probe = Asked { process: 6, f: "snapshot", key: None, value: &Value::Nil, node: "A" };
+    let probe = RecordedRequest { process: 6, f: "snapshot", key: None, value: &Value::Nil, node: "A" };
     recorder.invoke(probe);
     recorder.complete(
         probe,
@@ -126,7 +126,7 @@ fn an_event_is_in_the_file_when_the_call_returns() {
     let path = folder.path().join("history.jsonl");
     let recorder = Recorder::create(&path).unwrap();
     let value = Value::int(1);
-    let asked = Asked { process: 0, f: "write", key: Some("k1"), value: &value, node: "A" };
+    let asked = RecordedRequest { process: 0, f: "write", key: Some("k1"), value: &value, node: "A" };
     recorder.invoke(asked);
     assert_eq!(events(&path).len(), 1);
     recorder.complete_deferred(asked, Completion::default());
@@ -164,7 +164,7 @@ fn threads_record_in_one_order() {
 fn record(recorder: &Recorder, process: u64, operations: i64) {
     for number in 0..operations {
         let value = Value::int(number);
-        let asked = Asked { process, f: "write", key: Some("k1"), value: &value, node: "A" };
+        let asked = RecordedRequest { process, f: "write", key: Some("k1"), value: &value, node: "A" };
         recorder.invoke(asked);
         recorder.complete(asked, Completion { outcome: Outcome::Ok, ..Completion::default() });
     }
@@ -189,7 +189,7 @@ fn child() {
     let mut err = std::io::stderr().lock();
     let value = Value::int(1);
     for process in 0.. {
-        let asked = Asked { process, f: "write", key: Some("k1"), value: &value, node: "A" };
+        let asked = RecordedRequest { process, f: "write", key: Some("k1"), value: &value, node: "A" };
         let index = recorder.invoke(asked);
         writeln!(err, "recorded {index}").unwrap();
         recorder.complete(asked, Completion { outcome: Outcome::Ok, ..Completion::default() });

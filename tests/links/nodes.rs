@@ -38,7 +38,7 @@ fn a_link_refuses_while_its_node_is_down_and_accepts_once_it_is_up() {
         wait_until("the link to open", || connect_error(link).is_none());
         drop(listener);
         wait_until("the link to close", || connect_error(link) == Some(ErrorKind::ConnectionRefused));
-        assert_eq!(network.troubles(), []);
+        assert_eq!(network.link_problems(), []);
     }
 }
 
@@ -101,14 +101,14 @@ fn a_node_on_the_other_loopback_address_is_reached() {
 fn a_node_that_listens_on_all_addresses_is_reported() {
     let bench = bench_with(&Options::default(), "0.0.0.0");
     let port = bench.listener.local_addr().unwrap().port();
-    wait_until("the trouble", || !bench.network.troubles().is_empty());
-    assert_eq!(bench.network.troubles(), [LinkProblem::WildcardConflict { node: "B".into(), port }]);
+    wait_until("the trouble", || !bench.network.link_problems().is_empty());
+    assert_eq!(bench.network.link_problems(), [LinkProblem::WildcardConflict { node: "B".into(), port }]);
     // Links with other ports are not affected.
     let bench = bench_with(&Options { addressing: Addressing::Ports, ..Options::default() }, "0.0.0.0");
     let (mut opener, mut node) = bench.pair();
     opener.write_all(b"fine").unwrap();
     expect_bytes(&mut node, b"fine");
-    assert_eq!(bench.network.troubles(), []);
+    assert_eq!(bench.network.link_problems(), []);
 }
 
 #[cfg(target_os = "linux")]

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::time::Instant;
 
 use harness::history::{SentWrites, Value};
-use harness::load::Written;
+use harness::load::WrittenValues;
 use harness::traffic::{SearchScope, TrafficLog};
 
 use crate::support::*;
@@ -22,7 +22,7 @@ fn recorded(messages: &[Message<'_>]) -> SentWrites {
 
 /// [`recorded`], with `between` called after each message.
 fn recorded_with(messages: &[Message<'_>], between: fn(&TrafficLog, &SearchScope<'_>)) -> SentWrites {
-    let (bench, written) = (bench(), Written::default());
+    let (bench, written) = (bench(), WrittenValues::default());
     WRITES.iter().for_each(|(key, value)| written.note(Some(key), &Value::int(*value)));
     let file = tempfile::NamedTempFile::new().unwrap();
     let log = TrafficLog::create(file.path()).unwrap();
@@ -108,7 +108,7 @@ fn an_answer_with_an_id_belongs_to_the_message_with_the_same_id() {
 
 #[test]
 fn binary_data_does_not_end_the_recording() {
-    let (bench, written) = (bench(), Written::default());
+    let (bench, written) = (bench(), WrittenValues::default());
     let [first, second] = ["m1", "m2"].map(|text| Value::Text(text.into()));
     let file = tempfile::NamedTempFile::new().unwrap();
     let log = TrafficLog::create(file.path()).unwrap();

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use harness::check::power::{FAULT_SHARE, Power, detection_probability};
 use harness::check::{Run, Verdict, find};
-use harness::fault::{Demand, ScheduledFault, Toll};
+use harness::fault::{Demand, Impairment, ScheduledFault};
 use harness::history::{History, reader};
 use harness::load::Plan;
 use harness::seed::Rng;
@@ -149,11 +149,13 @@ fn arrival(workload: &Workload, [from, to]: [&str; 2], sent: Duration) -> Durati
     let mut at = sent + Duration::from_millis(2);
     for (fault, demand) in in_force(workload, sent) {
         match demand {
-            Demand::Link { from: one, to: other, toll } if one == from && other == to => match toll {
-                Toll::Delay { by, .. } => at = at.max(sent + *by),
-                Toll::Cut => at = at.max(fault.until.unwrap_or(workload.load.duration)),
-                _ => {}
-            },
+            Demand::Link { from: one, to: other, impairment } if one == from && other == to => {
+                match impairment {
+                    Impairment::Delay { by, .. } => at = at.max(sent + *by),
+                    Impairment::Cut => at = at.max(fault.until.unwrap_or(workload.load.duration)),
+                    _ => {}
+                }
+            }
             _ => {}
         }
     }

@@ -15,7 +15,7 @@ use histories::history::Phase;
 
 mod state;
 
-use state::State;
+use state::RunStatus;
 
 /// An event of a run that may be shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,14 +116,14 @@ impl ProgressMode {
 
 /// Shows the progress of a run. Removed by [`Progress::finish`] or when dropped.
 pub struct Progress {
-    shared: Arc<Shared>,
+    shared: Arc<ProgressLock>,
     ticker: Option<JoinHandle<()>>,
 }
 
 /// Called for each event.
 type Listener = Box<dyn Fn(&RunEvent) + Send + Sync>;
 
-struct Shared {
+struct ProgressLock {
     started: Instant,
     counters: Counters,
     listener: OnceLock<Listener>,
@@ -132,7 +132,7 @@ struct Shared {
 }
 
 struct Sink {
-    state: State,
+    state: RunStatus,
     show: Show,
     stopped: bool,
 }
@@ -170,11 +170,11 @@ impl Progress {
             Show::Lines(_) => Some(RATE_OVER),
             Show::Nothing => None,
         };
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ProgressLock {
             started: epoch,
             counters,
             listener: OnceLock::new(),
-            sink: Mutex::new(Sink { state: State::new(main), show, stopped: false }),
+            sink: Mutex::new(Sink { state: RunStatus::new(main), show, stopped: false }),
             stop: Condvar::new(),
         });
         // If the thread cannot be started, progress is only updated by events.
@@ -223,7 +223,7 @@ impl Drop for Progress {
     }
 }
 
-impl Shared {
+impl ProgressLock {
     /// Ignores poisoning: the data is only displayed.
     fn lock(&self) -> MutexGuard<'_, Sink> {
         self.sink.lock().unwrap_or_else(PoisonError::into_inner)

@@ -15,7 +15,7 @@ const LATE_NS: u64 = 50_000_000;
 
 /// What happened, in order.
 #[derive(Clone, Debug)]
-struct Step {
+struct TraceEvent {
     at_ns: u64,
     /// `A → B`
     who: String,
@@ -71,7 +71,7 @@ fn of_value(history: &History, write: &Op, style: &Style) -> String {
     let client = format!("p{}", write.process);
     let key = write.key.as_deref();
     let named = key.map_or_else(|| value.to_string(), |key| format!("{key} = {value}"));
-    let mut steps = vec![Step {
+    let mut steps = vec![TraceEvent {
         at_ns: write.invoked_ns,
         who: format!("{client} → {node}"),
         what: format!("{} {named}", write.f),
@@ -81,7 +81,7 @@ fn of_value(history: &History, write: &Op, style: &Style) -> String {
             write.version.as_ref().map(|version| format!(", version {version}")).unwrap_or_default();
         let error = write.error.as_deref().map(|error| format!(": {error}")).unwrap_or_default();
         let what = format!("{}{version}{error}", outcome(write));
-        steps.push(Step { at_ns, who: format!("{node} → {client}"), what });
+        steps.push(TraceEvent { at_ns, who: format!("{node} → {client}"), what });
     }
     let all = sent(history, value).count();
     // An answer that has the value is a message with it, too.
@@ -98,8 +98,8 @@ fn of_value(history: &History, write: &Op, style: &Style) -> String {
             (false, Some(came_ns)) => format!(" (arrived at {})", at(came_ns)),
             (false, None) => String::new(),
         };
-        steps.push(Step { at_ns: sent.time, who, what: format!("{}{fate}", sent.message) });
-        steps.extend(sent.answer.as_ref().map(|answer| Step {
+        steps.push(TraceEvent { at_ns: sent.time, who, what: format!("{}{fate}", sent.message) });
+        steps.extend(sent.answer.as_ref().map(|answer| TraceEvent {
             at_ns: answer.time,
             who: format!("{} → {}", sent.to, sent.from),
             what: answer.text.clone(),
@@ -108,7 +108,7 @@ fn of_value(history: &History, write: &Op, style: &Style) -> String {
     steps.extend(first_seen(history, write));
     let until_ns = steps.iter().map(|step| step.at_ns).max().unwrap_or_default();
     for fault in history.faults.iter().filter(|fault| fault.overlaps(write.invoked_ns, until_ns)) {
-        steps.push(Step {
+        steps.push(TraceEvent {
             at_ns: fault.began_ns,
             who: String::new(),
             what: format!("fault: {}", fault.describe()),
@@ -117,7 +117,7 @@ fn of_value(history: &History, write: &Op, style: &Style) -> String {
     steps.sort_by_key(|step| step.at_ns);
     let width = steps.iter().map(|step| step.who.chars().count()).max().unwrap_or_default();
     let mut out = style.paint(Paint::Strong, &style.text(&named)) + "\n\n";
-    for Step { at_ns, who, what } in &steps {
+    for TraceEvent { at_ns, who, what } in &steps {
         let head = format!("{:>10}  {who:<width$}  ", at(*at_ns));
         // Wrapping removes the spaces that align the columns.
         let indent = head.chars().count();
@@ -139,7 +139,7 @@ fn sent<'h>(history: &'h History, value: &Value) -> impl Iterator<Item = &'h Sen
 }
 
 /// When each node first showed the value: in a read, a delivery or its log.
-fn first_seen(history: &History, write: &Op) -> Vec<Step> {
+fn first_seen(history: &History, write: &Op) -> Vec<TraceEvent> {
     let mut seen = BTreeSet::new();
     let mut steps = Vec::new();
     let reads = history.ops.iter().filter(|op| {
@@ -149,7 +149,7 @@ fn first_seen(history: &History, write: &Op) -> Vec<Step> {
         let node = op.node.as_deref().unwrap_or("?");
         if seen.insert((node, None)) {
             let who = format!("{node} → p{}", op.process);
-            steps.push(Step { at_ns: op.end_ns(), who, what: format!("{}: {}", op.f, op.value) });
+            steps.push(TraceEvent { at_ns: op.end_ns(), who, what: format!("{}: {}", op.f, op.value) });
         }
     }
     for delivery in history.deliveries.iter().filter(|delivery| delivery.entry.value == write.value) {
@@ -158,7 +158,7 @@ fn first_seen(history: &History, write: &Op) -> Vec<Step> {
                 || delivery.node.to_string(),
                 |subscriber| format!("{} → p{subscriber}", delivery.node),
             );
-            steps.push(Step { at_ns: delivery.time_ns, who, what: "delivered".into() });
+            steps.push(TraceEvent { at_ns: delivery.time_ns, who, what: "delivered".into() });
         }
     }
     steps

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::{Args, Input, Judged};
+use super::{Args, FileResults, Input};
 use crate::check::ladder::{self, Ladder};
 use crate::check::models::{Ambiguity, Initial, Model};
 use crate::check::plain::{self, CheckOptions, PlainCheck, PlainResult, PlainViolation};
@@ -109,7 +109,7 @@ impl Foreign {
     pub(super) fn add_checks(
         &self,
         names: &[String],
-        judged: &mut Judged,
+        judged: &mut FileResults,
         style: &Style,
     ) -> Result<(), String> {
         let checks = names.iter().filter_map(|name| plain::find(name));
@@ -120,7 +120,7 @@ impl Foreign {
     }
 
     /// Adds the results of checks; returns the worst verdict.
-    fn add_runs(&self, runs: Vec<PlainCheckRun>, judged: &mut Judged, style: &Style) -> Verdict {
+    fn add_runs(&self, runs: Vec<PlainCheckRun>, judged: &mut FileResults, style: &Style) -> Verdict {
         let mut worst = Verdict::Valid;
         for run in &runs {
             worst = worst.max(run.answer.verdict);
@@ -185,7 +185,7 @@ impl Foreign {
     }
 
     /// Checks all levels of the ladder and adds the result. Returns the verdict of the strongest level.
-    pub(super) fn add_ladder(&self, judged: &mut Judged, style: &Style) -> Result<Verdict, String> {
+    pub(super) fn add_ladder(&self, judged: &mut FileResults, style: &Style) -> Result<Verdict, String> {
         if let Err(why) = &self.model {
             return Err(self.unsuitable(why));
         }
@@ -212,7 +212,7 @@ impl Foreign {
 
     /// Adds the check for the kind of object, if there is one. It finds violations that do not depend on the order of
     /// operations, such as an element listed twice in a set. If its verdict is unknown, that of the ladder stands.
-    pub(super) fn add_object(&self, judged: &mut Judged, style: &Style) -> Result<(), String> {
+    pub(super) fn add_object(&self, judged: &mut FileResults, style: &Style) -> Result<(), String> {
         let Some(check) = self.model.as_ref().ok().and_then(|model| plain::of_object(*model)) else {
             return Ok(());
         };
@@ -222,7 +222,7 @@ impl Foreign {
     }
 
     /// Checks a history of objects that have a check but no model. Returns false if it is not one.
-    pub(super) fn add_without_model(&self, judged: &mut Judged, style: &Style) -> Result<bool, String> {
+    pub(super) fn add_without_model(&self, judged: &mut FileResults, style: &Style) -> Result<bool, String> {
         let Some(check) = self.model.as_ref().err().and_then(|_| plain::without_model(&self.calls)) else {
             return Ok(false);
         };
@@ -231,7 +231,7 @@ impl Foreign {
     }
 
     /// Adds a hint if the violation depends on the initial value, which is not known.
-    pub(super) fn add_start(&self, judged: &mut Judged, style: &Style) {
+    pub(super) fn add_start(&self, judged: &mut FileResults, style: &Style) {
         if judged.verdict != Verdict::Invalid {
             return;
         }

@@ -95,7 +95,7 @@ impl Args {
 }
 
 /// The results for one file: as text and as JSON.
-struct Judged {
+struct FileResults {
     verdict: Verdict,
     text: String,
     checks: Vec<Json>,
@@ -132,7 +132,7 @@ pub fn main(args: &Args) -> ExitCode {
 }
 
 /// Checks one file.
-fn judge(args: &Args, file: &Input) -> Result<Judged, String> {
+fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     let (sniffed, ours) = import::sniff(file.read()?, file.name()).map_err(|error| error.to_string())?;
     let format = args.format.or(sniffed);
     if ours && format == Some(Format::Jsonl) {
@@ -153,7 +153,7 @@ fn judge(args: &Args, file: &Input) -> Result<Judged, String> {
     }
     let foreign = Foreign::read(args, file, format)?;
     let style = Style::stdout();
-    let mut judged = Judged {
+    let mut judged = FileResults {
         verdict: Verdict::Valid,
         text: foreign.head(file.name(), &style),
         checks: Vec::new(),
@@ -172,8 +172,8 @@ fn judge(args: &Args, file: &Input) -> Result<Judged, String> {
     Ok(judged)
 }
 
-fn shown(args: &Args, file: &Path, judged: Judged) -> String {
-    let Judged { verdict, mut text, checks, more } = judged;
+fn shown(args: &Args, file: &Path, judged: FileResults) -> String {
+    let FileResults { verdict, mut text, checks, more } = judged;
     if !args.json {
         let style = Style::stdout();
         text.push_str(&format!("\nverdict: {}\n", style.paint(Paint::of(verdict), verdict.name())));

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Map, Value as Json, json};
 
 use super::foreign::Foreign;
-use super::{Args, Input, Judged};
+use super::{Args, FileResults, Input};
 use crate::check::models::Model;
 use crate::check::plain::{self, CheckOptions, PlainViolation};
 use crate::check::{self, CHECKS, Check, CheckMode, Checked, Run, Verdict, Violation};
@@ -22,7 +22,7 @@ const MAX_DRAWN: usize = 3;
 
 /// Checks one file. Checks with a model only use the operations; the full history is read only if another check needs
 /// it.
-pub(super) fn judge(args: &Args, file: &Input) -> Result<Judged, String> {
+pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     let style = Style::stdout();
     let modelled = args.model.is_some() || args.initial.is_some();
     let (of_operations, of_history): (Vec<String>, Vec<String>) = args
@@ -37,7 +37,7 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<Judged, String> {
         ));
     }
     let mut judged =
-        Judged { verdict: Verdict::Valid, text: String::new(), checks: Vec::new(), more: Map::new() };
+        FileResults { verdict: Verdict::Valid, text: String::new(), checks: Vec::new(), more: Map::new() };
     let history = match args.check.is_empty() || !of_history.is_empty() {
         true => Some(on_history(args, file, &of_history, &mut judged, &style)?),
         false => None,
@@ -65,7 +65,7 @@ fn on_history(
     args: &Args,
     file: &Input,
     names: &[String],
-    judged: &mut Judged,
+    judged: &mut FileResults,
     style: &Style,
 ) -> Result<History, String> {
     let content = BufReader::with_capacity(1 << 18, file.read()?);

@@ -19,10 +19,10 @@ const WIDTH: usize = 200;
 
 /// The progress display of a grading.
 pub(super) struct Progress {
-    inner: Mutex<Inner>,
+    inner: Mutex<GradingStatus>,
 }
 
-struct Inner {
+struct GradingStatus {
     mode: ProgressMode,
     width: usize,
     began: Instant,
@@ -44,7 +44,7 @@ impl Progress {
         let table = MultiProgress::with_draw_target(target);
         let (running, counts) = (BTreeMap::new(), [0; 3]);
         Progress {
-            inner: Mutex::new(Inner {
+            inner: Mutex::new(GradingStatus {
                 mode,
                 width,
                 began: Instant::now(),
@@ -70,7 +70,7 @@ impl Progress {
     }
 }
 
-impl Inner {
+impl GradingStatus {
     fn tell(&mut self, event: &Event<'_>) {
         let width = self.width;
         match event {

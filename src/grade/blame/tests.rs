@@ -10,9 +10,9 @@ use crate::grade::host::MachineState;
 use crate::grade::record::HostLoad;
 use crate::grade::rubric::{CheckPoints, Credit};
 
-fn item() -> Item {
+fn item() -> RubricItem {
     let points = |check: &str| CheckPoints { check: check.into(), points: 1.0 };
-    Item {
+    RubricItem {
         name: "outage".into(),
         about: String::new(),
         workload: PathBuf::new(),
@@ -53,9 +53,9 @@ fn results(verdicts: [&str; 2], change: impl Fn(&mut Json)) -> Results {
     serde_json::from_value(json).unwrap()
 }
 
-fn attempt(results: Option<Results>) -> Attempt {
-    Attempt {
-        end: End::Code(0),
+fn attempt(results: Option<Results>) -> RunOutcome {
+    RunOutcome {
+        end: RunEnd::Code(0),
         results,
         said: String::new(),
         machine: MachineState {
@@ -69,13 +69,13 @@ fn attempt(results: Option<Results>) -> Attempt {
     }
 }
 
-fn overloaded(attempt: Attempt) -> Attempt {
+fn overloaded(attempt: RunOutcome) -> RunOutcome {
     let overload = Some("the machine stood still for 1200 ms".to_owned());
-    Attempt { machine: MachineState { overload, ..attempt.machine }, ..attempt }
+    RunOutcome { machine: MachineState { overload, ..attempt.machine }, ..attempt }
 }
 
 /// Formats a judgement as `F U again: …`: passed, failed or undecided for each check, and why it is run again.
-fn judged(attempt: &Attempt, number: u32, alone: bool) -> String {
+fn judged(attempt: &RunOutcome, number: u32, alone: bool) -> String {
     let judgement = judge(&item(), attempt, number, alone);
     let letter = |check: &CheckMark| match check.mark {
         Mark::Passed => {
@@ -97,7 +97,7 @@ fn judged(attempt: &Attempt, number: u32, alone: bool) -> String {
 }
 
 /// Judges the attempt as the first one alone, the first one beside others, and the last one alone.
-fn judged_three_ways(attempt: &Attempt) -> [String; 3] {
+fn judged_three_ways(attempt: &RunOutcome) -> [String; 3] {
     [judged(attempt, 1, true), judged(attempt, 1, false), judged(attempt, ATTEMPTS, true)]
 }
 
@@ -216,7 +216,7 @@ fn failures_of_the_submission_itself_cost_points() {
     assert_eq!(judged(&killed, 1, false), "F F", "it can kill itself");
     // The kernel may have killed it because another process used too much memory.
     let machine = MachineState { out_of_memory: true, ..killed.machine.clone() };
-    let killed = Attempt { machine, ..killed };
+    let killed = RunOutcome { machine, ..killed };
     assert_eq!(judged(&killed, 1, false), "F F again: B ended by itself at 9.1 s: signal 9");
     assert_eq!(judged(&killed, 2, true), "F F");
 
@@ -261,24 +261,24 @@ fn on_an_overloaded_machine_only_timeless_checks_can_fail() {
     let died = overloaded(attempt(Some(results(["unknown", "unknown"], died))));
     assert_eq!(judged(&died, 2, true), format!("U U again: {still}"));
     // If it runs alone and causes most of the load, the overload is its own fault.
-    let own = Attempt { own_cpu_s: 8.0, ..violated };
+    let own = RunOutcome { own_cpu_s: 8.0, ..violated };
     assert_eq!(judged(&own, 1, false), format!("U F again: {still}"));
     assert_eq!(judged(&own, 2, true), "F F");
 }
 
 #[test]
 fn failures_of_the_harness_leave_everything_undecided() {
-    let ended = |end, said: &str| Attempt { end, said: said.into(), ..attempt(None) };
-    let said = |attempt: &Attempt| {
+    let ended = |end, said: &str| RunOutcome { end, said: said.into(), ..attempt(None) };
+    let said = |attempt: &RunOutcome| {
         assert_eq!(judged(attempt, 1, true), "U U");
         let Judgement { blame, mut why, .. } = judge(&item(), attempt, 1, true);
         (blame, why.remove(0))
     };
-    let killed = ended(End::Signal(9), "");
+    let killed = ended(RunEnd::Signal(9), "");
     assert_eq!(said(&killed), (Blame::Harness, "the harness was ended by signal 9".to_owned()));
     assert_eq!(judged(&overloaded(killed), 1, true), "U U again: the machine stood still for 1200 ms");
     let why = "the harness ended with code 4 and left no results: error: no space left";
-    assert_eq!(said(&ended(End::Code(4), "error: no space left")), (Blame::Harness, why.to_owned()));
-    let late = Attempt { end: End::TimedOut, ..attempt(Some(results(["invalid", "valid"], |_| {}))) };
+    assert_eq!(said(&ended(RunEnd::Code(4), "error: no space left")), (Blame::Harness, why.to_owned()));
+    let late = RunOutcome { end: RunEnd::TimedOut, ..attempt(Some(results(["invalid", "valid"], |_| {}))) };
     assert_eq!(said(&late), (Blame::Unknown, "the run was not over within 1m 30s".to_owned()));
 }

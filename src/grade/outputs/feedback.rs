@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::word;
 use crate::grade::journal::KnownResults;
 use crate::grade::record::{CheckMark, FoundViolation, Mark, UnitRecord};
-use crate::grade::rubric::{Item, Rubric};
+use crate::grade::rubric::{Rubric, RubricItem};
 use crate::grade::score::{CheckScore, ItemScore, SubmissionScore, show};
 use crate::report::markdown::{cell_of, fenced, plain};
 
@@ -77,7 +77,7 @@ pub(super) fn describe_result(check: &CheckScore) -> String {
     text
 }
 
-fn of_item(item: &Item, score: &ItemScore, submission: &str, known: &KnownResults) -> String {
+fn of_item(item: &RubricItem, score: &ItemScore, submission: &str, known: &KnownResults) -> String {
     let units: Vec<&UnitRecord> = known
         .units
         .values()

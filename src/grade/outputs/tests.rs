@@ -2,15 +2,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::*;
-use crate::grade::record::{Blame, CheckMark, FoundViolation, Mark, Prepared, Record, UnitId, UnitRecord};
-use crate::grade::rubric::{CheckPoints, Credit, Item, SubmissionRules};
+use crate::grade::record::{
+    Blame, CheckMark, FoundViolation, JournalLine, Mark, Prepared, UnitId, UnitRecord,
+};
+use crate::grade::rubric::{CheckPoints, Credit, RubricItem, SubmissionRules};
 
 /// A name with a spreadsheet formula, a tag, the end of a CDATA section, a pipe and quotes.
 const HOSTILE: &str = "=cmd|'<script>]]>\"";
 
 fn rubric() -> Rubric {
     let check = |check: &str, points| CheckPoints { check: check.to_owned(), points };
-    let item = |name: &str, visible, checks| Item {
+    let item = |name: &str, visible, checks| RubricItem {
         name: name.to_owned(),
         about: "A replica is killed, and comes back.".into(),
         workload: "/labs/outage.toml".into(),
@@ -53,8 +55,8 @@ fn mark(check: &str, mark: Mark, why: &str, found: &[&str]) -> CheckMark {
     CheckMark { check: check.to_owned(), mark, not_run, why: why.to_owned(), found: found.collect() }
 }
 
-fn unit(submission: &str, item: &str, repeat: u32, checks: Vec<CheckMark>) -> Record {
-    Record::Unit(UnitRecord {
+fn unit(submission: &str, item: &str, repeat: u32, checks: Vec<CheckMark>) -> JournalLine {
+    JournalLine::Unit(UnitRecord {
         unit: UnitId { submission: submission.to_owned(), item: item.to_owned(), repeat },
         checks,
         log: vec!["Traceback:".into(), "  <oops>".into()],
@@ -108,7 +110,7 @@ fn class() -> (Rubric, Vec<String>, KnownResults) {
     for name in ["ann", HOSTILE, "zoe", "max"] {
         let refused = (name == "max").then(|| "the build `make` failed (exit status: 2)".to_owned());
         let log = if name == "max" { vec!["cc: error".to_owned()] } else { Vec::new() };
-        known.add(Record::Prepared(Prepared {
+        known.add(JournalLine::Prepared(Prepared {
             submission: name.to_owned(),
             fingerprint: "1".into(),
             refused,

@@ -1,17 +1,17 @@
 //! Settling of nodes that print the messages that they deliver.
 
-use crate::run::patience::Look;
-use crate::run::world::Shared;
+use super::timer::Observation;
+use crate::run::world::RunContext;
 use crate::workload::Workload;
 
 /// Compares what every node has delivered with all messages sent, including those of unknown outcome. If one of those
 /// was never sent, or a restarted node lost its messages, the wait ends by lack of progress.
-pub(in crate::run) fn delivered(workload: &Workload, shared: &Shared) -> Look {
+pub(in crate::run) fn delivered(workload: &Workload, shared: &RunContext) -> Observation {
     let sent = shared.targets.acked() + shared.targets.unknown();
     let consoles = (0..workload.cluster.nodes.len()).filter_map(|place| shared.targets.console(place));
     let delivered: Vec<u64> = consoles.map(|console| console.delivered().min(sent)).collect();
     // Each message is shown by every node, or by every one but its sender.
     let showing = delivered.len() - usize::from(!workload.cluster.own_messages);
     let passed_on = delivered.iter().sum();
-    Look { silent: 0, missing: (sent * showing as u64).saturating_sub(passed_on), passed_on }
+    Observation { silent: 0, missing: (sent * showing as u64).saturating_sub(passed_on), passed_on }
 }

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::Waiting;
+use super::SettleWait;
+use super::timer::Observation;
 use crate::history::Entry;
 use crate::history::model::Settled;
 use crate::load::Subscribers;
-use crate::run::patience::Look;
 
 /// The shortest pause between two reads of the logs, which are long.
 const POLL: Duration = Duration::from_millis(250);
@@ -18,7 +18,7 @@ const POLL: Duration = Duration::from_millis(250);
 /// that was acknowledged, delivered or read. Equality alone is not enough: nodes that have all been restarted may
 /// agree on too little for a while, and a message of unknown outcome may be appended between two reads.
 pub(super) async fn settle(
-    waiting: &Waiting<'_, impl Fn() -> bool>,
+    waiting: &SettleWait<'_, impl Fn() -> bool>,
     topics: &[Arc<str>],
     subscribers: Option<&Subscribers>,
 ) -> Option<Settled> {
@@ -26,7 +26,7 @@ pub(super) async fn settle(
     let mut probers = waiting.probers();
     waiting
         .until(POLL, async || {
-            let mut look = Look::default();
+            let mut look = Observation::default();
             for topic in topics {
                 let answers = join_all(probers.iter_mut().map(|prober| prober.history(topic))).await;
                 let shown: Vec<&[Entry]> =

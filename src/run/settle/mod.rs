@@ -2,6 +2,7 @@
 
 mod deliveries;
 mod logs;
+mod timer;
 mod values;
 
 use std::collections::HashSet;
@@ -9,9 +10,9 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::{Duration, Instant};
 
 pub(super) use self::deliveries::delivered;
+use self::timer::{LONGEST_RETRY, Observation, Processes, SettleTimer};
 pub(super) use self::values::written_keys;
-use super::patience::{LONGEST_RETRY, Look, Patience, Processes};
-use super::world::Shared;
+use super::world::RunContext;
 use crate::cluster::CpuWaits;
 use crate::history::ReplicaState;
 use crate::history::model::Settled;
@@ -34,12 +35,12 @@ const MAX_SEEN: usize = 1 << 20;
 /// Waits until the replicas agree, make no more progress or the time is up. `None`: it was cut short.
 pub async fn settle(
     workload: &Workload,
-    shared: &Shared,
+    shared: &RunContext,
     plan: &Plan,
     subscribers: Option<&Subscribers>,
     cut_short: &impl Fn() -> bool,
 ) -> Option<Settled> {
-    let waiting = Waiting { settle: workload.settle, nodes: &workload.cluster.nodes, shared, cut_short };
+    let waiting = SettleWait { settle: workload.settle, nodes: &workload.cluster.nodes, shared, cut_short };
     match workload.load.kind.state {
         ReplicaState::Deliveries => waiting.until(POLL, async || delivered(workload, shared)).await,
         ReplicaState::Logs => {
@@ -50,22 +51,22 @@ pub async fn settle(
 }
 
 /// The nodes to wait for, and how long.
-struct Waiting<'a, C> {
+struct SettleWait<'a, C> {
     settle: Settle,
     nodes: &'a [String],
-    shared: &'a Shared,
+    shared: &'a RunContext,
     cut_short: &'a C,
 }
 
-impl<C: Fn() -> bool> Waiting<'_, C> {
+impl<C: Fn() -> bool> SettleWait<'_, C> {
     /// Repeats `look` until the waiting is over.
-    async fn until(&self, poll: Duration, mut look: impl AsyncFnMut() -> Look) -> Option<Settled> {
+    async fn until(&self, poll: Duration, mut look: impl AsyncFnMut() -> Observation) -> Option<Settled> {
         let began = Instant::now();
         let nodes = Nodes { nodes: self.nodes, shared: self.shared };
         let waits_before = nodes.cpu_waits();
         let retried_by = self.shared.outages.retried_by();
         let not_before = retried_by.map_or(Duration::ZERO, |moment| moment.saturating_duration_since(began));
-        let mut patience = Patience::new(self.settle.within, self.settle.at_most, not_before);
+        let mut settle_timer = SettleTimer::new(self.settle.within, self.settle.at_most, not_before);
         let mut sent = PassedOn::default();
         self.shared.traffic.restart();
         loop {
@@ -74,13 +75,13 @@ impl<C: Fn() -> bool> Waiting<'_, C> {
             sent.sent(self.shared);
             seen.passed_on += sent.count;
             let now = began.elapsed();
-            if let Some(how) = patience.judge(seen, now, &nodes) {
+            if let Some(how) = settle_timer.judge(seen, now, &nodes) {
                 let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
                 return Some(Settled {
                     how,
                     missing: seen.missing,
                     took_ms: ms(now),
-                    unchanged_ms: ms(patience.unchanged(now)),
+                    unchanged_ms: ms(settle_timer.unchanged(now)),
                     starved_ms: ms(nodes.cpu_waits().longest_since(&waits_before)),
                     look_ms: ms(now - asked),
                     asks_others: false,
@@ -90,9 +91,9 @@ impl<C: Fn() -> bool> Waiting<'_, C> {
             if (self.cut_short)() {
                 return None;
             }
-            let Look { silent, missing, .. } = seen;
-            let (timer, starved) = (patience.timer(now), patience.is_starved(now));
-            let (ends_in, at_most) = patience.left(now);
+            let Observation { silent, missing, .. } = seen;
+            let (timer, starved) = (settle_timer.timer(now), settle_timer.is_starved(now));
+            let (ends_in, at_most) = settle_timer.left(now);
             let left = Unsettled { silent, missing, timer, starved, ends_in, at_most };
             self.shared.progress.event(&RunEvent::Unsettled(left));
             // Pauses at least as long as the nodes took to answer, to spare slow ones.
@@ -111,7 +112,7 @@ impl<C: Fn() -> bool> Waiting<'_, C> {
 
 struct Nodes<'a> {
     nodes: &'a [String],
-    shared: &'a Shared,
+    shared: &'a RunContext,
 }
 
 impl Processes for Nodes<'_> {
@@ -152,7 +153,7 @@ impl PassedOn {
     }
 
     /// Adds the writes that passed the links since the last look.
-    fn sent(&mut self, shared: &Shared) {
+    fn sent(&mut self, shared: &RunContext) {
         shared.traffic.search(&shared.search_scope(), |from, to, write| self.note((from, to, write)));
     }
 }

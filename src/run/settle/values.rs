@@ -6,17 +6,17 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 
-use super::{POLL, PassedOn, Waiting};
+use super::timer::Observation;
+use super::{POLL, PassedOn, SettleWait};
 use crate::client::Answer;
 use crate::history::Value;
 use crate::history::model::{Held, Settled};
-use crate::load::{Plan, Prober, Written};
-use crate::run::patience::Look;
-use crate::run::world::Shared;
+use crate::load::{Plan, Prober, WrittenValues};
+use crate::run::world::RunContext;
 use crate::traffic::FirstMessage;
 
 /// The keys that clients may have written.
-pub fn written_keys(shared: &Shared, plan: &Plan) -> Vec<Arc<str>> {
+pub fn written_keys(shared: &RunContext, plan: &Plan) -> Vec<Arc<str>> {
     let planned = plan.keys_until(shared.targets.live().scheduled_until());
     let mut keys = shared.targets.all_keys(planned);
     // A key that nobody wrote shows nothing, but a node may fail to say that it has no such key.
@@ -28,7 +28,10 @@ pub fn written_keys(shared: &Shared, plan: &Plan) -> Vec<Arc<str>> {
 }
 
 /// Reads every node's state until all agree.
-pub(super) async fn settle(waiting: &Waiting<'_, impl Fn() -> bool>, keys: &[Arc<str>]) -> Option<Settled> {
+pub(super) async fn settle(
+    waiting: &SettleWait<'_, impl Fn() -> bool>,
+    keys: &[Arc<str>],
+) -> Option<Settled> {
     let mut probers = waiting.probers();
     let mut asks_others = ask_others(waiting.shared, &mut probers, Prober::look).await;
     let reads_ask_others = asks_others || ask_others(waiting.shared, &mut probers, Prober::read_each).await;
@@ -44,7 +47,7 @@ pub(super) async fn settle(waiting: &Waiting<'_, impl Fn() -> bool>, keys: &[Arc
             let held: Vec<_> = answers.iter().map(|answer| answer.snapshot.as_deref()).collect();
             let shown = shown_keys(&held, is_used);
             passed_on.held(&held, &shown, written);
-            let look = Look {
+            let look = Observation {
                 silent: held.iter().filter(|held| held.is_none()).count() as u64,
                 missing: differing(&held, &shown),
                 passed_on: passed_on.count,
@@ -93,7 +96,7 @@ async fn show_a_part(probers: &mut [Prober], keys: &[Arc<str>], answers: &[Answe
 
 /// Whether a node that is read asks others, judging by a key that is in no other message, as nobody writes it.
 async fn ask_others(
-    shared: &Shared,
+    shared: &RunContext,
     probers: &mut [Prober],
     read: impl AsyncFn(&mut Prober, &[Arc<str>]) -> Answer,
 ) -> bool {
@@ -106,7 +109,7 @@ async fn ask_others(
 }
 
 /// The first message on each link with `value` while `asked` goes on.
-async fn sent_during(shared: &Shared, value: &Value, asked: impl Future) -> Vec<FirstMessage> {
+async fn sent_during(shared: &RunContext, value: &Value, asked: impl Future) -> Vec<FirstMessage> {
     // The links may have stopped copying, as they do when too much passes them: this starts it again.
     shared.traffic.search(&shared.search_scope(), |_, _, _| {});
     // It may have been sent before.
@@ -121,7 +124,7 @@ async fn sent_during(shared: &Shared, value: &Value, asked: impl Future) -> Vec<
 /// to it, and seldom otherwise. Nodes may also send each other all that they hold now and then, so many times are needed;
 /// where they always do, or the machine is slow, every time has such a message, asked or not.
 async fn pass_on_answers<C: Fn() -> bool>(
-    waiting: &Waiting<'_, C>,
+    waiting: &SettleWait<'_, C>,
     probers: &mut [Prober],
     answers: &[Answer],
 ) -> bool {
@@ -192,7 +195,7 @@ fn differing(replicas: &Replicas<'_>, keys: &BTreeSet<&Arc<str>>) -> u64 {
 
 impl PassedOn {
     /// Adds what the nodes hold at this look. The first look does not count.
-    fn held(&mut self, replicas: &Replicas<'_>, keys: &BTreeSet<&Arc<str>>, written: &Written) {
+    fn held(&mut self, replicas: &Replicas<'_>, keys: &BTreeSet<&Arc<str>>, written: &WrittenValues) {
         for key in keys.iter().copied() {
             for (place, replica) in replicas.iter().enumerate() {
                 let Some(replica) = replica else { continue };
@@ -256,7 +259,7 @@ mod tests {
 
     #[test]
     fn a_write_counts_once_for_each_node() {
-        let written = Written::default();
+        let written = WrittenValues::default();
         (1..=3).for_each(|value| written.note(Some("k"), &Value::int(value)));
         let mut passed_on = PassedOn::default();
         let mut look = |left: i64, right: i64| {

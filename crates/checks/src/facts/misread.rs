@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use crate::facts::phantom;
 use histories::history::sent::{word_of, words};
-use histories::history::{History, MAX_UNREAD_FORMS, Op, Unread, Value};
+use histories::history::{History, MAX_UNREAD_FORMS, Op, UnmatchedLine, Value};
 
 /// Minimum number of unknown messages, without any known one, that indicates a decoding error.
 const SYSTEMATIC: usize = 3;
@@ -55,7 +55,7 @@ pub fn deliveries(history: &History) -> Option<String> {
 /// Why some deliveries to processes could not be decoded: a node printed a message in a line that begins like its
 /// deliveries, and has no other line with it.
 pub fn partly_decoded(history: &History) -> Option<String> {
-    fn message(unread: &Unread) -> Option<(&str, &str)> {
+    fn message(unread: &UnmatchedLine) -> Option<(&str, &str)> {
         let rest = unread.line.get(unread.message_at?..)?;
         Some((&*unread.node, word_of(rest.as_bytes())))
     }
@@ -67,7 +67,8 @@ pub fn partly_decoded(history: &History) -> Option<String> {
     let sent: HashSet<&str> = sent.iter().map(|text| word_of(text.as_bytes())).collect();
     missed.retain(|(_, word)| sent.contains(word));
     remove_delivered(history, &mut missed);
-    let is_missed = |unread: &&Unread| message(unread).is_some_and(|message| missed.contains(&message));
+    let is_missed =
+        |unread: &&UnmatchedLine| message(unread).is_some_and(|message| missed.contains(&message));
     history.unread.iter().find(is_missed).map(|unread| {
         with_advice(format!(
             "`deliver` of the protocol file does not fit every delivery: {} also printed `{}`",

@@ -47,7 +47,7 @@ pub const LEVELS: [Level; 9] = [
 
 /// The result for one level.
 #[derive(Clone, Debug)]
-pub struct Rung {
+pub struct LevelResult {
     pub name: &'static str,
     pub verdict: Verdict,
     /// The level that decides this one, unless its own check did.
@@ -59,7 +59,7 @@ pub struct Rung {
 #[derive(Clone, Debug)]
 pub struct Ladder {
     /// One per registered level that judges the model, strongest first.
-    pub rungs: Vec<Rung>,
+    pub rungs: Vec<LevelResult>,
     /// Registered levels whose check does not judge the model.
     pub not_for_model: Vec<&'static str>,
 }
@@ -82,11 +82,11 @@ impl Ladder {
     pub fn doubt(&mut self, stricter: &Ladder, why: &str) -> bool {
         let mut doubted = false;
         for rung in self.rungs.iter_mut().filter(|rung| rung.verdict == Verdict::Valid) {
-            let holds = |other: &&Rung| other.name == rung.name && other.verdict == Verdict::Valid;
+            let holds = |other: &&LevelResult| other.name == rung.name && other.verdict == Verdict::Valid;
             *rung = match stricter.rungs.iter().find(holds) {
                 // Its `implied_by` may become `unknown` here, so use the stricter result.
                 Some(strict) => strict.clone(),
-                None => Rung {
+                None => LevelResult {
                     name: rung.name,
                     verdict: Verdict::Unknown,
                     implied_by: None,
@@ -103,7 +103,7 @@ impl Ladder {
         let mut taken = false;
         for rung in self.rungs.iter_mut().filter(|rung| rung.verdict == Verdict::Invalid) {
             taken = true;
-            *rung = Rung {
+            *rung = LevelResult {
                 name: rung.name,
                 verdict: Verdict::Unknown,
                 implied_by: None,
@@ -115,10 +115,11 @@ impl Ladder {
 
     /// The strongest violated level, with the result that proves the violation: its own, or that of the level that
     /// implies it.
-    pub fn failure(&self) -> Option<(&Rung, &PlainResult)> {
+    pub fn failure(&self) -> Option<(&LevelResult, &PlainResult)> {
         let failed = self.rungs.iter().find(|rung| rung.verdict == Verdict::Invalid)?;
-        let proved =
-            |rung: &&Rung| rung.answer.as_ref().is_some_and(|answer| answer.verdict == Verdict::Invalid);
+        let proved = |rung: &&LevelResult| {
+            rung.answer.as_ref().is_some_and(|answer| answer.verdict == Verdict::Invalid)
+        };
         let by = failed.implied_by.unwrap_or(failed.name);
         let rung = self.rungs.iter().filter(proved).find(|rung| rung.name == by)?;
         Some((rung, rung.answer.as_ref()?))
@@ -157,7 +158,12 @@ fn climb_with(
             .find(|rung| rung.verdict == Verdict::Valid && above(level.name).any(|name| name == rung.name));
         if let Some(stronger) = stronger {
             let implied_by = Some(stronger.implied_by.unwrap_or(stronger.name));
-            ladder.rungs.push(Rung { name: level.name, verdict: Verdict::Valid, implied_by, answer: None });
+            ladder.rungs.push(LevelResult {
+                name: level.name,
+                verdict: Verdict::Valid,
+                implied_by,
+                answer: None,
+            });
             continue;
         }
         // Reserve time for the levels below.
@@ -172,7 +178,7 @@ fn climb_with(
             }
         }
         let verdict = answer.verdict;
-        ladder.rungs.push(Rung { name: level.name, verdict, implied_by: None, answer: Some(answer) });
+        ladder.rungs.push(LevelResult { name: level.name, verdict, implied_by: None, answer: Some(answer) });
     }
     Ok(ladder)
 }
@@ -221,7 +227,7 @@ mod tests {
 
     fn results(verdicts: &str) -> (String, String, Option<&'static str>) {
         let ladder = climbed(verdicts);
-        let letter = |rung: &Rung| match rung.verdict {
+        let letter = |rung: &LevelResult| match rung.verdict {
             Verdict::Valid => 'v',
             Verdict::Invalid => 'i',
             Verdict::Unknown => 'u',

@@ -14,12 +14,12 @@ use super::model::Outcome;
 
 /// One line of `history.jsonl`. Fields that are not listed are skipped.
 #[derive(serde::Deserialize)]
-pub(super) struct Line<'a> {
+pub(super) struct HistoryLine<'a> {
     pub(super) index: u64,
     pub(super) time: u64,
     pub(super) process: Process,
     #[serde(rename = "type")]
-    pub(super) kind: Kind,
+    pub(super) kind: LineType,
     #[serde(borrow)]
     pub(super) f: Text<'a>,
     #[serde(borrow, default)]
@@ -74,19 +74,19 @@ pub(super) struct ClaimField<'a> {
 /// The field `type`.
 #[derive(Clone, Copy, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Kind {
+pub(super) enum LineType {
     Invoke,
     Ok,
     Fail,
     Info,
 }
 
-impl Kind {
+impl LineType {
     pub(super) fn outcome(self) -> Outcome {
         match self {
-            Kind::Ok => Outcome::Ok,
-            Kind::Fail => Outcome::Fail,
-            Kind::Invoke | Kind::Info => Outcome::Info,
+            LineType::Ok => Outcome::Ok,
+            LineType::Fail => Outcome::Fail,
+            LineType::Invoke | LineType::Info => Outcome::Info,
         }
     }
 }

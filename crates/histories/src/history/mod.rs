@@ -27,7 +27,7 @@ pub use impact::Impact;
 pub use load_kinds::{Keys, LoadKind, ReplicaState};
 pub use model::{
     Claim, Contract, Delivery, Durability, Entry, Fault, History, Level, Life, Logged, MAX_UNREAD_FORMS, Op,
-    Outcome, Phase, Removal, Sessions, Tie, Unread,
+    Outcome, Phase, Removal, Sessions, Tie, UnmatchedLine,
 };
 pub use sent::SentWrites;
 pub use spelling::Spelling;

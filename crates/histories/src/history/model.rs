@@ -109,7 +109,7 @@ pub const MAX_UNREAD_FORMS: usize = 64;
 
 /// A line of a node that matches no pattern of the protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unread {
+pub struct UnmatchedLine {
     pub node: Arc<str>,
     /// The subscribing process; `None`: it was printed to the node's standard output.
     pub subscriber: Option<u64>,
@@ -487,7 +487,7 @@ pub struct History {
     /// All reported removals, by `index`.
     pub removals: Vec<Removal>,
     /// A sample of the lines that match no pattern of the protocol.
-    pub unread: Vec<Unread>,
+    pub unread: Vec<UnmatchedLine>,
     /// The node that was asked first, by operation, if another one answered.
     pub asked_first: BTreeMap<u64, Arc<str>>,
     /// When each subscription ended (ns), by the subscribing process. Those that lasted are missing.

@@ -108,7 +108,7 @@ fn expected(written: &AtomicU64) -> u64 {
 mod tests {
     use super::*;
     use crate::history::model::Held;
-    use crate::history::recorder::{Asked, Completion, Recorder};
+    use crate::history::recorder::{Completion, RecordedRequest, Recorder};
     use crate::history::{Outcome, Value, reader};
 
     const MIB: usize = 1 << 20;
@@ -152,7 +152,7 @@ mod tests {
         let held = BTreeMap::from([("k".into(), Held { value, version: None })]);
         let nothing = BTreeMap::new();
         for node in ["A", "B"] {
-            let asked = Asked { process: 1, f: "snapshot", key: None, value: &Value::Nil, node };
+            let asked = RecordedRequest { process: 1, f: "snapshot", key: None, value: &Value::Nil, node };
             recorder.invoke(asked);
             let shown = if node == "A" { &held } else { &nothing };
             let answer = Completion { outcome: Outcome::Ok, snapshot: Some(shown), ..Completion::default() };

@@ -17,10 +17,10 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use super::import::BYTE_ORDER_MARK;
-use super::line::{ClaimField, Kind, Line, Payload, Process, VersionField};
+use super::line::{ClaimField, HistoryLine, LineType, Payload, Process, VersionField};
 use super::model::{
     Claim, Delivery, Entry, Fault, Held, History, Life, Logged, MAX_NOT_UNDERSTOOD, Op, Outcome, Removal,
-    Unread,
+    UnmatchedLine,
 };
 use super::nemesis::{Edge, Event, Evidence, FaultChange};
 use super::starved::Starved;
@@ -155,7 +155,7 @@ pub fn read_from(mut source: impl BufRead, name: &Path) -> Result<History, ReadE
         if text.is_empty() {
             continue;
         }
-        match serde_json::from_slice::<Line>(text) {
+        match serde_json::from_slice::<HistoryLine>(text) {
             Ok(event) => reader.event(event).map_err(at)?,
             Err(_) if !complete => reader.history.torn = true,
             Err(error) => return Err(at(malformed(&error))),
@@ -180,7 +180,7 @@ struct Reader {
 }
 
 impl Reader {
-    fn event(&mut self, line: Line) -> Result<(), Problem> {
+    fn event(&mut self, line: HistoryLine) -> Result<(), Problem> {
         if let Some((index, time)) = self.last {
             if line.index <= index {
                 return Err(Problem::IndexBackwards { index: line.index, before: index });
@@ -193,12 +193,12 @@ impl Reader {
         match line.process {
             Process::Nemesis => self.nemesis(line),
             Process::Node => self.deliver(line),
-            Process::Client(process) if line.kind == Kind::Invoke => self.invoke(process, line),
+            Process::Client(process) if line.kind == LineType::Invoke => self.invoke(process, line),
             Process::Client(process) => self.complete(process, line),
         }
     }
 
-    fn invoke(&mut self, process: u64, line: Line) -> Result<(), Problem> {
+    fn invoke(&mut self, process: u64, line: HistoryLine) -> Result<(), Problem> {
         if let Some(&open) = self.open.get(&process) {
             let open = self.history.ops[open].index;
             return Err(Problem::TwoOpen { process, f: line.f.into_owned(), open });
@@ -225,7 +225,7 @@ impl Reader {
         Ok(())
     }
 
-    fn complete(&mut self, process: u64, line: Line) -> Result<(), Problem> {
+    fn complete(&mut self, process: u64, line: HistoryLine) -> Result<(), Problem> {
         let Some(open) = self.open.remove(&process) else {
             return Err(Problem::NotInvoked {
                 process,
@@ -248,7 +248,7 @@ impl Reader {
         let claim = line.claim.map(|claim| Box::new(self.claim(claim)));
         let error = line.error.map(|error| self.name(&error));
         let node = line.node.map(|node| self.name(&node));
-        let ok = line.kind == Kind::Ok;
+        let ok = line.kind == LineType::Ok;
         let snapshot = match (ok, &*line.f, &line.value) {
             (true, "snapshot", Payload::Json(Json::Object(held))) => Some(Arc::new(self.snapshot(held)?)),
             (true, "snapshot", other) => {
@@ -293,7 +293,7 @@ impl Reader {
         Ok(())
     }
 
-    fn deliver(&mut self, line: Line) -> Result<(), Problem> {
+    fn deliver(&mut self, line: HistoryLine) -> Result<(), Problem> {
         let field = |field, found: String, expected| {
             Err(Problem::Field { field, event: "deliver".into(), found, expected })
         };
@@ -319,7 +319,12 @@ impl Reader {
             let Value::Text(text) = line.value.into_value() else { return Ok(()) };
             let node = self.name(&node);
             let message_at = line.offset.and_then(|at| usize::try_from(at).ok());
-            self.history.unread.push(Unread { node, subscriber: line.subscriber, line: text, message_at });
+            self.history.unread.push(UnmatchedLine {
+                node,
+                subscriber: line.subscriber,
+                line: text,
+                message_at,
+            });
             return Ok(());
         }
         let life = line.life.and_then(|life| usize::try_from(life).ok());
@@ -342,7 +347,7 @@ impl Reader {
         Ok(())
     }
 
-    fn nemesis(&mut self, line: Line) -> Result<(), Problem> {
+    fn nemesis(&mut self, line: HistoryLine) -> Result<(), Problem> {
         let time = line.time;
         let node = line.node.as_deref().map(|node| self.name(node));
         let Some(event) = Event::read(&line.f, line.value.into_json())? else { return Ok(()) };

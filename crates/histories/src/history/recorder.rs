@@ -31,7 +31,7 @@ const MAX_DEFERRED_BYTES: usize = 1 << 16;
 
 /// A request. Both events of an operation contain it.
 #[derive(Clone, Copy, Debug)]
-pub struct Asked<'a> {
+pub struct RecordedRequest<'a> {
     /// The client process.
     pub process: u64,
     /// `read`, `write`, `snapshot` …
@@ -95,7 +95,7 @@ pub struct Deliverer<'a> {
 
 /// The size of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Written {
+pub struct HistorySize {
     /// Number of events.
     pub events: u64,
     /// Number of bytes, including line ends.
@@ -119,7 +119,7 @@ struct Log {
     lines: Vec<u8>,
     events: u64,
     /// What was written to the file.
-    written: Written,
+    written: HistorySize,
     error: Option<io::Error>,
 }
 
@@ -139,7 +139,7 @@ impl Recorder {
                 file,
                 lines: Vec::with_capacity(1024),
                 events: 0,
-                written: Written { events: 0, bytes: 0 },
+                written: HistorySize { events: 0, bytes: 0 },
                 error: None,
             }),
             oversized: Oversized::default(),
@@ -162,7 +162,7 @@ impl Recorder {
     }
 
     /// Records an invocation and returns the event's `index`.
-    pub fn invoke(&self, asked: Asked<'_>) -> u64 {
+    pub fn invoke(&self, asked: RecordedRequest<'_>) -> u64 {
         self.event(true, |line| {
             let begin = line.len();
             process(line, asked.process);
@@ -178,14 +178,14 @@ impl Recorder {
     }
 
     /// Records a completion and returns the event's `index`.
-    pub fn complete(&self, asked: Asked<'_>, how: Completion<'_>) -> u64 {
+    pub fn complete(&self, asked: RecordedRequest<'_>, how: Completion<'_>) -> u64 {
         self.completion(true, asked, how)
     }
 
     /// As [`Recorder::complete`], but written together with the next event. The caller must either record one soon or
     /// call [`Recorder::flush`]. If the harness is killed in between, the outcome is unknown, as if it had been
     /// killed before the answer arrived. Saving a `write(2)` per operation saves about 5 % of its total cost.
-    pub fn complete_deferred(&self, asked: Asked<'_>, how: Completion<'_>) -> u64 {
+    pub fn complete_deferred(&self, asked: RecordedRequest<'_>, how: Completion<'_>) -> u64 {
         self.completion(false, asked, how)
     }
 
@@ -194,7 +194,7 @@ impl Recorder {
         self.write_lines(&mut self.lock());
     }
 
-    fn completion(&self, at_once: bool, asked: Asked<'_>, how: Completion<'_>) -> u64 {
+    fn completion(&self, at_once: bool, asked: RecordedRequest<'_>, how: Completion<'_>) -> u64 {
         self.event(at_once, |line| {
             let begin = line.len();
             completion(line, &asked, &how);
@@ -235,7 +235,7 @@ impl Recorder {
     }
 
     /// Records a line that matches no pattern of the protocol, and returns the event's `index`. `message_at`: see
-    /// [`Unread`](super::Unread).
+    /// [`UnmatchedLine`](super::Unread).
     pub fn unread(&self, node: &str, subscriber: Option<u64>, text: &str, message_at: Option<usize>) -> u64 {
         self.unasked(false, Deliverer { node, life: None, subscriber }, "unread", |line| {
             member(line, "value", Some(text));
@@ -280,7 +280,7 @@ impl Recorder {
     }
 
     /// The size of the file so far.
-    pub fn written(&self) -> Written {
+    pub fn written(&self) -> HistorySize {
         self.lock().written
     }
 
@@ -288,7 +288,7 @@ impl Recorder {
     ///
     /// # Errors
     /// The first error of any write, or the sync's.
-    pub fn finish(&self) -> io::Result<Written> {
+    pub fn finish(&self) -> io::Result<HistorySize> {
         let mut log = self.lock();
         self.write_lines(&mut log);
         if let Some(error) = &log.error {
@@ -322,7 +322,7 @@ impl Recorder {
             match log.file.write_all(&log.lines) {
                 Ok(()) => {
                     log.written =
-                        Written { events: log.events, bytes: log.written.bytes + log.lines.len() as u64 };
+                        HistorySize { events: log.events, bytes: log.written.bytes + log.lines.len() as u64 };
                 }
                 Err(error) => {
                     // Removes a partial line. If that fails too, it is the last line, which the reader ignores.
@@ -344,7 +344,7 @@ impl Recorder {
     }
 }
 
-fn completion(line: &mut Vec<u8>, asked: &Asked<'_>, how: &Completion<'_>) {
+fn completion(line: &mut Vec<u8>, asked: &RecordedRequest<'_>, how: &Completion<'_>) {
     process(line, asked.process);
     line.extend_from_slice(match how.outcome {
         Outcome::Ok => b",\"type\":\"ok\"",
@@ -380,7 +380,7 @@ fn process(line: &mut Vec<u8>, process: u64) {
     integer(line, process);
 }
 
-fn f_and_key(line: &mut Vec<u8>, asked: &Asked<'_>) {
+fn f_and_key(line: &mut Vec<u8>, asked: &RecordedRequest<'_>) {
     member(line, "f", Some(asked.f));
     member(line, "key", asked.key);
 }

@@ -72,12 +72,12 @@ pub struct Stale {
     /// How long stale reads were behind, maximum, ms.
     pub behind_max_ms: Option<f64>,
     /// The same by the time since the last acknowledged write to the key.
-    pub by_age: Vec<Age>,
+    pub by_age: Vec<AgeBucket>,
 }
 
 /// Reads by the time since the last acknowledged write to the key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Age {
+pub struct AgeBucket {
     /// Lower bound (inclusive), ms.
     pub from_ms: u64,
     /// Upper bound (exclusive), ms; `null`: none.
@@ -166,7 +166,7 @@ impl CellFiguresBuilder {
             known.stale += stale;
             match known.by_age.iter_mut().find(|age| age.from_ms == from_ms) {
                 Some(age) => (age.reads, age.stale) = (age.reads + reads, age.stale + stale),
-                None => known.by_age.push(Age { from_ms, until_ms, reads, stale }),
+                None => known.by_age.push(AgeBucket { from_ms, until_ms, reads, stale }),
             }
         }
         if known.stale == before {

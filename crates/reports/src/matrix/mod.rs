@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-pub use figures::{Age, CellFigures, CellFiguresBuilder, Latency, Stale, Writes};
+pub use figures::{AgeBucket, CellFigures, CellFiguresBuilder, Latency, Stale, Writes};
 
 use super::repeat::{RepeatCheck, RepeatRun, RepeatSummary, rank};
 use super::results::{SCHEMA, json_text, write_json};

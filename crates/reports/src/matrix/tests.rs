@@ -178,7 +178,7 @@ fn figures_of_the_runs_of_one_cell_are_combined() {
     assert_eq!(figures.violations["quorum"], 3);
     let eventual = figures.staleness.iter().find(|stale| stale.f == "eventual-read").unwrap();
     assert_eq!((eventual.reads, eventual.stale, eventual.versions_behind_max), (3000, 600, 4));
-    assert_eq!(eventual.by_age[0], Age { from_ms: 0, until_ms: Some(1), reads: 1500, stale: 600 });
+    assert_eq!(eventual.by_age[0], AgeBucket { from_ms: 0, until_ms: Some(1), reads: 1500, stale: 600 });
     assert_eq!(
         figures.writes[0],
         Writes { nodes_out: 0, ok: 3000, fail: 0, info: 0 },

@@ -12,7 +12,7 @@ const LINE_EVERY: Duration = Duration::from_secs(5);
 
 /// What is shown about the run.
 #[derive(Debug)]
-pub(super) struct State {
+pub(super) struct RunStatus {
     main: Duration,
     phase: Phase,
     phase_began: Duration,
@@ -27,9 +27,9 @@ pub(super) struct State {
     pub(super) lasting: bool,
 }
 
-impl State {
+impl RunStatus {
     pub(super) fn new(main: Duration) -> Self {
-        State {
+        RunStatus {
             main,
             phase: Phase::Setup,
             phase_began: Duration::ZERO,
@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn a_run_is_shown_in_lines() {
-        let mut state = State::new(s(12.0));
+        let mut state = RunStatus::new(s(12.0));
         let mut lines = Vec::new();
         let kill = RunEvent::FaultBegan { id: 0, label: "kill B".into(), target: vec!["B".into()] };
         let cut = RunEvent::FaultBegan { id: 1, label: "partition A | B C".into(), target: vec![] };
@@ -237,7 +237,7 @@ mod tests {
 
     #[test]
     fn the_bar_shows_the_progress_of_the_main_phase() {
-        let mut state = State::new(s(10.0));
+        let mut state = RunStatus::new(s(10.0));
         assert_eq!(state.position_ms(s(3.0)), 0);
         state.event(s(3.0), [0; 3], &RunEvent::Phase(Phase::Main));
         assert_eq!(state.position_ms(s(7.0)), 4000);

@@ -21,7 +21,7 @@ use super::answer;
 use super::http::RequestError;
 use super::line::MAX_LINE_BYTES;
 use super::protocol::Protocol;
-use super::sampler::{Beginnings, LineSampler};
+use super::sampler::{DeliveryPrefixes, LineSampler};
 use histories::history::Value;
 use histories::history::recorder::{Deliverer, Recorder};
 
@@ -58,7 +58,7 @@ struct Output {
     /// Hashes of the delivered messages.
     delivered: HashSet<u64>,
     sampler: LineSampler,
-    beginnings: Beginnings,
+    beginnings: DeliveryPrefixes,
 }
 
 #[derive(Debug, Default)]

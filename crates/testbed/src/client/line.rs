@@ -17,7 +17,7 @@ const READ_BYTES: usize = 16 * 1024;
 pub(super) const MAX_LINE_BYTES: usize = 1 << 20;
 
 /// Where an answer ends.
-pub(super) enum End<F> {
+pub(super) enum AnswerEnd<F> {
     /// With the first line for which this is true.
     Line(F),
     /// Where this is true for the text so far, which has no line end.
@@ -70,7 +70,7 @@ impl Line {
     pub async fn exchange(
         &mut self,
         (request, mutates): (&[u8], bool),
-        end: End<impl Fn(&str) -> bool>,
+        end: AnswerEnd<impl Fn(&str) -> bool>,
         timeout: Duration,
         limit_bytes: usize,
     ) -> Result<String, RequestError> {
@@ -99,7 +99,7 @@ impl Line {
     async fn attempt<F: Fn(&str) -> bool>(
         &mut self,
         (request, mutates): (&[u8], bool),
-        end: &End<F>,
+        end: &AnswerEnd<F>,
         limit_bytes: usize,
     ) -> Result<String, RequestError> {
         // Unexpected lines belong to no request, so the connection cannot be reused.
@@ -119,15 +119,15 @@ impl Line {
     async fn ask<F: Fn(&str) -> bool>(
         &mut self,
         request: &[u8],
-        end: &End<F>,
+        end: &AnswerEnd<F>,
         limit_bytes: usize,
     ) -> Result<String, RequestError> {
         (self.sent, self.heard, self.outstanding) = (false, false, true);
         self.send(request).await?;
         match end {
-            End::Line(is_last) => self.lines(is_last, limit_bytes).await,
-            End::Text(is_whole) => self.text(Some(is_whole), limit_bytes).await,
-            End::Close => self.text(None::<&F>, limit_bytes).await,
+            AnswerEnd::Line(is_last) => self.lines(is_last, limit_bytes).await,
+            AnswerEnd::Text(is_whole) => self.text(Some(is_whole), limit_bytes).await,
+            AnswerEnd::Close => self.text(None::<&F>, limit_bytes).await,
         }
     }
 
@@ -299,7 +299,7 @@ mod tests {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let mut line = Line::new(listener.local_addr().unwrap().into(), true);
             let mut first = {
-                let asked = line.exchange((b"one\n", false), End::Line(|_: &str| true), SOON, 100);
+                let asked = line.exchange((b"one\n", false), AnswerEnd::Line(|_: &str| true), SOON, 100);
                 let mut asked = std::pin::pin!(asked);
                 let heard = async {
                     let mut stream = listener.accept().await.unwrap().0;
@@ -322,14 +322,16 @@ mod tests {
                     }
                 }
             };
-            let (answer, ()) =
-                tokio::join!(line.exchange((b"two\n", false), End::Line(|_: &str| true), SOON, 100), node);
+            let (answer, ()) = tokio::join!(
+                line.exchange((b"two\n", false), AnswerEnd::Line(|_: &str| true), SOON, 100),
+                node
+            );
             assert_eq!(answer, Ok("2".into()));
         });
     }
 
     /// The answer to a node that sends a part, and the rest only when nothing more can come from the client.
-    fn answer_in_parts(end: End<fn(&str) -> bool>) -> Result<String, RequestError> {
+    fn answer_in_parts(end: AnswerEnd<fn(&str) -> bool>) -> Result<String, RequestError> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -347,6 +349,6 @@ mod tests {
 
     #[test]
     fn an_answer_without_a_line_end_ends_with_its_connection() {
-        assert_eq!(answer_in_parts(End::Close), Ok("value=100005".into()));
+        assert_eq!(answer_in_parts(AnswerEnd::Close), Ok("value=100005".into()));
     }
 }

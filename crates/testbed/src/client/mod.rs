@@ -40,7 +40,7 @@ pub use protocol::{Protocol, Transport};
 
 use histories::history::{Entry, Outcome, Value};
 use http::{Http, Reply, RequestError};
-use line::{End, Line};
+use line::{AnswerEnd, Line};
 use sampler::LineSampler;
 
 /// The longest body of an answer about one key, in bytes.
@@ -70,16 +70,16 @@ impl<'a> Request<'a> {
 
 /// How a client reaches its node.
 #[derive(Clone, Debug)]
-pub enum Way {
+pub enum NodeRoute {
     /// Over TCP.
     Net(Address),
     /// Over its standard input and output.
     Console(Arc<Console>),
 }
 
-impl From<SocketAddr> for Way {
+impl From<SocketAddr> for NodeRoute {
     fn from(address: SocketAddr) -> Self {
-        Way::Net(address.into())
+        NodeRoute::Net(address.into())
     }
 }
 
@@ -101,7 +101,7 @@ pub struct Exchange {
 pub struct Client {
     protocol: Arc<Protocol>,
     timeout: Duration,
-    link: Link,
+    link: Connection,
     /// Buffer for the line to send.
     request: Vec<u8>,
     /// Messages delivered before the subscription was confirmed: topic and message.
@@ -114,7 +114,7 @@ pub struct Client {
 
 /// A line received by a subscriber.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Heard {
+pub enum SubscriberLine {
     /// The topic, if the line has one, and the message.
     Message(Option<String>, Entry),
     /// The beginning of a line that is not a message; only a sample of these is returned.
@@ -122,7 +122,7 @@ pub enum Heard {
 }
 
 #[derive(Debug)]
-enum Link {
+enum Connection {
     Http(Box<Http>),
     Line(Box<Line>),
     Console(Arc<Console>),
@@ -131,15 +131,15 @@ enum Link {
 impl Client {
     /// A client that is not connected yet. `timeout` is for each operation as a whole: connecting, sending and
     /// receiving.
-    pub fn new(protocol: Arc<Protocol>, way: impl Into<Way>, timeout: Duration) -> Self {
+    pub fn new(protocol: Arc<Protocol>, way: impl Into<NodeRoute>, timeout: Duration) -> Self {
         let link = match (way.into(), protocol.transport) {
-            (Way::Console(console), _) => Link::Console(console),
-            (Way::Net(address), Transport::Http) => {
-                Link::Http(Box::new(Http::new(address, protocol.keep_alive)))
+            (NodeRoute::Console(console), _) => Connection::Console(console),
+            (NodeRoute::Net(address), Transport::Http) => {
+                Connection::Http(Box::new(Http::new(address, protocol.keep_alive)))
             }
             // `Stdio` without a console can only use the address.
-            (Way::Net(address), Transport::Line | Transport::Stdio) => {
-                Link::Line(Box::new(Line::new(address, protocol.keep_alive)))
+            (NodeRoute::Net(address), Transport::Line | Transport::Stdio) => {
+                Connection::Line(Box::new(Line::new(address, protocol.keep_alive)))
             }
         };
         Self {
@@ -182,7 +182,7 @@ impl Client {
             _ => MAX_ANSWER_BYTES,
         };
         let answered = match &mut self.link {
-            Link::Http(http) => {
+            Connection::Http(http) => {
                 http.prepare(operation, request);
                 if let Some(exchange) = &mut self.exchange {
                     exchange.asked = http.prepared();
@@ -203,7 +203,7 @@ impl Client {
                     answer
                 })
             }
-            Link::Line(_) | Link::Console(_) => {
+            Connection::Line(_) | Connection::Console(_) => {
                 self.send_line(operation, request, timeout, limit_bytes).await
             }
         };
@@ -237,19 +237,19 @@ impl Client {
         self.request.extend_from_slice(self.protocol.request_end.as_bytes());
         let (purpose, kind) = (operation.purpose, self.protocol.value_kind);
         match &mut self.link {
-            Link::Console(console) => {
+            Connection::Console(console) => {
                 console.send(&self.request, timeout).await?;
                 Ok(Answer::ok(request.value.clone(), None))
             }
-            Link::Line(line) => {
+            Connection::Line(line) => {
                 let ends = |line: &str| format.end.as_ref().is_none_or(|end| end.is_match(line));
                 let subscribes = purpose == Purpose::Subscribe;
                 let last =
                     |line: &str| ends(line) && !(subscribes && self.protocol.delivered(line).is_some());
                 let end = match (self.protocol.line_end, &format.end) {
-                    (true, _) => End::Line(last),
-                    (false, Some(_)) => End::Text(last),
-                    (false, None) => End::Close,
+                    (true, _) => AnswerEnd::Line(last),
+                    (false, Some(_)) => AnswerEnd::Text(last),
+                    (false, None) => AnswerEnd::Close,
                 };
                 let asked = (self.request.as_slice(), purpose.mutates());
                 let mut body = line.exchange(asked, end, timeout, limit_bytes).await?;
@@ -279,30 +279,30 @@ impl Client {
                 });
                 Ok(Answer { error, ..judged })
             }
-            Link::Http(_) => Err(RequestError::NotSent("lines cannot be sent over HTTP".into())),
+            Connection::Http(_) => Err(RequestError::NotSent("lines cannot be sent over HTTP".into())),
         }
     }
 
     /// Waits without a timeout for the next line of a subscription; `None`: the connection has ended.
-    pub async fn heard(&mut self) -> Option<Heard> {
+    pub async fn heard(&mut self) -> Option<SubscriberLine> {
         if let Some((named, entry)) = self.early.pop_front() {
-            return Some(Heard::Message(named, entry));
+            return Some(SubscriberLine::Message(named, entry));
         }
-        let Link::Line(line) = &mut self.link else { return None };
+        let Connection::Line(line) = &mut self.link else { return None };
         loop {
             let text = line.next(line::MAX_LINE_BYTES).await.ok()??;
             if let Some((named, entry)) = self.protocol.delivered(&text) {
-                return Some(Heard::Message(named, entry));
+                return Some(SubscriberLine::Message(named, entry));
             }
             if let Some(sample) = self.sampler.sample(&text) {
-                return Some(Heard::Other(sample));
+                return Some(SubscriberLine::Other(sample));
             }
         }
     }
 
     /// Whether another line has been received already, so that [`Client::heard`] returns at once.
     pub fn has_more(&self) -> bool {
-        !self.early.is_empty() || matches!(&self.link, Link::Line(line) if line.has_line())
+        !self.early.is_empty() || matches!(&self.link, Connection::Line(line) if line.has_line())
     }
 
     /// Checks whether the node is ready: it gives any HTTP answer or line, or has printed the protocol's `ready`
@@ -311,7 +311,7 @@ impl Client {
     /// # Errors
     /// What happened instead, as a sentence.
     pub async fn ready(&mut self) -> Result<(), String> {
-        if let Link::Console(console) = &self.link {
+        if let Connection::Console(console) = &self.link {
             return match console.is_ready() {
                 true => Ok(()),
                 false => Err(format!(
@@ -324,7 +324,7 @@ impl Client {
         let Some(operation) = protocol.operation("ready") else { return Ok(()) };
         let request = Request::new("ready", "ready", &Value::Nil);
         let answered = match &mut self.link {
-            Link::Http(http) => {
+            Connection::Http(http) => {
                 http.prepare(operation, &request);
                 http.exchange(self.timeout, MAX_SNAPSHOT_BYTES).await.map(|_| ())
             }
@@ -342,9 +342,9 @@ impl Client {
     pub fn disconnect(&mut self) {
         self.early.clear();
         match &mut self.link {
-            Link::Http(http) => http.disconnect(),
-            Link::Line(line) => line.disconnect(),
-            Link::Console(_) => {}
+            Connection::Http(http) => http.disconnect(),
+            Connection::Line(line) => line.disconnect(),
+            Connection::Console(_) => {}
         }
     }
 
@@ -404,7 +404,7 @@ mod tests {
             let answer = client.perform(&Request::new("subscribe", "t", &Value::Nil)).await;
             assert_eq!(answer.outcome, Outcome::Ok, "{answer:?}");
             let mut offsets = Vec::new();
-            while let Some(Heard::Message(_, entry)) = client.heard().await {
+            while let Some(SubscriberLine::Message(_, entry)) = client.heard().await {
                 offsets.push(entry.offset);
             }
             offsets

@@ -33,7 +33,7 @@ impl LineSampler {
 
 /// The texts before the message in lines that were recognised as deliveries.
 #[derive(Debug, Default)]
-pub(super) struct Beginnings {
+pub(super) struct DeliveryPrefixes {
     /// Few, as they differ only in the names of senders.
     forms: Vec<u64>,
     /// Number of deliveries from which they were learned.
@@ -42,7 +42,7 @@ pub(super) struct Beginnings {
     sampled: usize,
 }
 
-impl Beginnings {
+impl DeliveryPrefixes {
     /// The line was recognised as the delivery of `message`.
     pub fn add(&mut self, line: &str, message: &Value) {
         if self.learned == LEARNED_FROM {

@@ -13,13 +13,13 @@ use super::log::{Lines, Log, Mark};
 /// Drains the output of one life of a node. Dropping it stops the draining immediately.
 #[derive(Debug)]
 pub(crate) struct Drain {
-    done: Arc<Done>,
+    done: Arc<DrainedFlag>,
     /// Closing it stops the thread even if a process still holds the node's end of a pipe.
     _stop: PipeWriter,
 }
 
 #[derive(Debug, Default)]
-struct Done {
+struct DrainedFlag {
     flag: Mutex<bool>,
     changed: Condvar,
 }
@@ -35,7 +35,7 @@ impl Drain {
         heard: Option<(Arc<dyn Console>, u64)>,
     ) -> std::io::Result<Self> {
         let (stopped, stop) = std::io::pipe()?;
-        let done = Arc::new(Done::default());
+        let done = Arc::new(DrainedFlag::default());
         let thread_done = Arc::clone(&done);
         std::thread::Builder::new().name(format!("log {node}")).spawn(move || {
             let hear = |bytes: &[u8]| {

@@ -19,7 +19,7 @@ use super::cpu_waits::CpuWaits;
 use super::drain::Drain;
 use super::error::ClusterError;
 use super::files;
-use super::life::{Life, Node, Shared, Stage};
+use super::life::{ClusterState, Life, NodeProcess, Stage};
 use super::log::Log;
 use super::process::{self, NODE_VARIABLE, Pid, RUN_VARIABLE};
 use super::sleepers;
@@ -42,7 +42,7 @@ const STATE_POLL: Duration = Duration::from_millis(1);
 /// The processes of a run. Can be used from any thread; dropping it kills them all.
 #[derive(Debug)]
 pub struct Cluster {
-    shared: Arc<Shared>,
+    shared: Arc<ClusterState>,
     warden: Mutex<Option<Child>>,
     watcher: Mutex<Option<JoinHandle<()>>>,
 }
@@ -62,7 +62,7 @@ impl Cluster {
         let (child, stream) = start_warden(&launch).map_err(ClusterError::Warden)?;
         let mut starting = Starting(Some(child));
         let mark = unique_mark(&launch.run_id);
-        let shared = Shared {
+        let shared = ClusterState {
             mark: mark.clone(),
             warden: starting.pid(),
             requests: Mutex::new(stream.try_clone().map_err(ClusterError::Warden)?),
@@ -147,7 +147,7 @@ impl Cluster {
         outcome
     }
 
-    fn request_start(&self, node: &Node, life: u64) -> Result<(), ClusterError> {
+    fn request_start(&self, node: &NodeProcess, life: u64) -> Result<(), ClusterError> {
         let spec = &node.spec;
         let failed = |error| ClusterError::Io { node: spec.id.clone(), error };
         let reads_lines = spec.console.as_ref().is_some_and(|console| console.reads_lines());
@@ -219,7 +219,11 @@ impl Cluster {
         sent.into_iter().map(|sent| sent.map(|(_, evidence)| evidence)).collect()
     }
 
-    fn signal_group(&self, node: &str, signal: Signal) -> Result<(&Node, SignalEvidence), ClusterError> {
+    fn signal_group(
+        &self,
+        node: &str,
+        signal: Signal,
+    ) -> Result<(&NodeProcess, SignalEvidence), ClusterError> {
         self.shared.check_open()?;
         let known = self.shared.node(node)?;
         let mut life = known.lock();
@@ -501,7 +505,7 @@ fn prepare(
     specs: Vec<NodeSpec>,
     epoch: Instant,
     events: &Sender<NodeEvent>,
-) -> Result<BTreeMap<String, Node>, ClusterError> {
+) -> Result<BTreeMap<String, NodeProcess>, ClusterError> {
     let mut nodes = BTreeMap::new();
     for spec in specs {
         let id = spec.id.clone();
@@ -512,7 +516,7 @@ fn prepare(
         std::fs::create_dir_all(&spec.cwd).map_err(failed(&spec.cwd))?;
         let log = Log::create(&spec.log_path, spec.log_limit_bytes, epoch).map_err(failed(&spec.log_path))?;
         let log = log.with_listener(id.clone(), events.clone());
-        if nodes.insert(id.clone(), Node::new(spec, log)).is_some() {
+        if nodes.insert(id.clone(), NodeProcess::new(spec, log)).is_some() {
             return Err(ClusterError::DuplicateNode(id));
         }
     }
@@ -520,7 +524,7 @@ fn prepare(
 }
 
 /// Completes the log of a node that ran until the end of the run.
-fn finish(node: &Node) {
+fn finish(node: &NodeProcess) {
     let drain = node.lock().drain.take();
     if let Some(drain) = drain {
         drain.wait(Duration::from_millis(300));

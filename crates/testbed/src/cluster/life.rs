@@ -16,12 +16,12 @@ use super::{ExitStatus, NodeEvent, NodeSpec};
 
 /// State shared by the cluster's handle and its watch threads.
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct ClusterState {
     /// The value of `HARNESS_RUN` in the environment of the run's processes.
     pub(crate) mark: String,
     pub(crate) warden: Pid,
     pub(crate) requests: Mutex<UnixStream>,
-    pub(crate) nodes: BTreeMap<String, Node>,
+    pub(crate) nodes: BTreeMap<String, NodeProcess>,
     pub(crate) events: Sender<NodeEvent>,
     /// Set on shutdown: ends of nodes are no longer reported.
     pub(crate) closing: AtomicBool,
@@ -30,7 +30,7 @@ pub(crate) struct Shared {
 }
 
 #[derive(Debug)]
-pub(crate) struct Node {
+pub(crate) struct NodeProcess {
     pub(crate) spec: NodeSpec,
     pub(crate) log: Arc<Log>,
     life: Mutex<Life>,
@@ -67,7 +67,7 @@ pub(crate) enum Stage {
     Ended(ExitStatus),
 }
 
-impl Node {
+impl NodeProcess {
     pub(crate) fn new(spec: NodeSpec, log: Log) -> Self {
         Self { spec, log: Arc::new(log), life: Mutex::default(), changed: Condvar::new() }
     }
@@ -97,8 +97,8 @@ impl Node {
     }
 }
 
-impl Shared {
-    pub(crate) fn node(&self, id: &str) -> Result<&Node, ClusterError> {
+impl ClusterState {
+    pub(crate) fn node(&self, id: &str) -> Result<&NodeProcess, ClusterError> {
         self.nodes.get(id).ok_or_else(|| ClusterError::UnknownNode {
             node: id.to_owned(),
             known: self.nodes.keys().cloned().collect(),
@@ -122,7 +122,7 @@ impl Shared {
     }
 
     /// The node's living processes according to the current process table.
-    pub(crate) fn processes(&self, node: &Node, leader: Pid) -> Vec<Process> {
+    pub(crate) fn processes(&self, node: &NodeProcess, leader: Pid) -> Vec<Process> {
         let table = process::table();
         let mut found = process::of_node(&table, self.warden, leader, &self.mark, &node.spec.id);
         found.retain(Process::is_alive);

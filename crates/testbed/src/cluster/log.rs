@@ -76,11 +76,11 @@ pub(crate) struct Log {
     epoch: Instant,
     /// The node's id, and the receiver of errors found in its output.
     listener: Option<(String, Sender<NodeEvent>)>,
-    inner: Mutex<Inner>,
+    inner: Mutex<LogState>,
 }
 
 #[derive(Debug)]
-struct Inner {
+struct LogState {
     file: File,
     /// Remaining bytes of node output that may be written.
     room_bytes: u64,
@@ -102,7 +102,7 @@ impl Log {
             std::fs::create_dir_all(directory)?;
         }
         let file = File::create(path)?;
-        let inner = Inner {
+        let inner = LogState {
             file,
             room_bytes: limit_bytes,
             limit_bytes,
@@ -120,7 +120,7 @@ impl Log {
         Self { listener: Some((node, events)), ..self }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    fn lock(&self) -> MutexGuard<'_, LogState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -170,7 +170,7 @@ impl Log {
     }
 }
 
-impl Inner {
+impl LogState {
     fn format(&mut self, at_s: f64, mark: Mark, continued: bool, text: &str) {
         let name = match (mark, continued) {
             (Mark::Out, false) => "out ",

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 
-use super::life::{Node, Shared, Stage};
+use super::life::{ClusterState, NodeProcess, Stage};
 use super::process::{self, Pid};
 
 /// Time limit for listing a node's descendants before a signal.
@@ -38,7 +38,7 @@ pub fn list_descendants(leader: Pid) -> Vec<Pid> {
 
 /// A signal for a node's processes outside its group.
 pub(crate) struct StraySignal<'a> {
-    pub(crate) node: &'a Node,
+    pub(crate) node: &'a NodeProcess,
     pub(crate) leader: Pid,
     pub(crate) signal: Signal,
     /// The leader's descendants before the signal.
@@ -49,7 +49,7 @@ pub(crate) struct StraySignal<'a> {
 
 /// Sends each signal to all processes of its node outside the group. Reads the process table once for all
 /// nodes, as that can take tens of milliseconds on a busy machine.
-pub(crate) fn signal_all(shared: &Shared, aims: &mut [StraySignal<'_>]) {
+pub(crate) fn signal_all(shared: &ClusterState, aims: &mut [StraySignal<'_>]) {
     for _ in 0..ROUNDS {
         let table = process::table();
         // Still a descendant of the warden, so the pid has not been reused.
@@ -76,7 +76,7 @@ pub(crate) fn signal_all(shared: &Shared, aims: &mut [StraySignal<'_>]) {
 
 /// Continues processes of these nodes that stop themselves after a SIGCONT: `script`, `sudo` and shells do when they
 /// learn that their child was stopped.
-pub(crate) fn keep_running(shared: &Arc<Shared>, nodes: Vec<String>) {
+pub(crate) fn keep_running(shared: &Arc<ClusterState>, nodes: Vec<String>) {
     if nodes.is_empty() {
         return;
     }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 
-use super::life::{Shared, Stage};
+use super::life::{ClusterState, Stage};
 use super::process::{self, Pid};
 use super::wire::{Inbox, Report, Request};
 use super::{EXIT_LOG_LINES, ExitStatus, NodeEvent, stray};
@@ -21,7 +21,7 @@ const DRAIN_LIMIT: Duration = Duration::from_millis(500);
 const LOSS_LIMIT: Duration = Duration::from_secs(2);
 
 /// Processes the warden's reports until it disconnects.
-pub(crate) fn watch(shared: &Arc<Shared>, stream: &UnixStream, mut inbox: Inbox) {
+pub(crate) fn watch(shared: &Arc<ClusterState>, stream: &UnixStream, mut inbox: Inbox) {
     while let Ok(Some(report)) = inbox.receive(stream) {
         handle_report(shared, report);
     }
@@ -30,7 +30,7 @@ pub(crate) fn watch(shared: &Arc<Shared>, stream: &UnixStream, mut inbox: Inbox)
     }
 }
 
-fn handle_report(shared: &Arc<Shared>, report: Report) {
+fn handle_report(shared: &Arc<ClusterState>, report: Report) {
     match report {
         Report::Ready => {}
         Report::Started { node, pid, guard } => {
@@ -77,7 +77,7 @@ fn handle_report(shared: &Arc<Shared>, report: Report) {
 }
 
 /// Completes the end of a node: kills its remaining processes, completes its log, releases the pid and reports the end.
-fn finish_exit(shared: &Shared, id: &str, pid: Pid, status: ExitStatus, at: Instant) {
+fn finish_exit(shared: &ClusterState, id: &str, pid: Pid, status: ExitStatus, at: Instant) {
     let Some(node) = shared.nodes.get(id) else { return };
     let asked = node.lock().asked;
     let left_behind = if asked { 0 } else { shared.processes(node, pid).len() };
@@ -117,7 +117,7 @@ fn finish_exit(shared: &Shared, id: &str, pid: Pid, status: ExitStatus, at: Inst
 }
 
 /// Cleans up after the warden was killed. The kernel has killed its direct children; the rest is killed here.
-fn warden_lost(shared: &Shared) {
+fn warden_lost(shared: &ClusterState) {
     let at = Instant::now();
     shared.lost.store(true, Ordering::Release);
     let mut killed = false;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Demand, HowDown, Toll};
+use super::{Demand, HowDown, Impairment};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeDesire {
@@ -18,12 +18,12 @@ pub struct Desired {
     /// By node id.
     pub nodes: BTreeMap<String, NodeDesire>,
     /// By (from, to).
-    pub links: BTreeMap<(String, String), Vec<Toll>>,
+    pub links: BTreeMap<(String, String), Vec<Impairment>>,
 }
 
 /// Folds the demands in force. The flag tells for a [`Demand::Slow`] whether its duty cycle is in the stopped phase.
 ///
-/// The result does not depend on the order of the demands, except for the order of tolls, which compose commutatively.
+/// The result does not depend on the order of the demands, except for the order of impairments, which compose commutatively.
 pub fn fold<'a>(demands: impl IntoIterator<Item = (&'a Demand, bool)>) -> Desired {
     let mut desired = Desired::default();
     for (demand, asleep) in demands {
@@ -37,8 +37,8 @@ pub fn fold<'a>(demands: impl IntoIterator<Item = (&'a Demand, bool)>) -> Desire
             }
             Demand::Paused { node } => desired.nodes.entry(node.clone()).or_default().paused = true,
             Demand::Slow { node, .. } => desired.nodes.entry(node.clone()).or_default().paused |= asleep,
-            Demand::Link { from, to, toll } => {
-                desired.links.entry((from.clone(), to.clone())).or_default().push(*toll);
+            Demand::Link { from, to, impairment } => {
+                desired.links.entry((from.clone(), to.clone())).or_default().push(*impairment);
             }
         }
     }
@@ -75,10 +75,13 @@ mod tests {
     }
 
     #[test]
-    fn tolls_on_the_same_link_are_combined() {
-        let toll = |toll| Demand::Link { from: "A".into(), to: "C".into(), toll };
-        let (cut, slow) = (toll(Toll::Cut), toll(Toll::Throttle { rate: 10 }));
+    fn impairments_on_the_same_link_are_combined() {
+        let impairment = |impairment| Demand::Link { from: "A".into(), to: "C".into(), impairment };
+        let (cut, slow) = (impairment(Impairment::Cut), impairment(Impairment::Throttle { rate: 10 }));
         let both = fold([(&cut, false), (&slow, false)]);
-        assert_eq!(both.links[&("A".into(), "C".into())], [Toll::Cut, Toll::Throttle { rate: 10 }]);
+        assert_eq!(
+            both.links[&("A".into(), "C".into())],
+            [Impairment::Cut, Impairment::Throttle { rate: 10 }]
+        );
     }
 }

@@ -3,7 +3,7 @@
 use super::kinds::{Draw, Effect, Fault};
 use super::roles::Role;
 use super::target::Target;
-use super::{Demand, Toll};
+use super::{Demand, Impairment};
 use crate::document::{Field, Key, Section, Val, key};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,16 +104,16 @@ impl Links {
         (label, pairs)
     }
 
-    /// Applies the same toll to each drawn link. The label is `verb`, the links and `rest`.
-    pub fn effect(&self, draw: &mut Draw<'_>, verb: &str, rest: &str, toll: Toll) -> Effect {
+    /// Applies the same impairment to each drawn link. The label is `verb`, the links and `rest`.
+    pub fn effect(&self, draw: &mut Draw<'_>, verb: &str, rest: &str, impairment: Impairment) -> Effect {
         let (links, pairs) = self.draw(draw);
         let label = format!("{verb} {links}{rest}");
-        let demands = pairs.into_iter().map(|(from, to)| Demand::Link { from, to, toll }).collect();
+        let demands = pairs.into_iter().map(|(from, to)| Demand::Link { from, to, impairment }).collect();
         Effect { target: Vec::new(), label, demands }
     }
 }
 
-/// A fault that puts the same toll on each of some links.
+/// A fault that puts the same impairment on each of some links.
 #[derive(Debug)]
 pub struct LinkFault {
     pub links: Links,
@@ -122,12 +122,12 @@ pub struct LinkFault {
     /// The label after them: " by 2s".
     pub rest: String,
     /// What it costs to pass them.
-    pub toll: Toll,
+    pub impairment: Impairment,
 }
 
 impl Fault for LinkFault {
     fn expand(&self, draw: &mut Draw<'_>) -> Effect {
-        self.links.effect(draw, &self.verb, &self.rest, self.toll)
+        self.links.effect(draw, &self.verb, &self.rest, self.impairment)
     }
 }
 

@@ -63,7 +63,7 @@ pub enum Demand {
         /// Receiving node.
         to: String,
         /// The impairment.
-        toll: Toll,
+        impairment: Impairment,
     },
 }
 
@@ -75,10 +75,10 @@ pub enum HowDown {
     Stop,
 }
 
-/// One impairment of a directed link. Tolls of overlapping faults compose: delays and jitters add up, the
+/// One impairment of a directed link. Impairments of overlapping faults compose: delays and jitters add up, the
 /// lowest rate wins, any cut cuts, and shares apply independently. Shares are of datagrams, from 0 to 1.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Toll {
+pub enum Impairment {
     /// Bytes are silently held, datagrams are lost.
     Cut,
     /// Open connections are reset when it begins, new ones while it is in force.

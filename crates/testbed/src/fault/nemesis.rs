@@ -18,7 +18,7 @@ use resolving::WaitingFault;
 use super::fold::{Desired, NodeDesire, fold};
 use super::roles::RESOLVE_WITHIN;
 use super::world::{Exit, Message, NodeSignal, World};
-use super::{Demand, HowDown, ScheduledFault, Toll};
+use super::{Demand, HowDown, Impairment, ScheduledFault};
 
 mod evidence;
 mod resolving;
@@ -52,7 +52,7 @@ enum Task {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Node {
+struct NodeUnderFault {
     name: String,
     alive: bool,
     /// Being started: neither alive nor down.
@@ -67,7 +67,7 @@ struct Node {
     pid: u32,
 }
 
-impl Node {
+impl NodeUnderFault {
     /// The signal that brings it to its desired state, if any.
     fn order(&self, desire: NodeDesire) -> Option<NodeSignal> {
         match (desire.down, self.ending) {
@@ -97,9 +97,9 @@ pub struct Nemesis<W> {
     world: W,
     schedule: Vec<ScheduledFault>,
     tasks: BinaryHeap<Reverse<(Duration, Task)>>,
-    nodes: Vec<Node>,
+    nodes: Vec<NodeUnderFault>,
     in_force: BTreeMap<usize, ActiveFault>,
-    links_set: BTreeMap<(String, String), Vec<Toll>>,
+    links_set: BTreeMap<(String, String), Vec<Impairment>>,
     /// Faults that are due but still wait for a target or a write.
     waiting: BTreeMap<usize, WaitingFault>,
     ineffective: Vec<Ineffective>,
@@ -113,11 +113,11 @@ impl<W: World> Nemesis<W> {
     /// Creates a nemesis for `nodes` (id and pid), all of which must be up. Times of the schedule are
     /// relative to the `epoch` passed to [`Nemesis::run`].
     pub fn new(world: W, schedule: Vec<ScheduledFault>, nodes: &[(String, u32)]) -> Self {
-        let up = |(name, pid): &(String, u32)| Node {
+        let up = |(name, pid): &(String, u32)| NodeUnderFault {
             name: name.clone(),
             alive: true,
             pid: *pid,
-            ..Node::default()
+            ..NodeUnderFault::default()
         };
         let mut nemesis = Self {
             world,
@@ -247,7 +247,7 @@ impl<W: World> Nemesis<W> {
         let Some(state) = self.in_force.get_mut(&fault) else { return };
         let overdue = now.saturating_sub(*state.due.get_or_insert(now));
         let Some(state) = self.in_force.get(&fault) else { return };
-        let ending = |node: &Node| node.ending.is_some();
+        let ending = |node: &NodeUnderFault| node.ending.is_some();
         let waiting = |demand: &Demand| match demand {
             Demand::Down { node, .. } => {
                 !state.evidence.exits.contains_key(node)
@@ -316,7 +316,7 @@ impl<W: World> Nemesis<W> {
     }
 
     fn escalate(&mut self, node: usize, pid: u32) {
-        let Node { name, ending, pid: current, .. } = &self.nodes[node];
+        let NodeUnderFault { name, ending, pid: current, .. } = &self.nodes[node];
         if *current == pid && *ending == Some(HowDown::Stop) {
             self.world.signal(&[(name, NodeSignal::End(HowDown::Kill))]);
             self.nodes[node].ending = Some(HowDown::Kill);
@@ -324,7 +324,7 @@ impl<W: World> Nemesis<W> {
     }
 
     fn look_again(&mut self, node: usize, tries: u32, now: Duration) {
-        let Node { name, paused, alive, .. } = &self.nodes[node];
+        let NodeUnderFault { name, paused, alive, .. } = &self.nodes[node];
         if !*paused || !*alive {
             return;
         }
@@ -410,7 +410,7 @@ impl<W: World> Nemesis<W> {
             fold(demands)
         };
         self.settle_links(&desired);
-        let desire = |node: &Node| desired.nodes.get(&node.name).copied().unwrap_or_default();
+        let desire = |node: &NodeUnderFault| desired.nodes.get(&node.name).copied().unwrap_or_default();
         let orders: Vec<_> = (0..self.nodes.len())
             .filter_map(|at| Some((at, self.nodes[at].order(desire(&self.nodes[at]))?)))
             .collect();
@@ -434,10 +434,10 @@ impl<W: World> Nemesis<W> {
         for (link, _) in self.links_set.iter().filter(|(link, _)| !desired.links.contains_key(*link)) {
             self.world.link(&link.0, &link.1, &[]);
         }
-        for (link, tolls) in
-            desired.links.iter().filter(|(link, tolls)| self.links_set.get(*link) != Some(*tolls))
+        for (link, impairments) in
+            desired.links.iter().filter(|(link, impairments)| self.links_set.get(*link) != Some(*impairments))
         {
-            self.world.link(&link.0, &link.1, tolls);
+            self.world.link(&link.0, &link.1, impairments);
         }
         self.links_set = desired.links.clone();
     }
@@ -464,7 +464,7 @@ impl<W: World> Nemesis<W> {
         }
     }
 
-    fn node(&self, name: &str) -> Option<&Node> {
+    fn node(&self, name: &str) -> Option<&NodeUnderFault> {
         self.nodes.iter().find(|node| node.name == name)
     }
 
@@ -479,7 +479,7 @@ impl<W: World> Nemesis<W> {
         for demand in &self.schedule[fault].demands {
             let failed = match demand {
                 Demand::Down { node, .. } => {
-                    let going = |node: &Node| !node.alive || node.ending.is_some();
+                    let going = |node: &NodeUnderFault| !node.alive || node.ending.is_some();
                     let down = evidence.exits.contains_key(node) || self.node(node).is_some_and(going);
                     (!down).then(|| format!("{node}'s process was signalled and did not end"))
                 }
@@ -488,12 +488,12 @@ impl<W: World> Nemesis<W> {
                     let stopped = evidence.stopped.contains(node) || down;
                     (!stopped).then(|| format!("{node}'s processes were never seen stopped"))
                 }
-                Demand::Link { from, to, toll } => {
+                Demand::Link { from, to, impairment } => {
                     let link = Link { from: from.clone(), to: to.clone() };
                     let before = state.links_before.get(&link).copied().unwrap_or_default();
                     let ever = self.world.link_totals(from, to);
                     let during = ever.since(&before);
-                    datagram_evidence.add(*toll, &ever, &during);
+                    datagram_evidence.add(*impairment, &ever, &during);
                     crossing += during.datagrams.entered()
                         + during.datagrams.delayed
                         + during.held_bytes
@@ -502,7 +502,7 @@ impl<W: World> Nemesis<W> {
                         + during.delayed_bytes
                         + during.reset_connections;
                     links.insert(link, during);
-                    link_failure(from, to, *toll, &during)
+                    link_failure(from, to, *impairment, &during)
                 }
             };
             failing = failing.or(failed);

@@ -4,7 +4,7 @@ use std::sync::mpsc::Sender;
 
 use histories::history::nemesis::{self, FaultChange, LinkTotals};
 
-use super::{HowDown, ScheduledFault, Toll};
+use super::{HowDown, Impairment, ScheduledFault};
 
 /// A signal to a node's processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,8 +35,8 @@ pub trait World {
     fn start(&mut self, node: &str);
     /// Whether all processes of `node` are stopped according to the kernel.
     fn is_stopped(&self, node: &str) -> bool;
-    /// Replaces the tolls on the directed link; empty: none.
-    fn link(&mut self, from: &str, to: &str, tolls: &[Toll]);
+    /// Replaces the impairments on the directed link; empty: none.
+    fn link(&mut self, from: &str, to: &str, impairments: &[Impairment]);
     /// Counters of the link since the start of the run.
     fn link_totals(&self, from: &str, to: &str) -> LinkTotals;
     /// The leader according to the nodes' latest answers.

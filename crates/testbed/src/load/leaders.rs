@@ -18,7 +18,7 @@ const NOBODY: usize = usize::MAX;
 #[derive(Debug)]
 pub struct Leaders {
     nodes: Vec<Arc<str>>,
-    state: Mutex<State>,
+    state: Mutex<KnownLeaders>,
     /// The result of [`Leaders::believed`], to be read without the lock.
     believed: AtomicUsize,
     /// Whether the protocol can request a node's role.
@@ -26,7 +26,7 @@ pub struct Leaders {
 }
 
 #[derive(Debug)]
-struct State {
+struct KnownLeaders {
     /// By node.
     claims: Vec<Option<RoleClaim>>,
     /// By node: why the last probe failed.
@@ -51,7 +51,7 @@ impl Leaders {
     /// Without any claims yet. `are_asked`: the protocol can request a node's role.
     pub fn new<'a>(nodes: impl IntoIterator<Item = &'a Arc<str>>, are_asked: bool) -> Self {
         let nodes: Vec<Arc<str>> = nodes.into_iter().cloned().collect();
-        let state = State {
+        let state = KnownLeaders {
             claims: vec![None; nodes.len()],
             unanswered: vec![None; nodes.len()],
             lacks_role: vec![false; nodes.len()],
@@ -146,7 +146,7 @@ impl Leaders {
         });
     }
 
-    fn change(&self, change: impl FnOnce(&mut State)) {
+    fn change(&self, change: impl FnOnce(&mut KnownLeaders)) {
         let mut state = self.lock();
         change(&mut state);
         let believed = state.leader().or(state.hinted).unwrap_or(NOBODY);
@@ -154,12 +154,12 @@ impl Leaders {
         self.believed.store(believed, Ordering::Relaxed);
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, KnownLeaders> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl KnownLeaders {
     fn leader(&self) -> Option<usize> {
         let leads = |(place, claim): (usize, &Option<RoleClaim>)| {
             let claim = claim.as_ref().filter(|claim| claim.leads)?;

@@ -7,7 +7,7 @@ use super::{Operation, Plan, Targets};
 use crate::client::{Answer, Client, Exchange, Request};
 use crate::workload::SingleRequest;
 use histories::history::Outcome;
-use histories::history::recorder::Asked;
+use histories::history::recorder::RecordedRequest;
 
 /// A client of one node, recorded like those of the load. Its process numbers are those of the node's
 /// [`Prober`](super::Prober) after an unknown outcome, which no prober uses.
@@ -38,7 +38,7 @@ impl ManualClient {
         let target = &targets.list[self.place];
         let operation = Operation::new(&targets.protocol, f);
         let named = operation.keyed.then_some(&**key);
-        let asked = Asked { process: self.process, f, key: named, value, node: &target.id };
+        let asked = RecordedRequest { process: self.process, f, key: named, value, node: &target.id };
         if operation.keyed {
             targets.note_manual_key(key);
         }

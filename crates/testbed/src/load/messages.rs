@@ -7,10 +7,10 @@ use histories::history::{Entry, Value};
 
 /// The published messages of a run by topic. Takes as much memory as the logs.
 #[derive(Debug, Default)]
-pub struct Messages(Mutex<State>);
+pub struct Messages(Mutex<PublishedTopics>);
 
 #[derive(Debug, Default)]
-struct State {
+struct PublishedTopics {
     /// The number of publications so far.
     published: u64,
     topics: HashMap<Arc<str>, Topic>,
@@ -63,7 +63,7 @@ impl Messages {
         entries.iter().filter_map(|entry| topic.numbers.get(&entry.value)).any(|own| *own > number)
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, PublishedTopics> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

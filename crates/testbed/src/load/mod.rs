@@ -41,11 +41,11 @@ pub use repeats::Repeats;
 pub use status::StatusWatch;
 pub use subscriber::{Numbers, Subscribers};
 pub use targets::Targets;
-pub use written::{BinaryWrite, Written};
+pub use written::{BinaryWrite, WrittenValues};
 
 use crate::client::{Answer, Client, Protocol, Request};
 use crate::workload::Route;
-use histories::history::recorder::Asked;
+use histories::history::recorder::RecordedRequest;
 use histories::history::{LoadKind, Outcome, Value};
 
 /// How often an operation is redirected at most: to the leader that a node names, and to its successor.
@@ -125,7 +125,14 @@ impl Operation {
     }
 
     /// Records that it is about to be sent to the node with index `place`. `at`: its scheduled time.
-    fn begin(&self, targets: &Targets, place: usize, key: &Arc<str>, asked: Asked<'_>, at: Duration) {
+    fn begin(
+        &self,
+        targets: &Targets,
+        place: usize,
+        key: &Arc<str>,
+        asked: RecordedRequest<'_>,
+        at: Duration,
+    ) {
         if self.mutates && self.carries_value {
             targets.written.note(asked.key, asked.value);
         }
@@ -243,7 +250,7 @@ impl Session {
         let nothing = Value::Nil;
         let value = if carries_value { &planned.value } else { &nothing };
         let key = keyed.then_some(&*planned.key);
-        let asked = Asked { process: self.process, f, key, value, node: &target.id };
+        let asked = RecordedRequest { process: self.process, f, key, value, node: &target.id };
         operation.begin(&targets, first, &planned.key, asked, planned.at);
         let state = SessionState { process: self.process, node: first, outcome: None };
         targets.live.session(self.client, state);
@@ -251,7 +258,7 @@ impl Session {
         let Some(answer) = self.ask(first, &asked, targets.timeout).await else { return };
         drop(permit);
         let (place, answer) = self.redirect(&planned, first, &asked, began, answer).await;
-        let asked = Asked { node: &targets.list[place].id, ..asked };
+        let asked = RecordedRequest { node: &targets.list[place].id, ..asked };
         if paced {
             targets.recorder.complete(asked, answer.completion());
         } else {
@@ -279,7 +286,7 @@ impl Session {
         &mut self,
         planned: &Planned,
         mut place: usize,
-        asked: &Asked<'_>,
+        asked: &RecordedRequest<'_>,
         began: Instant,
         mut answer: Answer,
     ) -> (usize, Answer) {
@@ -306,7 +313,7 @@ impl Session {
     }
 
     /// Sends an operation to the node at `place`; `None`: there is none.
-    async fn ask(&mut self, place: usize, asked: &Asked<'_>, timeout: Duration) -> Option<Answer> {
+    async fn ask(&mut self, place: usize, asked: &RecordedRequest<'_>, timeout: Duration) -> Option<Answer> {
         let slot = self.clients.get_mut(place)?;
         if slot.is_none() {
             *slot = self.targets.client(place);

@@ -9,7 +9,7 @@ use tokio::sync::SemaphorePermit;
 use super::Targets;
 use crate::client::{Answer, Client, Request};
 use histories::history::model::Held;
-use histories::history::recorder::Asked;
+use histories::history::recorder::RecordedRequest;
 use histories::history::{Outcome, Value, refused};
 
 /// How long a node may take for answers that do not show a key, when all keys are read: it may answer each only after a
@@ -60,7 +60,8 @@ impl Prober {
         let targets = Arc::clone(&self.targets);
         let target = &targets.list[self.place];
         let f = "status";
-        let asked = Asked { process: self.process, f, key: None, value: &Value::Nil, node: &target.id };
+        let asked =
+            RecordedRequest { process: self.process, f, key: None, value: &Value::Nil, node: &target.id };
         targets.recorder.invoke(asked);
         let answer = self.client.perform(&Request::new(f, "", &Value::Nil)).await;
         targets.recorder.complete(asked, answer.completion());
@@ -75,7 +76,8 @@ impl Prober {
         let targets = Arc::clone(&self.targets);
         let target = &targets.list[self.place];
         let f = "snapshot";
-        let asked = Asked { process: self.process, f, key: None, value: &Value::Nil, node: &target.id };
+        let asked =
+            RecordedRequest { process: self.process, f, key: None, value: &Value::Nil, node: &target.id };
         // Only the first request waits for a permit before the invocation; later ones wait within the operation.
         let permit = target.permit().await;
         targets.recorder.invoke(asked);
@@ -99,7 +101,8 @@ impl Prober {
         let targets = Arc::clone(&self.targets);
         let target = &targets.list[self.place];
         let f = "snapshot";
-        let asked = Asked { process: self.process, f, key: None, value: &Value::Nil, node: &target.id };
+        let asked =
+            RecordedRequest { process: self.process, f, key: None, value: &Value::Nil, node: &target.id };
         targets.recorder.invoke(asked);
         let answer = self.read_each(keys).await;
         targets.recorder.complete(asked, answer.completion());
@@ -146,7 +149,13 @@ impl Prober {
         let targets = Arc::clone(&self.targets);
         let target = &targets.list[self.place];
         let f = "history";
-        let asked = Asked { process: self.process, f, key: Some(key), value: &Value::Nil, node: &target.id };
+        let asked = RecordedRequest {
+            process: self.process,
+            f,
+            key: Some(key),
+            value: &Value::Nil,
+            node: &target.id,
+        };
         let permit = target.permit().await;
         targets.recorder.invoke(asked);
         let answer = self.client.perform(&Request::new(f, key, &Value::Nil)).await;

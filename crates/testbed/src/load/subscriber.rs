@@ -8,8 +8,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::Targets;
-use crate::client::{Client, Heard, Request};
-use histories::history::recorder::{Asked, Deliverer};
+use crate::client::{Client, Request, SubscriberLine};
+use histories::history::recorder::{Deliverer, RecordedRequest};
 use histories::history::{Entry, Outcome, Value};
 
 /// The time between the end of a subscription and the next attempt.
@@ -26,11 +26,11 @@ pub struct Subscribers {
 #[derive(Debug)]
 struct Position {
     key: Arc<str>,
-    last: std::sync::Mutex<Last>,
+    last: std::sync::Mutex<LastDelivery>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Last {
+struct LastDelivery {
     value: Option<Value>,
     /// The number of publications when the current subscription was confirmed; `None`: not confirmed.
     confirmed: Option<u64>,
@@ -105,7 +105,7 @@ impl Subscribers {
 }
 
 impl Position {
-    fn lock(&self) -> std::sync::MutexGuard<'_, Last> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, LastDelivery> {
         self.last.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 }
@@ -126,7 +126,7 @@ impl Subscriber {
                 _ = stop.wait_for(|stop| *stop) => return,
                 () = self.once() => {}
             }
-            *self.position.lock() = Last::default();
+            *self.position.lock() = LastDelivery::default();
             tokio::select! {
                 biased;
                 _ = stop.wait_for(|stop| *stop) => return,
@@ -143,7 +143,7 @@ impl Subscriber {
         let key = Arc::clone(&self.position.key);
         let (process, f) = (self.process, "subscribe");
         let nothing = Value::Nil;
-        let asked = Asked { process, f, key: Some(&key), value: &nothing, node: &target.id };
+        let asked = RecordedRequest { process, f, key: Some(&key), value: &nothing, node: &target.id };
         targets.recorder.invoke(asked);
         let answer = client.perform(&Request::new(f, &key, &nothing)).await;
         // Read before anything else: messages published after the confirmation must be delivered.
@@ -164,8 +164,8 @@ impl Subscriber {
         let by = Deliverer { node, life: None, subscriber: Some(process) };
         while let Some(heard) = client.heard().await {
             let (named, entry) = match heard {
-                Heard::Message(named, entry) => (named, entry),
-                Heard::Other(line) => {
+                SubscriberLine::Message(named, entry) => (named, entry),
+                SubscriberLine::Other(line) => {
                     self.targets.recorder.unread(node, Some(process), &line, None);
                     continue;
                 }

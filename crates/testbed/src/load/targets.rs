@@ -8,9 +8,9 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::messages::Messages;
-use super::written::Written;
+use super::written::WrittenValues;
 use super::{Leaders, Live};
-use crate::client::{Answer, Client, Console, Protocol, Way};
+use crate::client::{Answer, Client, Console, NodeRoute, Protocol};
 use histories::history::recorder::Recorder;
 use histories::history::{Entry, Outcome, Value};
 
@@ -27,7 +27,7 @@ pub struct Targets {
     /// Number of messages with an unknown outcome.
     pub(super) unknown: AtomicU64,
     pub(super) messages: Messages,
-    pub(super) written: Written,
+    pub(super) written: WrittenValues,
     /// Keys of a [`ManualClient`](super::ManualClient), which are not in the plan.
     manual_keys: Mutex<BTreeSet<Arc<str>>>,
     pub(super) timeout: Duration,
@@ -36,7 +36,7 @@ pub struct Targets {
 #[derive(Debug)]
 pub(super) struct Target {
     pub id: Arc<str>,
-    way: Way,
+    way: NodeRoute,
     permits: Option<Semaphore>,
 }
 
@@ -46,7 +46,7 @@ impl Targets {
     pub fn new(
         protocol: Arc<Protocol>,
         recorder: Arc<Recorder>,
-        nodes: &[(String, impl Into<Way> + Clone)],
+        nodes: &[(String, impl Into<NodeRoute> + Clone)],
         timeout: Duration,
         max_in_flight: Option<u32>,
     ) -> Arc<Self> {
@@ -66,7 +66,7 @@ impl Targets {
             acked: AtomicU64::new(0),
             unknown: AtomicU64::new(0),
             messages: Messages::default(),
-            written: Written::default(),
+            written: WrittenValues::default(),
             manual_keys: Mutex::default(),
             timeout,
         })
@@ -97,7 +97,7 @@ impl Targets {
         let authority = hint.split_once("://").map_or(hint, |(_, rest)| rest);
         let authority = authority.split(['/', '?', '#']).next().unwrap_or_default();
         let port: u16 = authority.rsplit_once(':')?.1.parse().ok()?;
-        let at = |target: &Target| matches!(&target.way, Way::Net(address) if address.port() == port);
+        let at = |target: &Target| matches!(&target.way, NodeRoute::Net(address) if address.port() == port);
         self.list.iter().position(at)
     }
 
@@ -133,7 +133,7 @@ impl Targets {
     }
 
     /// The values that clients have written or tried to write.
-    pub fn written(&self) -> &Written {
+    pub fn written(&self) -> &WrittenValues {
         &self.written
     }
 
@@ -162,16 +162,16 @@ impl Targets {
     /// The port of the node with index `place`; `None`: clients use its standard input and output.
     pub fn port(&self, place: usize) -> Option<u16> {
         match &self.list.get(place)?.way {
-            Way::Net(address) => Some(address.port()),
-            Way::Console(_) => None,
+            NodeRoute::Net(address) => Some(address.port()),
+            NodeRoute::Console(_) => None,
         }
     }
 
     /// The node's standard input and output, if clients use these.
     pub fn console(&self, place: usize) -> Option<&Arc<Console>> {
         match &self.list.get(place)?.way {
-            Way::Console(console) => Some(console),
-            Way::Net(_) => None,
+            NodeRoute::Console(console) => Some(console),
+            NodeRoute::Net(_) => None,
         }
     }
 

@@ -22,7 +22,7 @@ const MIN_BINARY: i64 = 1 << 16;
 
 /// Hashes of words.
 #[derive(Debug, Default)]
-struct Known {
+struct WordHashes {
     /// For the first word of each value, which is unique, its key if that is needed too.
     values: HashMap<u64, Option<u64>, FixedState>,
     /// These keys.
@@ -34,7 +34,7 @@ struct Known {
 /// A write in binary data.
 #[derive(Debug, PartialEq, Eq)]
 pub struct BinaryWrite {
-    /// As [`Written::hash_of`] returns it.
+    /// As [`WrittenValues::hash_of`] returns it.
     pub hash: u64,
     pub value: i64,
     /// Where the value begins.
@@ -44,9 +44,9 @@ pub struct BinaryWrite {
 }
 
 #[derive(Debug, Default)]
-pub struct Written(Mutex<Known>);
+pub struct WrittenValues(Mutex<WordHashes>);
 
-impl Written {
+impl WrittenValues {
     pub fn note(&self, key: Option<&str>, value: &Value) {
         let key = key.map(|key| hash(key.as_bytes()));
         let mut known = self.lock();
@@ -141,7 +141,7 @@ impl Written {
         words(text).any(|(_, word)| names(word).any(|name| is_joined(name, word)))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, WordHashes> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn a_number_is_recognised_only_with_its_key() {
-        let written = Written::default();
+        let written = WrittenValues::default();
         written.note(Some("k17"), &Value::int(88));
         written.note(Some("k2"), &Value::int(8001));
         let count = |text: &str| written.find_in(text.as_bytes(), b"").len();
@@ -200,7 +200,7 @@ mod tests {
     fn a_number_in_binary_data_is_recognised_only_with_its_key() {
         for (format, bytes) in ENCODED {
             let found = |writes: &[(&str, i64)]| {
-                let written = Written::default();
+                let written = WrittenValues::default();
                 writes.iter().for_each(|(key, value)| written.note(Some(key), &Value::int(*value)));
                 written.find_in_binary(bytes).iter().map(|write| write.value).collect::<Vec<_>>()
             };
@@ -212,7 +212,7 @@ mod tests {
     #[test]
     fn random_bytes_beside_a_key_are_seldom_taken_for_its_value() {
         const MESSAGES: usize = 20_000;
-        let written = Written::default();
+        let written = WrittenValues::default();
         (0..20).for_each(|count| written.note(Some("k17"), &Value::int(100_001 + 8 * count)));
         let mut rng = histories::seed::Rng::new(1, "ids of requests");
         let is_mistaken = |_: &usize| {
@@ -224,7 +224,7 @@ mod tests {
 
     #[test]
     fn keys_that_touch_other_text_are_noticed() {
-        let written = Written::default();
+        let written = WrittenValues::default();
         written.note(Some("k17"), &Value::int(100_088));
         written.note(None, &Value::Text("m5.xxxx".into()));
         let is_joined = |text: &str| written.has_joined_words(text.as_bytes());
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn a_message_is_recognised_without_a_key() {
-        let written = Written::default();
+        let written = WrittenValues::default();
         written.note(None, &Value::Text("m12.xxxx".into()));
         let (line, json) =
             (written.find_in(b"deliver m12.xxxx", b""), written.find_in(b"{\"text\":\"m12.xxxx\"}", b""));

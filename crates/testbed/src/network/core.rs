@@ -56,7 +56,7 @@ pub(super) struct Core {
     pub hold_limit: usize,
     pub seed: u64,
     pub handle: Handle,
-    pub troubles: Mutex<BTreeSet<LinkProblem>>,
+    pub link_problems: Mutex<BTreeSet<LinkProblem>>,
     pub poll_fast_until: Mutex<Instant>,
     /// Set on shutdown: no entrance opens any more.
     pub closed: AtomicBool,
@@ -460,7 +460,7 @@ impl Core {
     }
 
     pub fn trouble(&self, trouble: LinkProblem) {
-        lock(&self.troubles).insert(trouble);
+        lock(&self.link_problems).insert(trouble);
     }
 
     fn id(&self, node: usize) -> String {

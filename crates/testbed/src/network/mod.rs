@@ -186,7 +186,7 @@ impl Network {
             hold_limit: options.hold_limit.max(1),
             seed: options.seed,
             handle: runtime.handle().clone(),
-            troubles: Mutex::new(BTreeSet::new()),
+            link_problems: Mutex::new(BTreeSet::new()),
             poll_fast_until: Mutex::new(Instant::now()),
             closed: AtomicBool::new(false),
         });
@@ -370,8 +370,8 @@ impl Network {
     }
 
     /// All problems so far, without duplicates.
-    pub fn troubles(&self) -> Vec<LinkProblem> {
-        lock(&self.core.troubles).iter().cloned().collect()
+    pub fn link_problems(&self) -> Vec<LinkProblem> {
+        lock(&self.core.link_problems).iter().cloned().collect()
     }
 
     /// A map from addresses to nodes, for detecting connections that bypass the links.

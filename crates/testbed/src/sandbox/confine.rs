@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{Isolation, Jail, Limits, Room, reach, spare_user};
+use super::{Isolation, Jail, Limits, NodeView, reach, spare_user};
 
 /// An untrusted program.
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +63,7 @@ impl Program<'_> {
         if user.is_some() {
             hidden.extend(places.iter().flat_map(|(source, _)| reach::closed_parents(source)));
         }
-        let room = isolation.rooms.then_some(Room { places, shown, hidden, user, offline: false });
+        let room = isolation.rooms.then_some(NodeView { places, shown, hidden, user, offline: false });
         Ok((Jail { writable, room, own, limits: self.limits, ..Jail::default() }, temporary))
     }
 }

@@ -1,6 +1,6 @@
 //! Isolates nodes: limits their access to files, processes and networks, and their use of resources.
 //!
-//! - **A [`Room`]**: user, mount, pid and ipc namespaces ([`namespaces`]) in which everything but the node's
+//! - **A [`NodeView`]**: user, mount, pid and ipc namespaces ([`namespaces`]) in which everything but the node's
 //!   own directory and a private one for temporary files is read-only ([`view`]), and only the node's
 //!   processes are visible.
 //! - **Landlock** (landlock(7), Linux 5.13; signals since ABI 6, Linux 6.12) enforces the same again, and is
@@ -14,7 +14,7 @@
 //!
 //! # Why no existing sandbox is used
 //!
-//! - **bubblewrap** (bwrap(1)) could build a [`Room`], which takes some 400 lines here ([`view`], [`namespaces`]), if it were started
+//! - **bubblewrap** (bwrap(1)) could build a [`NodeView`], which takes some 400 lines here ([`view`], [`namespaces`]), if it were started
 //!   in the node's network: it cannot join one. But it would have to be installed, and the harness needs nothing else. It also reports
 //!   a signal as an exit code, so that a killed node would look like one that has exited. All the rest would remain: the namespaces
 //!   of a plain run ([`host`]), limits, Landlock, and what separates locks, keys and devices.
@@ -94,7 +94,7 @@ pub struct Jail {
     /// Paths to the namespaces of its machine that it joins (namespaces(7)); it shares all others with the harness.
     pub machine: Vec<PathBuf>,
     /// What it sees in further private namespaces; `None`: everything on its machine.
-    pub room: Option<Room>,
+    pub room: Option<NodeView>,
     /// Its own directories, to which it writes; empty: its working directory.
     pub own: Vec<PathBuf>,
     /// Whether it sees only its own processes. Always the case with a `room`.
@@ -184,7 +184,7 @@ pub fn writable(near: &[PathBuf]) -> (Vec<PathBuf>, Vec<PathBuf>) {
 
 /// What a node sees in its private namespaces. All paths are absolute and without symbolic links.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Room {
+pub struct NodeView {
     /// Directories to which it may write, with the path at which it sees each.
     pub places: Vec<(PathBuf, PathBuf)>,
     /// Readable paths within hidden directories, with the path at which it sees each.
@@ -244,7 +244,7 @@ pub struct Isolation {
     pub groups: bool,
     /// Landlock works.
     pub landlock: bool,
-    /// Nodes can have private namespaces ([`Room`]).
+    /// Nodes can have private namespaces ([`NodeView`]).
     pub rooms: bool,
     /// In these, they can have their own user.
     pub user: bool,

@@ -28,7 +28,7 @@ use nix::sys::signal::{SigHandler, Signal, kill, signal};
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Gid, Pid, Uid, fork};
 
-use super::{Room, reach, view};
+use super::{NodeView, reach, view};
 
 /// Upper bound of capability numbers; dropping an unknown capability fails harmlessly.
 const CAPABILITIES: libc::c_ulong = 64;
@@ -42,7 +42,7 @@ type GroupTrees = Vec<(OwnedFd, PathBuf)>;
 ///
 /// # Errors
 /// A namespace cannot be set up. In that case this returns in the keeper or the init, which must then exit.
-pub(super) fn enter(room: Option<&Room>, limits: GroupTrees) -> io::Result<()> {
+pub(super) fn enter(room: Option<&NodeView>, limits: GroupTrees) -> io::Result<()> {
     let (mapped, mut map) = io::pipe()?;
     let (status, tell) = io::pipe()?;
     ignore_signals();
@@ -67,7 +67,7 @@ pub(super) fn enter(room: Option<&Room>, limits: GroupTrees) -> io::Result<()> {
 }
 
 /// Forks into new namespaces. Returns the init's pid, or `None` in the init.
-fn fork_into_namespaces(room: Option<&Room>) -> io::Result<Option<Pid>> {
+fn fork_into_namespaces(room: Option<&NodeView>) -> io::Result<Option<Pid>> {
     let more = room.map_or(0, |room| {
         libc::CLONE_NEWUSER | libc::CLONE_NEWIPC | if room.offline { libc::CLONE_NEWNET } else { 0 }
     });
@@ -83,7 +83,7 @@ fn fork_into_namespaces(room: Option<&Room>) -> io::Result<Option<Pid>> {
 
 /// Maps the ids of the user namespace (user_namespaces(7)). With a spare user, both it and root are mapped:
 /// the init sets up the namespaces as root, and the node runs as the spare user.
-fn map_ids(init: Pid, room: &Room) -> io::Result<()> {
+fn map_ids(init: Pid, room: &NodeView) -> io::Result<()> {
     let proc = |file: &str| format!("/proc/{init}/{file}");
     let mut users = BTreeSet::from([Uid::effective().as_raw()]);
     let mut groups = BTreeSet::from([Gid::effective().as_raw()]);
@@ -108,7 +108,7 @@ fn map_ids(init: Pid, room: &Room) -> io::Result<()> {
 
 /// Runs the init, which forks the node.
 fn run_init(
-    room: Option<&Room>,
+    room: Option<&NodeView>,
     limits: GroupTrees,
     mut mapped: io::PipeReader,
     mut tell: io::PipeWriter,

@@ -16,7 +16,7 @@ use nix::sys::wait::waitpid;
 use nix::unistd::{ForkResult, Pid, Uid, fork};
 use tempfile::TempDir;
 
-use super::{Group, IN_FORCE, Isolation, Jail, Limits, Room, files, is_refusal, linux, reach};
+use super::{Group, IN_FORCE, Isolation, Jail, Limits, NodeView, files, is_refusal, linux, reach};
 
 /// Time limit of a trial, which normally takes milliseconds.
 const TRIAL_LIMIT: Duration = Duration::from_secs(20);
@@ -208,7 +208,7 @@ impl TestFiles {
     fn jail(&self, landlock: (bool, bool), room: bool) -> Jail {
         let own = self.path("own");
         let base = self.base.path().to_owned();
-        let room = room.then(|| Room {
+        let room = room.then(|| NodeView {
             places: vec![(own.clone(), own.clone())],
             hidden: [reach::closed_parents(&base), vec![self.path("hidden")]].concat(),
             shown: vec![(base.clone(), base)],
@@ -224,7 +224,7 @@ impl TestFiles {
     /// # Errors
     /// It found out nothing, for another reason than that the kernel refused the jail.
     fn trial(&self, jail: &Jail, group: Option<&Group>) -> io::Result<Tried> {
-        let bystander = Bystander::start()?;
+        let bystander = OutsideProcess::start()?;
         let (answers, answer) = io::pipe()?;
         let (complaints, complaint) = io::pipe()?;
         let own = self.path("own");
@@ -340,9 +340,9 @@ fn read_all(mut pipe: io::PipeReader, limit: Duration) -> Option<Vec<u8>> {
 }
 
 /// A process outside of the jail, as a target for signals and traces. Killed when dropped.
-struct Bystander(Pid);
+struct OutsideProcess(Pid);
 
-impl Bystander {
+impl OutsideProcess {
     fn start() -> nix::Result<Self> {
         // SAFETY: the child only makes system calls.
         match unsafe { fork() }? {
@@ -360,7 +360,7 @@ impl Bystander {
     }
 }
 
-impl Drop for Bystander {
+impl Drop for OutsideProcess {
     fn drop(&mut self) {
         let _ = kill(self.0, Signal::SIGKILL);
         let _ = waitpid(self.0, None);

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use nix::mount::{MsFlags, mount};
 
 use super::namespaces::log_error;
-use super::{Room, cgroup, files};
+use super::{NodeView, cgroup, files};
 
 // From linux/mount.h; missing in the libc crate.
 const OPEN_TREE_CLONE: libc::c_int = 1;
@@ -36,7 +36,7 @@ struct Attributes {
 ///
 /// # Errors
 /// A mount fails; details are in the node's log.
-pub(super) fn build(room: &Room, limits: &[(OwnedFd, PathBuf)]) -> io::Result<()> {
+pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Result<()> {
     let nothing: Option<&str> = None;
     mount(nothing, "/", nothing, MsFlags::MS_REC | MsFlags::MS_PRIVATE, nothing)
         .map_err(|errno| log_error("cannot leave the mounts of others", errno.into()))?;

@@ -11,7 +11,7 @@ use std::time::Instant;
 use super::excerpt;
 use super::framing::Event;
 use super::stream::{FoundWrite, Stream};
-use crate::load::Written;
+use crate::load::WrittenValues;
 use histories::history::sent::{SentAnswer, SentWrite};
 
 /// The most writes of a connection that are kept. After that many, a node that sends messages of its own would have shown it.
@@ -27,7 +27,7 @@ pub(super) struct Exchange {
     /// The ids of messages that were not answered, with their numbers. Not for HTTP.
     ids: Vec<(usize, String)>,
     /// The answer that is coming.
-    answer: Option<Answer>,
+    answer: Option<PeerAnswer>,
     /// When data last came back, ns since the start of the run.
     back_ns: u64,
     /// Whether an HTTP request was sent before the last one was answered: an answer with a value may be to any of them.
@@ -38,7 +38,7 @@ pub(super) struct Exchange {
     pub last_at: Instant,
 }
 
-struct Answer {
+struct PeerAnswer {
     began_ns: u64,
     /// Its number, which is that of the request in HTTP.
     number: usize,
@@ -63,7 +63,7 @@ impl Exchange {
     }
 
     /// Reads what the node sent that opened the connection. Returns the writes in it.
-    pub fn ask(&mut self, bytes: &[u8], written: &Written) -> Vec<FoundWrite> {
+    pub fn ask(&mut self, bytes: &[u8], written: &WrittenValues) -> Vec<FoundWrite> {
         // Without an end, a line is all that the other node sent before it was asked again.
         if !self.is_http() && self.back.framing.end_line() {
             self.settle();
@@ -83,7 +83,7 @@ impl Exchange {
     }
 
     /// Reads what came back at `time_ns`. Returns the writes in it.
-    pub fn answer(&mut self, bytes: &[u8], time_ns: u64, written: &Written) -> Vec<FoundWrite> {
+    pub fn answer(&mut self, bytes: &[u8], time_ns: u64, written: &WrittenValues) -> Vec<FoundWrite> {
         self.back_ns = time_ns;
         let mut rest = bytes;
         while let Some(event) = self.back.framing.next(&mut rest) {
@@ -180,7 +180,7 @@ impl Exchange {
         }
         let (number, asked) = (self.back.framing.count, &self.asked.framing);
         let is_only = number == asked.count && asked.is_between();
-        self.answer = (number <= asked.count).then_some(Answer { began_ns, number, is_only });
+        self.answer = (number <= asked.count).then_some(PeerAnswer { began_ns, number, is_only });
         if self.answer.is_none() {
             // It is a greeting, or the answer to a request that was not seen.
             let is_early = asked.count == 0 || self.is_http();
@@ -217,7 +217,7 @@ impl Exchange {
     }
 
     /// The number of the message that an answer belongs to.
-    fn answered_by(&self, message: &[u8], answer: &Answer) -> Option<usize> {
+    fn answered_by(&self, message: &[u8], answer: &PeerAnswer) -> Option<usize> {
         let id = id_of(message);
         let mut same = self.ids.iter().filter(|(_, known)| Some(known) == id.as_ref());
         match (same.next(), same.next()) {

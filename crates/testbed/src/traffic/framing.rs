@@ -17,7 +17,7 @@ pub(super) enum Event {
 
 #[derive(Default)]
 pub(super) struct Framing {
-    state: State,
+    state: FrameState,
     /// The number of messages that have begun.
     pub count: usize,
     pub is_http: bool,
@@ -30,7 +30,7 @@ pub(super) struct Framing {
 }
 
 #[derive(Default)]
-enum State {
+enum FrameState {
     #[default]
     Between,
     /// A line that may be the first of an HTTP message, or what comes before a JSON object, for example its length.
@@ -60,8 +60,8 @@ impl Framing {
     pub fn next(&mut self, bytes: &mut &[u8]) -> Option<Event> {
         while !bytes.is_empty() {
             let count = match &self.state {
-                State::Body(left) | State::Chunk(left) => bytes.len().min(*left),
-                State::Rest | State::Lost => bytes.len(),
+                FrameState::Body(left) | FrameState::Chunk(left) => bytes.len().min(*left),
+                FrameState::Rest | FrameState::Lost => bytes.len(),
                 _ => 1,
             };
             let (part, rest) = bytes.split_at(count);
@@ -77,7 +77,7 @@ impl Framing {
             }
             self.length += count;
             let room = match self.state {
-                State::Line | State::HttpHead => MAX_HEAD,
+                FrameState::Line | FrameState::HttpHead => MAX_HEAD,
                 _ => MAX_KEPT,
             };
             self.message.extend_from_slice(&part[..count.min(room.saturating_sub(self.message.len()))]);
@@ -91,31 +91,31 @@ impl Framing {
 
     /// Whether no message has begun that has not ended.
     pub fn is_between(&self) -> bool {
-        matches!(self.state, State::Between)
+        matches!(self.state, FrameState::Between)
     }
 
     /// Whether the last message has ended, or ends with the connection.
     pub fn is_over(&self) -> bool {
-        matches!(self.state, State::Between | State::Rest)
+        matches!(self.state, FrameState::Between | FrameState::Rest)
     }
 
     /// Forgets the last message, unless it is needed to read on.
     pub fn forget_message(&mut self) {
-        if !matches!(self.state, State::Line | State::HttpHead) {
+        if !matches!(self.state, FrameState::Line | FrameState::HttpHead) {
             self.message = Vec::new();
         }
     }
 
     /// Whether it is not known where messages begin.
     pub fn is_lost(&self) -> bool {
-        matches!(self.state, State::Lost)
+        matches!(self.state, FrameState::Lost)
     }
 
     /// Ends a line without its end: what follows is another one. Returns whether there was one.
     pub fn end_line(&mut self) -> bool {
-        let is_line = matches!(self.state, State::Line);
+        let is_line = matches!(self.state, FrameState::Line);
         if is_line {
-            self.state = State::Between;
+            self.state = FrameState::Between;
         }
         is_line
     }
@@ -141,33 +141,33 @@ impl Framing {
     /// Returns whether the message ends. `count`: the length of the data that begins with `byte`.
     fn advance(&mut self, byte: u8, count: usize) -> bool {
         let next = match &mut self.state {
-            State::Between => match byte {
-                b'{' => State::Object { depth: 1, in_string: false, is_escaped: false },
+            FrameState::Between => match byte {
+                b'{' => FrameState::Object { depth: 1, in_string: false, is_escaped: false },
                 _ if byte.is_ascii_whitespace() => return false,
-                _ => State::Line,
+                _ => FrameState::Line,
             },
-            State::Line => return self.line(byte),
-            State::HttpHead => return self.http_head(),
-            State::Body(left) if *left > count => State::Body(*left - count),
-            State::Body(_) => State::Between,
-            State::ChunkLength(length, is_complete) => match (byte, char::from(byte).to_digit(16)) {
-                (b'\n', _) if *length == 0 => State::Trailer(0),
+            FrameState::Line => return self.line(byte),
+            FrameState::HttpHead => return self.http_head(),
+            FrameState::Body(left) if *left > count => FrameState::Body(*left - count),
+            FrameState::Body(_) => FrameState::Between,
+            FrameState::ChunkLength(length, is_complete) => match (byte, char::from(byte).to_digit(16)) {
+                (b'\n', _) if *length == 0 => FrameState::Trailer(0),
                 // The end of the line after it belongs to it.
-                (b'\n', _) => State::Chunk(*length + 2),
+                (b'\n', _) => FrameState::Chunk(*length + 2),
                 (_, Some(digit)) if !*is_complete => {
-                    State::ChunkLength(length.saturating_mul(16).saturating_add(digit as usize), false)
+                    FrameState::ChunkLength(length.saturating_mul(16).saturating_add(digit as usize), false)
                 }
-                _ => State::ChunkLength(*length, true),
+                _ => FrameState::ChunkLength(*length, true),
             },
-            State::Chunk(left) if *left > count => State::Chunk(*left - count),
-            State::Chunk(_) => State::ChunkLength(0, false),
-            State::Trailer(0) if byte == b'\n' => State::Between,
-            State::Trailer(length) => State::Trailer(match byte {
+            FrameState::Chunk(left) if *left > count => FrameState::Chunk(*left - count),
+            FrameState::Chunk(_) => FrameState::ChunkLength(0, false),
+            FrameState::Trailer(0) if byte == b'\n' => FrameState::Between,
+            FrameState::Trailer(length) => FrameState::Trailer(match byte {
                 b'\n' => 0,
                 b'\r' => *length,
                 _ => *length + 1,
             }),
-            State::Object { depth, in_string, is_escaped } => {
+            FrameState::Object { depth, in_string, is_escaped } => {
                 match byte {
                     _ if *is_escaped => *is_escaped = false,
                     b'\\' if *in_string => *is_escaped = true,
@@ -179,9 +179,9 @@ impl Framing {
                 if *depth > 0 {
                     return false;
                 }
-                State::Between
+                FrameState::Between
             }
-            State::Rest | State::Lost => return false,
+            FrameState::Rest | FrameState::Lost => return false,
         };
         self.state = next;
         self.is_between()
@@ -193,20 +193,20 @@ impl Framing {
         if byte == b'\n' {
             let is_http = line.starts_with(b"HTTP/1.") || memchr::memmem::find(line, b" HTTP/1.").is_some();
             self.state = match is_http {
-                true => State::HttpHead,
-                false if self.is_http => State::Lost,
-                false => State::Between,
+                true => FrameState::HttpHead,
+                false if self.is_http => FrameState::Lost,
+                false => FrameState::Between,
             };
             self.is_http |= is_http;
         } else if byte == b'{' && (!line.iter().any(u8::is_ascii_alphabetic) || line.iter().any(is_control)) {
-            self.state = State::Object { depth: 1, in_string: false, is_escaped: false };
+            self.state = FrameState::Object { depth: 1, in_string: false, is_escaped: false };
         }
         self.is_between()
     }
 
     fn http_head(&mut self) -> bool {
         if self.message.len() >= MAX_HEAD {
-            self.state = State::Lost;
+            self.state = FrameState::Lost;
         }
         if !self.message.ends_with(b"\n\r\n") && !self.message.ends_with(b"\n\n") {
             return false;
@@ -221,18 +221,18 @@ impl Framing {
         let is_chunked =
             header("transfer-encoding").is_some_and(|how| how.to_ascii_lowercase().contains("chunked"));
         self.state = match (status, header("content-length").map(str::parse)) {
-            (Some(None | Some(101)), _) | (_, Some(Err(_))) => State::Lost,
+            (Some(None | Some(101)), _) | (_, Some(Err(_))) => FrameState::Lost,
             (Some(Some(100..=199)), _) => {
                 // The answer itself is still to come.
                 self.forget_last();
-                self.state = State::Between;
+                self.state = FrameState::Between;
                 return false;
             }
-            (Some(Some(204 | 304)), _) => State::Between,
-            _ if is_chunked => State::ChunkLength(0, false),
-            (_, Some(Ok(0))) | (None, None) => State::Between,
-            (_, Some(Ok(length))) => State::Body(length),
-            (Some(_), None) => State::Rest,
+            (Some(Some(204 | 304)), _) => FrameState::Between,
+            _ if is_chunked => FrameState::ChunkLength(0, false),
+            (_, Some(Ok(0))) | (None, None) => FrameState::Between,
+            (_, Some(Ok(length))) => FrameState::Body(length),
+            (Some(_), None) => FrameState::Rest,
         };
         self.is_between()
     }

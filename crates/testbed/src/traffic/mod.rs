@@ -1,7 +1,7 @@
 //! Records which messages between nodes carried which writes, and how they were answered: `sent.jsonl`.
 //!
 //! A write is recognised by its value, which is unique in a run, and by its key if the value is a number (see
-//! [`Written`]). So it is found in any text format and in the usual binary ones, but not in compressed or encrypted traffic.
+//! [`WrittenValues`]). So it is found in any text format and in the usual binary ones, but not in compressed or encrypted traffic.
 
 mod excerpt;
 mod exchange;
@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use exchange::Exchange;
 use stream::Stream;
 
-use crate::load::Written;
+use crate::load::WrittenValues;
 use crate::network::{Network, Piece};
 use histories::history::Value;
 use histories::history::sent::{
@@ -43,7 +43,7 @@ pub struct SearchScope<'a> {
     /// The links.
     pub network: &'a Network,
     /// What clients have written.
-    pub written: &'a Written,
+    pub written: &'a WrittenValues,
     /// The start of the history.
     pub epoch: Instant,
 }
@@ -51,11 +51,11 @@ pub struct SearchScope<'a> {
 /// The writes seen on links.
 pub struct TrafficLog {
     path: PathBuf,
-    seen: Mutex<Seen>,
+    seen: Mutex<SearchState>,
 }
 
-struct Seen {
-    links: Vec<Link>,
+struct SearchState {
+    links: Vec<LinkTraffic>,
     /// By the link from the node that opened the connection, and the number of the connection.
     exchanges: HashMap<(usize, u64), Exchange>,
     /// Data that may have been copied before older data of another link, with the index of its link.
@@ -83,7 +83,7 @@ pub struct FirstMessage {
 }
 
 /// What one node sent another.
-struct Link {
+struct LinkTraffic {
     from: Arc<str>,
     to: Arc<str>,
     /// How often each write was recorded, by its hash, in answers and in other messages.
@@ -100,7 +100,7 @@ impl TrafficLog {
     /// Creates the file.
     pub fn create(path: &Path) -> io::Result<Self> {
         let rows = Rows { out: BufWriter::new(File::create(path)?), count: 0, result: Ok(()) };
-        let seen = Seen {
+        let seen = SearchState {
             links: Vec::new(),
             exchanges: HashMap::new(),
             recent: Vec::new(),
@@ -140,17 +140,17 @@ impl TrafficLog {
 
     /// Notes the messages that carry `value` from now on. See [`Self::passages`].
     pub fn follow(&self, value: &Value) {
-        self.lock().followed.entry(Written::hash_of(value)).or_default();
+        self.lock().followed.entry(WrittenValues::hash_of(value)).or_default();
     }
 
     /// The first message on each link with a value that is followed, in order of time. Ends following it.
     pub fn passages(&self, value: &Value) -> Vec<FirstMessage> {
-        self.lock().followed.remove(&Written::hash_of(value)).unwrap_or_default()
+        self.lock().followed.remove(&WrittenValues::hash_of(value)).unwrap_or_default()
     }
 
     /// The number of links on which a value that is followed was seen.
     pub fn passage_count(&self, value: &Value) -> usize {
-        self.lock().followed.get(&Written::hash_of(value)).map_or(0, Vec::len)
+        self.lock().followed.get(&WrittenValues::hash_of(value)).map_or(0, Vec::len)
     }
 
     /// Forgets the connections, so that a write that is sent again is found again. Not those on which an answer is due: it
@@ -208,7 +208,7 @@ impl TrafficLog {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Seen> {
+    fn lock(&self) -> MutexGuard<'_, SearchState> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -223,15 +223,15 @@ fn is_encoded(bytes: &[u8]) -> bool {
 }
 
 /// The index of a link.
-fn link(links: &mut Vec<Link>, from: &str, to: &str) -> usize {
+fn link(links: &mut Vec<LinkTraffic>, from: &str, to: &str) -> usize {
     links.iter().position(|link| &*link.from == from && &*link.to == to).unwrap_or_else(|| {
         let (from, to) = (from.into(), to.into());
-        links.push(Link { from, to, recorded: HashMap::new() });
+        links.push(LinkTraffic { from, to, recorded: HashMap::new() });
         links.len() - 1
     })
 }
 
-impl Seen {
+impl SearchState {
     /// Searches a piece of data. Returns the hashes of the writes in it.
     fn read(&mut self, link: usize, piece: &Piece, scope: &SearchScope<'_>) -> Vec<u64> {
         let (from, to) = (Arc::clone(&self.links[link].from), Arc::clone(&self.links[link].to));

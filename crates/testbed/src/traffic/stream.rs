@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::excerpt;
 use super::framing::Framing;
-use crate::load::{BinaryWrite, Written};
+use crate::load::{BinaryWrite, WrittenValues};
 
 /// How much data is kept to be searched together with the next, bytes.
 const OVERLAP: usize = 512;
@@ -51,7 +51,12 @@ impl Stream {
 
     /// The writes in a piece of data, which `framing` has read, including those that it completes. `question`: the request
     /// that it answers.
-    pub fn find(&mut self, bytes: &[u8], question: Option<&[u8]>, written: &Written) -> Vec<FoundWrite> {
+    pub fn find(
+        &mut self,
+        bytes: &[u8],
+        question: Option<&[u8]>,
+        written: &WrittenValues,
+    ) -> Vec<FoundWrite> {
         if excerpt::begins_http(bytes) {
             self.start += self.tail.len();
             self.tail.clear();
@@ -118,7 +123,7 @@ mod tests {
 
     #[test]
     fn a_write_is_found_once_wherever_its_message_is_split() {
-        let written = Written::default();
+        let written = WrittenValues::default();
         written.note(Some("k17"), &Value::int(4321));
         let message = b"POST /replicate HTTP/1.1\r\n\r\n{\"key\":\"k17\",\"value\":4321,\"ts\":5}";
         for split in 0..message.len() {
@@ -132,7 +137,7 @@ mod tests {
 
     #[test]
     fn a_binary_write_is_found_once_wherever_its_message_is_split() {
-        let written = Written::default();
+        let written = WrittenValues::default();
         written.note(Some("k17"), &Value::int(100_412));
         for message in [&b"\0\0\0\x0b\x0a\x03k17\x10\xbc\x90\x06\x18\x09"[..], b"\x3c\x88\x01\0\0\0\0\0k17\0"]
         {
@@ -148,7 +153,7 @@ mod tests {
 
     #[test]
     fn a_write_that_a_message_names_twice_is_found_once() {
-        let written = Written::default();
+        let written = WrittenValues::default();
         written.note(None, &Value::Text("m12".into()));
         let count = |bytes: &[u8]| Stream::default().find(bytes, None, &written).len();
         assert_eq!(count(b"{\"id\":\"m12\",\"text\":\"m12\"}\n"), 1);
@@ -164,7 +169,7 @@ mod tests {
     fn a_message_with_the_whole_state_is_searched_once() {
         // Searched once for each write, this takes minutes.
         const KEYS: i64 = 20_000;
-        let written = Written::default();
+        let written = WrittenValues::default();
         let entry = |key: i64| format!("\"k{key}\":{{\"value\":{},\"ts\":7}}", 900_000 + key);
         (0..KEYS).for_each(|key| written.note(Some(&format!("k{key}")), &Value::int(900_000 + key)));
         let state = (0..KEYS).map(entry).collect::<Vec<_>>().join(",");
@@ -180,7 +185,7 @@ mod tests {
 
     #[test]
     fn a_write_that_is_sent_again_is_found_again() {
-        let written = Written::default();
+        let written = WrittenValues::default();
         written.note(None, &Value::Text("m12".into()));
         let mut stream = Stream::default();
         for _ in 0..3 {
@@ -190,7 +195,7 @@ mod tests {
 
     #[test]
     fn the_value_that_answers_a_question_needs_no_key() {
-        let written = Written::default();
+        let written = WrittenValues::default();
         written.note(Some("k17"), &Value::int(4321));
         let found = |question: &[u8]| {
             let mut asked = Stream::default();

@@ -39,7 +39,7 @@ use std::time::Duration;
 use serde_json::{Map, Value as Json};
 
 use super::minimal::Prover;
-use super::patterns::{Notion, Pattern, PatternMatch, find_patterns, has_pattern};
+use super::patterns::{Criterion, Pattern, PatternMatch, find_patterns, has_pattern};
 use super::registers::{Accesses, INITIAL, MODELS, OpNode, Sessions, arrange};
 use crate::check::Verdict;
 use crate::check::counts;
@@ -56,17 +56,17 @@ pub static CAUSAL: PlainCheck = PlainCheck {
     name: "causal",
     about: "what an operation could have known of comes before it for everybody",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Notion::Plain),
+    judge: |calls, options| judge(calls, options, Criterion::Plain),
 };
 
 pub static CAUSAL_CONVERGENCE: PlainCheck = PlainCheck {
     name: "causal-convergence",
     about: "what an operation could have known of comes before it for everybody, and concurrent writes are settled alike",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Notion::Convergent),
+    judge: |calls, options| judge(calls, options, Criterion::Convergent),
 };
 
-fn judge(calls: &Calls, options: &CheckOptions, notion: Notion) -> Result<PlainResult, String> {
+fn judge(calls: &Calls, options: &CheckOptions, notion: Criterion) -> Result<PlainResult, String> {
     let accesses = Accesses::new(calls, options)?;
     let sessions = arrange(&accesses.list, accesses.initial, &[]);
     let evidence = evidence(calls, &accesses, &sessions);
@@ -197,7 +197,7 @@ fn proof(
     sessions: &Sessions,
     prover: &Prover<'_>,
     found: &PatternMatch,
-    notion: Notion,
+    notion: Criterion,
 ) -> PlainViolation {
     let keys = calls.keys.len();
     let bad = |sessions: &Sessions| has_pattern(sessions, keys, notion);

@@ -93,7 +93,7 @@ fn judge(calls: &Calls, options: &CheckOptions, guarantee: Guarantee) -> Result<
         };
         return Ok(PlainResult { evidence, ..PlainResult::unknown(why) });
     }
-    let mut search = Search {
+    let mut search = SessionSearch {
         calls,
         guarantee,
         sessions: &sessions,
@@ -109,7 +109,7 @@ fn judge(calls: &Calls, options: &CheckOptions, guarantee: Guarantee) -> Result<
         drop(constraints);
         search.cycles();
     }
-    let Search { proofs, found, alone, unproven, .. } = search;
+    let SessionSearch { proofs, found, alone, unproven, .. } = search;
     let mut reason = undecided_reason(&accesses, &sessions);
     if unproven > 0 {
         reason = Some(format!(
@@ -136,7 +136,7 @@ fn nothing_to_judge(guarantee: Guarantee) -> &'static str {
     }
 }
 
-struct Search<'a> {
+struct SessionSearch<'a> {
     calls: &'a Calls,
     guarantee: Guarantee,
     sessions: &'a Sessions,
@@ -148,7 +148,7 @@ struct Search<'a> {
     unproven: usize,
 }
 
-impl Search<'_> {
+impl SessionSearch<'_> {
     /// Examines reads of the initial value that must return something newer.
     fn check_initial_reads(&mut self, reasons: &[Reason]) {
         for reason in reasons {

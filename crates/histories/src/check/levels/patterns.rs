@@ -36,7 +36,7 @@ impl Pattern {
 
 /// What is asked of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Notion {
+pub(super) enum Criterion {
     /// Causal consistency: any pattern but `CyclicCf`.
     Plain,
     /// Causal convergence: any pattern.
@@ -67,7 +67,7 @@ pub(super) struct PatternMatches {
 const MAX_DESCRIBED: usize = 8;
 
 /// Whether any pattern occurs. For few operations.
-pub(super) fn has_pattern(sessions: &Sessions, keys: usize, notion: Notion) -> bool {
+pub(super) fn has_pattern(sessions: &Sessions, keys: usize, notion: Criterion) -> bool {
     if !sessions.thin_air.is_empty() {
         return true;
     }
@@ -76,8 +76,8 @@ pub(super) fn has_pattern(sessions: &Sessions, keys: usize, notion: Notion) -> b
     let Some(conflicts) = conflicts(sessions, keys, &order, usize::MAX) else { return true };
     !conflicts.stale_initial.is_empty()
         || match notion {
-            Notion::Plain => !overwritten(sessions, &order, &conflicts.edges, usize::MAX).is_empty(),
-            Notion::Convergent => {
+            Criterion::Plain => !overwritten(sessions, &order, &conflicts.edges, usize::MAX).is_empty(),
+            Criterion::Convergent => {
                 let all = [base, conflicts.edges].concat();
                 Graph::new(sessions.nodes.len(), &all).topological_order().is_none()
             }
@@ -130,7 +130,7 @@ pub(super) fn find_patterns(
     sessions: &Sessions,
     keys: usize,
     max_bytes: usize,
-    notion: Notion,
+    notion: Criterion,
 ) -> PatternMatches {
     let mut outcome = PatternMatches::default();
     for (at, call) in sessions.thin_air.iter().enumerate() {
@@ -176,7 +176,7 @@ pub(super) fn find_patterns(
             outcome.trace(sessions, &causal, Pattern::WriteCoRead, &[edge.to, edge.from, edge.via]);
         }
     }
-    if notion == Notion::Plain {
+    if notion == Criterion::Plain {
         return outcome;
     }
     // Look for cycles that do not involve those reads.

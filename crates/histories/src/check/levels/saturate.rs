@@ -19,12 +19,12 @@ pub(super) enum SaturationResult {
     /// There is no order.
     Cycle,
     /// Constraints that every order satisfies.
-    Forced(Forced),
+    Forced(ForcedOrder),
 }
 
 /// Constraints that every order satisfies. Calls are identified by index.
 #[derive(Default)]
-pub(super) struct Forced {
+pub(super) struct ForcedOrder {
     /// The first call precedes the second.
     pub(super) pairs: Vec<(u32, u32)>,
     /// (call, deadline): an order in which each operation comes before its completion, and before the completion of
@@ -50,7 +50,7 @@ pub(super) fn saturate(
     let call = |node: u32| sessions.nodes[node as usize].call;
     let pairs = closure.edges.iter().map(|edge| (call(edge.from), call(edge.to)));
     let deadlines = closure.deadlines(sessions, ends);
-    SaturationResult::Forced(Forced {
+    SaturationResult::Forced(ForcedOrder {
         pairs: pairs.filter(|(from, to)| from != to).collect(),
         deadlines: (0_u32..).zip(deadlines).map(|(node, deadline)| (call(node), deadline)).collect(),
     })

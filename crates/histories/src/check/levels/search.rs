@@ -11,13 +11,13 @@
 //!   which must not be replaced before all their reads.
 //!
 //! Complexity: at most (operations per process)^processes × states; linear if the first choice is always right: the
-//! operation with the earliest deadline (see [`Forced::deadlines`]) or invocation. In a long history the search gives
+//! operation with the earliest deadline (see [`ForcedOrder::deadlines`]) or invocation. In a long history the search gives
 //! up when it makes no more progress.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
-use super::saturate::Forced;
+use super::saturate::ForcedOrder;
 use crate::check::budget::Budget;
 use crate::check::models::{
     Counter, Initial, KvAppend, Meaning, Model, MultiRegister, Mutex, Queue, RawOp, Register, Set, Spec,
@@ -44,7 +44,7 @@ pub(super) enum SearchResult {
 #[derive(Default)]
 pub(super) struct Hints {
     /// Pairs that every order contains, and the order in which to try operations.
-    pub(super) forced: Forced,
+    pub(super) forced: ForcedOrder,
     /// (read, write of the value it returns), for values that are written only once.
     pub(super) reads: Vec<(u32, u32)>,
 }
@@ -116,7 +116,7 @@ impl<'a, S: Spec> DecodedCalls<'a, S> {
 
 impl<S: Spec> Searcher for DecodedCalls<'_, S> {
     fn search(&mut self, kept: Option<&[u32]>, hints: &Hints, budget: &Budget) -> SearchResult {
-        let mut search = Search::new(&self.spec);
+        let mut search = OrderSearch::new(&self.spec);
         let mut processes: Fast<u32, u32> = Fast::default();
         let mut objects: Fast<u32, u32> = Fast::default();
         for index in 0..self.calls.calls.len() as u32 {
@@ -137,7 +137,7 @@ impl<S: Spec> Searcher for DecodedCalls<'_, S> {
             let next = objects.len() as u32;
             let object = *objects.entry(if self.by_key { call.key } else { 0 }).or_insert(next);
             search.add(
-                Item {
+                SearchCall {
                     reads: self.spec.is_read_only(&op),
                     op,
                     call: index,
@@ -155,7 +155,7 @@ impl<S: Spec> Searcher for DecodedCalls<'_, S> {
     }
 }
 
-struct Item<O> {
+struct SearchCall<O> {
     op: O,
     reads: bool,
     call: u32,
@@ -166,7 +166,7 @@ struct Item<O> {
 
 /// A placed item, the state of its object before, and the item that wrote that state.
 #[derive(Clone, Copy)]
-struct Step {
+struct Placement {
     item: u32,
     state: u32,
     writer: u32,
@@ -181,9 +181,9 @@ struct Branch {
 
 const NONE: u32 = u32::MAX;
 
-struct Search<'s, S: Spec> {
+struct OrderSearch<'s, S: Spec> {
     spec: &'s S,
-    items: Vec<Item<S::Op>>,
+    items: Vec<SearchCall<S::Op>>,
     /// For each process: items that certainly took effect.
     required: Vec<Vec<u32>>,
     /// Items of unknown outcome, and the progress of their process that they require.
@@ -196,7 +196,7 @@ struct Search<'s, S: Spec> {
     states: Vec<S::State>,
     state_ids: HashMap<S::State, u32>,
     memo: Fast<(u32, u32), u32>,
-    steps: Vec<Step>,
+    steps: Vec<Placement>,
     /// By item: number of items that must still be placed before it, and the items that wait for it.
     waits_for: Vec<u32>,
     waiting: Vec<Vec<u32>>,
@@ -210,9 +210,9 @@ struct Search<'s, S: Spec> {
     writer: Vec<u32>,
 }
 
-impl<'s, S: Spec> Search<'s, S> {
+impl<'s, S: Spec> OrderSearch<'s, S> {
     fn new(spec: &'s S) -> Self {
-        Search {
+        OrderSearch {
             spec,
             items: Vec::new(),
             required: Vec::new(),
@@ -234,7 +234,7 @@ impl<'s, S: Spec> Search<'s, S> {
         }
     }
 
-    fn add(&mut self, item: Item<S::Op>, must: bool) {
+    fn add(&mut self, item: SearchCall<S::Op>, must: bool) {
         let process = item.process as usize;
         if self.required.len() <= process {
             self.required.resize(process + 1, Vec::new());
@@ -337,7 +337,7 @@ impl<'s, S: Spec> Search<'s, S> {
     fn place(&mut self, item: u32, next: u32) {
         let (object, process) =
             (self.items[item as usize].object as usize, self.items[item as usize].process);
-        self.steps.push(Step { item, state: self.state_of[object], writer: self.writer[object] });
+        self.steps.push(Placement { item, state: self.state_of[object], writer: self.writer[object] });
         self.state_of[object] = next;
         if !self.items[item as usize].reads {
             self.writer[object] = item;
@@ -357,7 +357,7 @@ impl<'s, S: Spec> Search<'s, S> {
 
     fn backtrack_to(&mut self, steps: usize) {
         while self.steps.len() > steps {
-            let Some(Step { item, state, writer }) = self.steps.pop() else { return };
+            let Some(Placement { item, state, writer }) = self.steps.pop() else { return };
             let (object, process) =
                 (self.items[item as usize].object as usize, self.items[item as usize].process);
             self.state_of[object] = state;

@@ -28,7 +28,7 @@ use serde_json::{Map, Value as Json};
 use super::causal::{by_invocation, in_sessions, show_chain, with_witnesses};
 use super::guess::find_order;
 use super::minimal::{Prover, minimise};
-use super::patterns::{Notion, Pattern, find_patterns};
+use super::patterns::{Criterion, Pattern, find_patterns};
 use super::registers::{Accesses, INITIAL, MODELS, OpNode, Sessions, arrange};
 use super::saturate::{SaturationResult, saturate};
 use super::search::{Hints, SearchResult, Searcher, searcher};
@@ -125,7 +125,7 @@ fn necessary_conditions(
 ) -> Result<Option<Hints>, Box<PlainViolation>> {
     let sessions = arrange(&accesses.list, accesses.initial, &[]);
     let keys = calls.keys.len();
-    let patterns = find_patterns(&sessions, keys, question.budget.memory_bytes, Notion::Convergent);
+    let patterns = find_patterns(&sessions, keys, question.budget.memory_bytes, Criterion::Convergent);
     if let Some(found) = patterns.found.first() {
         let story = match found.pattern {
             Pattern::ThinAir => format!("{}, which nobody wrote", show_chain(calls, &found.chain)),

@@ -10,7 +10,7 @@
 //! unknown outcome, none invoked before the completion of the operation with the need, and all open ones have already
 //! taken effect.
 
-use super::machine::{Item, Machine};
+use super::machine::{Machine, SearchOp};
 use super::search::{Slot, has, is_subset, set};
 use crate::history::calls::OPEN;
 
@@ -21,7 +21,7 @@ const MAX_INVOCATIONS: usize = 128;
 
 /// A need that only open operations can restore.
 #[derive(Clone, Copy)]
-struct Need<const W: usize> {
+struct RequiredState<const W: usize> {
     kind: u32,
     /// The slot of its operation, if that is open.
     slot: Option<usize>,
@@ -35,13 +35,13 @@ struct Need<const W: usize> {
 pub(super) struct Lookahead<const W: usize> {
     /// Whether any operation of the history has a need.
     any: bool,
-    needs: Vec<Need<W>>,
+    needs: Vec<RequiredState<W>>,
     /// The latest completion that caused a configuration to be discarded.
     pub(super) horizon: u32,
 }
 
 impl<const W: usize> Lookahead<W> {
-    pub(super) fn new(machine: &mut dyn Machine, items: &[Item]) -> Self {
+    pub(super) fn new(machine: &mut dyn Machine, items: &[SearchOp]) -> Self {
         let any = items.iter().any(|item| item.ret != OPEN && !machine.needs(item.kind).is_empty());
         Lookahead { any, needs: Vec::new(), horizon: 0 }
     }
@@ -53,7 +53,7 @@ impl<const W: usize> Lookahead<W> {
         machine: &mut dyn Machine,
         slots: &[Option<Slot<W>>],
         unknown: impl Iterator<Item = u32> + Clone,
-        next: &[Item],
+        next: &[SearchOp],
     ) {
         self.needs.clear();
         if !self.any {
@@ -84,14 +84,14 @@ impl<const W: usize> Lookahead<W> {
                         set(&mut restorers, at);
                     }
                 }
-                self.needs.push(Need { kind: need, slot, ret, restorers });
+                self.needs.push(RequiredState { kind: need, slot, ret, restorers });
             }
         }
     }
 
     /// Whether a need can no longer be satisfied.
     pub(super) fn is_dead_end(&mut self, machine: &dyn Machine, state: u32, done: &[u64; W]) -> bool {
-        let binds = |need: &&Need<W>| {
+        let binds = |need: &&RequiredState<W>| {
             need.slot.is_none_or(|slot| !has(done, slot)) && is_subset(&need.restorers, done)
         };
         let lost = self.needs.iter().filter(binds).find(|need| machine.is_lost(state, need.kind));

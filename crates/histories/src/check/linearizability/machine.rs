@@ -16,7 +16,7 @@ const MAX_MEMO: usize = 1 << 20;
 
 /// An operation as input of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Item {
+pub(super) struct SearchOp {
     /// Position of its invocation.
     pub(super) invoke: u32,
     /// Position of its completion; [`OPEN`](crate::history::calls::OPEN) if it may not have taken effect.
@@ -58,9 +58,9 @@ pub(super) trait Machine {
     fn learn(&mut self, calls: &Calls, order: &[u32]) -> Result<(), String>;
     /// Converts a call to an item; `None` if it is irrelevant. If `relaxed`, its result is ignored and its outcome
     /// unknown.
-    fn item(&mut self, calls: &Calls, call: u32, relaxed: bool) -> Result<Option<Item>, String>;
+    fn item(&mut self, calls: &Calls, call: u32, relaxed: bool) -> Result<Option<SearchOp>, String>;
     /// Removes operations of unknown outcome that no other operation could have observed.
-    fn prune(&self, items: &mut Vec<Item>);
+    fn prune(&self, items: &mut Vec<SearchOp>);
 }
 
 /// Implements [`Machine`] for a [`Spec`].
@@ -249,10 +249,10 @@ impl<S: Spec> Machine for Interned<S> {
         Ok(())
     }
 
-    fn item(&mut self, calls: &Calls, index: u32, relaxed: bool) -> Result<Option<Item>, String> {
+    fn item(&mut self, calls: &Calls, index: u32, relaxed: bool) -> Result<Option<SearchOp>, String> {
         let call = &calls.calls[index as usize];
         let decoded = self.decode(calls, call, relaxed)?;
-        Ok(decoded.map(|(kind, must)| Item {
+        Ok(decoded.map(|(kind, must)| SearchOp {
             invoke: call.invoke,
             ret: if must { call.ret } else { crate::history::calls::OPEN },
             kind,
@@ -260,7 +260,7 @@ impl<S: Spec> Machine for Interned<S> {
         }))
     }
 
-    fn prune(&self, items: &mut Vec<Item>) {
+    fn prune(&self, items: &mut Vec<SearchOp>) {
         // The machine may have kinds from other keys; consider only those of this object.
         let present = crate::sorted(items.iter().map(|item| item.kind));
         let ops: Vec<S::Op> = present.iter().map(|kind| self.kinds[*kind as usize].clone()).collect();

@@ -27,8 +27,8 @@ pub use check::LINEARIZABILITY;
 pub(super) use check::observations;
 pub use timeline::{picture, timeline};
 
-use self::machine::{Interned, Item, Machine};
-use self::search::{Limits, SearchResult, Stuck};
+use self::machine::{Interned, Machine, SearchOp};
+use self::search::{DeadEnd, Limits, SearchResult};
 use self::zones::{RegisterFunctions, Role, Scratch, Zones};
 use super::Verdict;
 use super::budget::Budget;
@@ -133,7 +133,7 @@ enum KeyVerdict {
     /// More search steps are needed.
     Undecided,
     Conflict(zones::Conflict),
-    Stuck(Stuck),
+    Stuck(DeadEnd),
 }
 
 /// Judges a history.
@@ -277,7 +277,7 @@ struct KeyJudge<'a> {
     round: &'a Round<'a>,
     machine: Box<dyn Machine>,
     zones: Option<(RegisterFunctions, Scratch)>,
-    items: Vec<Item>,
+    items: Vec<SearchOp>,
 }
 
 impl<'a> KeyJudge<'a> {

@@ -9,7 +9,7 @@
 //! the point where the search got stuck. [`prover`](super::prover) minimises it.
 
 use super::prover::Prover;
-use super::search::Stuck;
+use super::search::DeadEnd;
 use super::steps::{Step, steps};
 use super::timeline::show_states;
 use super::zones::{Conflict, RegisterFunctions, ends};
@@ -76,7 +76,7 @@ fn story_from_proof(calls: &Calls, last: &Step) -> String {
 /// Describes where the whole history got stuck, and the possible states there, if the proof is too large to compute its
 /// own states. If that operation is not part of the proof, or was stuck only because of lookahead, names the last
 /// completion of the proof instead.
-fn story_from_history(calls: &Calls, stuck: &Stuck, proof: &[u32]) -> (String, Vec<String>) {
+fn story_from_history(calls: &Calls, stuck: &DeadEnd, proof: &[u32]) -> (String, Vec<String>) {
     let foreseen = stuck.until > calls.calls[stuck.call as usize].ret;
     if foreseen || !proof.contains(&stuck.call) {
         let ret = |call: &u32| Some(calls.calls[*call as usize].ret).filter(|ret| *ret != OPEN);

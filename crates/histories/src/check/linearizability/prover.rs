@@ -19,7 +19,7 @@ use std::cell::Cell;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
-use super::machine::{Item, Machine};
+use super::machine::{Machine, SearchOp};
 use super::relax::{Candidate, RelaxResult, relax};
 use super::search::{Limits, SearchResult, search, search_with};
 use super::supply::Supply;
@@ -50,8 +50,8 @@ enum Effect {
 struct Operation {
     call: u32,
     invoke: u32,
-    kept: Option<Item>,
-    relaxed: Option<Item>,
+    kept: Option<SearchOp>,
+    relaxed: Option<SearchOp>,
     /// `None` if it has no effect.
     effect: Option<Effect>,
 }
@@ -59,7 +59,7 @@ struct Operation {
 impl Operation {
     /// Whether relaxing it changes anything.
     fn matters(&self) -> bool {
-        let meaning = |item: Option<Item>| item.map(|item| (item.kind, item.ret));
+        let meaning = |item: Option<SearchOp>| item.map(|item| (item.kind, item.ret));
         meaning(self.kept) != meaning(self.relaxed)
     }
 }
@@ -69,7 +69,7 @@ pub(super) struct Prover {
     /// All relevant operations, by invocation.
     operations: Vec<Operation>,
     machine: Box<dyn Machine>,
-    items: Vec<Item>,
+    items: Vec<SearchOp>,
     deadline: Instant,
     /// Time limit for one search.
     step_time: Duration,
@@ -88,7 +88,7 @@ impl Prover {
             let here = operations.len() as u32;
             let mut item = |relaxed| {
                 let item = machine.item(calls, *call, relaxed)?;
-                Ok::<_, String>(item.map(|item| Item { call: here, ..item }))
+                Ok::<_, String>(item.map(|item| SearchOp { call: here, ..item }))
             };
             let (kept, relaxed) = (item(false)?, item(true)?);
             // A relaxed operation that never changes the state has no effect.

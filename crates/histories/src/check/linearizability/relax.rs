@@ -22,7 +22,7 @@
 
 use std::time::Instant;
 
-use super::machine::{Item, Machine, NONE};
+use super::machine::{Machine, NONE, SearchOp};
 use super::search::{Slot, has, is_subset, set, step_and_read, unset};
 use crate::history::calls::OPEN;
 use crate::history::hash::Fast;
@@ -31,7 +31,7 @@ use crate::history::hash::Fast;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Candidate {
     /// The operation if it is not relaxed; `None` if it is irrelevant.
-    pub(super) kept: Option<Item>,
+    pub(super) kept: Option<SearchOp>,
     /// Its kind if it is relaxed; `None` if it then has no effect.
     pub(super) relaxed: Option<u32>,
     /// Position of its invocation.
@@ -169,10 +169,10 @@ struct RelaxSearch<'a, const W: usize> {
     /// Configurations with the sets of operations whose relaxation leads to them.
     frontier: Vec<(Config<W>, u32)>,
     origins: Origins,
-    step: Step<W>,
+    step: ConfigGraph<W>,
 }
 
-struct Step<const W: usize> {
+struct ConfigGraph<const W: usize> {
     ids: Fast<Config<W>, u32>,
     configs: Vec<Config<W>>,
     /// The origins with which each configuration entered the step.
@@ -181,7 +181,7 @@ struct Step<const W: usize> {
     edges: Vec<(u32, u32)>,
 }
 
-impl<const W: usize> Step<W> {
+impl<const W: usize> ConfigGraph<W> {
     fn enter(&mut self, config: Config<W>) -> u32 {
         let next = self.configs.len() as u32;
         let id = *self.ids.entry(config).or_insert(next);
@@ -210,7 +210,12 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
             reserved_extra: Vec::new(),
             frontier: vec![(config, 0)],
             origins: Origins::new(asked),
-            step: Step { ids: Fast::default(), configs: Vec::new(), own: Vec::new(), edges: Vec::new() },
+            step: ConfigGraph {
+                ids: Fast::default(),
+                configs: Vec::new(),
+                own: Vec::new(),
+                edges: Vec::new(),
+            },
         }
     }
 
@@ -302,7 +307,7 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
         state
     }
 
-    fn invoke_certain(&mut self, at: u32, item: Item) -> usize {
+    fn invoke_certain(&mut self, at: u32, item: SearchOp) -> usize {
         let slot = self.slots.iter().position(Option::is_none).unwrap_or_else(|| {
             self.slots.push(None);
             self.reserved.push(NONE);
@@ -445,7 +450,7 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
 }
 
 /// The origins of each configuration of a step: its own and those of all configurations that lead to it.
-fn components<const W: usize>(step: &Step<W>, origins: &mut Origins) -> Vec<u32> {
+fn components<const W: usize>(step: &ConfigGraph<W>, origins: &mut Origins) -> Vec<u32> {
     const NEW: u32 = u32::MAX;
     const INCOMPLETE: u32 = u32::MAX;
     let count = step.configs.len();

@@ -34,9 +34,9 @@ use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::lookahead::Lookahead;
-use super::machine::{Item, Machine, NONE};
+use super::machine::{Machine, NONE, SearchOp};
 use super::supply::Supply;
-use super::table::{Config, Counts, Table};
+use super::table::{Config, ConfigSet, Counts};
 use crate::check::budget::Budget;
 use crate::history::calls::OPEN;
 use crate::history::hash::Fast;
@@ -54,7 +54,7 @@ pub(super) struct Limits<'a> {
 
 /// Where no configuration could continue.
 #[derive(Clone, Debug)]
-pub(super) struct Stuck {
+pub(super) struct DeadEnd {
     /// The call whose completion contradicts all configurations.
     pub(super) call: u32,
     /// Possible states of the object just before, as text.
@@ -68,14 +68,14 @@ pub(super) struct Stuck {
 #[derive(Clone, Debug)]
 pub(super) enum SearchResult {
     Legal,
-    Stuck(Stuck),
+    Stuck(DeadEnd),
     GivenUp(String),
     /// The search reached its step limit or was cancelled, but the budget is not used up.
     Paused,
 }
 
 /// Why a search ends without a result.
-enum Halt {
+enum SearchAbort {
     GivenUp(String),
     Paused,
 }
@@ -83,7 +83,7 @@ enum Halt {
 const MAX_SHOWN: usize = 8;
 
 /// Searches for a legal order. `items` are in order of invocation.
-pub(super) fn search(machine: &mut dyn Machine, items: &[Item], limits: &Limits) -> SearchResult {
+pub(super) fn search(machine: &mut dyn Machine, items: &[SearchOp], limits: &Limits) -> SearchResult {
     let supply = Supply::of(machine, items);
     search_with(machine, items, supply, limits)
 }
@@ -91,7 +91,7 @@ pub(super) fn search(machine: &mut dyn Machine, items: &[Item], limits: &Limits)
 /// The same with a precomputed [`Supply`].
 pub(super) fn search_with(
     machine: &mut dyn Machine,
-    items: &[Item],
+    items: &[SearchOp],
     supply: Supply,
     limits: &Limits,
 ) -> SearchResult {
@@ -113,9 +113,9 @@ pub(super) fn search_with(
         }
     }
     match widest {
-        0..=64 => Search::<1>::new(machine, items, supply, limits).run(&events),
-        65..=256 => Search::<4>::new(machine, items, supply, limits).run(&events),
-        257..=1024 => Search::<16>::new(machine, items, supply, limits).run(&events),
+        0..=64 => ConfigSearch::<1>::new(machine, items, supply, limits).run(&events),
+        65..=256 => ConfigSearch::<4>::new(machine, items, supply, limits).run(&events),
+        257..=1024 => ConfigSearch::<16>::new(machine, items, supply, limits).run(&events),
         _ => SearchResult::GivenUp(format!(
             "{widest} operations are open at once, more than the 1024 the general search can follow"
         )),
@@ -142,9 +142,9 @@ struct UnknownKind<const W: usize> {
     before: [u64; W],
 }
 
-struct Search<'a, const W: usize> {
+struct ConfigSearch<'a, const W: usize> {
     machine: &'a mut dyn Machine,
-    items: &'a [Item],
+    items: &'a [SearchOp],
     limits: &'a Limits<'a>,
     slots: Vec<Option<Slot<W>>>,
     slot_of: Vec<u32>,
@@ -155,8 +155,8 @@ struct Search<'a, const W: usize> {
     unknown_kind_ids: Fast<u32, u32>,
     counts: Counts,
     frontier: Vec<Config<W>>,
-    tried: Table<W>,
-    next: Table<W>,
+    tried: ConfigSet<W>,
+    next: ConfigSet<W>,
     stack: Vec<u32>,
     /// Number of completions to come.
     remaining_completions: u32,
@@ -168,11 +168,16 @@ struct Search<'a, const W: usize> {
     states_kept: usize,
 }
 
-impl<'a, const W: usize> Search<'a, W> {
-    fn new(machine: &'a mut dyn Machine, items: &'a [Item], supply: Supply, limits: &'a Limits<'a>) -> Self {
+impl<'a, const W: usize> ConfigSearch<'a, W> {
+    fn new(
+        machine: &'a mut dyn Machine,
+        items: &'a [SearchOp],
+        supply: Supply,
+        limits: &'a Limits<'a>,
+    ) -> Self {
         let initial = machine.initial();
         let lookahead = Lookahead::new(machine, items);
-        Search {
+        ConfigSearch {
             machine,
             items,
             limits,
@@ -184,8 +189,8 @@ impl<'a, const W: usize> Search<'a, W> {
             unknown_kind_ids: Fast::default(),
             counts: Counts::new(),
             frontier: vec![Config { state: initial, used: 0, done: [0; W] }],
-            tried: Table::new(),
-            next: Table::new(),
+            tried: ConfigSet::new(),
+            next: ConfigSet::new(),
             stack: Vec::new(),
             remaining_completions: items.iter().filter(|item| item.ret != OPEN).count() as u32,
             supply,
@@ -206,8 +211,8 @@ impl<'a, const W: usize> Search<'a, W> {
             }
             let survived = match self.complete(item) {
                 Ok(survived) => survived,
-                Err(Halt::Paused) => return SearchResult::Paused,
-                Err(Halt::GivenUp(why)) => {
+                Err(SearchAbort::Paused) => return SearchResult::Paused,
+                Err(SearchAbort::GivenUp(why)) => {
                     return SearchResult::GivenUp(format!(
                         "{why} after {seen} of {} events, with {} configurations in question",
                         events.len(),
@@ -270,7 +275,7 @@ impl<'a, const W: usize> Search<'a, W> {
     }
 
     /// Processes a completion. Returns whether any configuration survives.
-    fn complete(&mut self, at: u32) -> Result<bool, Halt> {
+    fn complete(&mut self, at: u32) -> Result<bool, SearchAbort> {
         let slot = self.slot_of[at as usize] as usize;
         if self.frontier.iter().any(|config| !has(&config.done, slot)) && !self.advance(slot)? {
             return Ok(false);
@@ -293,7 +298,7 @@ impl<'a, const W: usize> Search<'a, W> {
     }
 
     /// Extends every configuration until the operation in `slot` has taken effect.
-    fn advance(&mut self, slot: usize) -> Result<bool, Halt> {
+    fn advance(&mut self, slot: usize) -> Result<bool, SearchAbort> {
         self.tried.clear();
         self.next.clear();
         let unknown = self.unknown_kinds.iter().map(|unknown| unknown.kind);
@@ -371,7 +376,7 @@ impl<'a, const W: usize> Search<'a, W> {
         }
     }
 
-    fn spend(&mut self) -> Result<(), Halt> {
+    fn spend(&mut self) -> Result<(), SearchAbort> {
         let steps_taken = self.limits.steps_taken.get() + 1;
         self.limits.steps_taken.set(steps_taken);
         if !steps_taken.is_multiple_of(512) {
@@ -379,10 +384,10 @@ impl<'a, const W: usize> Search<'a, W> {
         }
         let budget = self.limits.budget;
         if steps_taken > self.limits.steps || self.limits.cancelled.load(Ordering::Relaxed) {
-            return Err(Halt::Paused);
+            return Err(SearchAbort::Paused);
         }
         if budget.is_over() {
-            return Err(Halt::GivenUp(format!("the time of {} was used up", budget.show())));
+            return Err(SearchAbort::GivenUp(format!("the time of {} was used up", budget.show())));
         }
         let bytes = self.tried.bytes()
             + self.next.bytes()
@@ -391,7 +396,7 @@ impl<'a, const W: usize> Search<'a, W> {
             + self.frontier.capacity() * size_of::<Config<W>>();
         if bytes > budget.memory_bytes {
             let why = format!("the memory of {} MiB was used up", budget.memory_bytes >> 20);
-            return Err(Halt::GivenUp(why));
+            return Err(SearchAbort::GivenUp(why));
         }
         Ok(())
     }
@@ -408,10 +413,10 @@ impl<'a, const W: usize> Search<'a, W> {
         }
     }
 
-    fn stuck(&self, at: u32) -> Stuck {
+    fn stuck(&self, at: u32) -> DeadEnd {
         let mut seen = crate::sorted(self.frontier.iter().map(|config| config.state));
         seen.truncate(MAX_SHOWN);
-        Stuck {
+        DeadEnd {
             call: self.items[at as usize].call,
             states: seen.into_iter().map(|state| self.machine.show(state)).collect(),
             open: self.slots.iter().flatten().map(|held| held.call).collect(),

@@ -11,7 +11,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 
-use super::machine::{Item, Machine, NONE};
+use super::machine::{Machine, NONE, SearchOp};
 use super::{Options, machine};
 use crate::history::calls::{Calls, OPEN};
 
@@ -45,7 +45,7 @@ pub(super) fn steps(calls: &Calls, options: &Options, order: &[u32], proof: &[u3
     }
     let mut machine = machine(options).ok()?;
     let last = proof.iter().map(|call| calls.calls[*call as usize].ret).filter(|ret| *ret != OPEN).max()?;
-    let mut items: Vec<Item> = Vec::new();
+    let mut items: Vec<SearchOp> = Vec::new();
     for index in order {
         // Later invocations cannot contribute to the contradiction.
         if calls.calls[*index as usize].invoke < last {
@@ -98,7 +98,7 @@ struct StateTracker<'a> {
 }
 
 impl<'a> StateTracker<'a> {
-    fn new(machine: &'a mut dyn Machine, items: &[Item]) -> Self {
+    fn new(machine: &'a mut dyn Machine, items: &[SearchOp]) -> Self {
         let kinds = crate::sorted(items.iter().filter(|item| item.ret == OPEN).map(|item| item.kind));
         let start = machine.initial();
         StateTracker {
@@ -113,7 +113,7 @@ impl<'a> StateTracker<'a> {
         }
     }
 
-    fn invoke(&mut self, item: Item) {
+    fn invoke(&mut self, item: SearchOp) {
         if item.ret == OPEN {
             if let Ok(at) = self.kinds.binary_search(&item.kind) {
                 self.available[at] = self.available[at].saturating_add(1);
@@ -126,7 +126,7 @@ impl<'a> StateTracker<'a> {
         self.open.push((bit, item.kind, item.call));
     }
 
-    fn complete(&mut self, item: Item) -> Option<Step> {
+    fn complete(&mut self, item: SearchOp) -> Option<Step> {
         self.expand()?;
         let at = self.open.iter().position(|(_, _, call)| *call == item.call)?;
         let (bit, ..) = self.open.swap_remove(at);

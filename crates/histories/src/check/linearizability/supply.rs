@@ -8,7 +8,7 @@
 //! been invoked, and in total at most as often as there are demanding operations. Once at least that many `k` have been
 //! invoked at every later moment, one is always left.
 
-use super::machine::{Item, Machine};
+use super::machine::{Machine, SearchOp};
 use crate::history::calls::OPEN;
 use crate::history::hash::Fast;
 
@@ -29,7 +29,7 @@ struct KindSupply {
 
 impl Supply {
     /// Computes the supply of the operations of unknown outcome among `items`, which are in order of invocation.
-    pub(super) fn of(machine: &dyn Machine, items: &[Item]) -> Supply {
+    pub(super) fn of(machine: &dyn Machine, items: &[SearchOp]) -> Supply {
         let mut kinds: Fast<u32, KindSupply> = Fast::default();
         let mut demanding = 0;
         for item in items {
@@ -48,7 +48,7 @@ impl Supply {
         Supply::From(kinds.into_iter().map(|(kind, kind_supply)| (kind, kind_supply.too_few + 1)).collect())
     }
 
-    pub(super) fn unlimited(machine: &dyn Machine, items: &[Item]) -> Supply {
+    pub(super) fn unlimited(machine: &dyn Machine, items: &[SearchOp]) -> Supply {
         let unknown = items.iter().filter(|item| item.ret == OPEN);
         Supply::Unlimited(unknown.map(|item| (item.kind, machine.settles(item.kind))).collect())
     }

@@ -94,7 +94,7 @@ impl Counts {
     }
 }
 
-struct Entry<const W: usize> {
+struct ConfigEntry<const W: usize> {
     config: Config<W>,
     /// The next entry with the same state and operations done; [`END`] for the last.
     next: u32,
@@ -104,17 +104,17 @@ struct Entry<const W: usize> {
 const END: u32 = u32::MAX;
 
 /// A set of configurations, none of which dominates another.
-pub(super) struct Table<const W: usize> {
+pub(super) struct ConfigSet<const W: usize> {
     /// (generation, first entry); buckets of earlier generations are empty.
     buckets: Vec<(u32, u32)>,
     generation: u32,
     heads: usize,
-    entries: Vec<Entry<W>>,
+    entries: Vec<ConfigEntry<W>>,
 }
 
-impl<const W: usize> Table<W> {
+impl<const W: usize> ConfigSet<W> {
     pub(super) fn new() -> Self {
-        Table { buckets: vec![(0, 0); 64], generation: 1, heads: 0, entries: Vec::new() }
+        ConfigSet { buckets: vec![(0, 0); 64], generation: 1, heads: 0, entries: Vec::new() }
     }
 
     pub(super) fn clear(&mut self) {
@@ -146,7 +146,7 @@ impl<const W: usize> Table<W> {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.buckets.capacity() * 8 + self.entries.capacity() * size_of::<Entry<W>>()
+        self.buckets.capacity() * 8 + self.entries.capacity() * size_of::<ConfigEntry<W>>()
     }
 
     /// Inserts a configuration unless another one dominates it. Returns the index of its entry.
@@ -175,7 +175,7 @@ impl<const W: usize> Table<W> {
             self.heads += 1;
         }
         self.buckets[bucket] = (self.generation, entry);
-        self.entries.push(Entry { config, next, dominated: false });
+        self.entries.push(ConfigEntry { config, next, dominated: false });
         if self.heads * 2 > self.buckets.len() {
             self.grow();
         }
@@ -238,7 +238,7 @@ mod tests {
         let (one, other) = (counts.increment(0, 0), counts.increment(0, 1));
         let both = counts.increment(one, 1);
         let config = |used| Config { state: 4, used, done: [9] };
-        let mut table = Table::<1>::new();
+        let mut table = ConfigSet::<1>::new();
         assert_eq!(table.insert(config(both), &counts), Some(0));
         assert_eq!(table.insert(config(one), &counts), Some(1));
         assert_eq!(table.insert(config(both), &counts), None);

@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use serde_json::Value as Json;
 
 use super::Keys;
-use crate::history::import::Seen;
+use crate::history::import::ReadEvent;
 
 /// Appends one event.
-pub(super) fn event(seen: &Seen<'_>, keys: Keys, out: &mut String) {
+pub(super) fn event(seen: &ReadEvent<'_>, keys: Keys, out: &mut String) {
     let _ = write!(out, "{{:index {}, :time {}, :process ", seen.position, super::time(seen));
     name_or_value(&seen.process, out);
     let _ = write!(out, ", :type :{}, :f ", seen.kind);

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
-use crate::history::import::Seen;
+use crate::history::import::ReadEvent;
 
 /// Appends one event.
-pub(super) fn event(seen: &Seen<'_>, out: &mut String) {
+pub(super) fn event(seen: &ReadEvent<'_>, out: &mut String) {
     let _ = write!(
         out,
         "{{\"index\":{},\"time\":{},\"process\":{},\"type\":\"{}\",\"f\":{}",

@@ -17,7 +17,7 @@ use std::str::FromStr;
 use serde_json::Value as Json;
 
 use super::calls::Calls;
-use super::import::{self, ImportError, Options, Seen};
+use super::import::{self, ImportError, Options, ReadEvent};
 
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,6 +122,6 @@ fn keys(calls: &Calls) -> (Keys, Option<String>) {
 }
 
 /// An event's time, or its position if it has none.
-fn time(seen: &Seen<'_>) -> i64 {
+fn time(seen: &ReadEvent<'_>) -> i64 {
     seen.time.unwrap_or(i64::from(seen.position))
 }

@@ -8,16 +8,16 @@ use std::io::Read;
 
 use serde_json::{Map, Value as Json};
 
-use super::Trouble;
+use super::ParseError;
 use super::bytes::Bytes;
 use super::json::{number, show};
-use super::pairing::{Draft, Event, Kind, Pairing};
+use super::pairing::{Draft, Event, EventType, Pairing};
 use super::strings::{Dialect, MAX_TOKEN, string, text};
 
 /// The greatest nesting depth of values.
 const MAX_DEPTH: usize = 64;
 
-pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), Trouble> {
+pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), ParseError> {
     let mut parser = Edn::new(bytes);
     let close = match parser.next_byte()? {
         Some(b'[') => Some(b']'),
@@ -43,7 +43,7 @@ pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Resu
         }
         let line = parser.bytes.line;
         let event = parser.event(pairing)?;
-        pairing.push(event).map_err(|rule| Trouble::Broken(line, rule))?;
+        pairing.push(event).map_err(|rule| ParseError::Broken(line, rule))?;
     }
 }
 
@@ -59,16 +59,16 @@ impl<'a, R: Read> Edn<'a, R> {
         Edn { bytes, token: Vec::new(), depth: 0 }
     }
 
-    fn malformed<T>(&self, what: impl Into<String>) -> Result<T, Trouble> {
-        Err(Trouble::Malformed(self.bytes.line, what.into()))
+    fn malformed<T>(&self, what: impl Into<String>) -> Result<T, ParseError> {
+        Err(ParseError::Malformed(self.bytes.line, what.into()))
     }
 
-    pub(super) fn expected(&self, what: &str, found: Option<u8>) -> Trouble {
-        Trouble::Malformed(self.bytes.line, format!("expected {what}, found {}", show(found)))
+    pub(super) fn expected(&self, what: &str, found: Option<u8>) -> ParseError {
+        ParseError::Malformed(self.bytes.line, format!("expected {what}, found {}", show(found)))
     }
 
     /// The next byte that is not part of white space, a comma or a comment.
-    pub(super) fn next_byte(&mut self) -> Result<Option<u8>, Trouble> {
+    pub(super) fn next_byte(&mut self) -> Result<Option<u8>, ParseError> {
         loop {
             match self.bytes.peek() {
                 Some(b' ' | b'\t' | b'\r' | b'\n' | b',') => self.bytes.bump_any(),
@@ -83,7 +83,7 @@ impl<'a, R: Read> Edn<'a, R> {
     }
 
     /// Skips `#tag`, `#_ form` and `^meta` in front of a form.
-    fn untag(&mut self) -> Result<(), Trouble> {
+    fn untag(&mut self) -> Result<(), ParseError> {
         loop {
             match self.next_byte()? {
                 Some(b'^') => {
@@ -106,7 +106,7 @@ impl<'a, R: Read> Edn<'a, R> {
         }
     }
 
-    fn event(&mut self, pairing: &mut Pairing) -> Result<Event, Trouble> {
+    fn event(&mut self, pairing: &mut Pairing) -> Result<Event, ParseError> {
         let mut draft = Draft::new(self.bytes.line);
         self.bytes.bump();
         loop {
@@ -124,13 +124,13 @@ impl<'a, R: Read> Edn<'a, R> {
                 b":type" => {
                     let line = self.bytes.line;
                     let name = self.value()?;
-                    let known = name.as_str().and_then(|name| Kind::from_name(name.as_bytes()));
+                    let known = name.as_str().and_then(|name| EventType::from_name(name.as_bytes()));
                     draft.kind = Some(known.ok_or_else(|| {
                         let found =
                             name.as_str().map_or_else(|| name.to_string(), |name| format!("`{name}`"));
-                        Trouble::Malformed(
+                        ParseError::Malformed(
                             line,
-                            format!("expected a :type of {}, found {found}", Kind::KEYWORDS),
+                            format!("expected a :type of {}, found {found}", EventType::KEYWORDS),
                         )
                     })?);
                 }
@@ -158,7 +158,7 @@ impl<'a, R: Read> Edn<'a, R> {
         draft.finish(|field| format!(":{field}"))
     }
 
-    fn skip_discards(&mut self) -> Result<(), Trouble> {
+    fn skip_discards(&mut self) -> Result<(), ParseError> {
         while self.next_byte()? == Some(b'#') {
             if self.value_or_discard()?.is_some() {
                 return self.malformed("expected a keyword such as `:process`, found a tagged value");
@@ -168,7 +168,7 @@ impl<'a, R: Read> Edn<'a, R> {
     }
 
     /// Reads a keyword, symbol, number or tag into `token`, including a leading `:`.
-    fn atom(&mut self) -> Result<(), Trouble> {
+    fn atom(&mut self) -> Result<(), ParseError> {
         self.token.clear();
         while let Some(byte) = self.bytes.peek() {
             if matches!(byte, b' ' | b'\t' | b'\r' | b'\n' | b',' | b'"' | b';')
@@ -186,7 +186,7 @@ impl<'a, R: Read> Edn<'a, R> {
     }
 
     /// The next value.
-    pub(super) fn value(&mut self) -> Result<Json, Trouble> {
+    pub(super) fn value(&mut self) -> Result<Json, ParseError> {
         loop {
             if let Some(value) = self.value_or_discard()? {
                 return Ok(value);
@@ -195,7 +195,7 @@ impl<'a, R: Read> Edn<'a, R> {
     }
 
     /// The next value; `None` if it is discarded.
-    fn value_or_discard(&mut self) -> Result<Option<Json>, Trouble> {
+    fn value_or_discard(&mut self) -> Result<Option<Json>, ParseError> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             return self.malformed(format!("values are nested deeper than {MAX_DEPTH}"));
@@ -205,7 +205,7 @@ impl<'a, R: Read> Edn<'a, R> {
         value
     }
 
-    fn form(&mut self) -> Result<Option<Json>, Trouble> {
+    fn form(&mut self) -> Result<Option<Json>, ParseError> {
         let value = match self.next_byte()? {
             Some(b'"') => self.string().map(Json::String),
             Some(b'[') => self.sequence(b']').map(Json::Array),
@@ -248,7 +248,7 @@ impl<'a, R: Read> Edn<'a, R> {
         value.map(Some)
     }
 
-    fn word(&mut self) -> Result<Json, Trouble> {
+    fn word(&mut self) -> Result<Json, ParseError> {
         self.atom()?;
         let text = text(&self.token);
         Ok(match &*text {
@@ -278,7 +278,7 @@ impl<'a, R: Read> Edn<'a, R> {
         })
     }
 
-    fn sequence(&mut self, close: u8) -> Result<Vec<Json>, Trouble> {
+    fn sequence(&mut self, close: u8) -> Result<Vec<Json>, ParseError> {
         self.bytes.bump();
         let mut items = Vec::new();
         loop {
@@ -293,7 +293,7 @@ impl<'a, R: Read> Edn<'a, R> {
         }
     }
 
-    fn map(&mut self) -> Result<Json, Trouble> {
+    fn map(&mut self) -> Result<Json, ParseError> {
         let items = self.sequence(b'}')?;
         if items.len() % 2 == 1 {
             return self.malformed("expected a value after a map's last key");
@@ -311,7 +311,7 @@ impl<'a, R: Read> Edn<'a, R> {
         Ok(Json::Object(map))
     }
 
-    fn character(&mut self) -> Result<Json, Trouble> {
+    fn character(&mut self) -> Result<Json, ParseError> {
         self.bytes.bump();
         self.token.clear();
         if let Some(byte) = self.bytes.peek() {
@@ -335,7 +335,7 @@ impl<'a, R: Read> Edn<'a, R> {
         }))
     }
 
-    fn string(&mut self) -> Result<String, Trouble> {
+    fn string(&mut self) -> Result<String, ParseError> {
         string(self.bytes, &mut self.token, Dialect::Edn)?;
         Ok(text(&self.token).into_owned())
     }

@@ -5,15 +5,15 @@ use std::io::Read;
 
 use serde_json::{Map, Value as Json};
 
-use super::Trouble;
+use super::ParseError;
 use super::bytes::Bytes;
-use super::pairing::{Draft, Event, Kind, Pairing};
+use super::pairing::{Draft, Event, EventType, Pairing};
 use super::strings::{Dialect, string, text};
 
 /// The greatest nesting depth of values.
 const MAX_DEPTH: usize = 64;
 
-pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), Trouble> {
+pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), ParseError> {
     let mut parser = Parser { bytes, token: Vec::new(), depth: 0 };
     let array = parser.next_byte() == Some(b'[');
     if array {
@@ -31,7 +31,7 @@ pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Resu
         }
         let line = parser.bytes.line;
         match parser.event(pairing) {
-            Ok(event) => pairing.push(event).map_err(|rule| Trouble::Broken(line, rule))?,
+            Ok(event) => pairing.push(event).map_err(|rule| ParseError::Broken(line, rule))?,
             // The recorder was killed while it wrote its last line, which is ignored.
             Err(_) if !array && parser.bytes.peek().is_none() && parser.bytes.previous() != b'\n' => {
                 pairing.calls.notes.push(format!("line {line} is incomplete and was ignored"));
@@ -68,18 +68,18 @@ impl<R: Read> Parser<'_, R> {
         }
     }
 
-    fn expected(&self, what: &str, found: Option<u8>) -> Trouble {
-        Trouble::Malformed(self.bytes.line, format!("expected {what}, found {}", show(found)))
+    fn expected(&self, what: &str, found: Option<u8>) -> ParseError {
+        ParseError::Malformed(self.bytes.line, format!("expected {what}, found {}", show(found)))
     }
 
-    fn end(&mut self) -> Result<(), Trouble> {
+    fn end(&mut self) -> Result<(), ParseError> {
         match self.next_byte() {
             None => Ok(()),
             found => Err(self.expected("the end of the file", found)),
         }
     }
 
-    fn event(&mut self, pairing: &mut Pairing) -> Result<Event, Trouble> {
+    fn event(&mut self, pairing: &mut Pairing) -> Result<Event, ParseError> {
         let mut draft = Draft::new(self.bytes.line);
         self.bytes.bump();
         let mut first = true;
@@ -120,7 +120,7 @@ impl<R: Read> Parser<'_, R> {
     }
 
     /// Reads the name of the next field into `token`; `false` at the object's end.
-    fn field(&mut self, first: &mut bool) -> Result<bool, Trouble> {
+    fn field(&mut self, first: &mut bool) -> Result<bool, ParseError> {
         match (self.next_byte(), *first) {
             (Some(b'}'), _) => {
                 self.bytes.bump();
@@ -144,23 +144,26 @@ impl<R: Read> Parser<'_, R> {
         }
     }
 
-    fn kind(&mut self) -> Result<Kind, Trouble> {
+    fn kind(&mut self) -> Result<EventType, ParseError> {
         self.text("the event's type")?;
-        Kind::from_name(&self.token).ok_or_else(|| {
+        EventType::from_name(&self.token).ok_or_else(|| {
             let found = text(&self.token);
-            Trouble::Malformed(self.bytes.line, format!("expected a type {}, found `{found}`", Kind::NAMES))
+            ParseError::Malformed(
+                self.bytes.line,
+                format!("expected a type {}, found `{found}`", EventType::NAMES),
+            )
         })
     }
 
     /// Reads a string into `token`.
-    fn text(&mut self, what: &str) -> Result<(), Trouble> {
+    fn text(&mut self, what: &str) -> Result<(), ParseError> {
         match self.next_byte() {
             Some(b'"') => string(self.bytes, &mut self.token, Dialect::Json),
             found => Err(self.expected(&format!("{what}, a string"), found)),
         }
     }
 
-    fn value(&mut self) -> Result<Json, Trouble> {
+    fn value(&mut self) -> Result<Json, ParseError> {
         match self.next_byte() {
             Some(b'"') => {
                 self.text("a value")?;
@@ -196,10 +199,13 @@ impl<R: Read> Parser<'_, R> {
         }
     }
 
-    fn nested(&mut self, inner: impl FnOnce(&mut Self) -> Result<Json, Trouble>) -> Result<Json, Trouble> {
+    fn nested(
+        &mut self,
+        inner: impl FnOnce(&mut Self) -> Result<Json, ParseError>,
+    ) -> Result<Json, ParseError> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(Trouble::Malformed(
+            return Err(ParseError::Malformed(
                 self.bytes.line,
                 format!("values are nested deeper than {MAX_DEPTH}"),
             ));
@@ -211,7 +217,7 @@ impl<R: Read> Parser<'_, R> {
     }
 
     /// A number or `true`, `false`, `null`.
-    fn word(&mut self) -> Result<Json, Trouble> {
+    fn word(&mut self) -> Result<Json, ParseError> {
         // Fast path: nearly all numbers are short integers within the window.
         let rest = self.bytes.rest();
         let digits = rest.iter().take(19).take_while(|byte| byte.is_ascii_digit()).count();
@@ -225,7 +231,7 @@ impl<R: Read> Parser<'_, R> {
             self.token.push(byte);
             self.bytes.bump();
             if self.token.len() > 1024 {
-                return Err(Trouble::Malformed(
+                return Err(ParseError::Malformed(
                     self.bytes.line,
                     "this number is longer than 1024 digits".into(),
                 ));
@@ -238,11 +244,12 @@ impl<R: Read> Parser<'_, R> {
             _ => {}
         }
         let text = text(&self.token);
-        number(&text)
-            .ok_or_else(|| Trouble::Malformed(self.bytes.line, format!("expected a value, found `{text}`")))
+        number(&text).ok_or_else(|| {
+            ParseError::Malformed(self.bytes.line, format!("expected a value, found `{text}`"))
+        })
     }
 
-    fn skip(&mut self) -> Result<(), Trouble> {
+    fn skip(&mut self) -> Result<(), ParseError> {
         if self.next_byte() == Some(b'"') { self.text("a value") } else { self.value().map(drop) }
     }
 }

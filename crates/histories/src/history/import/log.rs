@@ -6,16 +6,16 @@ use std::io::Read;
 
 use serde_json::Value as Json;
 
-use super::Trouble;
+use super::ParseError;
 use super::bytes::Bytes;
 use super::edn::Edn;
-use super::pairing::{Draft, Event, Kind, Pairing};
+use super::pairing::{Draft, Event, EventType, Pairing};
 use super::strings::text;
 
 /// The longest line, in bytes.
 const MAX_LINE: usize = 16 * 1024 * 1024;
 
-pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), Trouble> {
+pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), ParseError> {
     let mut read = Vec::new();
     loop {
         let line = bytes.line;
@@ -27,7 +27,7 @@ pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Resu
             let ended = plain < rest.len();
             bytes.skip(plain);
             if read.len() > MAX_LINE {
-                return Err(Trouble::Malformed(line, "this line is longer than 16 MiB".into()));
+                return Err(ParseError::Malformed(line, "this line is longer than 16 MiB".into()));
             }
             if ended {
                 bytes.bump_any();
@@ -35,7 +35,7 @@ pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Resu
             }
         }
         if let Some(event) = event(&text(&read), line, pairing)? {
-            pairing.push(event).map_err(|rule| Trouble::Broken(line, rule))?;
+            pairing.push(event).map_err(|rule| ParseError::Broken(line, rule))?;
         }
         if bytes.peek().is_none() {
             return Ok(());
@@ -43,9 +43,9 @@ pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Resu
     }
 }
 
-fn event(text: &str, line: u64, pairing: &mut Pairing) -> Result<Option<Event>, Trouble> {
+fn event(text: &str, line: u64, pairing: &mut Pairing) -> Result<Option<Event>, ParseError> {
     let Some((_, after)) = text.split_once("jepsen.util") else { return Ok(None) };
-    let malformed = |what: String| Trouble::Malformed(line, what);
+    let malformed = |what: String| ParseError::Malformed(line, what);
     let after = after.trim_start();
     let Some(after) = after.strip_prefix("- ").or_else(|| after.strip_prefix(':')) else { return Ok(None) };
     let mut rest = after;
@@ -60,7 +60,7 @@ fn event(text: &str, line: u64, pairing: &mut Pairing) -> Result<Option<Event>, 
     let mut draft = Draft::new(line);
     if let Some(name) = process.strip_prefix(':') {
         draft.process = Some(Json::from(name));
-        draft.kind = kind.strip_prefix(':').and_then(|name| Kind::from_name(name.as_bytes()));
+        draft.kind = kind.strip_prefix(':').and_then(|name| EventType::from_name(name.as_bytes()));
         draft.f = f.strip_prefix(':').map(|name| pairing.calls.function(name));
         // The value of a nemesis may have any form.
         draft.value = value(rest).unwrap_or_else(|_| Json::from(rest.trim()));
@@ -70,9 +70,9 @@ fn event(text: &str, line: u64, pairing: &mut Pairing) -> Result<Option<Event>, 
         malformed(format!("expected a process number after `jepsen.util -`, found `{process}`"))
     })?;
     draft.process = Some(Json::from(process));
-    draft.kind = kind.strip_prefix(':').and_then(|name| Kind::from_name(name.as_bytes()));
+    draft.kind = kind.strip_prefix(':').and_then(|name| EventType::from_name(name.as_bytes()));
     if draft.kind.is_none() {
-        return Err(malformed(format!("expected a type of {}, found `{kind}`", Kind::KEYWORDS)));
+        return Err(malformed(format!("expected a type of {}, found `{kind}`", EventType::KEYWORDS)));
     }
     let f = f
         .strip_prefix(':')
@@ -80,13 +80,13 @@ fn event(text: &str, line: u64, pairing: &mut Pairing) -> Result<Option<Event>, 
         .ok_or_else(|| malformed(format!("expected a function such as :read, found `{f}`")))?;
     draft.f = Some(pairing.calls.function(f));
     draft.value = value(rest).map_err(|trouble| match trouble {
-        Trouble::Malformed(_, what) | Trouble::Broken(_, what) => Trouble::Malformed(line, what),
+        ParseError::Malformed(_, what) | ParseError::Broken(_, what) => ParseError::Malformed(line, what),
     })?;
     draft.finish(|field| format!(":{field}")).map(Some)
 }
 
 /// The EDN value in the rest of a line; nil if it is empty.
-fn value(rest: &str) -> Result<Json, Trouble> {
+fn value(rest: &str) -> Result<Json, ParseError> {
     let mut bytes = Bytes::with_window(rest.as_bytes(), rest.len());
     let mut edn = Edn::new(&mut bytes);
     match edn.next_byte()? {

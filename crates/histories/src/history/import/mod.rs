@@ -32,7 +32,7 @@ use std::str::FromStr;
 pub(super) use self::bytes::BYTE_ORDER_MARK;
 use self::bytes::Bytes;
 use self::pairing::Pairing;
-pub use self::pairing::{Seen, Watch};
+pub use self::pairing::{ReadEvent, Watch};
 use super::calls::Calls;
 use crate::names::unknown;
 
@@ -172,7 +172,7 @@ pub enum ImportError {
 }
 
 /// An error of a parser, without the file's name.
-pub enum Trouble {
+pub enum ParseError {
     /// (line, expected and found)
     Malformed(u64, String),
     /// (line, rule)
@@ -276,7 +276,9 @@ fn pair<'a>(
     }
     match parsed {
         Ok(()) => Ok(pairing.finish()),
-        Err(Trouble::Malformed(line, what)) => Err(ImportError::Malformed { path: path.into(), line, what }),
-        Err(Trouble::Broken(line, what)) => Err(ImportError::Broken { path: path.into(), line, what }),
+        Err(ParseError::Malformed(line, what)) => {
+            Err(ImportError::Malformed { path: path.into(), line, what })
+        }
+        Err(ParseError::Broken(line, what)) => Err(ImportError::Broken { path: path.into(), line, what }),
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use super::Trouble;
+use super::ParseError;
 use super::echo::contradiction;
 use crate::history::calls::{Call, Calls, OPEN, ValueId};
 use crate::history::hash::Fast;
@@ -10,30 +10,30 @@ use crate::history::{Outcome, Value};
 
 /// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum EventType {
     Invoke,
     Done(Outcome),
 }
 
-impl Kind {
+impl EventType {
     pub(super) const NAMES: &'static str = "invoke, ok, fail or info";
     /// The same as Clojure keywords.
     pub(super) const KEYWORDS: &'static str = ":invoke, :ok, :fail or :info";
 
-    pub(super) fn from_name(name: &[u8]) -> Option<Kind> {
+    pub(super) fn from_name(name: &[u8]) -> Option<EventType> {
         Some(match name {
-            b"invoke" => Kind::Invoke,
-            b"ok" => Kind::Done(Outcome::Ok),
-            b"fail" => Kind::Done(Outcome::Fail),
-            b"info" => Kind::Done(Outcome::Info),
+            b"invoke" => EventType::Invoke,
+            b"ok" => EventType::Done(Outcome::Ok),
+            b"fail" => EventType::Done(Outcome::Fail),
+            b"info" => EventType::Done(Outcome::Info),
             _ => return None,
         })
     }
 
     fn name(self) -> &'static str {
         match self {
-            Kind::Invoke => "invoke",
-            Kind::Done(outcome) => outcome.name(),
+            EventType::Invoke => "invoke",
+            EventType::Done(outcome) => outcome.name(),
         }
     }
 }
@@ -50,7 +50,7 @@ pub(super) enum Actor {
 pub(super) struct Event {
     pub(super) line: u64,
     pub(super) actor: Actor,
-    pub(super) kind: Kind,
+    pub(super) kind: EventType,
     pub(super) f: u16,
     /// The key, if the event has a field for it.
     pub(super) key: Option<u32>,
@@ -65,7 +65,7 @@ pub(super) struct Event {
 pub(super) struct Draft {
     line: u64,
     pub(super) process: Option<Json>,
-    pub(super) kind: Option<Kind>,
+    pub(super) kind: Option<EventType>,
     pub(super) f: Option<u16>,
     pub(super) key: Option<u32>,
     pub(super) value: Json,
@@ -90,9 +90,9 @@ impl Draft {
     }
 
     /// The finished event. `spell` formats a field's name for messages.
-    pub(super) fn finish(self, spell: impl Fn(&str) -> String) -> Result<Event, Trouble> {
+    pub(super) fn finish(self, spell: impl Fn(&str) -> String) -> Result<Event, ParseError> {
         let line = self.line;
-        let malformed = |what: String| Trouble::Malformed(line, what);
+        let malformed = |what: String| ParseError::Malformed(line, what);
         let missing = |field: &str| malformed(format!("expected a field {} in this event", spell(field)));
         let actor = match self.process.ok_or_else(|| missing("process"))? {
             Json::Number(number) => {
@@ -108,7 +108,10 @@ impl Draft {
         Ok(Event {
             line,
             actor,
-            kind: self.kind.or(other.then_some(Kind::Done(Outcome::Info))).ok_or_else(|| missing("type"))?,
+            kind: self
+                .kind
+                .or(other.then_some(EventType::Done(Outcome::Info)))
+                .ok_or_else(|| missing("type"))?,
             f: self.f.or(other.then_some(NO_FUNCTION)).ok_or_else(|| missing("f"))?,
             key: self.key,
             value: self.value,
@@ -124,7 +127,7 @@ const NO_FUNCTION: u16 = u16::MAX;
 
 /// One event, for the callback of [`read_watched`](super::read_watched).
 #[derive(Clone, Debug)]
-pub struct Seen<'a> {
+pub struct ReadEvent<'a> {
     /// Its position in the order of events.
     pub position: u32,
     /// Its time, if it has one (in Jepsen's and our histories in ns since the run began).
@@ -144,7 +147,7 @@ pub struct Seen<'a> {
 }
 
 /// Called for each event; an error ends the reading.
-pub type Watch<'a> = dyn FnMut(Seen<'_>) -> std::io::Result<()> + 'a;
+pub type Watch<'a> = dyn FnMut(ReadEvent<'_>) -> std::io::Result<()> + 'a;
 
 struct Pending {
     call: u32,
@@ -156,7 +159,7 @@ struct Pending {
 struct Newest {
     time: i64,
     line: u64,
-    kind: Kind,
+    kind: EventType,
     f: u16,
     actor: Actor,
 }
@@ -246,8 +249,8 @@ impl<'a> Pairing<'a> {
         self.check_time(&event);
         let key = match (&event.actor, event.kind) {
             (Actor::Other(_), _) => 0,
-            (Actor::Client(process), Kind::Invoke) => self.invoke(*process, &event, position)?,
-            (Actor::Client(process), Kind::Done(outcome)) => {
+            (Actor::Client(process), EventType::Invoke) => self.invoke(*process, &event, position)?,
+            (Actor::Client(process), EventType::Done(outcome)) => {
                 self.complete(*process, &event, outcome, position)?
             }
         };
@@ -259,7 +262,7 @@ impl<'a> Pairing<'a> {
             Actor::Client(process) => (Json::from(process), &event.value),
             Actor::Other(name) => (name, &event.value),
         };
-        let seen = Seen {
+        let seen = ReadEvent {
             position,
             time: event.time,
             process,
@@ -297,7 +300,7 @@ impl<'a> Pairing<'a> {
     }
 
     /// Describes an event: `process 3's ok of read`.
-    fn named(&self, actor: &Actor, kind: Kind, f: u16) -> String {
+    fn named(&self, actor: &Actor, kind: EventType, f: u16) -> String {
         let who = match actor {
             Actor::Client(process) => format!("process {process}"),
             Actor::Other(Json::String(name)) => name.clone(),

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::io::Read;
 
-use super::Trouble;
+use super::ParseError;
 use super::bytes::Bytes;
 use super::json::show;
 
@@ -25,7 +25,7 @@ pub(super) fn string<R: Read>(
     bytes: &mut Bytes<R>,
     token: &mut Vec<u8>,
     dialect: Dialect,
-) -> Result<(), Trouble> {
+) -> Result<(), ParseError> {
     let began = bytes.line;
     bytes.bump();
     token.clear();
@@ -35,7 +35,7 @@ pub(super) fn string<R: Read>(
         token.extend_from_slice(&rest[..plain]);
         bytes.skip(plain);
         if token.len() > MAX_TOKEN {
-            return Err(Trouble::Malformed(bytes.line, "this string is longer than 16 MiB".into()));
+            return Err(ParseError::Malformed(bytes.line, "this string is longer than 16 MiB".into()));
         }
         match (bytes.peek(), dialect) {
             (Some(b'"'), _) => {
@@ -51,7 +51,7 @@ pub(super) fn string<R: Read>(
                 bytes.bump_any();
             }
             (None, Dialect::Edn) => {
-                return Err(Trouble::Malformed(began, "expected `\"` to close this string".into()));
+                return Err(ParseError::Malformed(began, "expected `\"` to close this string".into()));
             }
             (found @ (None | Some(b'\n')), Dialect::Json) => {
                 return Err(expected(bytes, "`\"` at the string's end", found));
@@ -90,12 +90,12 @@ pub(super) fn text(token: &[u8]) -> Cow<'_, str> {
     Cow::Owned(text)
 }
 
-fn expected<R: Read>(bytes: &Bytes<R>, what: &str, found: Option<u8>) -> Trouble {
-    Trouble::Malformed(bytes.line, format!("expected {what}, found {}", show(found)))
+fn expected<R: Read>(bytes: &Bytes<R>, what: &str, found: Option<u8>) -> ParseError {
+    ParseError::Malformed(bytes.line, format!("expected {what}, found {}", show(found)))
 }
 
 /// Reads an escape after `\`.
-fn escape<R: Read>(bytes: &mut Bytes<R>, token: &mut Vec<u8>, dialect: Dialect) -> Result<(), Trouble> {
+fn escape<R: Read>(bytes: &mut Bytes<R>, token: &mut Vec<u8>, dialect: Dialect) -> Result<(), ParseError> {
     let found = bytes.peek();
     let letter = match found {
         Some(b't') => '\t',
@@ -119,7 +119,7 @@ fn escape<R: Read>(bytes: &mut Bytes<R>, token: &mut Vec<u8>, dialect: Dialect) 
 
 /// Reads a UTF-16 code unit after `\u`. Characters beyond 16 bits are surrogate pairs such as `\ud83e\udd80`. An
 /// unpaired surrogate is written as the bytes that UTF-8 would use for it.
-fn code<R: Read>(bytes: &mut Bytes<R>, token: &mut Vec<u8>) -> Result<(), Trouble> {
+fn code<R: Read>(bytes: &mut Bytes<R>, token: &mut Vec<u8>) -> Result<(), ParseError> {
     let unit = hex(bytes)?;
     // A high surrogate is already in the token when the low one is read.
     let first = match token[..] {
@@ -141,7 +141,7 @@ fn code<R: Read>(bytes: &mut Bytes<R>, token: &mut Vec<u8>) -> Result<(), Troubl
     Ok(())
 }
 
-fn hex<R: Read>(bytes: &mut Bytes<R>) -> Result<u32, Trouble> {
+fn hex<R: Read>(bytes: &mut Bytes<R>) -> Result<u32, ParseError> {
     let mut code = 0;
     for _ in 0..4 {
         let found = bytes.peek();
@@ -166,7 +166,7 @@ mod tests {
             let mut token = Vec::new();
             match string(&mut bytes, &mut token, dialect) {
                 Ok(()) => super::text(&token).into_owned(),
-                Err(Trouble::Malformed(line, what) | Trouble::Broken(line, what)) => {
+                Err(ParseError::Malformed(line, what) | ParseError::Broken(line, what)) => {
                     format!("{line}: {what}")
                 }
             }

@@ -28,7 +28,7 @@ use serde_json::Value as Json;
 
 use super::{History, Number, Op, Value, Version};
 pub use table::names_a_node;
-use table::{AnsweredValue, Column, Kind, Table};
+use table::{AnswerKind, AnswerTable, AnsweredValue, Column};
 
 /// One in this many answers may contradict the interpretation of a member, because programs may have bugs.
 const MAX_EXCEPTIONS: u32 = 8;
@@ -74,7 +74,7 @@ pub fn quoted(names: &str) -> String {
 
 /// Two members that form a version.
 struct Pair {
-    kind: Kind,
+    kind: AnswerKind,
     timestamp: usize,
     /// `None`: the node that was asked to write.
     origin: Option<usize>,
@@ -96,9 +96,9 @@ fn name_versions(history: &mut History, answers: &[(usize, Json)]) {
     for (place, _) in answers {
         remove_versions(&mut history.ops[*place]);
     }
-    let table = Table::new(history, answers);
+    let table = AnswerTable::new(history, answers);
     let pairs = pairs(&table, history);
-    let origins = pairs.iter().find(|pair| pair.kind != Kind::Ack).and_then(|pair| pair.origin);
+    let origins = pairs.iter().find(|pair| pair.kind != AnswerKind::Ack).and_then(|pair| pair.origin);
     let spelling = Spelling {
         taken: names(&table, &pairs),
         sure: pairs.iter().all(|pair| pair.sure),
@@ -136,7 +136,7 @@ impl Pair {
     /// The version of a value, if both members are present: incomplete versions would compare wrongly.
     fn read(
         &self,
-        table: &Table<'_>,
+        table: &AnswerTable<'_>,
         shown: &AnsweredValue<'_>,
         origins: Option<usize>,
     ) -> Option<(Number, Value)> {
@@ -146,7 +146,7 @@ impl Pair {
         let origin = match (named, self.kind, origins) {
             (Some(origin), ..) => origin.clone(),
             // The name of the node in other versions.
-            (None, Kind::Ack, Some(id)) => table.columns[id].texts.name_of(shown.node),
+            (None, AnswerKind::Ack, Some(id)) => table.columns[id].texts.name_of(shown.node),
             (None, ..) if self.origin.is_some() => return None,
             (None, ..) => Value::Text("".into()),
         };
@@ -155,11 +155,11 @@ impl Pair {
 }
 
 /// The versions of each kind of answer, the most likely first.
-fn pairs(table: &Table<'_>, history: &History) -> Vec<Pair> {
+fn pairs(table: &AnswerTable<'_>, history: &History) -> Vec<Pair> {
     let mut pairs: Vec<Pair> = Vec::new();
     // The timestamp that each node returned for each value.
     let mut known: HashMap<(&str, &Value), Number> = HashMap::new();
-    for kind in [Kind::Entry, Kind::Read, Kind::Ack] {
+    for kind in [AnswerKind::Entry, AnswerKind::Read, AnswerKind::Ack] {
         let mut against: HashMap<usize, [u32; 2]> = HashMap::new();
         let of_kind = || table.shown.iter().filter(|shown| shown.kind == kind);
         for shown in of_kind() {
@@ -172,7 +172,7 @@ fn pairs(table: &Table<'_>, history: &History) -> Vec<Pair> {
         let first = pairs.len();
         for (id, column) in table.columns.iter().enumerate().filter(|(_, column)| column.kind == kind) {
             // A member of an answer to a write must have the same name in reads.
-            if kind == Kind::Ack && !named_by_reads(table, column, &pairs[..first]) {
+            if kind == AnswerKind::Ack && !named_by_reads(table, column, &pairs[..first]) {
                 continue;
             }
             let compared = against.get(&id).copied().unwrap_or_default();
@@ -180,7 +180,7 @@ fn pairs(table: &Table<'_>, history: &History) -> Vec<Pair> {
                 continue;
             };
             let (origin, whole) = match kind {
-                Kind::Ack => {
+                AnswerKind::Ack => {
                     let in_reads = pairs[..first].iter().find_map(|pair| pair.origin);
                     let has_its_name = |own: &usize| {
                         in_reads
@@ -237,10 +237,10 @@ impl Column {
 
 /// Whether a member of answers to writes has the same name as a version in `pairs`. If `pairs` is empty, whether
 /// reads have no member of that name.
-fn named_by_reads(table: &Table<'_>, column: &Column, pairs: &[Pair]) -> bool {
+fn named_by_reads(table: &AnswerTable<'_>, column: &Column, pairs: &[Pair]) -> bool {
     let same = |other: &Column| other.own_name() == column.own_name();
     match pairs.is_empty() {
-        true => !table.columns.iter().any(|other| other.kind != Kind::Ack && same(other)),
+        true => !table.columns.iter().any(|other| other.kind != AnswerKind::Ack && same(other)),
         false => pairs.iter().any(|pair| same(&table.columns[pair.timestamp])),
     }
 }
@@ -249,7 +249,7 @@ fn named_by_reads(table: &Table<'_>, column: &Column, pairs: &[Pair]) -> bool {
 /// how often it agreed with, and differed from, the timestamp in other answers; `declared` are the names declared in
 /// the workload.
 fn may_be_timestamp(
-    table: &Table<'_>,
+    table: &AnswerTable<'_>,
     column: &Column,
     compared: [u32; 2],
     declared: &[String],
@@ -259,14 +259,14 @@ fn may_be_timestamp(
     numbers.range?;
     if let Some(declared) = declared.first() {
         let is_it = *declared == column.path || declared == column.own_name();
-        return (is_it && (column.kind != Kind::Ack || differs == 0)).then_some(true);
+        return (is_it && (column.kind != AnswerKind::Ack || differs == 0)).then_some(true);
     }
     column.name.timestamp?;
     let (holds, fails) = match column.kind {
-        Kind::Entry => (numbers.same, numbers.changed),
-        Kind::Read => (numbers.kept + agrees, numbers.changed + differs),
+        AnswerKind::Entry => (numbers.same, numbers.changed),
+        AnswerKind::Read => (numbers.kept + agrees, numbers.changed + differs),
         // The current clock mostly has the same value as the write's timestamp, so a single difference is enough.
-        Kind::Ack => (agrees, differs * agrees.max(1)),
+        AnswerKind::Ack => (agrees, differs * agrees.max(1)),
     };
     let is_time = numbers.is_time_of_day() && !column.name.is_of_the_lab();
     if fails * MAX_EXCEPTIONS > holds
@@ -276,11 +276,11 @@ fn may_be_timestamp(
     {
         return None;
     }
-    Some(!is_time && (holds > 0 || column.kind == Kind::Entry))
+    Some(!is_time && (holds > 0 || column.kind == AnswerKind::Entry))
 }
 
 /// The origin that belongs to a timestamp.
-fn origin_beside(table: &Table<'_>, timestamp: usize, history: &History) -> Option<usize> {
+fn origin_beside(table: &AnswerTable<'_>, timestamp: usize, history: &History) -> Option<usize> {
     let beside = &table.columns[timestamp];
     let parent = |path: &str| path.rsplit_once('/').map(|(parent, _)| parent.to_owned());
     let declared = history.contract.version.get(1);
@@ -308,13 +308,13 @@ fn origin_beside(table: &Table<'_>, timestamp: usize, history: &History) -> Opti
 }
 
 /// The names of the versions.
-fn names(table: &Table<'_>, pairs: &[Pair]) -> Vec<String> {
+fn names(table: &AnswerTable<'_>, pairs: &[Pair]) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for pair in pairs {
         let path = |id: usize| table.columns[id].path.clone();
         let text = match pair.origin {
             // Answers to writes are left out if there are versions from reads.
-            _ if pair.kind == Kind::Ack && !names.is_empty() => continue,
+            _ if pair.kind == AnswerKind::Ack && !names.is_empty() => continue,
             Some(origin) => format!("{} of {}", path(pair.timestamp), path(origin)),
             None => path(pair.timestamp),
         };
@@ -326,12 +326,12 @@ fn names(table: &Table<'_>, pairs: &[Pair]) -> Vec<String> {
 }
 
 /// A member whose values look like timestamps, but whose name does not.
-fn unnamed(table: &Table<'_>) -> Option<String> {
+fn unnamed(table: &AnswerTable<'_>) -> Option<String> {
     let goes = |column: &&Column| {
         let numbers = &column.numbers;
-        let stays = if column.kind == Kind::Entry { numbers.same } else { numbers.kept };
+        let stays = if column.kind == AnswerKind::Entry { numbers.same } else { numbers.kept };
         let grows = numbers.rose >= 3 && numbers.fell * MAX_EXCEPTIONS <= numbers.rose;
-        column.kind != Kind::Ack && stays > 0 && numbers.changed == 0 && grows && numbers.echoed == 0
+        column.kind != AnswerKind::Ack && stays > 0 && numbers.changed == 0 && grows && numbers.echoed == 0
     };
     let column = table.columns.iter().filter(goes).max_by_key(|column| column.numbers.rose)?;
     Some(column.path.trim_end_matches("/0").to_owned())

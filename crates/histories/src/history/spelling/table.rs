@@ -12,7 +12,7 @@ const MAX_ORIGINS: usize = 64;
 
 /// The kind of an answer. A member may have different meanings in different kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Kind {
+pub enum AnswerKind {
     /// An entry of a snapshot.
     Entry,
     /// The answer to a read, whose members may also describe the answering node.
@@ -28,7 +28,7 @@ pub struct AnsweredValue<'h> {
     /// The operation.
     pub op: &'h Op,
     /// The kind of answer.
-    pub kind: Kind,
+    pub kind: AnswerKind,
     /// The node that answered.
     pub node: &'h str,
     pub key: &'h str,
@@ -40,7 +40,7 @@ pub struct AnsweredValue<'h> {
 /// A member of answers of one kind.
 pub struct Column {
     /// The kind of answer.
-    pub kind: Kind,
+    pub kind: AnswerKind,
     /// Its path: `version/clock`.
     pub path: String,
     /// The possible meanings of its name.
@@ -186,7 +186,7 @@ impl<'h> AcceptedWrites<'h> {
 }
 
 /// All answers of a run, with statistics of their members.
-pub struct Table<'h> {
+pub struct AnswerTable<'h> {
     /// One for each member and kind of answer.
     pub columns: Vec<Column>,
     /// In the order of the history.
@@ -195,11 +195,11 @@ pub struct Table<'h> {
     pub vector: Option<String>,
 }
 
-impl<'h> Table<'h> {
+impl<'h> AnswerTable<'h> {
     /// Analyses the answers: index of the operation and members.
     pub fn new(history: &'h History, answers: &'h [(usize, Json)]) -> Self {
-        let mut table = Table { columns: Vec::new(), shown: Vec::new(), vector: None };
-        let mut ids: HashMap<Kind, HashMap<String, usize>> = HashMap::new();
+        let mut table = AnswerTable { columns: Vec::new(), shown: Vec::new(), vector: None };
+        let mut ids: HashMap<AnswerKind, HashMap<String, usize>> = HashMap::new();
         let declared = history.contract.version.first();
         let is_declared = |path: &str| {
             declared.is_some_and(|name| name == path || name == path.rsplit('/').next().unwrap_or(path))
@@ -233,11 +233,16 @@ impl<'h> Table<'h> {
             };
             let Some(held) = &op.snapshot else {
                 if let Some(key) = op.key.as_deref().filter(|_| !op.value.is_nil()) {
-                    add(if &*op.f == "write" { Kind::Ack } else { Kind::Read }, key, &op.value, fields);
+                    add(
+                        if &*op.f == "write" { AnswerKind::Ack } else { AnswerKind::Read },
+                        key,
+                        &op.value,
+                        fields,
+                    );
                 }
                 continue;
             };
-            for (name, kind) in [("entries", Kind::Entry), ("reads", Kind::Read)] {
+            for (name, kind) in [("entries", AnswerKind::Entry), ("reads", AnswerKind::Read)] {
                 for (key, fields) in fields.get(name).and_then(Json::as_object).into_iter().flatten() {
                     if let Some((key, held)) = held.get_key_value(key.as_str()) {
                         add(kind, key, &held.value, fields);
@@ -252,7 +257,7 @@ impl<'h> Table<'h> {
     fn count_shared_numbers(&mut self) {
         for answer in self.shown.chunk_by(|one, next| one.place == next.place) {
             let mut ranges: HashMap<usize, (u32, Number, Number)> = HashMap::new();
-            let entries = answer.iter().filter(|shown| shown.kind == Kind::Entry);
+            let entries = answer.iter().filter(|shown| shown.kind == AnswerKind::Entry);
             for (id, content) in entries.flat_map(|shown| &shown.members) {
                 let Some(number) = Number::of_version(content) else { continue };
                 let (count, least, greatest) = ranges.entry(*id).or_insert((0, number, number));
@@ -312,7 +317,7 @@ impl<'h> Table<'h> {
 }
 
 impl Column {
-    fn new(kind: Kind, path: &str) -> Self {
+    fn new(kind: AnswerKind, path: &str) -> Self {
         let name = Name::of(path);
         Column { kind, path: path.to_owned(), name, numbers: Numbers::default(), texts: Texts::default() }
     }

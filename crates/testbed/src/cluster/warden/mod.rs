@@ -114,14 +114,14 @@ struct Warden {
     run: String,
     guarded_ports: BTreeSet<u16>,
     /// Nodes whose end has not been acknowledged by the harness.
-    nodes: Vec<Node>,
+    nodes: Vec<GuardedNode>,
     guards: Vec<Guard>,
     /// Control groups of nodes, by id. Removed when the warden ends, as they are empty then.
     #[cfg(target_os = "linux")]
     groups: std::collections::BTreeMap<String, std::sync::Arc<crate::sandbox::Group>>,
 }
 
-struct Node {
+struct GuardedNode {
     id: String,
     pid: Pid,
     /// Whether it has a pid namespace of its own.
@@ -130,7 +130,7 @@ struct Node {
     ended: bool,
 }
 
-impl Node {
+impl GuardedNode {
     /// Whether the init of its namespace lives on after the process that the warden knows, and with it perhaps other processes
     /// of the node ([`crate::sandbox`]). A node could delay that, to keep its memory beyond a kill.
     fn lingers(&self) -> bool {
@@ -264,7 +264,7 @@ impl Warden {
                         let guard = listener.is_some();
                         let guarded = |listener| Guard::new(listener, node.clone(), links);
                         self.guards.extend(listener.and_then(guarded));
-                        self.nodes.push(Node { id: node.clone(), pid, alone, ended: false });
+                        self.nodes.push(GuardedNode { id: node.clone(), pid, alone, ended: false });
                         Report::Started { node, pid, guard }
                     }
                     Err(error) => Report::Refused { node, error: error.to_string() },

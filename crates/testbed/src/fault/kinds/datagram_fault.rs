@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::{Draw, Fault};
 use crate::document::{Field, Key, Section, key, table_schema};
-use crate::fault::Toll;
+use crate::fault::Impairment;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
 use crate::fault::target::Target;
 
@@ -30,11 +30,11 @@ pub(super) fn schema() -> Json {
     schema_of(KEYS)
 }
 
-/// The fault `verb`, whose `toll` is for this `share`.
-fn fault(links: Links, verb: &str, share: f64, toll: Toll) -> Box<dyn Fault> {
+/// The fault `verb`, whose `impairment` is for this `share`.
+fn fault(links: Links, verb: &str, share: f64, impairment: Impairment) -> Box<dyn Fault> {
     // In percent, rounded to avoid artefacts of binary fractions.
     let percent = (share * 1e6).round() / 1e4;
-    Box::new(LinkFault { links, verb: format!("{verb} {percent}% on"), rest: String::new(), toll })
+    Box::new(LinkFault { links, verb: format!("{verb} {percent}% on"), rest: String::new(), impairment })
 }
 
 /// Decodes `verb = 0.1` for all links, or `verb = { from = "A", to = "B", share = 0.1 }`.
@@ -42,25 +42,25 @@ pub(super) fn decode(
     field: &Field<'_>,
     nodes: &[String],
     verb: &str,
-    toll: fn(f64) -> Toll,
+    impairment: fn(f64) -> Impairment,
 ) -> Option<Box<dyn Fault>> {
-    decode_with(field, nodes, verb, KEYS, |share, _| Some(toll(share)))
+    decode_with(field, nodes, verb, KEYS, |share, _| Some(impairment(share)))
 }
 
-/// Like [`decode`], with additional `keys`, which `toll` decodes. `toll` receives `None` if there is only a share.
+/// Like [`decode`], with additional `keys`, which `impairment` decodes. `impairment` receives `None` if there is only a share.
 pub(super) fn decode_with(
     field: &Field<'_>,
     nodes: &[String],
     verb: &str,
     keys: &[Key],
-    toll: impl FnOnce(f64, Option<&Section<'_>>) -> Option<Toll>,
+    impairment: impl FnOnce(f64, Option<&Section<'_>>) -> Option<Impairment>,
 ) -> Option<Box<dyn Fault>> {
-    let (links, (share, toll)) =
+    let (links, (share, impairment)) =
         Links::decode_fault(field, nodes, keys, ("share", "share = 0.1"), |field, section| {
             let share = field.number(LEAST..=1.0)?;
-            Some((share, toll(share, section)?))
+            Some((share, impairment(share, section)?))
         })?;
-    Some(fault(links, verb, share, toll))
+    Some(fault(links, verb, share, impairment))
 }
 
 /// Drawn by `[chaos]`: a share from 5% to 40%.
@@ -68,8 +68,8 @@ pub(super) fn draw_any(
     draw: &mut Draw<'_>,
     target: Target,
     verb: &str,
-    toll: fn(f64) -> Toll,
+    impairment: fn(f64) -> Impairment,
 ) -> Box<dyn Fault> {
     let share = draw.rng.between(5, 40) as f64 / 100.0;
-    fault(Links::from_target(target), verb, share, toll(share))
+    fault(Links::from_target(target), verb, share, impairment(share))
 }

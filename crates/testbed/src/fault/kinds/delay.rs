@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use super::{Fault, FaultKind, duration_schema};
 use crate::document::units::show_duration;
 use crate::document::{Field, Key, key, table_schema};
-use crate::fault::Toll;
+use crate::fault::Impairment;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
 
 pub(super) static DELAY: FaultKind = FaultKind {
@@ -40,7 +40,7 @@ fn schema() -> Json {
 fn fault(links: Links, by: Duration, jitter: Duration) -> Box<dyn Fault> {
     let upto = if jitter.is_zero() { String::new() } else { format!(" to {}", show_duration(by + jitter)) };
     let rest = format!(" by {}{upto}", show_duration(by));
-    Box::new(LinkFault { links, verb: "delay".into(), rest, toll: Toll::Delay { by, jitter } })
+    Box::new(LinkFault { links, verb: "delay".into(), rest, impairment: Impairment::Delay { by, jitter } })
 }
 
 fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {

@@ -1,17 +1,17 @@
 //! `drop`: loses datagrams, as on a bad line or at a router whose queue is full.
 
 use super::{FaultKind, datagram_fault};
-use crate::fault::Toll;
+use crate::fault::Impairment;
 
 pub(super) static DROP: FaultKind = FaultKind {
     name: "drop",
     about: "A share of the datagrams on the links is lost.",
-    decode: |field, nodes| datagram_fault::decode(field, nodes, "drop", toll),
+    decode: |field, nodes| datagram_fault::decode(field, nodes, "drop", impairment),
     schema: datagram_fault::schema,
-    draw: |draw, target| datagram_fault::draw_any(draw, target, "drop", toll),
+    draw: |draw, target| datagram_fault::draw_any(draw, target, "drop", impairment),
     absent_for: None,
 };
 
-fn toll(share: f64) -> Toll {
-    Toll::Drop { share }
+fn impairment(share: f64) -> Impairment {
+    Impairment::Drop { share }
 }

@@ -1,17 +1,17 @@
 //! `duplicate`: delivers datagrams twice, as after a route change.
 
 use super::{FaultKind, datagram_fault};
-use crate::fault::Toll;
+use crate::fault::Impairment;
 
 pub(super) static DUPLICATE: FaultKind = FaultKind {
     name: "duplicate",
     about: "A share of the datagrams on the links arrives twice.",
-    decode: |field, nodes| datagram_fault::decode(field, nodes, "duplicate", toll),
+    decode: |field, nodes| datagram_fault::decode(field, nodes, "duplicate", impairment),
     schema: datagram_fault::schema,
-    draw: |draw, target| datagram_fault::draw_any(draw, target, "duplicate", toll),
+    draw: |draw, target| datagram_fault::draw_any(draw, target, "duplicate", impairment),
     absent_for: None,
 };
 
-fn toll(share: f64) -> Toll {
-    Toll::Duplicate { share }
+fn impairment(share: f64) -> Impairment {
+    Impairment::Duplicate { share }
 }

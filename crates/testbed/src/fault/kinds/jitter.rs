@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use super::{Fault, FaultKind, delay::LONGEST, duration_schema};
 use crate::document::units::show_duration;
 use crate::document::{Field, Key, key, table_schema};
-use crate::fault::Toll;
+use crate::fault::Impairment;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
 
 pub(super) static JITTER: FaultKind = FaultKind {
@@ -31,7 +31,7 @@ fn fault(links: Links, by: Duration) -> Box<dyn Fault> {
         links,
         verb: "jitter".into(),
         rest,
-        toll: Toll::Delay { by: Duration::ZERO, jitter: by },
+        impairment: Impairment::Delay { by: Duration::ZERO, jitter: by },
     })
 }
 

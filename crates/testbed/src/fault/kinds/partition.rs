@@ -8,7 +8,7 @@ use crate::fault::links::{Links, some_links};
 use crate::fault::roles::Role;
 use crate::fault::shapes::{Pairs, between, random_split, ring, show, split};
 use crate::fault::target::{self, Target, minority};
-use crate::fault::{Demand, Toll};
+use crate::fault::{Demand, Impairment};
 
 pub(super) static PARTITION: FaultKind = FaultKind {
     name: "partition",
@@ -201,8 +201,10 @@ fn draw_any(draw: &mut Draw<'_>, target: Target) -> Box<dyn Fault> {
 impl Fault for Partition {
     fn expand(&self, draw: &mut Draw<'_>) -> Effect {
         let cut = |label: String, target: Vec<String>, cuts: Pairs| {
-            let demands =
-                cuts.into_iter().map(|(from, to)| Demand::Link { from, to, toll: Toll::Cut }).collect();
+            let demands = cuts
+                .into_iter()
+                .map(|(from, to)| Demand::Link { from, to, impairment: Impairment::Cut })
+                .collect();
             Effect { target, label, demands }
         };
         let grouped =
@@ -244,7 +246,7 @@ impl Fault for Partition {
                 let groups = split(nodes, &chosen);
                 Effect { target: groups[0].clone(), ..grouped(&groups) }
             }
-            Partition::OneWay(links) => links.effect(draw, "cut", "", Toll::Cut),
+            Partition::OneWay(links) => links.effect(draw, "cut", "", Impairment::Cut),
             Partition::Bridge(target) => {
                 let bridge = target.draw(draw);
                 if draw.has_unresolved_roles() {

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 
 use super::{Fault, FaultKind, datagram_fault, duration_schema};
 use crate::document::{Field, Key, key};
-use crate::fault::Toll;
+use crate::fault::Impairment;
 use crate::fault::links::{FROM, TO};
 
 pub(super) static REORDER: FaultKind = FaultKind {
@@ -15,7 +15,10 @@ pub(super) static REORDER: FaultKind = FaultKind {
     decode,
     schema,
     draw: |draw, target| {
-        datagram_fault::draw_any(draw, target, "reorder", |share| Toll::Reorder { share, within: WITHIN })
+        datagram_fault::draw_any(draw, target, "reorder", |share| Impairment::Reorder {
+            share,
+            within: WITHIN,
+        })
     },
     absent_for: None,
 };
@@ -41,6 +44,6 @@ fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
             Some(field) => field.duration(range)?,
             None => WITHIN,
         };
-        Some(Toll::Reorder { share, within })
+        Some(Impairment::Reorder { share, within })
     })
 }

@@ -6,7 +6,7 @@ use super::{Draw, Effect, Fault, FaultKind};
 use crate::document::{Field, Key, Val, table_schema};
 use crate::fault::links::{FROM, Links, TO, some_links};
 use crate::fault::target::Target;
-use crate::fault::{Demand, Toll};
+use crate::fault::{Demand, Impairment};
 
 pub(super) static RESET: FaultKind = FaultKind {
     name: "reset",
@@ -44,7 +44,7 @@ fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
 impl Fault for Reset {
     fn expand(&self, draw: &mut Draw<'_>) -> Effect {
         match self {
-            Reset::On(links) => links.effect(draw, "reset", "", Toll::Reset),
+            Reset::On(links) => links.effect(draw, "reset", "", Impairment::Reset),
             Reset::Touching(target) => {
                 let chosen = target.draw(draw);
                 let mut demands = Vec::new();
@@ -54,7 +54,7 @@ impl Fault for Reset {
                             demands.push(Demand::Link {
                                 from: from.clone(),
                                 to: to.clone(),
-                                toll: Toll::Reset,
+                                impairment: Impairment::Reset,
                             });
                         }
                     }

@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::{Fault, FaultKind};
 use crate::document::units::{rate, show_size};
 use crate::document::{Field, Key, key, table_schema};
-use crate::fault::Toll;
+use crate::fault::Impairment;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
 
 pub(super) static THROTTLE: FaultKind = FaultKind {
@@ -29,7 +29,7 @@ fn schema() -> Json {
 
 fn fault(links: Links, rate: u64) -> Box<dyn Fault> {
     let rest = format!(" to {}/s", show_size(rate));
-    Box::new(LinkFault { links, verb: "throttle".into(), rest, toll: Toll::Throttle { rate } })
+    Box::new(LinkFault { links, verb: "throttle".into(), rest, impairment: Impairment::Throttle { rate } })
 }
 
 fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {

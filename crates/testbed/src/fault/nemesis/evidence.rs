@@ -2,11 +2,16 @@
 
 use histories::history::nemesis::LinkTotals;
 
-use crate::fault::Toll;
+use crate::fault::Impairment;
 
 /// A cut is disproved by data delivered while it was in force, or by traffic that bypassed the link. A link
 /// without traffic may still have been cut.
-pub(super) fn link_failure(from: &str, to: &str, toll: Toll, during: &LinkTotals) -> Option<String> {
+pub(super) fn link_failure(
+    from: &str,
+    to: &str,
+    impairment: Impairment,
+    during: &LinkTotals,
+) -> Option<String> {
     if during.bypasses > 0 {
         return Some(format!("the fault on {from}→{to} did not hold: {from} talked to {to} past its link"));
     }
@@ -22,7 +27,7 @@ pub(super) fn link_failure(from: &str, to: &str, toll: Toll, during: &LinkTotals
         }
         _ => return None,
     };
-    (toll == Toll::Cut).then(|| format!("{crossed} crossed {from}→{to} while it was cut"))
+    (impairment == Impairment::Cut).then(|| format!("{crossed} crossed {from}→{to} while it was cut"))
 }
 
 /// Evidence of a fault on datagrams, summed over all of its links.
@@ -38,15 +43,15 @@ pub(super) struct DatagramEvidence {
 }
 
 impl DatagramEvidence {
-    /// Adds a toll of the fault, with the counters of its link since the start of the run, and while the
+    /// Adds an impairment of the fault, with the counters of its link since the start of the run, and while the
     /// fault was in force.
-    pub fn add(&mut self, toll: Toll, ever: &LinkTotals, during: &LinkTotals) {
-        let (f, share, affected) = match toll {
-            Toll::Drop { share } => ("dropped", share, during.datagrams.dropped),
-            Toll::Duplicate { share } => ("duplicated", share, during.datagrams.duplicated),
-            Toll::Corrupt { share } => ("damaged", share, during.datagrams.corrupted),
+    pub fn add(&mut self, impairment: Impairment, ever: &LinkTotals, during: &LinkTotals) {
+        let (f, share, affected) = match impairment {
+            Impairment::Drop { share } => ("dropped", share, during.datagrams.dropped),
+            Impairment::Duplicate { share } => ("duplicated", share, during.datagrams.duplicated),
+            Impairment::Corrupt { share } => ("damaged", share, during.datagrams.corrupted),
             // No expectation: reordering requires later datagrams.
-            Toll::Reorder { .. } => ("reordered", 0.0, during.datagrams.reordered),
+            Impairment::Reorder { .. } => ("reordered", 0.0, during.datagrams.reordered),
             _ => return,
         };
         self.f = f;
@@ -86,9 +91,9 @@ mod tests {
     use super::*;
     use histories::history::nemesis::DatagramTotals;
 
-    fn failure(toll: Toll, before: LinkTotals, now: LinkTotals) -> Option<String> {
+    fn failure(impairment: Impairment, before: LinkTotals, now: LinkTotals) -> Option<String> {
         let mut datagram_evidence = DatagramEvidence::default();
-        datagram_evidence.add(toll, &now, &now.since(&before));
+        datagram_evidence.add(impairment, &now, &now.since(&before));
         datagram_evidence.failure()
     }
 
@@ -97,7 +102,7 @@ mod tests {
         let none = LinkTotals { delivered_bytes: 1_000_000, ..LinkTotals::default() };
         let datagrams = DatagramTotals { delivered: 300, ..DatagramTotals::default() };
         let some = LinkTotals { datagrams, ..none };
-        let (drop, rare) = (Toll::Drop { share: 0.1 }, Toll::Drop { share: 0.001 });
+        let (drop, rare) = (Impairment::Drop { share: 0.1 }, Impairment::Drop { share: 0.001 });
         let never = "no datagram ever crossed its links; it does nothing to TCP";
         assert_eq!(failure(drop, none, none).as_deref(), Some(never));
         let spared = "of 300 datagrams that crossed its links none was dropped";
@@ -108,8 +113,8 @@ mod tests {
             failure(drop, none, LinkTotals { datagrams: DatagramTotals { dropped: 1, ..datagrams }, ..some }),
             None
         );
-        assert_eq!(failure(Toll::Cut, none, none), None, "no fault on datagrams alone");
-        let held = Toll::Reorder { share: 1.0, within: std::time::Duration::from_millis(1) };
+        assert_eq!(failure(Impairment::Cut, none, none), None, "no fault on datagrams alone");
+        let held = Impairment::Reorder { share: 1.0, within: std::time::Duration::from_millis(1) };
         assert_eq!(failure(held, none, some), None, "there may be nothing to overtake them");
         let cut = LinkTotals { datagrams: DatagramTotals { cut: 300, ..DatagramTotals::default() }, ..none };
         assert_eq!(failure(drop, none, cut), None, "a cut took them first");

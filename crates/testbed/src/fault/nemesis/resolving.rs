@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use histories::history::nemesis::{Edge, Evidence};
 
-use super::{Ineffective, Nemesis, Node, Reverse, Task};
+use super::{Ineffective, Nemesis, NodeUnderFault, Reverse, Task};
 use crate::fault::ScheduledFault;
 use crate::fault::roles::{Pending, Roles, WRITE_WITHIN, When};
 use crate::fault::world::{LeaderStatus, World};
@@ -121,7 +121,7 @@ impl<W: World> Nemesis<W> {
     /// The nodes' current roles, or why they are unknown. A node that is down or stopped is not considered
     /// the leader, as its last statement may be outdated. If nodes do not report a leader, one is drawn.
     fn roles(&self, leading: LeaderStatus, pending: &Pending) -> Result<Roles, String> {
-        let up = |node: &Node| node.alive && node.ending.is_none();
+        let up = |node: &NodeUnderFault| node.alive && node.ending.is_none();
         let leader = match leading {
             LeaderStatus::Node(leader) => leader,
             LeaderStatus::NoLeader => return Err("no node said that it leads".to_owned()),

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use crate::fault::Toll;
+use crate::fault::Impairment;
 
 /// Upper limit of delays, to avoid overflowing `Instant`.
 const FOR_EVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// The complete policy of one directed link: the fold of all [`Toll`]s in force on it.
+/// The complete policy of one directed link: the fold of all [`Impairment`]s in force on it.
 ///
 /// It applies to a direction of *data flow*: requests from A to B obey (A, B) and the responses obey (B, A),
 /// whoever opened the connection.
@@ -58,30 +58,30 @@ fn either(one: f64, other: f64) -> f64 {
 impl LinkPolicy {
     /// The policy of overlapping faults: delays and jitters add up, the lowest rate wins, any cut cuts, any
     /// reset resets, and datagram faults occur independently.
-    pub fn compose(tolls: &[Toll]) -> Self {
+    pub fn compose(impairments: &[Impairment]) -> Self {
         let mut policy = Self::default();
-        for toll in tolls {
-            match *toll {
-                Toll::Cut => policy.cut = true,
-                Toll::Reset => policy.reset = true,
-                Toll::Delay { by, jitter } => {
+        for impairment in impairments {
+            match *impairment {
+                Impairment::Cut => policy.cut = true,
+                Impairment::Reset => policy.reset = true,
+                Impairment::Delay { by, jitter } => {
                     policy.delay = policy.delay.saturating_add(by);
                     policy.jitter = policy.jitter.saturating_add(jitter);
                 }
-                Toll::Throttle { rate } => {
+                Impairment::Throttle { rate } => {
                     policy.rate = Some(policy.rate.map_or(rate, |lowest| lowest.min(rate)));
                 }
-                Toll::Drop { share } => {
+                Impairment::Drop { share } => {
                     policy.datagram_faults.drop = either(policy.datagram_faults.drop, share)
                 }
-                Toll::Duplicate { share } => {
+                Impairment::Duplicate { share } => {
                     policy.datagram_faults.duplicate = either(policy.datagram_faults.duplicate, share);
                 }
-                Toll::Reorder { share, within } => {
+                Impairment::Reorder { share, within } => {
                     policy.datagram_faults.reorder = either(policy.datagram_faults.reorder, share);
                     policy.datagram_faults.reorder_within = policy.datagram_faults.reorder_within.max(within);
                 }
-                Toll::Corrupt { share } => {
+                Impairment::Corrupt { share } => {
                     policy.datagram_faults.corrupt = either(policy.datagram_faults.corrupt, share)
                 }
             }
@@ -119,15 +119,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overlapping_tolls_compose() {
+    fn overlapping_impairments_compose() {
         let ms = Duration::from_millis;
         let both = LinkPolicy::compose(&[
-            Toll::Delay { by: ms(5), jitter: ms(1) },
-            Toll::Throttle { rate: 900 },
-            Toll::Delay { by: ms(20), jitter: ms(0) },
-            Toll::Throttle { rate: 1000 },
-            Toll::Cut,
-            Toll::Cut,
+            Impairment::Delay { by: ms(5), jitter: ms(1) },
+            Impairment::Throttle { rate: 900 },
+            Impairment::Delay { by: ms(20), jitter: ms(0) },
+            Impairment::Throttle { rate: 1000 },
+            Impairment::Cut,
+            Impairment::Cut,
         ]);
         let expected = LinkPolicy {
             cut: true,
@@ -138,7 +138,7 @@ mod tests {
             datagram_faults: DatagramFaults::NONE,
         };
         assert_eq!(both, expected);
-        assert!(LinkPolicy::compose(&[Toll::Reset]).reset);
+        assert!(LinkPolicy::compose(&[Impairment::Reset]).reset);
         assert!(LinkPolicy::compose(&[]).is_plain());
     }
 
@@ -146,11 +146,11 @@ mod tests {
     fn datagram_fault_probabilities_combine_independently() {
         let ms = Duration::from_millis;
         let policy = LinkPolicy::compose(&[
-            Toll::Drop { share: 0.5 },
-            Toll::Reorder { share: 0.25, within: ms(9) },
-            Toll::Drop { share: 0.5 },
-            Toll::Reorder { share: 1.0, within: ms(4) },
-            Toll::Corrupt { share: 0.25 },
+            Impairment::Drop { share: 0.5 },
+            Impairment::Reorder { share: 0.25, within: ms(9) },
+            Impairment::Drop { share: 0.5 },
+            Impairment::Reorder { share: 1.0, within: ms(4) },
+            Impairment::Corrupt { share: 0.25 },
         ]);
         let expected =
             DatagramFaults { drop: 0.75, duplicate: 0.0, reorder: 1.0, reorder_within: ms(9), corrupt: 0.25 };
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn an_infinite_delay_does_not_overflow() {
-        let forever = Toll::Delay { by: Duration::MAX, jitter: Duration::MAX };
+        let forever = Impairment::Delay { by: Duration::MAX, jitter: Duration::MAX };
         assert_eq!(LinkPolicy::compose(&[forever, forever]).delay, Duration::MAX);
     }
 }

@@ -113,7 +113,7 @@ impl Ord for Waiting {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::network::super::policy::DatagramFaults;
+    use crate::network::link::policy::DatagramFaults;
 
     #[test]
     fn between_one_and_three_bits_are_flipped() {
@@ -134,8 +134,8 @@ mod tests {
     fn enabling_other_faults_does_not_change_which_datagrams_are_dropped() {
         let draws = |datagram_faults| {
             let policy = LinkPolicy { datagram_faults, ..LinkPolicy::default() };
-            let mut fates = Draws::new(7, "x");
-            (0..200).map(|_| draws.draw(&policy)).collect::<Vec<_>>()
+            let mut random = Draws::new(7, "x");
+            (0..200).map(|_| random.draw(&policy)).collect::<Vec<_>>()
         };
         let lossy = draws(DatagramFaults { drop: 0.5, ..DatagramFaults::NONE });
         let all = draws(DatagramFaults {

@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
-use super::allowance;
 use crate::cluster::CpuWaits;
 use crate::history::model::Agreement;
+use crate::run::time_limit;
 
 /// A thread that sleeps for longer than this is not waiting for a retry.
 pub const LONGEST_RETRY: Duration = Duration::from_secs(300);
@@ -21,7 +21,7 @@ const AFTER_WAKING: Duration = Duration::from_secs(3);
 
 /// The state of all nodes at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Look {
+pub struct Observation {
     /// Nodes that did not answer.
     pub silent: u64,
     /// Keys, messages or entries that are not the same everywhere.
@@ -48,7 +48,7 @@ pub trait Processes {
 
 /// Decides after each look whether to go on.
 #[derive(Debug)]
-pub struct Patience {
+pub struct SettleTimer {
     within: Duration,
     at_most: Duration,
     /// The fewest silent nodes so far, and the least that was missing then.
@@ -71,7 +71,7 @@ pub struct Patience {
     slept: Duration,
 }
 
-impl Patience {
+impl SettleTimer {
     /// Waiting ends after `within` without progress, but not before `not_before`; in any case after `at_most`.
     pub fn new(within: Duration, at_most: Duration, not_before: Duration) -> Self {
         Self {
@@ -116,7 +116,12 @@ impl Patience {
     }
 
     /// The result of the waiting after this look, made `now` after the start; `None` if it continues.
-    pub fn judge(&mut self, look: Look, now: Duration, processes: &impl Processes) -> Option<Agreement> {
+    pub fn judge(
+        &mut self,
+        look: Observation,
+        now: Duration,
+        processes: &impl Processes,
+    ) -> Option<Agreement> {
         if look.silent == 0 && look.missing == 0 {
             return Some(Agreement::Agreed);
         }
@@ -139,7 +144,7 @@ impl Patience {
         if unchanged >= self.within
             && now >= self.not_before
             && self.woken.is_some_and(|woken| now >= woken)
-            && allowance::is_over(self.within, unchanged, starved())
+            && time_limit::is_over(self.within, unchanged, starved())
             // Nodes may keep the CPUs busy themselves, so their waits count only up to a limit. Links that stand still have none.
             && unchanged >= self.within + processes.harness_waits().longest_since(&self.harness_waits)
         {
@@ -205,28 +210,28 @@ mod tests {
 
     /// Takes one look a second; returns when the waiting ended, and its result.
     fn waited(
-        patience: &mut Patience,
-        looks: impl Iterator<Item = Look>,
+        settle_timer: &mut SettleTimer,
+        looks: impl Iterator<Item = Observation>,
         nodes: &impl Processes,
     ) -> (u64, Agreement) {
         let judged = (0..).zip(looks).find_map(|(second, look)| {
-            patience.judge(look, s(second), nodes).map(|agreement| (second, agreement))
+            settle_timer.judge(look, s(second), nodes).map(|agreement| (second, agreement))
         });
         judged.expect("it never ended")
     }
 
-    fn missing(missing: u64) -> Look {
-        Look { missing, ..Look::default() }
+    fn missing(missing: u64) -> Observation {
+        Observation { missing, ..Observation::default() }
     }
 
     #[test]
     fn whoever_is_waited_for_longer_is_told_why() {
         let told = |not_before, nodes: &Sleeping| {
-            let mut patience = Patience::new(s(20), s(600), s(not_before));
+            let mut settle_timer = SettleTimer::new(s(20), s(600), s(not_before));
             for second in [0, 3] {
-                assert_eq!(patience.judge(missing(1), s(second), nodes), None);
+                assert_eq!(settle_timer.judge(missing(1), s(second), nodes), None);
             }
-            [10, 25].map(|second| (patience.timer(s(second)), patience.is_starved(s(second))))
+            [10, 25].map(|second| (settle_timer.timer(s(second)), settle_timer.is_starved(s(second))))
         };
         let nothing = (None, false);
         assert_eq!(told(0, &AWAKE), [nothing, (None, true)]);
@@ -237,41 +242,41 @@ mod tests {
     #[test]
     fn a_slowly_draining_queue_is_waited_for_and_a_stuck_one_is_not() {
         let drains = (0..).map(|second: u64| missing(40 - (second / 10).min(40)));
-        let mut patience = Patience::new(s(20), s(600), s(0));
-        assert_eq!(waited(&mut patience, drains, &AWAKE), (400, Agreement::Agreed));
+        let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
+        assert_eq!(waited(&mut settle_timer, drains, &AWAKE), (400, Agreement::Agreed));
         let stays = std::iter::repeat(missing(40));
-        let mut patience = Patience::new(s(20), s(600), s(0));
-        assert_eq!(waited(&mut patience, stays, &AWAKE), (20, Agreement::Stuck));
+        let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
+        assert_eq!(waited(&mut settle_timer, stays, &AWAKE), (20, Agreement::Stuck));
     }
 
     #[test]
     fn alternating_between_states_is_no_progress() {
         let flaps = (0..).map(|second| missing(3 + second % 2));
-        let mut patience = Patience::new(s(20), s(600), s(0));
-        assert_eq!(waited(&mut patience, flaps, &AWAKE), (20, Agreement::Stuck));
+        let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
+        assert_eq!(waited(&mut settle_timer, flaps, &AWAKE), (20, Agreement::Stuck));
     }
 
     #[test]
     fn a_node_that_answers_again_is_progress() {
         let looks = (0..).map(|second| match second {
-            0..15 => Look { silent: 1, missing: 2, passed_on: 0 },
-            _ => Look { silent: 0, missing: 9, passed_on: 0 },
+            0..15 => Observation { silent: 1, missing: 2, passed_on: 0 },
+            _ => Observation { silent: 0, missing: 9, passed_on: 0 },
         });
-        let mut patience = Patience::new(s(20), s(600), s(0));
-        assert_eq!(waited(&mut patience, looks, &AWAKE), (35, Agreement::Stuck));
+        let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
+        assert_eq!(waited(&mut settle_timer, looks, &AWAKE), (35, Agreement::Stuck));
     }
 
     #[test]
     fn a_sleeping_thread_is_waited_for() {
         let looks = || (0..).map(|second| missing(if second < 33 { 1 } else { 0 }));
         let asleep = Sleeping(Some(s(30)));
-        let mut patience = Patience::new(s(20), s(600), s(0));
-        assert_eq!(waited(&mut patience, looks(), &asleep), (33, Agreement::Agreed));
-        let mut patience = Patience::new(s(20), s(600), s(0));
-        assert_eq!(waited(&mut patience, std::iter::repeat(missing(1)), &asleep), (35, Agreement::Stuck));
+        let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
+        assert_eq!(waited(&mut settle_timer, looks(), &asleep), (33, Agreement::Agreed));
+        let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
+        assert_eq!(waited(&mut settle_timer, std::iter::repeat(missing(1)), &asleep), (35, Agreement::Stuck));
         // If the wait ends before the thread wakes, the nodes are not stuck.
-        let mut patience = Patience::new(s(20), s(25), s(0));
-        assert_eq!(waited(&mut patience, looks(), &asleep), (25, Agreement::Moving));
+        let mut settle_timer = SettleTimer::new(s(20), s(25), s(0));
+        assert_eq!(waited(&mut settle_timer, looks(), &asleep), (25, Agreement::Moving));
     }
 
     /// A harness that has had no CPU for so many of each ten seconds; the second number is the time.
@@ -297,7 +302,7 @@ mod tests {
         let waited = |tenths| {
             let nodes = Overloaded(tenths, 0.into());
             let looks = (0..).inspect(|second| nodes.1.set(*second)).map(|_| missing(1));
-            waited(&mut Patience::new(s(10), s(600), s(0)), looks, &nodes)
+            waited(&mut SettleTimer::new(s(10), s(600), s(0)), looks, &nodes)
         };
         assert_eq!(
             [5, 9, 10].map(waited),
@@ -323,18 +328,18 @@ mod tests {
     #[test]
     fn a_timer_behind_another_one_is_waited_for() {
         let looks = (0..).map(|second| missing(if second < 52 { 1 } else { 0 }));
-        let mut patience = Patience::new(s(20), s(600), s(0));
-        assert_eq!(waited(&mut patience, looks, &EventLoop(1.into())), (52, Agreement::Agreed));
-        let mut patience = Patience::new(s(20), s(600), s(0));
+        let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
+        assert_eq!(waited(&mut settle_timer, looks, &EventLoop(1.into())), (52, Agreement::Agreed));
+        let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
         let stays = std::iter::repeat(missing(1));
-        assert_eq!(waited(&mut patience, stays, &EventLoop(1.into())), (53, Agreement::Stuck));
+        assert_eq!(waited(&mut settle_timer, stays, &EventLoop(1.into())), (53, Agreement::Stuck));
     }
 
     #[test]
     fn nodes_that_bypass_their_links_are_not_called_stuck() {
-        let mut patience = Patience::new(s(20), s(600), s(0));
+        let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
         let stays = std::iter::repeat(missing(1));
-        assert_eq!(waited(&mut patience, stays, &Bypassing(0.into())), (20, Agreement::Unseen));
+        assert_eq!(waited(&mut settle_timer, stays, &Bypassing(0.into())), (20, Agreement::Unseen));
     }
 
     proptest! {
@@ -348,18 +353,18 @@ mod tests {
         ) {
             let at_most = within + more;
             let nodes = Sleeping(sleep.map(s));
-            let mut patience = Patience::new(s(within), s(at_most), s(not_before));
+            let mut settle_timer = SettleTimer::new(s(within), s(at_most), s(not_before));
             let (mut now, mut changed) = (0, 0);
             let (mut least, mut most) = (None, 0);
             let mut ended = None;
             for (gap, silent, missing, passed_on) in steps {
-                let look = Look { silent, missing, passed_on };
+                let look = Observation { silent, missing, passed_on };
                 if least.is_none_or(|least| (silent, missing) < least) || passed_on > most {
                     changed = now;
                     least = Some(least.map_or((silent, missing), |least: (u64, u64)| least.min((silent, missing))));
                     most = most.max(passed_on);
                 }
-                ended = patience.judge(look, s(now), &nodes);
+                ended = settle_timer.judge(look, s(now), &nodes);
                 match ended {
                     Some(Agreement::Agreed) => prop_assert!((silent, missing) == (0, 0)),
                     Some(Agreement::Stuck) => prop_assert!(now - changed >= within.max(sleep.unwrap_or(0)) && now >= not_before),
@@ -373,8 +378,8 @@ mod tests {
                 now += gap;
             }
             if ended.is_none() {
-                let last = Look { silent: 1, missing: 1, passed_on: 0 };
-                prop_assert!(patience.judge(last, s(at_most), &nodes).is_some());
+                let last = Observation { silent: 1, missing: 1, passed_on: 0 };
+                prop_assert!(settle_timer.judge(last, s(at_most), &nodes).is_some());
             }
         }
     }

@@ -2,24 +2,24 @@
 
 use std::time::{Duration, Instant};
 
-use super::world::Shared;
+use super::world::RunContext;
 use crate::cluster::CpuWaits;
 pub use crate::history::starved::MAX_EXTENSION;
 use crate::history::starved::extended;
 
 /// A timeout for an action of some nodes. Time that they spent waiting for a CPU does not count: otherwise a correct
 /// node would fail on an overloaded machine.
-pub struct Allowance<'a> {
+pub struct CpuAwareTimeout<'a> {
     within: Duration,
     began: Instant,
-    shared: &'a Shared,
+    shared: &'a RunContext,
     nodes: &'a [String],
     before: CpuWaits,
 }
 
-impl<'a> Allowance<'a> {
+impl<'a> CpuAwareTimeout<'a> {
     /// Starts now.
-    pub fn new(within: Duration, shared: &'a Shared, nodes: &'a [String]) -> Self {
+    pub fn new(within: Duration, shared: &'a RunContext, nodes: &'a [String]) -> Self {
         let began = Instant::now();
         Self { within, began, shared, nodes, before: shared.cpu_waits(nodes) }
     }
@@ -38,17 +38,17 @@ const IDLE_FOR: Duration = Duration::from_secs(1);
 
 /// How long a starting node has been idle.
 #[derive(Default)]
-pub struct Idleness<'a>(Option<Allowance<'a>>);
+pub struct Idleness<'a>(Option<CpuAwareTimeout<'a>>);
 
 impl<'a> Idleness<'a> {
     /// Whether the node has been idle for so long that it will open no further ports within `ready_within`. Call this
     /// repeatedly. Time that the harness or the node spent waiting for a CPU does not count.
-    pub fn lasts(&mut self, shared: &'a Shared, node: &'a String, ready_within: Duration) -> bool {
+    pub fn lasts(&mut self, shared: &'a RunContext, node: &'a String, ready_within: Duration) -> bool {
         if !shared.cluster.is_idle(node, ready_within) {
             self.0 = None;
             return false;
         }
-        let new = || Allowance::new(IDLE_FOR, shared, std::slice::from_ref(node));
+        let new = || CpuAwareTimeout::new(IDLE_FOR, shared, std::slice::from_ref(node));
         self.0.get_or_insert_with(new).is_over()
     }
 }

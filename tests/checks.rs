@@ -70,6 +70,8 @@ mod past_links;
 mod power;
 #[path = "checks/quorums.rs"]
 mod quorums;
+#[path = "checks/quorums_busy.rs"]
+mod quorums_busy;
 #[path = "checks/reading.rs"]
 mod reading;
 #[path = "checks/refusals.rs"]

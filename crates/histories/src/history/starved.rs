@@ -46,6 +46,12 @@ impl History {
         here.map(|starved| starved.within(from_ns, to_ns)).sum()
     }
 
+    /// The same for the harness.
+    pub fn harness_waited_ns(&self, from_ns: u64, to_ns: u64) -> u64 {
+        let own = self.starved.iter().filter(|starved| starved.node.is_none());
+        own.map(|starved| starved.within(from_ns, to_ns)).sum()
+    }
+
     /// How long an election between two times may take, in ns: the declared time, [`extended`] by the wait of the node that
     /// waited longest for a CPU. A single one may delay an election; several that wait at the same time do not delay it
     /// longer. A wait of the harness delays every message and is never the nodes' fault, so all of it is added. `None`: not declared.

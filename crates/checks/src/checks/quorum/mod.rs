@@ -26,6 +26,7 @@ pub mod lost;
 mod refused;
 pub mod stale;
 mod unmet;
+mod unseen;
 pub mod violation;
 
 use crate::counts;
@@ -104,7 +105,7 @@ pub static QUORUM: Check = Check {
                 alone.starved
             ))
         } else {
-            unclear
+            unclear.or_else(|| unseen::reason(history, facts, declared))
         };
         let mut evidence = counts([
             ("acked_writes", acked_writes),

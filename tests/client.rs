@@ -18,3 +18,5 @@ mod recorder;
 mod routes;
 #[path = "client/serve.rs"]
 mod serve;
+#[path = "client/tls.rs"]
+mod tls;

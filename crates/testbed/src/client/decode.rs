@@ -18,12 +18,13 @@ mod answer;
 use answer::{answer_format, has_place};
 
 /// The keys of a protocol file, besides the [`OPERATIONS`].
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 14] = [
     "name",
     "about",
     "transport",
     "value",
     "keep-alive",
+    "tls",
     "line-end",
     "request-end",
     "find-versions",
@@ -34,7 +35,8 @@ const KEYS: [&str; 13] = [
     "removed",
 ];
 /// The keys that only some transports have.
-const FOR_LINES: [(&str, &[&str]); 4] = [
+const FOR_SOME_TRANSPORTS: [(&str, &[&str]); 5] = [
+    ("tls", &["http"]),
     ("prompt", &["line", "stdio"]),
     ("deliver", &["line", "stdio"]),
     ("subscribe", &["line", "stdio"]),
@@ -101,6 +103,7 @@ fn decode(top: &Section<'_>, name: &str) -> Option<Protocol> {
         cleaner: LineCleaner::new(pattern("prompt")),
         value_kind: value_kind.and_then(ValueKind::from_name).unwrap_or_default(),
         keep_alive: truth("keep-alive").unwrap_or(true),
+        is_tls: truth("tls").unwrap_or_default(),
         line_end: truth("line-end").unwrap_or(true),
         request_end: text("request-end").unwrap_or("\n").to_owned(),
         first_token: text("first-token").unwrap_or_default().to_owned(),
@@ -108,11 +111,17 @@ fn decode(top: &Section<'_>, name: &str) -> Option<Protocol> {
     };
     // Other keys cannot be checked without the transport.
     let transport = transport?;
-    for (key, transports) in FOR_LINES {
+    for (key, transports) in FOR_SOME_TRANSPORTS {
         if let Some(field) = top.field(key).filter(|_| !transports.contains(&transport.name())) {
             let expected = format!("expected the transport {}", list(transports, "or"));
             field.fail(format!("is not for the transport {transport}"), expected);
         }
+    }
+    if let Some(field) = top.field("tls").filter(|_| protocol.is_tls && !cfg!(feature = "https")) {
+        field.fail(
+            "needs a harness with HTTPS",
+            "expected one built by `cargo build --release --features https`",
+        );
     }
     if let Some(field) = top.field("subscribe").filter(|_| !protocol.line_end) {
         let message =

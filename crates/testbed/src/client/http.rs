@@ -14,11 +14,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use socket2::SockRef;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::Request;
 use super::protocol::Operation;
+use super::socket::Socket;
 use super::timer::{ReusableTimer, show_timeout};
 use super::wire::{self, Dechunker, Framing};
 use crate::machine::{Machine, Site};
@@ -152,8 +152,9 @@ pub(super) struct Reply<'a> {
 pub(super) struct Http {
     address: Address,
     keep_alive: bool,
+    is_tls: bool,
     /// `None` during an operation, so that the connection is closed if the operation is dropped.
-    stream: Option<(TcpStream, Instant)>,
+    stream: Option<(Socket, Instant)>,
     /// Kept connections in a row that the node closed.
     closed: u8,
     /// Whether the request changes nothing, so that it may be sent twice.
@@ -167,10 +168,11 @@ pub(super) struct Http {
 }
 
 impl Http {
-    pub fn new(address: Address, keep_alive: bool) -> Self {
+    pub fn new(address: Address, keep_alive: bool, is_tls: bool) -> Self {
         Self {
             address,
             keep_alive,
+            is_tls,
             stream: None,
             closed: 0,
             is_read: false,
@@ -265,7 +267,7 @@ impl Http {
     async fn attempt(&mut self, limit_bytes: usize) -> Result<ReplyRange, RequestError> {
         let mut kept = self.stream.take().filter(|(_, since)| since.elapsed() < LONGEST_IDLE);
         if let Some((stream, since)) = &kept
-            && !is_quiet(stream, *since)
+            && !stream.drained().is_some_and(|stream| is_quiet(stream, *since))
         {
             (kept, self.closed) = (None, self.closed.saturating_add(1));
         }
@@ -273,9 +275,12 @@ impl Http {
             let reused = kept.is_some();
             let mut stream = match kept.take() {
                 Some((stream, _)) => stream,
-                None => self.address.open().await?,
+                None => Socket::new(self.address.open().await?, self.is_tls)
+                    .await
+                    .map_err(|error| RequestError::NotSent(format!("the TLS handshake failed: {error}")))?,
             };
-            let done = match self.send(&mut stream).await {
+            self.received.clear();
+            let done = match stream.send(&self.request, &mut self.sent).await {
                 Ok(()) => self.receive(&mut stream, limit_bytes).await,
                 Err(error) if self.sent => {
                     Err(RequestError::NoAnswer(format!("the connection broke while sending: {error}")))
@@ -303,24 +308,10 @@ impl Http {
         }
     }
 
-    async fn send(&mut self, stream: &mut TcpStream) -> io::Result<()> {
-        self.received.clear();
-        let mut rest = self.request.as_slice();
-        while !rest.is_empty() {
-            let written = stream.write(rest).await?;
-            if written == 0 {
-                return Err(io::ErrorKind::WriteZero.into());
-            }
-            self.sent = true;
-            rest = &rest[written..];
-        }
-        Ok(())
-    }
-
     /// Reads one complete answer. Returns the position of its body, and whether the connection can be reused.
     async fn receive(
         &mut self,
-        stream: &mut TcpStream,
+        stream: &mut Socket,
         limit_bytes: usize,
     ) -> Result<(ReplyRange, bool), RequestError> {
         let head = loop {
@@ -386,11 +377,11 @@ impl Http {
     }
 
     /// Waits for more bytes; false at the end of the stream.
-    async fn more(&mut self, stream: &mut TcpStream) -> Result<bool, RequestError> {
+    async fn more(&mut self, stream: &mut Socket) -> Result<bool, RequestError> {
         if self.received.capacity() - self.received.len() < READ_BYTES / 2 {
             self.received.reserve(READ_BYTES);
         }
-        match stream.read_buf(&mut self.received).await {
+        match stream.receive(&mut self.received).await {
             Ok(count) => Ok(count > 0),
             Err(error) => {
                 Err(RequestError::NoAnswer(format!("the connection broke before the answer: {error}")))

@@ -23,8 +23,11 @@ mod lines;
 mod metadata;
 pub mod protocol;
 mod sampler;
+mod socket;
 mod template;
 mod timer;
+#[cfg(feature = "https")]
+mod tls;
 mod unused;
 mod wire;
 
@@ -135,7 +138,7 @@ impl Client {
         let link = match (way.into(), protocol.transport) {
             (NodeRoute::Console(console), _) => Connection::Console(console),
             (NodeRoute::Net(address), Transport::Http) => {
-                Connection::Http(Box::new(Http::new(address, protocol.keep_alive)))
+                Connection::Http(Box::new(Http::new(address, protocol.keep_alive, protocol.is_tls)))
             }
             // `Stdio` without a console can only use the address.
             (NodeRoute::Net(address), Transport::Line | Transport::Stdio) => {

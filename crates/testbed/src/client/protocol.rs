@@ -86,6 +86,8 @@ pub struct Protocol {
     pub(super) cleaner: LineCleaner,
     pub(super) value_kind: ValueKind,
     pub(super) keep_alive: bool,
+    /// `http`: whether it is HTTPS.
+    pub(super) is_tls: bool,
     /// `line`: whether answers end with a line end.
     pub(super) line_end: bool,
     /// `line`, `stdio`: what ends a request.

@@ -1,9 +1,11 @@
 //! What it costs to search messages between nodes for what clients wrote: `cargo bench --bench traffic`.
 //!
-//! A run searches at most [`traffic::MAX_RATE`] on average, so the cost of one byte bounds that of a run.
+//! A run searches at most [`traffic::MAX_RATE`] on average, so the cost of one byte bounds that of a run. The throughput of
+//! a link is compared too, with and without the search, in rounds that alternate; the median of their ratios counts.
 
 use std::io::{Read, Write};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -11,13 +13,85 @@ use harness::history::Value;
 use harness::load::WrittenValues;
 use harness::network::{Endpoint, Network, Options};
 use harness::traffic::{self, SearchScope, TrafficLog};
+use tokio::runtime::Builder;
 
 /// How much is sent between two searches, bytes.
 const PART: usize = 1 << 16;
 
 fn main() {
     // `cargo test --benches` passes no `--bench`: then once through, quickly, to see that it works.
-    let bytes = if std::env::args().any(|argument| argument == "--bench") { 8 << 20 } else { 1 << 18 };
+    let is_full = std::env::args().any(|argument| argument == "--bench");
+    let bytes = if is_full { 8 << 20 } else { 1 << 18 };
+    cost_per_byte(bytes);
+    let (rounds, round) = if is_full { (9, Duration::from_secs(1)) } else { (1, Duration::from_millis(50)) };
+    for (connections, pause) in [(1, Duration::ZERO), (8, Duration::ZERO), (8, Duration::from_millis(1))] {
+        let ratio =
+            |_| requests(connections, pause, round, true) / requests(connections, pause, round, false);
+        let mut ratios: Vec<f64> = (0..rounds).map(ratio).collect();
+        ratios.sort_by(f64::total_cmp);
+        let (least, median, most) = (ratios[0], ratios[rounds / 2], ratios[rounds - 1]);
+        println!(
+            "{connections} connections, {pause:?} between requests: on/off {median:.2} ({least:.2} to {most:.2}; target 0.90)"
+        );
+    }
+}
+
+/// A link from A to B, which listens at `port`.
+fn link_to(port: u16) -> (Network, SocketAddr) {
+    let endpoint = |id: &str, ports| Endpoint { id: id.into(), ports };
+    let nodes = [endpoint("A", vec![]), endpoint("B", vec![port])];
+    let network = Network::start(&nodes, &Options::default()).expect("the links");
+    let address = network.address("A", "B", port).expect("a link");
+    (network, address)
+}
+
+/// The message that replicates write `number`, which is added to `written`.
+fn message(written: &WrittenValues, number: usize) -> String {
+    let (key, value) = (format!("k{}", number % 500), 100_000 + number as i64);
+    written.note(Some(&key), &Value::int(value));
+    let body = format!(r#"{{"key":"{key}","value":{value},"ts":{number},"origin":"A"}}"#);
+    let length = body.len();
+    format!("POST /replicate HTTP/1.1\r\nHost: 10.0.0.2:8000\r\nContent-Length: {length}\r\n\r\n{body}")
+}
+
+/// The number of requests that are answered over a link in `round`, each with a new write.
+fn requests(connections: usize, pause: Duration, round: Duration, is_searched: bool) -> f64 {
+    const ANSWER: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 11\r\n\r\n{\"ok\":true}";
+    let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
+    let (network, address) = link_to(server.local_addr().expect("its address").port());
+    let (written, answered, began) = (WrittenValues::default(), AtomicUsize::new(0), Instant::now());
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    let log = TrafficLog::create(file.path()).expect("its content");
+    let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
+    thread::scope(|threads| {
+        for _ in 0..connections {
+            let mut near = TcpStream::connect(address).expect("a connection");
+            let (mut far, _) = server.accept().expect("its other end");
+            threads.spawn(move || {
+                while far.read(&mut [0; 512]).is_ok_and(|length| length > 0) {
+                    far.write_all(ANSWER).expect("an answer");
+                }
+            });
+            let (written, answered) = (&written, &answered);
+            threads.spawn(move || {
+                while began.elapsed() < round {
+                    let text = message(written, answered.fetch_add(1, Ordering::Relaxed));
+                    near.write_all(text.as_bytes()).expect("a message");
+                    near.read_exact(&mut [0; ANSWER.len()]).expect("its answer");
+                    thread::sleep(pause);
+                }
+            });
+        }
+        if is_searched {
+            let scope = SearchScope { network: &network, written: &written, epoch: began };
+            // The search goes on until it is dropped.
+            let _ = runtime.block_on(async { tokio::time::timeout(round, log.watch(&scope)).await });
+        }
+    });
+    answered.into_inner() as f64
+}
+
+fn cost_per_byte(bytes: usize) {
     let receiver = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
     let port = receiver.local_addr().expect("its address").port();
     thread::spawn(move || {
@@ -25,30 +99,19 @@ fn main() {
         let mut buffer = vec![0; PART];
         while stream.read(&mut buffer).is_ok_and(|length| length > 0) {}
     });
-    let endpoint = |id: &str, ports| Endpoint { id: id.into(), ports };
-    let nodes = [endpoint("A", vec![]), endpoint("B", vec![port])];
-    let network = Network::start(&nodes, &Options::default()).expect("the links");
-
+    let (network, to) = link_to(port);
     let written = WrittenValues::default();
-    let message = |number: usize| {
-        let (key, value) = (format!("k{}", number % 500), 100_000 + number as i64);
-        written.note(Some(&key), &Value::int(value));
-        let body = format!(r#"{{"key":"{key}","value":{value},"ts":{number},"origin":"A"}}"#);
-        let length = body.len();
-        format!("POST /replicate HTTP/1.1\r\nHost: 10.0.0.2:8000\r\nContent-Length: {length}\r\n\r\n{body}")
-    };
     let file = std::env::temp_dir().join(format!("harness-bench-sent-{}", std::process::id()));
     let log = TrafficLog::create(&file).expect("a temporary file");
     let links = SearchScope { network: &network, written: &written, epoch: Instant::now() };
     // Copying starts with the first search.
     log.search(&links, |_, _, _| {});
-    let to = network.address("A", "B", port).expect("a link");
     let mut stream = TcpStream::connect(to).expect("a connection");
     let (mut sent, mut searched, mut found, mut number) = (0, 0, 0, 0);
     let mut took = Duration::ZERO;
     while searched < bytes {
         while sent < searched + PART {
-            let text = message(number);
+            let text = message(&written, number);
             stream.write_all(text.as_bytes()).expect("a message");
             (sent, number) = (sent + text.len(), number + 1);
         }

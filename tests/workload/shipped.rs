@@ -2,6 +2,8 @@
 
 use std::path::Path;
 use std::process::Command;
+
+use clap::Parser as _;
 use std::time::Duration;
 
 use harness::fault::Demand;
@@ -374,6 +376,29 @@ fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
         }
     }
     assert!(checked > 30, "found only {checked} commands");
+}
+
+#[test]
+fn the_commands_in_the_documentation_have_flags_that_exist() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let docs = std::fs::read_dir(folder.join("docs")).unwrap().map(|entry| entry.unwrap().path());
+    let pages = docs.filter(|path| path.extension().is_some_and(|kind| kind == "md"));
+    let mut checked = 0;
+    for page in pages.chain([folder.join("README.md")]) {
+        let text = std::fs::read_to_string(&page).unwrap().replace("\\\n", " ");
+        // Not a synopsis with `[--flag]`.
+        for line in text.lines().filter(|line| !line.contains(" [--")) {
+            let line = line.trim().trim_start_matches("$ ").replace("cargo run --release --", "harness");
+            if !line.starts_with("harness ") {
+                continue;
+            }
+            let words = shell_words::split(&line.replace("$SLURM_ARRAY_TASK_ID", "1")).unwrap();
+            let parsed = harness::cli::Cli::try_parse_from(words.iter().take_while(|word| *word != "||"));
+            assert!(parsed.is_ok(), "{}: {line}\n{}", page.display(), parsed.unwrap_err());
+            checked += 1;
+        }
+    }
+    assert!(checked > 40, "found only {checked} commands");
 }
 
 #[test]

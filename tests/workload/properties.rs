@@ -138,9 +138,9 @@ proptest! {
     #[test]
     fn chaos_keeps_its_promises(seed in 0..=i64::MAX as u64, nodes in 3_usize..8, target in 0_usize..7, every_ms in 100_u64..2_000) {
         let target = ["\"one\"", "\"random\"", "\"minority\"", "\"n1\"", "[\"n0\", \"n2\"]", "[\"one\", \"leader\"]", "\"follower\""][target];
-        let kinds = r#"["kill", "stop", "restart", "pause", "slow", "partition", "delay", "jitter", "throttle", "reset", "drop", "duplicate", "reorder", "corrupt"]"#;
+        let kinds: Vec<&str> = harness::fault::kinds::FAULTS.iter().map(|kind| kind.name).collect();
         let text = with_nodes(nodes, &format!(
-            "[chaos]\nfaults = {kinds}\nevery = \"{every_ms}ms\"\ntargets = {target}\nfor = [\"100ms\", \"3s\"]\nquiet = \"1500ms\"\n"
+            "[chaos]\nfaults = {kinds:?}\nevery = \"{every_ms}ms\"\ntargets = {target}\nfor = [\"100ms\", \"3s\"]\nquiet = \"1500ms\"\n"
         ));
         let text = if target.contains("leader") || target.contains("follower") { led(&text) } else { text };
         let overrides = Overrides { seed: Some(seed), ..Overrides::default() };

@@ -19,19 +19,9 @@ use crate::facts::outages::{Outages, main_phase};
 use crate::findings::text::list;
 use histories::history::{History, Op};
 
-/// Operations that a working node does not refuse.
-const SERVED: [&str; 10] = [
-    "write",
-    "read",
-    "strong-read",
-    "session-read",
-    "eventual-read",
-    "broadcast",
-    "publish",
-    "add",
-    "enqueue",
-    "generate",
-];
+/// Operations that a working node does not refuse, besides the write of each kind of load.
+const SERVED: &[&str] =
+    &["read", "strong-read", "session-read", "eventual-read", "add", "enqueue", "generate"];
 /// Minimum number of operations to judge a node.
 const MIN_OPERATIONS: usize = 10;
 /// Grace period after a fault and at the start, if no election time is declared, ns.
@@ -53,7 +43,7 @@ pub fn unserved(history: &History) -> Vec<String> {
             && outages.most_during(op.invoked_ns - grace_ns, until_ns.saturating_add(GRACE_NS)) == 0
     };
     let mut asked: BTreeMap<&str, BTreeMap<&str, Vec<&Op>>> = BTreeMap::new();
-    for op in history.ops.iter().filter(|op| SERVED.contains(&&*op.f)).filter(calm) {
+    for op in history.ops.iter().filter(|op| op.writes() || SERVED.contains(&&*op.f)).filter(calm) {
         if let Some(node) = op.node.as_deref() {
             asked.entry(&op.f).or_default().entry(node).or_default().push(op);
         }

@@ -20,6 +20,8 @@ mod causes_messages;
 mod causes_overtaken;
 #[path = "checks/causes_quorum.rs"]
 mod causes_quorum;
+#[path = "checks/causes_reads.rs"]
+mod causes_reads;
 #[path = "checks/causes_replaced.rs"]
 mod causes_replaced;
 #[path = "checks/causes_restart.rs"]

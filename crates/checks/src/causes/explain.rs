@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crate::causes::Cause;
 use crate::causes::clock::{clock_never_advances, no_clock_advances, why_versions_equal};
 use crate::causes::overtaken::{answered_older, brought_back, is_older, replaced_elsewhere, sent_between};
+use crate::causes::reads::{did_not_wait, had_newer};
 use crate::causes::replaced::{never_taken, replaces_newer, shows_own_late};
 use crate::causes::resent::{not_sent_since_restart, sent_since_restart};
 use crate::causes::restarts::{describe_end, ended_after, restarted, sends_within, was_out};
@@ -358,13 +359,14 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
             .or(|| replaced_elsewhere(facts, write, observation))
             .or(|| match returned() {
                 none if none.is_empty() => none,
-                answer => answer.and(sent_during()),
+                answer => answer.and(had_newer(facts, write, observation).or(sent_during)),
             })
             .or(|| answered_older(facts, write, observation))
             .or(|| sent::had_taken(history, read, value))
             .or(|| match (read.level(), history.contract.read_quorum) {
                 (Some(Level::Strong), Some(2..)) => sent::asked_nobody(history, read).or(sent_during),
-                (Some(Level::Strong | Level::Session), _) => sent_during(),
+                (Some(Level::Strong), _) => sent_during(),
+                (Some(Level::Session), _) => did_not_wait(facts, write, observation).or(sent_during),
                 _ => Cause::none(),
             })
     };

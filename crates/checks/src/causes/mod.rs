@@ -7,6 +7,7 @@ pub mod clock;
 pub mod explain;
 pub mod logged;
 pub mod overtaken;
+pub mod reads;
 pub mod relabelled;
 pub mod replaced;
 pub mod resent;

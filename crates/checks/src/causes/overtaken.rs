@@ -9,14 +9,44 @@ use crate::causes::sent::{SAME_MOMENT_NS, brought_by, came_ns, first_since, neve
 use crate::causes::terms::in_a_later_term;
 use crate::causes::ties::got;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Write, WriteId};
-use crate::findings::text::{at, duration, list};
+use crate::findings::text::{at, duration, list, times};
 use histories::history::sent::{SentWrite, words};
 use histories::history::{History, Level, Value};
 
 /// If `node` holds an older value than `id` in the end, which came to it after it had had that write.
 pub fn brought_back(facts: &Facts, id: WriteId, node: NodeId) -> Cause {
     let held = last_held(facts, node, facts.write(id).key);
-    held.map_or_else(Cause::none, |held| answered_older(facts, id, held))
+    held.map_or_else(Cause::none, |held| {
+        answered_older(facts, id, held).or(|| stored_answer(facts, id, held))
+    })
+}
+
+/// If a node holds an older value than `id` in the end, which was in an answer to it after it had sent out that write itself.
+/// Otherwise an answer proves nothing: the node may have held the older value all the time.
+fn stored_answer(facts: &Facts, id: WriteId, held: &Observation) -> Cause {
+    let (history, write, name) = (facts.history, facts.write(id), facts.node_name(held.node));
+    let find = || {
+        let all = history.sent.as_ref().filter(|_| !write.deletes())?;
+        held.writer.filter(|older| is_older(facts.write(*older), write))?;
+        let had = all
+            .of(&write.op.value)
+            .iter()
+            .rfind(|sent| &*sent.from == name && sent.time < held.asked_ns())?;
+        let to_node = all.of(held.value).iter().filter(|sent| &*sent.to == name);
+        let mut came = to_node.filter(|sent| {
+            came_ns(history, sent).is_some_and(|ns| (had.time..held.asked_ns()).contains(&ns))
+        });
+        let older = came.next().filter(|_| facts.same_life(held.node, had.time, held.answered_ns()))?;
+        Some((had, older, older.asked.as_ref()?, came_ns(history, older)?))
+    };
+    Cause::of(find(), |(had, older, asked, came_ns)| {
+        let [had_at, came_at] = times([had.time, came_ns]);
+        format!(
+            "{name} had it at {had_at}, when it sent it to {}. The older {} came to it at {came_at}, in {}'s answer to `{asked}`, and \
+             {name} holds it in the end.",
+            had.to, held.value, older.from
+        )
+    })
 }
 
 /// If `shown` is older than `id`, and came to the node after it had had that write.

@@ -87,7 +87,11 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
         true => format!(", after {node}'s restart at {}", at(restarted_ns)),
         false => String::new(),
     };
-    let head = format!("{} sent {name} to {node} at {}{since_restart}", arrived.from, at(arrived.time));
+    // A node need not store what it is told when it asks.
+    let asked =
+        arrived.asked.as_ref().map(|asked| format!(", in its answer to `{asked}`")).unwrap_or_default();
+    let head =
+        format!("{} sent {name} to {node} at {}{asked}{since_restart}", arrived.from, at(arrived.time));
     // What came to a node after that may have been an answer, and is not in `sent`.
     let is_new_there = |on: &&SentWrite| {
         let mut came = all.brought(value, &on.to).into_iter().filter(|sent| !sent.lost && !sent.is_refused());

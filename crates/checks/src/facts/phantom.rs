@@ -3,11 +3,13 @@
 //! Stores start empty and values are unique, so every value shown for a key was written to that key before. Writes of
 //! unknown outcome count as written; writes that certainly failed or were invoked later do not.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use crate::causes::Cause;
-use crate::facts::{Facts, KeyId, Observation, ObservationId, Witness, WriteId};
+use crate::causes::sent::never_came_between;
+use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::at;
+use histories::history::sent::MIN_RECOGNISED;
 use histories::history::{Op, Outcome, Value};
 
 /// Above this number of writes of one value, values are not unique and prove nothing.
@@ -111,6 +113,44 @@ fn misplaced_values(facts: &Facts, key: KeyId, other: KeyId) -> usize {
     }
 }
 
+/// The number of pairs of keys under which every node holds one value in the end; 0 if `pair` is not among them.
+fn equal_pairs(facts: &Facts, pair: [KeyId; 2]) -> usize {
+    let finals = facts.history.final_snapshots();
+    let is_equal = |pair: &[KeyId; 2]| {
+        finals.values().all(|op| {
+            let [one, other] = pair.map(|key| Some(&op.snapshot.as_ref()?.get(facts.key_name(key))?.value));
+            one.is_some() && one == other
+        })
+    };
+    if finals.is_empty() || !is_equal(&pair) {
+        return 0;
+    }
+    let pairs = facts.observations.iter().filter_map(|shown| {
+        let written = facts.write(shown.writer?).key;
+        (written != shown.key).then(|| [written.min(shown.key), written.max(shown.key)])
+    });
+    pairs.collect::<HashSet<_>>().into_iter().filter(is_equal).count()
+}
+
+/// Whether a node never answered that a key is missing, and showed `value` for one of which it had got no write.
+fn gives_default(facts: &Facts, node: NodeId, value: &Value) -> bool {
+    let (history, name) = (facts.history, facts.node_name(node));
+    let mut written: HashMap<KeyId, Vec<&Write>> = HashMap::new();
+    facts.writes.iter().for_each(|write| written.entry(write.key).or_default().push(write));
+    let is_seen = history.all_sent().is_some_and(|all| all.count(|sent| &*sent.to == name) >= MIN_RECOGNISED);
+    let lacks = |write: &Write, until_ns: u64| {
+        write.op.invoked_ns > until_ns
+            || is_seen
+                && write.node != node
+                && never_came_between(history, &write.op.value, name, (0, until_ns))
+    };
+    let own = || facts.observations.iter().filter(|shown| shown.node == node);
+    own().all(|shown| !shown.is_nil())
+        && own().filter(|shown| shown.value == value).any(|shown| {
+            written.get(&shown.key).into_iter().flatten().all(|write| lacks(write, shown.answered_ns()))
+        })
+}
+
 impl Phantom {
     /// Stable name of the violation.
     pub fn kind(self) -> &'static str {
@@ -157,17 +197,6 @@ impl Phantom {
         let (node, key, value) =
             (facts.node_name(observation.node), facts.key_name(observation.key), observation.value);
         let first_ns = facts.writes.iter().map(|write| write.op.invoked_ns).min().unwrap_or(u64::MAX);
-        let gives_default = || {
-            let mut asked: HashMap<KeyId, u64> = HashMap::new();
-            for write in &facts.writes {
-                asked.entry(write.key).or_insert(write.op.invoked_ns);
-            }
-            let own = || facts.observations.iter().filter(|other| other.node == observation.node);
-            own().all(|other| !other.is_nil())
-                && own()
-                    .filter(|other| other.value == value)
-                    .any(|other| asked.get(&other.key).is_none_or(|ns| *ns > other.answered_ns()))
-        };
         let earlier = || {
             Cause::when(observation.answered_ns() < first_ns, || {
                 format!("{node} began with data of an earlier run: it had {value} before the first write.")
@@ -175,17 +204,25 @@ impl Phantom {
         };
         match self {
             Phantom::NeverWritten | Phantom::Early(_) => earlier(),
-            Phantom::Default => Cause::when(gives_default(), || {
+            Phantom::Default => Cause::when(gives_default(facts, observation.node, value), || {
                 format!("{node} answers {value} for a key that does not exist, instead of saying so.")
             })
             .or(earlier),
             Phantom::OtherKey(write) => {
                 let other = facts.write(write).key;
                 let misplaced_values = misplaced_values(facts, observation.key, other);
+                let pairs = equal_pairs(facts, [observation.key, other]);
+                let other = facts.key_name(other);
                 Cause::when(misplaced_values >= MIN_MISPLACED, || {
-                    let other = facts.key_name(other);
                     format!(
                         "{key} and {other} share one place in the store: {key} showed {misplaced_values} values written to {other}."
+                    )
+                })
+                .or_when(pairs >= MIN_MISPLACED, || {
+                    format!(
+                        "{key} and {other} share one place in the store: in the end every node holds the same value under both, as \
+                         under {} other pairs of keys.",
+                        pairs - 1
                     )
                 })
             }

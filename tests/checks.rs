@@ -32,6 +32,8 @@ mod causes_rules;
 mod causes_sent;
 #[path = "checks/causes_shown.rs"]
 mod causes_shown;
+#[path = "checks/causes_terms.rs"]
+mod causes_terms;
 #[path = "checks/chat.rs"]
 mod chat;
 #[path = "checks/chat_restarts.rs"]

@@ -25,7 +25,7 @@ fn a_node_whose_claims_never_change() {
         }
         cause(&build, "quorum", "impossible-quorum")
     };
-    assert_eq!(told([3, 3, 3, 3, 3]), "Each of A's 5 answers claims 3 copies.");
+    assert_eq!(told([3, 3, 3, 3, 3]), "Each of A's 5 successful answers claims 3 copies.");
     assert_eq!(told([3, 2, 3, 3, 3]), "");
 }
 

@@ -1,11 +1,91 @@
-//! Explains missing writes by terms: a node ignores the leaders of earlier terms than its own.
+//! Causes told from the terms that nodes reported: a node must ignore the leaders of earlier terms than its own.
 
 use crate::causes::Cause;
 use crate::causes::sent::sent_to;
+use crate::facts::reach::answers::leads;
 use crate::facts::{Facts, NodeId, Observation, Write};
 use crate::findings::text::at;
-use histories::history::Op;
 use histories::history::sent::SentWrite;
+use histories::history::{History, Op};
+
+/// The answers to `status` that name a term, in order of invocation: (answer, node, term).
+pub fn reported(history: &History) -> impl DoubleEndedIterator<Item = (&Op, &str, u64)> {
+    let told = history.ops.iter().filter(|op| &*op.f == "status" && op.is_ok());
+    told.filter_map(|op| Some((op, op.node.as_deref()?, op.claim.as_ref()?.term?)))
+}
+
+/// If a node confirmed `write` to the leader that acknowledged it, although it had been in a later term before.
+pub fn confirmed_in_later_term(history: &History, write: &Op) -> Cause {
+    let find = || {
+        let (leader, term) = (write.node.as_deref()?, write.claim.as_ref()?.term?);
+        let sent = history.sent.as_ref().filter(|_| write.writes())?.of(&write.value).iter();
+        let is_counted = |sent: &&SentWrite| sent.confirmed_ns().is_some_and(|ns| ns <= write.end_ns());
+        sent.filter(|sent| &*sent.from == leader).filter(is_counted).find_map(|sent| {
+            // A restart may have erased the term, which is another mistake.
+            let (ahead, node, later) = reported(history).find(|(op, node, later)| {
+                **node == *sent.to
+                    && *later > term
+                    && op.end_ns() < sent.time
+                    && !history.restarted_between(node, op.invoked_ns, write.end_ns())
+            })?;
+            Some(format!(
+                "{node} had reported term {later} at {}, and did not refuse this write of the earlier term {term}: {leader} sent it \
+                 at {}, and {node} answered `{}`.",
+                at(ahead.end_ns()),
+                at(sent.time),
+                sent.answer.as_ref()?.text
+            ))
+        })
+    };
+    Cause::of(find(), |text| text)
+}
+
+/// If a node had been in `term`, and was restarted without it before `until_ns`: it then reported an earlier term, or led in
+/// the one in which it had been a follower.
+pub fn forgot_term(history: &History, term: u64, until_ns: u64) -> Cause {
+    let role =
+        |op: &Op, role: &str| op.claim.as_ref().is_some_and(|claim| claim.role.as_deref() == Some(role));
+    let find = |node: &String| {
+        let own = || reported(history).filter(|(op, other, _)| other == node && op.end_ns() <= until_ns);
+        let (before, ..) = own().find(|(.., told)| *told == term)?;
+        let mut since = own().filter(|(op, ..)| op.invoked_ns > before.end_ns());
+        let (after, _, told) = since.find(|(op, _, told)| {
+            (*told < term || *told == term && role(before, "follower") && leads(op))
+                && history.restarted_between(node, before.end_ns(), op.invoked_ns)
+        })?;
+        let [had, has] = [before, after].map(|op| at(op.end_ns()));
+        Some(match told < term {
+            true => format!(
+                "{node} did not keep its term over a restart: it reported term {term} at {had}, and term {told} at {has}."
+            ),
+            false => format!(
+                "{node} did not keep its term over a restart: it was a follower in term {term} at {had}, and led in the same term at \
+                 {has}."
+            ),
+        })
+    };
+    Cause::of(history.contract.nodes.iter().find_map(find), |text| text)
+}
+
+/// If each node of `group` was a follower in one term throughout an interval, ns. An election raises the term.
+pub fn nobody_stood(history: &History, group: &[&str], (from_ns, to_ns): (u64, u64)) -> Cause {
+    let told = || {
+        let within = reported(history).filter(|(op, ..)| from_ns <= op.invoked_ns && op.end_ns() <= to_ns);
+        within.filter(|(_, node, _)| group.contains(node))
+    };
+    let follows = |op: &Op| op.claim.as_ref().is_some_and(|claim| claim.role.as_deref() == Some("follower"));
+    let term = told().next().map(|(.., term)| term).filter(|term| {
+        told().all(|(op, _, told)| told == *term && follows(op))
+            && group.iter().all(|node| told().filter(|(_, other, _)| other == node).count() > 1)
+    });
+    Cause::of(term, |term| {
+        format!(
+            "No node was seen as a candidate, and none raised its term: each of their {} answers in this time says follower, term \
+             {term}.",
+            told().count()
+        )
+    })
+}
 
 /// If `node` lacks a write because it came when the node was in a later term than every leader.
 pub fn in_a_later_term(facts: &Facts, write: &Write, node: NodeId) -> Cause {

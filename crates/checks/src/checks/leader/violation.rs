@@ -3,6 +3,7 @@
 use super::LeaderClaim;
 use crate::Violation;
 use crate::causes::Cause;
+use crate::causes::terms::{confirmed_in_later_term, forgot_term, nobody_stood};
 use crate::facts::reach::Reach;
 use crate::facts::{Facts, KeyId};
 use crate::findings::Finding;
@@ -66,7 +67,9 @@ impl Finding for LeaderViolation<'_> {
                         describe_claim(facts, first),
                         describe_claim(facts, second)
                     ),
-                    elected_without_majority(facts, first).or(|| elected_without_majority(facts, second)),
+                    elected_without_majority(facts, first)
+                        .or(|| elected_without_majority(facts, second))
+                        .or(|| forgot_term(facts.history, first.term, until_ns)),
                     vec![first.op.index, second.op.index],
                     facts.history.faults_during(first.op.invoked_ns.min(second.op.invoked_ns), until_ns),
                 )
@@ -81,7 +84,7 @@ impl Finding for LeaderViolation<'_> {
                         describe_claim(facts, newer),
                         write.term,
                     ),
-                    Cause::none(),
+                    confirmed_in_later_term(facts.history, write.op),
                     vec![newer.op.index, write.op.index],
                     facts.history.faults_during(newer.op.invoked_ns, write.op.end_ns()),
                 )
@@ -99,7 +102,7 @@ impl Finding for LeaderViolation<'_> {
                         *elect_ms as f64 / 1e3,
                         says.join(", "),
                     ),
-                    Cause::none(),
+                    nobody_stood(facts.history, group, (*from_ns, *to_ns)),
                     last.iter().map(|op| op.index).collect(),
                     facts.history.faults_during(*from_ns, *to_ns),
                 )

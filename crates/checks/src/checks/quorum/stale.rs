@@ -146,6 +146,8 @@ pub fn why_outranked(facts: &Facts, older: Option<WriteId>, newer: WriteId) -> C
     let Some(older) = older.map(|older| facts.write(older)) else { return Cause::none() };
     let newer = facts.write(newer);
     let fell = older.stamp.zip(newer.stamp).filter(|(before, after)| after.is_below(*before));
+    let term = |write: &Write| write.op.claim.as_ref()?.term;
+    let terms = term(older).zip(term(newer));
     Cause::of(fell, |(before, after)| {
         format!(
             "Versions went back: {} had given {}, and later {} gave {}.",
@@ -155,6 +157,15 @@ pub fn why_outranked(facts: &Facts, older: Option<WriteId>, newer: WriteId) -> C
             facts.origins.show(after)
         )
     })
+    .and(Cause::of(
+        terms.filter(|(before, after)| fell.is_some() && after < before),
+        |(before, after)| {
+            format!(
+                "{} still acknowledged in term {after}, after an acknowledgement in term {before}.",
+                facts.node_name(newer.node)
+            )
+        },
+    ))
 }
 
 /// Number of replicas that may have lost the write before the read was answered.

@@ -9,6 +9,7 @@ use crate::causes::explain::{acknowledged_alone, confirmed_by, why_gone, why_les
 use crate::causes::overtaken::brought_back;
 use crate::causes::replaced::replaces_newer;
 use crate::causes::sent::sent_alike;
+use crate::causes::terms::confirmed_in_later_term;
 use crate::facts::reach::Reach;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::findings::Finding;
@@ -143,16 +144,16 @@ fn impossible(facts: &Facts, id: WriteId, claimed: u64, by_count: bool, others: 
             facts.describe_write(id)
         ),
         cause: Cause::of(always_claims(facts, write.node, claimed).filter(|_| by_count), |answers| {
-            format!("Each of {node}'s {answers} answers claims {claimed} copies.")
+            format!("Each of {node}'s {answers} successful answers claims {claimed} copies.")
         }),
         ops: vec![write.op.index],
         faults: facts.history.faults_during(write.op.invoked_ns, returned_ns),
     }
 }
 
-/// The number of a node's answers, if all of them claim the same number of copies.
+/// The number of a node's acknowledgements, if all of them claim the same number of copies.
 fn always_claims(facts: &Facts, node: NodeId, claimed: u64) -> Option<usize> {
-    let own = facts.writes.iter().filter(|write| write.node == node);
+    let own = facts.writes.iter().filter(|write| write.node == node && write.acked());
     let mut claims = own.filter_map(|write| write.op.claim.as_ref()?.acks);
     let count = claims.clone().count();
     (count >= MIN_ANSWERS && claims.all(|acks| acks == claimed)).then_some(count)
@@ -160,7 +161,9 @@ fn always_claims(facts: &Facts, node: NodeId, claimed: u64) -> Option<usize> {
 
 fn stale(facts: &Facts, missed: WriteId, older: Option<WriteId>, read: ObservationId) -> Description {
     let (write, observation) = (facts.write(missed), facts.observation(read));
-    let cause = why_outranked(facts, older, missed).or(|| why_less(facts, Witness::Write(missed), read));
+    let cause = confirmed_in_later_term(facts.history, write.op)
+        .or(|| why_outranked(facts, older, missed))
+        .or(|| why_less(facts, Witness::Write(missed), read));
     let node = facts.node_name(observation.node);
     let (missed, read) = (Witness::Write(missed), Witness::Observation(read));
     let before = older.map(|id| format!("{}. Then ", facts.describe_write(id))).unwrap_or_default();
@@ -207,7 +210,8 @@ pub fn lost(facts: &Facts, Lost { write: id, snapshots, before }: &Lost) -> Desc
     let nodes: Vec<&str> = snapshots.iter().map(|(node, _)| facts.node_name(*node)).collect();
     let earlier: Vec<String> =
         before.iter().take(1).map(|id| format!("{}. Then ", facts.describe_write(*id))).collect();
-    let cause = why_outranked(facts, before.first().copied(), *id)
+    let cause = confirmed_in_later_term(facts.history, write.op)
+        .or(|| why_outranked(facts, before.first().copied(), *id))
         .or(|| acknowledged_alone(facts, *id, None))
         .or(|| replaces_newer(facts, write.node, write.key))
         .or(|| brought_back(facts, *id, write.node))

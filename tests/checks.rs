@@ -10,6 +10,8 @@ mod build;
 mod causes;
 #[path = "checks/causes_arrival.rs"]
 mod causes_arrival;
+#[path = "checks/causes_deposed.rs"]
+mod causes_deposed;
 #[path = "checks/causes_elected.rs"]
 mod causes_elected;
 #[path = "checks/causes_lost.rs"]

@@ -3,7 +3,7 @@
 use crate::causes_sent::{cause, others, sent};
 use crate::topics::{Topic, topic};
 
-fn leads(topic: Topic, ms: u64, node: &str, term: u64) -> Topic {
+pub fn leads(topic: Topic, ms: u64, node: &str, term: u64) -> Topic {
     let told = format!(r#"null,"claim":{{"term":{term},"role":"leader"}}"#);
     topic.op([ms, ms + 1], "ok", "status", node, "null", &told)
 }
@@ -27,4 +27,17 @@ fn a_leader_that_was_never_sent_the_message() {
     assert_eq!(told(2, Some(950), None), lacked("next leader, C (term 2)"), "too late");
     assert_eq!(told(2, None, Some("B")), never, "B may have lost it");
     assert_eq!(told(1, None, None), never, "it may have led before");
+}
+
+#[test]
+fn a_leader_that_was_never_sent_a_message_that_its_log_lacks() {
+    let told = |to_c: Option<u64>| {
+        let log = leads(topic(), 5, "A", 1).publish([10, 20], "A", "a").publish([30, 40], "A", "b");
+        let log = leads(log, 500, "C", 2).ends(&["a", "b"], &["a", "b"], &["a"]);
+        let mut messages = [vec![sent("A", "B", "b", 31)], others("A", "C", 9)].concat();
+        messages.extend(to_c.map(|ms| sent("A", "C", "b", ms)));
+        cause(log.history(), messages, ("log", "diverged"))
+    };
+    assert!(told(None).ends_with("The next leader, C (term 2), had never been sent b, though B had."));
+    assert!(!told(Some(35)).contains("leader"));
 }

@@ -3,8 +3,10 @@
 use std::collections::HashSet;
 
 use super::begins_again::Again;
+use super::deposed::shows_uncommitted;
 use super::facts::{Logs, Message, Topic};
 use super::next_leader::lacked_it;
+use super::swapped::{any_swapped, orders_differ, swapped};
 use super::violation::{LogAnomaly, LogViolation};
 use crate::causes::Cause;
 use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_before, sent_to};
@@ -17,7 +19,34 @@ const MAX_REQUESTS: usize = 4;
 
 impl LogViolation {
     pub(super) fn cause(&self, facts: &Logs) -> Cause {
-        self.why_again(facts).or(|| self.own_cause(facts))
+        self.why_again(facts).or(|| self.why_misplaced(facts)).or(|| self.own_cause(facts))
+    }
+
+    /// How a message came to its place in one of the logs. That need not be the log of the node that is named: most nodes
+    /// may agree with a wrong one.
+    fn why_misplaced(&self, facts: &Logs) -> Cause {
+        let (history, topic) = (facts.history, self.topic(facts));
+        let sent = |index: &u64| history.delivery(*index).map(|delivery| &delivery.entry.value);
+        let pair = match &self.anomaly {
+            LogAnomaly::Diverged { here, there, .. } => [Some(there), here.as_ref()],
+            LogAnomaly::Reordered { pair, .. } | LogAnomaly::RealTime { pair, .. } => {
+                pair.each_ref().map(Some)
+            }
+            LogAnomaly::Gap { pair: [_, next], missing, .. } => [Some(missing), Some(next)],
+            LogAnomaly::SentOutOfOrder { deliveries, .. } => deliveries.each_ref().map(sent),
+            LogAnomaly::SentWithGap { missing, deliveries: [_, next], .. } => [Some(missing), sent(next)],
+            LogAnomaly::Vanished { value, .. } | LogAnomaly::TwoOffsets { value, .. } => [Some(value), None],
+            _ => return Cause::none(),
+        };
+        let shown = self.events(facts).into_iter().filter_map(|event| history.op(event));
+        let finals = self.nodes(facts).into_iter().filter_map(|node| topic.finals.get(&*node).copied());
+        let cases = shown.chain(finals).flat_map(|answer| [(answer, pair), (answer, [pair[1], pair[0]])]);
+        cases.fold(Cause::none(), |known, (answer, [value, rival])| {
+            let Some(value) = value else { return known };
+            known
+                .or(|| shows_uncommitted(facts, topic, answer, value, rival))
+                .or(|| rival.map_or_else(Cause::none, |rival| swapped(facts, topic, answer, [rival, value])))
+        })
     }
 
     /// If it is a consequence of a log that begins again.
@@ -91,6 +120,10 @@ impl LogViolation {
 
     /// Why a subscriber that was connected at `connected_ns` was not sent a message, but the `next` one.
     fn why_not_sent(&self, facts: &Logs, missing: &Value, connected_ns: u64, next: Option<&Value>) -> Cause {
+        // Then it may have been put in at a place that the subscriber had passed.
+        if orders_differ(self.topic(facts)) {
+            return Cause::none();
+        }
         let (node, name) = (self.nodes(facts).pop().unwrap_or_default(), missing.plain());
         // A restart ends the subscription, and may fill the log anew.
         let life = facts.history.life_at(&node, connected_ns);
@@ -151,7 +184,7 @@ impl LogViolation {
         let alone = || if spread { Cause::none() } else { acknowledged_alone(facts.history, acked, None) };
         not_on_disk(facts, self.topic(facts), acked)
             .or(alone)
-            .or(|| lacked_it(facts.history, acked))
+            .or(|| lacked_it(facts.history, acked, "it"))
             .or(|| self.why_gone(facts, &acked.value))
             .or_when(self.topic(facts).answers.iter().any(|op| op.invoked_ns > acked.end_ns()), || {
                 format!("No node ever showed it in its log.{}", who_answered(facts.history, acked))
@@ -290,10 +323,12 @@ fn lost_later(facts: &Logs, topic: &Topic, node: &str, shown_ns: u64, name: &str
 /// Why the final log of `node` lacks a message that another node has.
 fn why_lacking(facts: &Logs, topic: &Topic, value: &Value, node: &str) -> Cause {
     let name = value.plain();
-    match last_shown(topic, value, |other| other == node) {
+    let acked = topic.messages.get(value).and_then(Message::acked);
+    let elected = acked.map_or_else(Cause::none, |acked| lacked_it(facts.history, acked, &name));
+    elected.or(|| match last_shown(topic, value, |other| other == node) {
         Some((_, shown_ns)) => lost_later(facts, topic, node, shown_ns, &name),
         None => emptied_since(facts, topic, value, node).or(|| sent_to(facts.history, value, node, &name)),
-    }
+    })
 }
 
 /// If `node` was sent a message, but not again after it was restarted.
@@ -355,6 +390,7 @@ fn compare(facts: &Logs, topic: &Topic, node: &str, ops: [u64; 2], first: &Value
         }));
     }
     let sent = match ours.contains(first) {
+        true if lacks + adds == 0 => any_swapped(facts, topic, [here, there]),
         true => Cause::none(),
         false => why_lacking(facts, topic, first, node),
     };

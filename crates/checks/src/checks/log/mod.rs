@@ -41,11 +41,13 @@
 
 mod begins_again;
 mod cause;
+mod deposed;
 mod facts;
 mod judge;
 mod limit;
 mod newest_first;
 mod next_leader;
+mod swapped;
 mod violation;
 
 use serde_json::{Map, Value as Json, json};

@@ -2,24 +2,22 @@
 
 use crate::causes::Cause;
 use crate::causes::sent::{came_ns, never_came_between};
+use crate::causes::terms::reported;
 use crate::facts::reach::answers::leads;
 use histories::history::sent::MIN_RECOGNISED;
 use histories::history::{History, Op};
 
 /// If the node that led next after a message was acknowledged had never been sent it, while another one had, and kept
-/// running: it should not have voted for a log that lacks the message.
-pub fn lacked_it(history: &History, acked: &Op) -> Cause {
+/// running: it should not have voted for a log that lacks the message. `name`: the word for it in the text.
+pub fn lacked_it(history: &History, acked: &Op, name: &str) -> Cause {
     Cause::of(elected_without(history, acked), |(which, node, term, holder)| {
-        format!("The {which} leader, {node} (term {term}), had never been sent it, though {holder} had.")
+        format!("The {which} leader, {node} (term {term}), had never been sent {name}, though {holder} had.")
     })
 }
 
 fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str, &'h str, u64, &'h str)> {
     let all = history.all_sent()?;
-    let led = || {
-        let told = history.ops.iter().filter(|op| &*op.f == "status" && op.is_ok() && leads(op));
-        told.filter_map(|op| Some((op, op.node.as_deref()?, op.claim.as_ref()?.term?)))
-    };
+    let led = || reported(history).filter(|(op, ..)| leads(op));
     let before = led().filter(|(op, ..)| op.invoked_ns <= acked.end_ns()).map(|(.., term)| term).max()?;
     let next = led().filter(|(.., term)| *term > before).min_by_key(|(op, _, term)| (*term, op.end_ns()));
     let (op, node, term) = next?;

@@ -160,7 +160,7 @@ impl LogViolation {
         message.into_iter().flat_map(|message| message.ops.iter().map(|op| op.index)).collect()
     }
 
-    fn events(&self, facts: &Logs) -> Vec<u64> {
+    pub fn events(&self, facts: &Logs) -> Vec<u64> {
         let events = match &self.anomaly {
             LogAnomaly::Lost { op, log } => vec![*op, *log],
             LogAnomaly::Duplicated { op, .. } | LogAnomaly::Silent { op } => vec![*op],

@@ -14,6 +14,8 @@ mod causes_arrival;
 mod causes_deposed;
 #[path = "checks/causes_elected.rs"]
 mod causes_elected;
+#[path = "checks/causes_habits.rs"]
+mod causes_habits;
 #[path = "checks/causes_lost.rs"]
 mod causes_lost;
 #[path = "checks/causes_messages.rs"]

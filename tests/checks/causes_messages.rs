@@ -176,7 +176,7 @@ fn nodes_that_disagree_only_while_one_is_silent() {
         cause(&chat.judge(), "order")
     };
     let own = "Each of them delivered its own message first.";
-    let only = "A and B disagreed only while a node was silent: on 5 pairs of messages, first during \"pause C 0.1–0.2 s\".";
+    let only = "A and B disagreed only on messages that were under way while a node was silent: on 5 pairs, first during \"pause C 0.1–0.2 s\".";
     assert_eq!(told([90, 190]), format!("{own} {only}"));
     assert_eq!(told([120, 190]), own, "they disagreed before that, too");
 }

@@ -2,15 +2,18 @@
 
 use std::collections::HashSet;
 
-use super::early::{before_all_others, too_early};
+use super::early::{before_all_others, delivered_alone, too_early, waits_for_others};
 use super::facts::{Broadcasts, MessageId, ProcessId};
+use super::habits::{
+    arrival_decides, holds_back_by_sender, neither_waited, only_in_silence, sent_out_of_order,
+};
 use super::violation::OrderViolation;
 use crate::causes::Cause;
 use crate::causes::sent::{held_up, lost_in, sent_again, sent_less, sent_to, sent_to_few};
 use crate::facts::misread;
 use crate::findings::text::{at, duration, list, times};
 use histories::history::sent::SentWrite;
-use histories::history::{Delivery, Impact, Value};
+use histories::history::{Delivery, Value};
 
 /// Shorter texts occur in messages by chance.
 const MIN_PART: usize = 3;
@@ -27,13 +30,17 @@ impl OrderViolation {
                 text.map_or_else(Cause::none, |text| explain_unknown_text(facts, &text))
             }
             Self::Order { first, then, here, there } => {
-                let own = |id, process: ProcessId| facts.is_own(id, facts.sequences[process].node);
+                // It says nothing about a process that waits for others before it delivers its own.
+                let own = |id, process: ProcessId| {
+                    facts.is_own(id, facts.sequences[process].node) && !waits_for_others(facts, process)
+                };
                 let own_first = Cause::when(own(first, here) && own(then, there), || {
                     "Each of them delivered its own message first.".to_owned()
                 });
                 too_early(facts, here, [first, then], there)
                     .or(|| too_early(facts, there, [then, first], here))
-                    .or(|| neither_waited(facts, [(here, first, then), (there, then, first)]))
+                    .or(|| neither_waited(facts, [here, there], [first, then]))
+                    .or(|| arrival_decides(facts, [here, there]))
                     .or(|| both_had_both(facts, [here, there], [first, then]))
                     .or(|| own_first)
                     .and(only_in_silence(facts, here, there))
@@ -58,6 +65,10 @@ impl OrderViolation {
                     })
                 })
                 .or(|| stopped_before(facts, lacks, missing))
+                .or(|| match *self {
+                    Self::Gap { had, .. } | Self::Missing { had, .. } => delivered_alone(facts, had, missing),
+                    _ => Cause::none(),
+                })
                 .or(|| match own(missing) {
                     true if matches!(self, Self::OwnMissing { .. }) => {
                         sent_to_few(facts.history, &facts.messages[missing].ops[0].value, node)
@@ -81,7 +92,12 @@ impl OrderViolation {
                 again.map_or_else(Cause::none, |again| why_twice(facts, again))
             }
             Self::Fifo { first: late, then, process } | Self::Causal { cause: late, then, process, .. } => {
-                when_it_came(facts, late, then, process).or(|| before_all_others(facts, process, then, late))
+                let is_fifo = matches!(self, Self::Fifo { .. });
+                let by_sender = if is_fifo { sent_out_of_order(facts, late, then) } else { Cause::none() };
+                by_sender
+                    .or(|| when_it_came(facts, late, then, process))
+                    .or(|| before_all_others(facts, process, then, late))
+                    .and(holds_back_by_sender(facts, process, [late, then]))
             }
             Self::Early { .. } => Cause::none(),
         }
@@ -109,18 +125,6 @@ pub(super) fn came(facts: &Broadcasts, message: MessageId, process: ProcessId) -
     let all = facts.history.sent.as_ref()?;
     let sent = brought(facts, message, process).into_iter();
     sent.filter(|sent| !sent.lost).find_map(|sent| all.arrival(sent))
-}
-
-/// If each of two processes delivered its first message before the other one had come to it.
-fn neither_waited(facts: &Broadcasts, sides: [(ProcessId, MessageId, MessageId); 2]) -> Cause {
-    let early = sides.map(|(process, first, then)| {
-        let delivered_ns = OrderViolation::delivery_of(facts, process, first)?.time_ns;
-        let early_ns = came(facts, then, process)?.checked_sub(delivered_ns).filter(|ns| *ns > 0)?;
-        let (node, first, then) = (facts.sequences[process].node, facts.name(first), facts.name(then));
-        Some(format!("{node} delivered {first} {} before {then} came to it", duration(early_ns)))
-    });
-    let [Some(one), Some(other)] = early else { return Cause::none() };
-    Cause::when(true, || format!("One of them did not wait for the other message: {one}, and {other}."))
 }
 
 /// If a process delivered `first` before it received `then`, which had been sent already.
@@ -171,35 +175,6 @@ fn why_twice(facts: &Broadcasts, again: &Delivery) -> Cause {
     let once = here().flat_map(|sequence| &sequence.items).map(|(_, delivery)| &delivery.entry.value);
     let once = once.filter(|value| !repeated.contains(value));
     sent_again(facts.history, &again.entry.value, &again.node, once)
-}
-
-/// If two processes disagree only while a node is silent. Compares neighbours in the order of `here`.
-fn only_in_silence(facts: &Broadcasts, here: ProcessId, there: ProcessId) -> Cause {
-    let [here, there] = [here, there].map(|process| &facts.sequences[process]);
-    let silences =
-        facts.history.faults.iter().filter(|fault| fault.does(&[Impact::CutsLink, Impact::PausesProcess]));
-    let silence = |delivery: &Delivery| {
-        silences.clone().find(|fault| fault.overlaps(delivery.time_ns, delivery.time_ns))
-    };
-    let (mut pairs, mut first) = (0, None);
-    for pair in here.items.windows(2) {
-        let places = [pair[0].0, pair[1].0].map(|id| there.place.get(&id));
-        let [Some(one), Some(other)] = places else { continue };
-        if one > other {
-            let Some(fault) = silence(pair[0].1).or(silence(there.items[*other].1)) else {
-                return Cause::none();
-            };
-            (pairs, first) = (pairs + 1, first.or(Some(fault)));
-        }
-    }
-    Cause::of(first.filter(|_| pairs >= SYSTEMATIC), |fault| {
-        format!(
-            "{} and {} disagreed only while a node was silent: on {pairs} pairs of messages, first during \"{}\".",
-            here.node,
-            there.node,
-            fault.describe()
-        )
-    })
 }
 
 /// When `late` came to a process that delivered `then` before it.

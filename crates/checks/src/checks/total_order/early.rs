@@ -53,6 +53,31 @@ pub fn before_all_others(facts: &Broadcasts, process: ProcessId, first: MessageI
     })
 }
 
+/// If a process that waits for others delivered its own `message` although nothing had come from them since it sent it.
+pub fn delivered_alone(facts: &Broadcasts, process: ProcessId, message: MessageId) -> Cause {
+    let node = facts.sequences[process].node;
+    let waited = || {
+        let all = facts.history.all_sent().filter(|_| facts.is_own(message, node))?;
+        let sent_ns = all.first_from(&facts.messages[message].ops[0].value, node)?.time;
+        let span = sent_ns..OrderViolation::delivery_of(facts, process, message)?.time_ns;
+        let is_silent = |other: &String| {
+            let pieces = all.pieces(other, node);
+            pieces.is_some_and(|pieces| {
+                !pieces.iter().any(|(_, came)| came.is_some_and(|ns| span.contains(&ns)))
+            })
+        };
+        let is_alone = facts.history.contract.nodes.iter().all(is_silent) && waits_for_others(facts, process);
+        span.end.checked_sub(span.start).filter(|_| is_alone)
+    };
+    Cause::of(waited(), |waited_ns| {
+        format!(
+            "{node} delivered it {} after it had sent it, though nothing had come from another node since. For most of its messages it \
+             waited for an answer.",
+            duration(waited_ns)
+        )
+    })
+}
+
 /// If a process delivered `message` before an earlier one of the same sender that it had received first, and `other`
 /// did not.
 fn against_its_sender(facts: &Broadcasts, process: ProcessId, message: MessageId, other: ProcessId) -> Cause {
@@ -79,7 +104,7 @@ fn against_its_sender(facts: &Broadcasts, process: ProcessId, message: MessageId
 }
 
 /// Whether a process delivers its own messages only after others have answered: then it is no sequencer.
-fn waits_for_others(facts: &Broadcasts, process: ProcessId) -> bool {
+pub fn waits_for_others(facts: &Broadcasts, process: ProcessId) -> bool {
     let sequence = &facts.sequences[process];
     let own = sequence.items.iter().filter(|(id, _)| facts.is_own(*id, sequence.node));
     let known: Vec<bool> = own.filter_map(|(id, _)| was_answered(facts, process, *id)).collect();

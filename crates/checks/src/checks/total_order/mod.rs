@@ -43,6 +43,7 @@ mod away;
 mod cause;
 mod early;
 mod facts;
+mod habits;
 mod judge;
 mod power;
 mod stalled;

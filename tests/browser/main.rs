@@ -2,6 +2,7 @@
 //! nothing that a node said runs in it. Skipped, with a line that says so, where there is no Chromium.
 
 mod cdp;
+mod diagrams;
 mod lab;
 
 use std::collections::BTreeMap;
@@ -197,11 +198,7 @@ fn the_page_shows_what_the_history_has() {
         browser.timed("0");
         assert_eq!(browser.eval("document.getElementById('still').offsetHeight"), 0, "the script has run");
         nothing_sticks_out(&mut browser);
-        assert_eq!(browser.eval("document.querySelectorAll('.violation svg.diagram').length"), 1);
-        let arrows = browser.eval(
-            "['.message polygon', '.message.lost'].map((one) => document.querySelectorAll(one).length)",
-        );
-        assert_eq!(arrows, json!([1, 1]));
+        diagrams::can_be_read(&mut browser);
         // Something of each canvas is drawn.
         for canvas in ["timeline", "overview", "latency", "rate"] {
             let drawn = browser.eval(&format!(

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use super::series::nice;
-use super::{escape, shown};
+use super::{Drawing, escape, rows, shown};
 use crate::results::Results;
 use crate::style::{clean, one_line};
 use checks::Measures;
@@ -16,9 +16,9 @@ use histories::history::model::Held;
 use histories::history::{Entry, History, Phase, Value};
 
 const WIDTH: f64 = 960.0;
+/// What a screen of 390 px leaves for a picture.
+const NARROW: f64 = 358.0;
 const HEIGHT: f64 = 240.0;
-const LEFT: f64 = 70.0;
-const RIGHT: f64 = 170.0;
 const TOP: f64 = 14.0;
 const BOTTOM: f64 = 44.0;
 /// Number of colours.
@@ -47,13 +47,28 @@ struct Axes<'a> {
     steps: bool,
 }
 
-fn drawn(axes: &Axes<'_>, curves: &[Curve]) -> String {
+fn drawn(axes: &Axes<'_>, curves: &[Curve]) -> Drawing {
+    Drawing { wide: svg(axes, curves, false), narrow: svg(axes, curves, true) }
+}
+
+/// The legend is to the right of a wide picture, and below a narrow one.
+fn svg(axes: &Axes<'_>, curves: &[Curve], is_narrow: bool) -> String {
+    let (class, width, left, right) = match is_narrow {
+        true => ("diagram narrow", NARROW, 50.0, NARROW - 16.0),
+        false => ("diagram", WIDTH, 70.0, WIDTH - 170.0),
+    };
     let floor = HEIGHT - BOTTOM;
-    let room = (WIDTH - LEFT - RIGHT, floor - TOP);
-    let x = |share: f64| LEFT + share * room.0;
-    let y = |value: f64| floor - (value / axes.most).min(1.0) * room.1;
+    let x = |share: f64| left + share * (right - left);
+    let y = |value: f64| floor - (value / axes.most).min(1.0) * (floor - TOP);
+    let below = rows(axes.below, (width / 6.5) as usize);
+    let bottom = HEIGHT + 14.0 * (below.len() as f64 - 1.0);
+    let legend = |number: usize| match is_narrow {
+        true => (10.0 + NARROW / 2.0 * (number % 2) as f64, bottom + 8.0 + 18.0 * (number / 2) as f64),
+        false => (right + 14.0, TOP + 6.0 + 18.0 * number as f64),
+    };
+    let height = bottom.max(legend(curves.len().saturating_sub(1)).1 + 10.0);
     let mut out = format!(
-        "<svg class=\"diagram\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" role=\"img\" aria-label=\"{}\">",
+        "<svg class=\"{class}\" viewBox=\"0 0 {width} {height}\" role=\"img\" aria-label=\"{}\">",
         escape(axes.about)
     );
     let step = nice(axes.most / 4.0);
@@ -61,18 +76,20 @@ fn drawn(axes: &Axes<'_>, curves: &[Curve]) -> String {
     while level <= axes.most * 1.001 {
         let _ = write!(
             out,
-            "<line class=\"lane\" x1=\"{LEFT}\" y1=\"{0:.1}\" x2=\"{1:.1}\" y2=\"{0:.1}\"/>\
+            "<line class=\"lane\" x1=\"{left}\" y1=\"{0:.1}\" x2=\"{1:.1}\" y2=\"{0:.1}\"/>\
              <text class=\"level\" x=\"{2:.1}\" y=\"{3:.1}\">{4}{5}</text>",
             y(level),
-            WIDTH - RIGHT,
-            LEFT - 6.0,
+            right,
+            left - 6.0,
             y(level) + 4.0,
             (level * 1e6).round() / 1e6,
             axes.unit
         );
         level += step;
     }
-    for (share, name) in &axes.across {
+    for (share, name) in
+        axes.across.iter().step_by(if is_narrow { axes.across.len().div_ceil(4).max(1) } else { 1 })
+    {
         let _ = write!(
             out,
             "<text class=\"tick-name\" x=\"{:.1}\" y=\"{:.1}\">{}</text>",
@@ -81,13 +98,10 @@ fn drawn(axes: &Axes<'_>, curves: &[Curve]) -> String {
             shown(name)
         );
     }
-    let _ = write!(
-        out,
-        "<text class=\"tick-name\" x=\"{:.1}\" y=\"{:.1}\">{}</text>",
-        x(0.5),
-        floor + 34.0,
-        shown(axes.below)
-    );
+    for (at, row) in below.iter().enumerate() {
+        let (x, y) = (if is_narrow { width / 2.0 } else { x(0.5) }, floor + 34.0 + 14.0 * at as f64);
+        let _ = write!(out, "<text class=\"tick-name\" x=\"{x:.1}\" y=\"{y:.1}\">{}</text>", shown(row));
+    }
     for (number, curve) in curves.iter().enumerate() {
         let colour = number % COLOURS;
         // Offsets the curves slightly, so that identical ones remain visible.
@@ -111,12 +125,12 @@ fn drawn(axes: &Axes<'_>, curves: &[Curve]) -> String {
             }
         }
         let _ = write!(out, "<path class=\"curve c{colour}\" d=\"{path}\"/>");
-        let line = TOP + 6.0 + 18.0 * number as f64;
+        let (start, line) = legend(number);
         let _ = write!(
             out,
             "<path class=\"curve c{colour}\" d=\"M{:.1} {line:.1}l18 0\"/><text x=\"{:.1}\" y=\"{:.1}\">{}</text>",
-            WIDTH - RIGHT + 14.0,
-            WIDTH - RIGHT + 38.0,
+            start,
+            start + 24.0,
             line + 4.0,
             shown(&one_line(&curve.name, 18))
         );
@@ -126,7 +140,7 @@ fn drawn(axes: &Axes<'_>, curves: &[Curve]) -> String {
 }
 
 /// P(stale | time since the last acknowledged write), with a curve per level of reads; `None` if it was not measured.
-pub(super) fn staleness(results: &Results) -> Option<String> {
+pub(super) fn staleness(results: &Results) -> Option<Drawing> {
     let stats = &results.measured(Measures::Staleness)?.stats;
     let by_age = |stats: &Json| stats.get("by_age").and_then(Json::as_array).cloned();
     let mut levels: Vec<(String, Vec<Json>)> = match stats.get("levels").and_then(Json::as_object) {
@@ -173,7 +187,7 @@ fn highest(curves: &[Curve]) -> Option<f64> {
 
 /// How many updates each node lacked over time: compared with the final agreement after the heal or, if nodes deliver
 /// messages, with everything delivered anywhere. `None` if it was not recorded, or no node ever lacked anything.
-pub(super) fn convergence(history: &History) -> Option<String> {
+pub(super) fn convergence(history: &History) -> Option<Drawing> {
     let settle_ns = history.phase_began_ns(Phase::Settle);
     let settled = settle_ns.map(|settle_ns| (settle_ns, replicas(history, settle_ns)));
     let settled = settled.filter(|(_, lacks)| !lacks.is_empty());
@@ -189,7 +203,7 @@ pub(super) fn convergence(history: &History) -> Option<String> {
 /// By node: times (ns) and the number of missing updates; `None`: it did not answer.
 type Lacks = BTreeMap<Arc<str>, Vec<(u64, Option<f64>)>>;
 
-fn over_time(history: &History, from_ns: u64, what: &str, since: &str, lacks: Lacks) -> Option<String> {
+fn over_time(history: &History, from_ns: u64, what: &str, since: &str, lacks: Lacks) -> Option<Drawing> {
     let to_ns = lacks.values().flatten().map(|(ns, _)| *ns).max()?.max(from_ns + 1);
     let share = |ns: u64| ns.saturating_sub(from_ns) as f64 / (to_ns - from_ns) as f64;
     let rank = |node: &str| history.contract.nodes.iter().position(|id| id == node).unwrap_or(usize::MAX);

@@ -43,6 +43,27 @@ const ARROWS: &str = " Arrows: messages between the nodes; a broken one was lost
 /// Maximum length of a cell, in characters.
 const CELL_WIDTH: usize = 2000;
 
+/// A picture as two SVG elements; the style sheet shows the one that fits the screen.
+struct Drawing {
+    wide: String,
+    narrow: String,
+}
+
+/// Breaks a text between words into rows of at most `letters` characters, as SVG does not. At most three rows.
+fn rows(text: &str, letters: usize) -> Vec<String> {
+    let mut rows: Vec<String> = Vec::new();
+    for word in text.split_whitespace() {
+        let is_full = rows.len() == 3;
+        match rows.last_mut() {
+            Some(row) if is_full || row.chars().count() + word.chars().count() < letters => {
+                row.extend([" ", word]);
+            }
+            _ => rows.push(word.to_owned()),
+        }
+    }
+    rows.iter().map(|row| one_line(row, letters)).collect()
+}
+
 /// The complete page, with all files of the run that are available.
 pub fn render(results: &Results, files: &RunFiles<'_>) -> String {
     let title = format!("{}: {} (seed {})", results.verdict.name(), results.workload, results.seed);
@@ -252,19 +273,18 @@ fn of_violation(
         shown(&violations::title(violation)),
         shown(&violations::sentence(&violation.story))
     );
-    let picture = diagram::draw(results, violation, files);
-    if !picture.is_empty() {
-        let _ = writeln!(
-            out,
-            "<figure tabindex=\"0\">{picture}<figcaption>What happened, in order; distances between moments are not to \
-             scale. Shaded, if any: faults in force.{}</figcaption></figure>",
-            if picture.contains("class=\"message") { ARROWS } else { "" }
-        );
-    }
-    if let Some(text) = violation.diagram.as_ref().filter(|_| picture.is_empty()) {
+    if let Some(drawing) = diagram::draw(results, violation, files) {
+        let arrows = if drawing.wide.contains("class=\"message") { ARROWS } else { "" };
+        let caption = "What happened, in order; distances between moments are not to scale. Shaded, if any: faults in force.";
+        out.push_str(&figure(&drawing, &format!("{caption}{arrows}")));
+    } else if let Some(text) = &violation.diagram {
         let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(text));
     }
-    let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(&violations::proof(violation)));
+    let _ = writeln!(
+        out,
+        "<pre class=\"operations\" tabindex=\"0\">{}</pre>",
+        shown(&violations::proof(violation))
+    );
     let mut facts = String::new();
     let mut fact = |name: &str, text: &str| {
         if !text.is_empty() {
@@ -323,17 +343,17 @@ fn figures(results: &Results) -> String {
     format!("<section><h2>Operations and latency</h2>\n{}</section>\n", table_of(&headers, &rows))
 }
 
-fn figure(svg: &str, caption: &str) -> String {
-    format!("<figure tabindex=\"0\">{svg}<figcaption>{caption}</figcaption></figure>\n")
+fn figure(Drawing { wide, narrow }: &Drawing, caption: &str) -> String {
+    format!("<figure tabindex=\"0\">{wide}{narrow}<figcaption>{caption}</figcaption></figure>\n")
 }
 
 /// Staleness of reads, and convergence of the nodes.
 fn agreement(results: &Results, files: &RunFiles<'_>) -> String {
     let mut out = String::new();
-    if let Some(svg) = curves::staleness(results) {
+    if let Some(drawing) = curves::staleness(results) {
         let caption = "P(stale | age): of the reads that came so long after the last acknowledged write to their key, how many \
                        showed an older version. Ages at which nobody read have no point.";
-        let _ = writeln!(out, "<section><h2>Staleness</h2>\n{}</section>", figure(&svg, caption));
+        let _ = writeln!(out, "<section><h2>Staleness</h2>\n{}</section>", figure(&drawing, caption));
     }
     let mut text = settled(results).map_or(String::new(), |text| format!("{text}."));
     let removals = files.history.map_or(&[][..], |history| &history.removals);
@@ -345,12 +365,12 @@ fn agreement(results: &Results, files: &RunFiles<'_>) -> String {
             shown(&removed.join(", "))
         );
     }
-    let svg = files.history.and_then(curves::convergence);
-    if svg.is_some() || !text.is_empty() {
+    let drawing = files.history.and_then(curves::convergence);
+    if drawing.is_some() || !text.is_empty() {
         let _ = writeln!(out, "<section><h2>Convergence</h2>\n<p>{text}</p>");
-        if let Some(svg) = svg {
+        if let Some(drawing) = drawing {
             let caption = "How many keys, entries or messages of the final state each node lacked. Gaps: it did not answer.";
-            out.push_str(&figure(&svg, caption));
+            out.push_str(&figure(&drawing, caption));
         }
         out.push_str("</section>\n");
     }

@@ -22,20 +22,19 @@ pub fn pictures(results: &Results, files: &RunFiles<'_>) -> Vec<(String, String)
     let mut found = Vec::new();
     for check in &results.checks {
         for (at, violation) in check.violations.iter().take(DRAWN).enumerate() {
-            let svg = diagram::draw(results, violation, files);
             let name = format!("{}-{}-{}", plain(&check.name), at + 1, plain(&violation.kind));
-            found.push((name, svg));
+            found.extend(diagram::draw(results, violation, files).map(|drawing| (name, drawing.wide)));
         }
     }
     if let Some(history) = files.history {
         let over_time = series::pictures(history).into_iter().map(|(name, _, svg)| (name.to_owned(), svg));
         found.extend(over_time);
-        found.extend(curves::convergence(history).map(|svg| ("convergence".to_owned(), svg)));
+        found.extend(curves::convergence(history).map(|drawing| ("convergence".to_owned(), drawing.wide)));
     }
-    found.extend(curves::staleness(results).map(|svg| ("staleness".to_owned(), svg)));
+    found.extend(curves::staleness(results).map(|drawing| ("staleness".to_owned(), drawing.wide)));
     let mut taken: BTreeMap<String, usize> = BTreeMap::new();
     let mut numbered = Vec::new();
-    for (name, svg) in found.into_iter().filter(|(_, svg)| !svg.is_empty()) {
+    for (name, svg) in found {
         let times = taken.entry(name.clone()).or_default();
         *times += 1;
         let name = if *times == 1 { name } else { format!("{name}-{times}") };

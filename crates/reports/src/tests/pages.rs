@@ -21,7 +21,7 @@ fn the_page_contains_the_results() {
     assert_eq!(violations.len(), 8, "each listed violation");
     for (at, violation) in violations.iter().enumerate() {
         let pictures = violation.descendants().filter(|node| node.has_tag_name("svg")).count();
-        assert_eq!(pictures, 1, "each with its picture");
+        assert_eq!(pictures, 2, "each with its picture, wide and narrow");
         assert_eq!(
             violation.attribute("data-violation"),
             Some(&*at.to_string()),

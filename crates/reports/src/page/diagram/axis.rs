@@ -1,22 +1,25 @@
 //! The time axis of a diagram: times are in order, with distances that grow with the logarithm of the time
 //! between them.
 
-use super::LEFT;
 use super::story::Story;
 use crate::results::{FaultRow, Results};
 
 /// Minimum distance of a message's time from the previous one, relative to that of an operation's time.
 const OF_MESSAGE: f64 = 0.4;
 
-/// Times in order, with their x coordinates.
+/// Distance between two times where time goes from top to bottom.
+const STEP: f64 = 10.0;
+
+/// Times in order, with their coordinates.
 pub(super) struct Axis {
     places: Vec<(f64, f64)>,
+    /// The coordinate of everything before the first time.
+    edge: f64,
 }
 
 impl Axis {
-    /// Includes the times of the operations and messages, and of faults that begin or end between them. The last one is
-    /// near the coordinate `end`.
-    pub(super) fn new(results: &Results, story: &Story, end: f64) -> Self {
+    /// Includes the times of the operations and messages, and of faults that begin or end between them.
+    pub(super) fn new(results: &Results, story: &Story) -> Self {
         let of_ops = story.ops.iter().flat_map(|op| [Some(op.invoked_ms), op.returned_ms]).flatten();
         let of_messages =
             story.arrows.iter().flat_map(|message| [Some(message.sent_ms), message.received_ms]).flatten();
@@ -34,40 +37,62 @@ impl Axis {
             let step = pair[1].1 + (1.0 + (pair[1].0 - pair[0].0)).ln();
             sums.push(sums.last().copied().unwrap_or(0.0) + step);
         }
-        let whole = sums.last().copied().unwrap_or(0.0).max(1.0);
-        let room = end - LEFT - 40.0;
-        let place = |((ms, _), sum): ((f64, f64), f64)| (ms, LEFT + 20.0 + room * sum / whole);
-        Axis { places: moments.into_iter().zip(sums).map(place).collect() }
+        Axis { places: moments.into_iter().map(|(ms, _)| ms).zip(sums).collect(), edge: 0.0 }
     }
 
-    /// The x coordinate of the last known time that is not after `ms`, or the left edge.
-    pub(super) fn x(&self, ms: f64) -> f64 {
-        let after = self.places.partition_point(|(moment, _)| *moment <= ms);
-        match after.checked_sub(1) {
-            Some(at) => self.places[at].1,
-            None => LEFT,
+    /// From left to right, between the coordinates `edge` and `end`.
+    pub(super) fn across(mut self, edge: f64, end: f64) -> Self {
+        let scale = (end - edge - 40.0) / self.last().max(1.0);
+        self.places.iter_mut().for_each(|(_, place)| *place = edge + 20.0 + *place * scale);
+        Axis { edge, ..self }
+    }
+
+    /// From top to bottom, in equal steps from the coordinate `edge`. `above`: the additional space that a time needs.
+    pub(super) fn downwards(mut self, edge: f64, above: impl Fn(f64) -> f64) -> Self {
+        let mut y = edge;
+        for (ms, place) in &mut self.places {
+            y += STEP + above(*ms);
+            *place = y;
         }
+        Axis { edge: self.places.first().map_or(edge, |(_, y)| *y), ..self }
     }
 
-    /// Faults in force during the period shown: label, start and end coordinates, at most `end`.
-    pub(super) fn faults<'a>(&self, results: &'a Results, end: f64) -> Vec<(&'a str, f64, f64)> {
+    pub(super) fn first_ms(&self) -> f64 {
+        self.places.first().map_or(0.0, |(ms, _)| *ms)
+    }
+
+    /// The coordinate of the last time.
+    pub(super) fn last(&self) -> f64 {
+        self.at(f64::INFINITY)
+    }
+
+    /// The coordinate of the last known time that is not after `ms`, or the edge.
+    pub(super) fn at(&self, ms: f64) -> f64 {
+        let after = self.places.partition_point(|(moment, _)| *moment <= ms);
+        after.checked_sub(1).map_or(self.edge, |at| self.places[at].1)
+    }
+
+    /// Faults in force during the period shown.
+    pub(super) fn faults<'a>(&self, results: &'a Results) -> Vec<&'a FaultRow> {
         let (Some(first), Some(last)) = (self.places.first(), self.places.last()) else { return Vec::new() };
         let inside = results.faults.iter().filter(|fault| {
             (fault.began_ms as f64) <= last.0 && fault.ended_ms.is_none_or(|ms| ms as f64 >= first.0)
         });
-        let place = |fault: &'a FaultRow| {
-            let from = self.x(fault.began_ms as f64);
-            let to = fault.ended_ms.map(|ms| ms as f64).filter(|ms| *ms <= last.0);
-            (&*fault.label, from, to.map_or(end, |ms| self.x(ms)))
-        };
-        inside.take(8).map(place).collect()
+        inside.take(8).collect()
     }
 
-    /// Times with enough space for a label.
-    pub(super) fn ticks(&self) -> Vec<(f64, f64)> {
+    /// The coordinates of a fault's start and end; `end` if it lasts beyond the period shown.
+    pub(super) fn span(&self, fault: &FaultRow, end: f64) -> (f64, f64) {
+        let is_shown = |ms: &f64| self.places.last().is_some_and(|(last, _)| ms <= last);
+        let to = fault.ended_ms.map(|ms| ms as f64).filter(is_shown);
+        (self.at(fault.began_ms as f64), to.map_or(end, |ms| self.at(ms)))
+    }
+
+    /// Times that are more than `space` apart, for labels.
+    pub(super) fn ticks(&self, space: f64) -> Vec<(f64, f64)> {
         let mut shown: Vec<(f64, f64)> = Vec::new();
         for place in &self.places {
-            if shown.last().is_none_or(|(_, x)| place.1 - x > 80.0) {
+            if shown.last().is_none_or(|(_, before)| place.1 - before > space) {
                 shown.push(*place);
             }
         }

@@ -2,12 +2,13 @@
 //! left to right, operations as bars, and messages between nodes as arrows.
 
 mod axis;
+mod narrow;
 mod story;
 mod text;
 
 use std::fmt::Write as _;
 
-use super::{RunFiles, escape};
+use super::{Drawing, RunFiles, escape};
 use crate::results::{HeldRow, ProofRow, Results, ViolationRow};
 use crate::style::{clean, one_line};
 use crate::violations::{value, version};
@@ -23,7 +24,7 @@ const LEFT: f64 = 84.0;
 /// Space to the right of the last point in time,
 const RIGHT: f64 = 24.0;
 /// and if the nodes' final values are shown there.
-const RIGHT_WITH_VALUES: f64 = 150.0;
+const RIGHT_WITH_VALUES: f64 = 170.0;
 /// Height of a client's line.
 const ROW: f64 = 62.0;
 /// Height of the line of a node, which only sends and receives messages.
@@ -37,33 +38,38 @@ const THINNEST: f64 = 5.0;
 /// Average width of a character at a font size of 12 units.
 const LETTER: f64 = 6.7;
 
-/// Returns the drawing as an SVG element, or an empty string if no operation of the proof is known.
+/// Returns the drawing, or `None` if no operation of the proof is known.
 ///
 /// Times are in order, with distances that grow with the logarithm of the time between them: a proof often has two
 /// operations that last a millisecond and are ten seconds apart, which would be two dots on a linear scale.
 ///
 /// See [`Story`] for what it contains.
-pub fn draw(results: &Results, violation: &ViolationRow, files: &RunFiles<'_>) -> String {
+pub(super) fn draw(results: &Results, violation: &ViolationRow, files: &RunFiles<'_>) -> Option<Drawing> {
     if violation.proof.is_empty() {
-        return String::new();
+        return None;
     }
     let story = Story::new(violation, files);
-    let right = if story.held.is_empty() { RIGHT } else { RIGHT_WITH_VALUES };
-    let axis = Axis::new(results, &story, WIDTH - right);
-    let faults = axis.faults(results, WIDTH - right);
-    let lanes = Lanes::new(&story, HEAD + FAULT_ROW * faults.len() as f64);
-    let floor = lanes.floor;
-    let mut out = String::new();
-    let height = floor + 30.0;
+    Some(Drawing { wide: wide(results, violation, &story), narrow: narrow::draw(results, violation, &story) })
+}
+
+/// The start tag of a drawing.
+fn opening(class: &str, violation: &ViolationRow, (width, height): (f64, f64)) -> String {
     let about = format!("Space-time diagram of {}: {}", violation.kind, violation.story);
-    let _ = write!(
-        out,
-        "<svg class=\"diagram\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"{}\">",
-        escape(&one_line(&clean(&about), 300))
-    );
-    for (at, (label, from, to)) in faults.iter().enumerate() {
+    let about = escape(&one_line(&clean(&about), 300));
+    format!("<svg class=\"{class}\" viewBox=\"0 0 {width} {height}\" role=\"img\" aria-label=\"{about}\">")
+}
+
+fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
+    let right = if story.held.is_empty() { RIGHT } else { RIGHT_WITH_VALUES };
+    let axis = Axis::new(results, story).across(LEFT, WIDTH - right);
+    let faults = axis.faults(results);
+    let lanes = Lanes::new(story, HEAD + FAULT_ROW * faults.len() as f64);
+    let floor = lanes.floor;
+    let mut out = opening("diagram", violation, (WIDTH, floor + 30.0));
+    for (at, fault) in faults.iter().enumerate() {
+        let (from, to) = axis.span(fault, WIDTH - right);
         let y = 4.0 + FAULT_ROW * at as f64;
-        let name = escape(&one_line(&clean(label), ((WIDTH - from) / LETTER).max(8.0) as usize));
+        let name = escape(&one_line(&clean(&fault.label), ((WIDTH - from) / LETTER).max(8.0) as usize));
         let _ = write!(
             out,
             "<rect class=\"fault\" x=\"{from:.1}\" y=\"{y:.1}\" width=\"{:.1}\" height=\"{:.1}\"/>\
@@ -85,15 +91,21 @@ pub fn draw(results: &Results, violation: &ViolationRow, files: &RunFiles<'_>) -
         );
     }
     for message in &story.arrows {
-        arrow(&axis, message, &lanes, &story, &mut out);
+        let (Some(y1), Some(y2)) = (lanes.y(&message.from), lanes.y(&message.to)) else { continue };
+        let x1 = axis.at(message.sent_ms);
+        let lost = (x1 + 14.0, y1 + (y2 - y1) * 0.6);
+        let end = message.received_ms.map_or(lost, |ms| (axis.at(ms), y2));
+        // Next to the sender's line, where no operation has its label.
+        let label = (x1 + 8.0, if y2 > y1 { y1 + 13.0 } else { y1 - 6.0 });
+        arrow(message, [(x1, y1), end, label], story, &mut out);
     }
     for (number, op) in story.ops.iter().enumerate() {
-        bar(&axis, op, number, &lanes, &story, &mut out);
+        bar(&axis, op, number, &lanes, story, &mut out);
     }
     for held in &story.held {
-        final_value(held, &lanes, &story, &mut out);
+        final_value(held, &lanes, story, &mut out);
     }
-    for (ms, x) in axis.ticks() {
+    for (ms, x) in axis.ticks(80.0) {
         let _ = write!(
             out,
             "<line class=\"tick\" x1=\"{x:.1}\" y1=\"{floor:.1}\" x2=\"{x:.1}\" y2=\"{:.1}\"/>\
@@ -157,13 +169,15 @@ impl Lanes {
     }
 }
 
+/// What a node held in the end, in words.
+fn holds(held: &HeldRow) -> String {
+    if held.answered { format!("holds {}", value(&held.value)) } else { "did not answer".to_owned() }
+}
+
 /// Draws what a node held in the end, at the right end of its line.
 fn final_value(held: &HeldRow, lanes: &Lanes, story: &Story, out: &mut String) {
     let Some(y) = lanes.y(&held.node) else { return };
-    let text = match held.answered {
-        true => clean(&one_line(&format!("holds {}", value(&held.value)), 20)),
-        false => "did not answer".to_owned(),
-    };
+    let text = clean(&one_line(&holds(held), 20));
     let (x, class) =
         (WIDTH - RIGHT_WITH_VALUES + 12.0, story.class_of(&Value::from_json(&held.value).plain()));
     let _ =
@@ -174,15 +188,9 @@ fn final_value(held: &HeldRow, lanes: &Lanes, story: &Story, out: &mut String) {
     }
 }
 
-/// Draws a message. The arrow of a lost one ends halfway.
-fn arrow(axis: &Axis, message: &Arrow, lanes: &Lanes, story: &Story, out: &mut String) {
+/// Draws a message between the first two points; the third is for its label.
+fn arrow(message: &Arrow, [(x1, y1), (x2, y2), (x, y)]: [(f64, f64); 3], story: &Story, out: &mut String) {
     const HEAD: f64 = 7.0;
-    let (Some(y1), Some(y2)) = (lanes.y(&message.from), lanes.y(&message.to)) else { return };
-    let x1 = axis.x(message.sent_ms);
-    let (x2, y2) = match message.received_ms {
-        Some(ms) => (axis.x(ms), y2),
-        None => (x1 + 14.0, y1 + (y2 - y1) * 0.6),
-    };
     let length = (x2 - x1).hypot(y2 - y1).max(1.0);
     let (along, across) = ((x2 - x1) / length, (y2 - y1) / length);
     let took = match message.received_ms {
@@ -202,16 +210,9 @@ fn arrow(axis: &Axis, message: &Arrow, lanes: &Lanes, story: &Story, out: &mut S
         "<g class=\"{class}{value}\"><title>{}</title><line x1=\"{x1:.1}\" y1=\"{y1:.1}\" x2=\"{x2:.1}\" y2=\"{y2:.1}\"/>",
         escape(&clean(&about))
     );
-    // The others have the same colour.
-    let is_first = story
-        .arrows
-        .iter()
-        .find(|arrow| arrow.label == message.label)
-        .is_some_and(|first| std::ptr::eq(first, message));
-    if !message.label.is_empty() && (is_first || message.is_refused) {
+    if story.is_named(message) {
         let refused = if message.is_refused { " refused" } else { "" };
         let label = escape(&clean(&one_line(&format!("{}{refused}", message.label), 20)));
-        let (x, y) = ((x1 + x2) / 2.0 + 5.0, (y1 + y2) / 2.0 + 4.0);
         let _ = write!(out, "<text class=\"carried\" x=\"{x:.1}\" y=\"{y:.1}\">{label}</text>");
     }
     if message.received_ms.is_some() {
@@ -231,31 +232,38 @@ fn arrow(axis: &Axis, message: &Arrow, lanes: &Lanes, story: &Story, out: &mut S
     out.push_str("</g>");
 }
 
+fn op_class(op: &ProofRow, story: &Story) -> String {
+    let outcome = if matches!(&*op.outcome, "ok" | "fail") { &op.outcome } else { "info" };
+    format!("op {outcome}{}", story.class_of(&Value::from_json(&op.value).plain()))
+}
+
+fn op_label(op: &ProofRow) -> String {
+    let shown = match (&*op.f, &*op.outcome) {
+        ("delete", "ok") => String::new(),
+        ("write", _) | (_, "ok") => format!(" {}", value(&op.value)),
+        (_, outcome) => format!(" ({outcome})"),
+    };
+    let stamp = op.version.as_ref().map(|found| format!(" · {}", version(found))).unwrap_or_default();
+    format!("{}{shown}{stamp}", op.f)
+}
+
 fn bar(axis: &Axis, op: &ProofRow, number: usize, lanes: &Lanes, story: &Story, out: &mut String) {
     let line = lanes.y(&lane(op)).unwrap_or(lanes.floor);
-    let from = axis.x(op.invoked_ms);
+    let from = axis.at(op.invoked_ms);
     // An unanswered operation may still take effect, so its bar extends to the edge.
     let open = op.returned_ms.is_none();
-    let to = op.returned_ms.map_or(WIDTH - 8.0, |ms| axis.x(ms)).max(from + THINNEST);
-    let class = match &*op.outcome {
-        "ok" => "ok",
-        "fail" => "fail",
-        _ => "info",
-    };
-    let colour = story.class_of(&Value::from_json(&op.value).plain());
-    let saw = op.f == "write" || op.outcome == "ok";
-    let shown = if saw { format!(" {}", value(&op.value)) } else { format!(" ({})", op.outcome) };
-    let stamp = op.version.as_ref().map(|found| format!(" · {}", version(found))).unwrap_or_default();
-    let label = clean(&one_line(&format!("{}{shown}{stamp}", op.f), 48));
+    let to = op.returned_ms.map_or(WIDTH - 8.0, |ms| axis.at(ms)).max(from + THINNEST);
+    let label = clean(&one_line(&op_label(op), 48));
     let width = label.chars().count() as f64 * LETTER;
     let x = from.min(WIDTH - 8.0 - width).max(LEFT);
     // Alternates the height of labels, as neighbours would often overlap.
     let y = line - if number.is_multiple_of(2) { 12.0 } else { 26.0 };
     let _ = write!(
         out,
-        "<g class=\"op {class}{colour}\"><title>operation {}</title>\
+        "<g class=\"{}\"><title>operation {}</title>\
          <rect x=\"{from:.1}\" y=\"{:.1}\" width=\"{:.1}\" height=\"14\" rx=\"2\"/>\
-         <text x=\"{x:.1}\" y=\"{y:.1}\">{}</text>",
+         <text class=\"op-name\" x=\"{x:.1}\" y=\"{y:.1}\">{}</text>",
+        op_class(op, story),
         op.op,
         line - 7.0,
         to - from,

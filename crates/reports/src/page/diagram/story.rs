@@ -74,7 +74,16 @@ impl Story {
                 }
             }
         }
-        if arrows.is_empty() {
+        // Other messages would look as if they had carried a write that never left its node.
+        let stayed = |write: &&Op| {
+            let missed = |history: &History, node: &str| {
+                write.node.as_deref() == Some(node) || history.never_sent(&write.value, node)
+            };
+            files
+                .history
+                .is_some_and(|history| history.contract.nodes.iter().all(|node| missed(history, node)))
+        };
+        if arrows.is_empty() && !writes.iter().any(stayed) {
             let of_proof: Vec<&ProofRow> = violation.proof.iter().take(MAX_OPS).collect();
             let chosen = files.messages.relevant_to(&of_proof).into_iter();
             arrows.extend(chosen.map(|message| Arrow::of_message(message, &files.messages)));
@@ -83,6 +92,13 @@ impl Story {
         let held = violation.now.clone();
         let values = writes.iter().map(|write| write.value.plain()).collect();
         Story { ops, arrows, never_sent: never_sent(files, &writes, &held), held, values }
+    }
+
+    /// Whether an arrow is labelled with its value: the first one that carries it, as the others have the same colour, and
+    /// each that was refused.
+    pub fn is_named(&self, arrow: &Arrow) -> bool {
+        let first = self.arrows.iter().find(|other| other.label == arrow.label);
+        !arrow.label.is_empty() && (arrow.is_refused || first.is_some_and(|first| std::ptr::eq(first, arrow)))
     }
 
     /// The class that colours a value; empty: it has no colour.

@@ -16,6 +16,8 @@ function redraw() {
 }
 
 function drawAll() {
+  // As in a frame that is not shown.
+  if (overview.clientWidth <= ROW_NAMES + RIGHT) return;
   drawOverview();
   drawTimeline();
   drawLatency();

@@ -54,7 +54,7 @@ function plain(text) {
 
 /** Buttons after each picture of the page. */
 function addSaving() {
-  const pictures = [...document.querySelectorAll('svg.diagram')].filter((svg) => !svg.closest('#still'));
+  const pictures = [...document.querySelectorAll('svg.diagram:not(.narrow)')].filter((svg) => !svg.closest('#still'));
   for (const canvas of ['timeline', 'latency', 'rate']) pictures.push(document.getElementById(canvas));
   pictures.forEach((picture, at) => {
     const about = picture.closest('details.violation')?.querySelector('summary')?.textContent ?? picture.id;

@@ -17,7 +17,7 @@ use crate::report::style::Style;
 use crate::report::table;
 use crate::run::engine::{Finished, Options};
 use crate::run::interrupt::Interrupt;
-use crate::workload::Workload;
+use crate::workload::{Overrides, Workload};
 
 /// Run a cluster and control it in the browser: kill nodes, cut links, send requests, check what happened
 #[derive(Args, Clone, Debug)]
@@ -97,21 +97,34 @@ pub fn main(args: &LabArgs) -> ExitCode {
         Ok(interrupt) => interrupt,
         Err(error) => return broken(&format!("cannot listen for signals: {error}")),
     };
-    let mut words = vec!["lab".to_owned()];
-    words.extend(args.file.iter().map(|file| file.display().to_string()));
-    words.extend(tour.iter().flat_map(|tour| ["--tour".to_owned(), tour.name.to_owned()]));
-    words.extend(flags(&overrides));
-    words.extend(["--seed".to_owned(), workload.seed.to_string()]);
-    let options = Options {
-        results: args.results.clone(),
-        progress: ProgressMode::Quiet,
-        interrupt,
-        rerun: command(words),
-        cell,
-        isolation: None,
-        hidden: Vec::new(),
+    let seed = workload.seed;
+    let setup = |workload: Workload, overrides: &Overrides| {
+        let mut words = vec!["lab".to_owned()];
+        words.extend(args.file.iter().map(|file| file.display().to_string()));
+        words.extend(tour.iter().flat_map(|tour| ["--tour".to_owned(), tour.name.to_owned()]));
+        words.extend(flags(overrides));
+        words.extend(["--seed".to_owned(), seed.to_string()]);
+        let options = Options {
+            results: args.results.clone(),
+            progress: ProgressMode::Quiet,
+            interrupt: interrupt.clone(),
+            rerun: command(words),
+            cell: cell.clone(),
+            isolation: None,
+            hidden: Vec::new(),
+        };
+        lab::Setup { workload, options }
     };
-    match lab::serve(&workload, &options, tour, (listener, access), &mut show) {
+    let mut others = Vec::new();
+    for (tour, vars) in tour.iter().flat_map(|tour| tour.choices().into_iter().map(move |vars| (tour, vars)))
+    {
+        let overrides =
+            Overrides { vars: [&overrides.vars[..], &vars].concat(), seed: Some(seed), ..overrides.clone() };
+        // With fewer nodes by `--set`, some choices are not possible.
+        let workload = Workload::parse(tour.workload, Path::new(tour.name), &overrides).ok();
+        others.extend(workload.map(|workload| setup(workload, &overrides)));
+    }
+    match lab::serve(setup(workload, &overrides), others, tour, (listener, access), &mut show) {
         Ok(()) => ExitCode::from(EXIT_VALID),
         Err(error) => broken(&error.to_string()),
     }

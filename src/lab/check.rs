@@ -85,7 +85,7 @@ fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String),
     let open = history.faults.iter_mut().filter(|fault| fault.ended_ns.is_none());
     // The evidence is recorded when a fault ends.
     open.for_each(|fault| fault.took_effect = true);
-    let asked = lab.workload.checks.iter().map(|(name, mode)| (name.as_str(), *mode));
+    let asked = lab.workload().checks.iter().map(|(name, mode)| (name.as_str(), *mode));
     let run = check::Run::prepared(&mut history);
     let checked = check::judge(asked, &run);
     let results = Results::build(&run, checked, facts(lab, session, run.history));
@@ -94,7 +94,7 @@ fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String),
 }
 
 fn facts(lab: &Lab, session: &Session, history: &History) -> RunFacts {
-    let workload = &lab.workload;
+    let workload = lab.workload();
     let last_ns = history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns)).max().unwrap_or(0);
     RunFacts {
         workload: workload.name.clone(),
@@ -102,7 +102,7 @@ fn facts(lab: &Lab, session: &Session, history: &History) -> RunFacts {
         seed: workload.seed,
         vars: workload.vars.clone(),
         duration_ms: last_ns / 1_000_000,
-        rerun: lab.options.rerun.clone(),
+        rerun: lab.setup().options.rerun.clone(),
         folder: Some(session.folder.display().to_string()),
         clients: u64::from(workload.load.clients),
         versions: Versions::here(),

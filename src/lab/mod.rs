@@ -20,8 +20,10 @@ mod session;
 mod tour;
 mod view;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::TcpListener;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -45,11 +47,20 @@ const DEFAULT_RATE: f64 = 100.0;
 /// How often a session that has ended checks whether to start again.
 const POLL: Duration = Duration::from_millis(20);
 
+/// A way to run the cluster.
+pub struct Setup {
+    /// What is run.
+    pub workload: Workload,
+    /// How it is run.
+    pub options: Options,
+}
+
 /// The state that the server and the session share.
 pub(crate) struct Lab {
-    /// The workload without its faults, and with a load that does not end.
-    workload: Workload,
-    options: Options,
+    /// Their workloads have no faults, and a load that does not end.
+    setups: Vec<Setup>,
+    /// The index of the one in use.
+    chosen: AtomicUsize,
     runtime: Handle,
     view: View,
     session: Mutex<Option<Arc<Session>>>,
@@ -70,13 +81,14 @@ enum Order {
     Start,
 }
 
-/// Runs sessions until it is interrupted; the page shows `tour`. `each` is called at the end of each.
+/// Runs sessions until it is interrupted; the page shows `tour`. `each` is called at the end of each. The first session
+/// uses `first`; for later ones the page can choose among `others`, which have the same nodes.
 ///
 /// # Errors
 /// When the server cannot be started, or the results folder not be created.
 pub fn serve(
-    workload: &Workload,
-    options: &Options,
+    first: Setup,
+    others: Vec<Setup>,
     tour: Option<&Tour>,
     (listener, access): (TcpListener, Access),
     each: &mut dyn FnMut(&Finished),
@@ -86,18 +98,20 @@ pub fn serve(
         .thread_name("lab")
         .enable_all()
         .build()?;
-    let mut workload = workload.clone();
-    workload.faults.clear();
-    workload.requests.clear();
-    workload.resolved = saved::without_schedule(&workload).to_string();
-    workload.load.duration = MAX_DURATION;
-    if workload.load.rate == 0.0 {
-        workload.load.rate = DEFAULT_RATE;
+    let mut setups: Vec<Setup> = std::iter::once(first).chain(others).collect();
+    for Setup { workload, .. } in &mut setups {
+        workload.faults.clear();
+        workload.requests.clear();
+        workload.resolved = saved::without_schedule(workload).to_string();
+        workload.load.duration = MAX_DURATION;
+        if workload.load.rate == 0.0 {
+            workload.load.rate = DEFAULT_RATE;
+        }
     }
     let lab = Arc::new(Lab {
-        view: View::new(&workload, tour),
-        workload,
-        options: options.clone(),
+        view: View::new(&setups[0].workload, tour),
+        setups,
+        chosen: AtomicUsize::new(0),
         runtime: runtime.handle().clone(),
         session: Mutex::default(),
         order: Mutex::default(),
@@ -106,15 +120,17 @@ pub fn serve(
     });
     listener.set_nonblocking(true)?;
     runtime.spawn(server::serve(listener, access, Arc::clone(&lab)));
-    while !options.interrupt.asked() {
+    let interrupt = &lab.setup().options.interrupt;
+    while !interrupt.asked() {
         lab.view.phase("starting");
         lab.take_order();
-        let finished = engine::run_controlled(&lab.workload, options, Some(&mut |stage| lab.control(stage)));
+        let Setup { workload, options } = lab.setup();
+        let finished = engine::run_controlled(workload, options, Some(&mut |stage| lab.control(stage)));
         lock(&lab.session).take();
         let finished = finished?;
         lab.note_end(&finished);
         each(&finished);
-        while !options.interrupt.asked() && !lab.is_asked_to_start() {
+        while !interrupt.asked() && !lab.is_asked_to_start() {
             std::thread::sleep(POLL);
         }
     }
@@ -124,6 +140,30 @@ pub fn serve(
 }
 
 impl Lab {
+    fn setup(&self) -> &Setup {
+        &self.setups[self.chosen.load(Ordering::Relaxed)]
+    }
+
+    fn workload(&self) -> &Workload {
+        &self.setup().workload
+    }
+
+    /// Chooses the setup of the next run by its variables. They are part of the nodes' command, so a request cannot set them freely.
+    ///
+    /// # Errors
+    /// There is no such setup, or the run has not ended.
+    fn choose(&self, vars: &BTreeMap<String, String>) -> Result<(), Refusal> {
+        let fits =
+            |setup: &Setup| vars.iter().all(|(name, value)| setup.workload.vars.get(name) == Some(value));
+        let chosen = self.setups.iter().position(fits);
+        let chosen = chosen.ok_or_else(|| Refusal::invalid("expected variables that the tour offers"))?;
+        if self.view.phase_name() != "ended" {
+            return Err(Refusal::conflict("variables are chosen after the end of a run: POST /finish first"));
+        }
+        self.chosen.store(chosen, Ordering::Relaxed);
+        Ok(())
+    }
+
     /// The running system.
     ///
     /// # Errors

@@ -84,7 +84,7 @@ pub(super) async fn start_all(lab: &Lab) -> Result<Json, Refusal> {
         if lab.view.phase_name() == "ended" {
             lab.give(Order::Start);
         }
-        let within = lab.workload.cluster.ready_within + END_WITHIN;
+        let within = lab.workload().cluster.ready_within + END_WITHIN;
         let deadline = Instant::now() + within * 4;
         while lab.session().is_err() {
             if let Some(failure) = lab.view.failure().filter(|_| !lab.is_asked_to_start()) {
@@ -96,7 +96,7 @@ pub(super) async fn start_all(lab: &Lab) -> Result<Json, Refusal> {
             tokio::time::sleep(POLL).await;
         }
         return Ok(
-            json!({"status": "ok", "started": lab.workload.cluster.nodes, "already_running": [], "errors": []}),
+            json!({"status": "ok", "started": lab.workload().cluster.nodes, "already_running": [], "errors": []}),
         );
     };
     let (mut started, mut running, mut errors) = (Vec::new(), Vec::new(), Vec::new());

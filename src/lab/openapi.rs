@@ -7,7 +7,12 @@ use super::node::ACTIONS;
 /// Method, path, what it does, and an example of the body.
 const ROUTES: &[(&str, &str, &str, Option<&str>)] = &[
     ("get", "/cluster/nodes", "All nodes with their state, role and term.", None),
-    ("post", "/cluster/start", "Starts all nodes that are down, or a new run after the end of one.", None),
+    (
+        "post",
+        "/cluster/start",
+        "Starts all nodes that are down, or a new run after the end of one: with `vars`, with variables that the tour offers.",
+        Some("{}"),
+    ),
     ("post", "/cluster/stop", "Stops all nodes (SIGTERM).", None),
     (
         "post",

@@ -1,5 +1,6 @@
 //! The HTTP interface; [`openapi`](super::openapi) describes it.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -67,7 +68,7 @@ pub(super) fn router(access: Access, lab: Arc<Lab>) -> Router {
         .route("/events", get(events))
         .route("/state", get(state))
         .route("/cluster/nodes", get(nodes))
-        .route("/cluster/start", post(async |State(lab): App| node::start_all(&lab).await.map(Body)))
+        .route("/cluster/start", post(start))
         .route(
             "/cluster/stop",
             post(async |State(lab): App| node::stop_all(&*lab.session()?).await.map(Body)),
@@ -160,10 +161,22 @@ async fn nodes(State(lab): App) -> Answer {
         Ok((shared, session)) => session.describe_nodes(&shared),
         Err(_) => {
             let state = if lab.view.phase_name() == "starting" { "starting" } else { "down" };
-            lab.workload.cluster.nodes.iter().map(|id| json!({"id": id, "state": state})).collect()
+            lab.workload().cluster.nodes.iter().map(|id| json!({"id": id, "state": state})).collect()
         }
     };
     Ok(Body(nodes.into()))
+}
+
+#[derive(Deserialize)]
+struct StartBody {
+    vars: Option<BTreeMap<String, String>>,
+}
+
+async fn start(State(lab): App, body: Bytes) -> Answer {
+    if let StartBody { vars: Some(vars) } = read(&body)? {
+        lab.choose(&vars)?;
+    }
+    node::start_all(&lab).await.map(Body)
 }
 
 async fn act(State(lab): App, Path((id, action)): Path<(String, String)>) -> Answer {
@@ -252,8 +265,8 @@ struct Part {
 }
 
 async fn workload(State(lab): App, Query(Part { all }): Query<Part>) -> Result<Response, Refusal> {
-    let text = saved::workload(&lab.workload, &*lab.session()?, all);
-    let name = format!("attachment; filename=\"{}-saved.toml\"", lab.workload.name);
+    let text = saved::workload(lab.workload(), &*lab.session()?, all);
+    let name = format!("attachment; filename=\"{}-saved.toml\"", lab.workload().name);
     let headers =
         [(header::CONTENT_TYPE, "application/toml".to_owned()), (header::CONTENT_DISPOSITION, name)];
     Ok((headers, text).into_response())

@@ -279,6 +279,7 @@ async fn look(lab: Arc<Lab>, session: Arc<Session>) {
             "faults": session.describe_faults(),
             "past": session.describe_past_faults(),
             "load": session.load(),
+            "vars": lab.workload().vars,
             "operations": operations(&shared),
             "folder": session.folder.display().to_string(),
         }));
@@ -288,7 +289,7 @@ async fn look(lab: Arc<Lab>, session: Arc<Session>) {
         let changes = session.changes();
         if changes != before.changes {
             before.changes = changes;
-            let text = saved::workload(&lab.workload, &session, true);
+            let text = saved::workload(lab.workload(), &session, true);
             // A full disk is noticed by the history.
             let _ = std::fs::write(session.folder.join("workload.toml"), text);
         }

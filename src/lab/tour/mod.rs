@@ -9,7 +9,7 @@ pub struct Tour {
     pub name: &'static str,
     /// The text of its workload.
     pub workload: &'static str,
-    /// Its steps in TOML: `title`, `text`, what to `do`, what to `watch`.
+    /// Its steps in TOML: `title`, `text`, what to `do`, what to `watch`, and variables to `choose` among.
     steps: &'static str,
 }
 
@@ -34,6 +34,22 @@ impl Tour {
     /// The tour called `name`.
     pub fn find(name: &str) -> Option<&'static Self> {
         TOURS.iter().find(|tour| tour.name == name)
+    }
+
+    /// Each combination of the variables that its steps offer, as `NAME=VALUE`.
+    pub fn choices(&self) -> Vec<Vec<String>> {
+        let described = self.describe();
+        let steps = described["step"].as_array().into_iter().flatten();
+        let mut all = vec![Vec::new()];
+        for (name, values) in steps.filter_map(|step| step["choose"].as_object()).flatten() {
+            let with = |value: &Json| {
+                let var = format!("{name}={value}");
+                all.iter().map(move |vars: &Vec<String>| [vars, std::slice::from_ref(&var)].concat())
+            };
+            all = values.as_array().into_iter().flatten().flat_map(with).collect();
+        }
+        all.retain(|vars| !vars.is_empty());
+        all
     }
 
     /// Its steps as JSON; null if they cannot be read, which a test excludes.

@@ -13,13 +13,14 @@ let leftOut = 0;
 function addFigures(sample, missed) {
   figures.push(sample);
   if (figures.length > MOST_FIGURES) figures.splice(0, figures.length - MOST_FIGURES);
-  const before = figures.at(-2);
-  const took = before ? sample[0] - before[0] : 0.25;
+  // Over two seconds: single samples differ too much to be read.
+  const [before, ...recent] = figures.slice(-9);
+  const ended = recent.reduce((sum, [, ok, fail, info]) => sum + ok + fail + info, 0);
   const total = sample[1] + sample[2] + sample[3];
   leftOut += ((missed ? missed / (missed + total) : 0) - leftOut) / 8;
   const latency = sample[4] === null ? '' : `, median ${sample[4]} ms`;
   const limit = leftOut > 0.1 ? `. The ${workload.clients} clients cannot send more: each waits for its answer` : '';
-  $('now').textContent = total ? `${Math.round(total / took)} per second${latency}${limit}` : '';
+  $('now').textContent = ended ? `${Math.round(ended / (sample[0] - before[0]))} per second${latency}${limit}` : '';
 }
 
 function drawFigures() {
@@ -47,7 +48,7 @@ function drawRates(shown) {
   for (let at = 0; at < shown.length; at += group) {
     const part = shown.slice(at, at + group);
     const sum = (column) => part.reduce((sum, sample) => sum + sample[column], 0);
-    bars.push({ from: part[0][0] - 0.25, to: part.at(-1)[0], counts: [sum(1), sum(2), sum(3)] });
+    bars.push({ from: shown[at - 1]?.[0] ?? part[0][0] - 0.25, to: part.at(-1)[0], counts: [sum(1), sum(2), sum(3)] });
   }
   const rate = ({ from, to, counts }) => counts.reduce((sum, count) => sum + count, 0) / Math.max(0.25, to - from);
   const most = Math.max(10, ...bars.map(rate));

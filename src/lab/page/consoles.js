@@ -45,11 +45,12 @@ function addLines(lines) {
   if (!held) append(news);
 }
 
-const passes = (line) => !$('search').value || line.text.toLowerCase().includes($('search').value.toLowerCase());
+const isFound = (line) => $('search').value !== '' && line.text.toLowerCase().includes($('search').value.toLowerCase());
+const passes = (line) => !$('search').value || !$('filter').checked || isFound(line);
 
 function row(line) {
   const name = $('merged').checked ? [make('b', {}, line.node), ' '] : [];
-  return make('div', { class: line.mark }, make('time', {}, line.at_s.toFixed(3)), ' ', ...name, ...coloured(line.text));
+  return make('div', { class: isFound(line) ? `${line.mark} found` : line.mark }, make('time', {}, line.at_s.toFixed(3)), ' ', ...name, ...coloured(line.text));
 }
 
 /** `news`: nodes with their lines. */
@@ -75,10 +76,14 @@ function drawConsoles() {
   $('panes').replaceChildren(...(merged ? [pane('all nodes', '')] : workload.nodes.map((node) => pane(node, node))));
   if (!merged) append([...logs].map(([node, log]) => [node, log.lines]));
   else append([['', [...logs.values()].flatMap((log) => log.lines).sort((one, other) => one.at_s - other.at_s)]]);
-  document.querySelectorAll('#panes pre').forEach((pane) => (pane.scrollTop = pane.scrollHeight));
+  for (const pane of document.querySelectorAll('#panes pre')) {
+    const found = [...pane.querySelectorAll('.found')].at(-1);
+    pane.scrollTop = found ? found.offsetTop - pane.clientHeight / 2 : pane.scrollHeight;
+  }
 }
 
 $('search').addEventListener('input', drawConsoles);
+$('filter').addEventListener('change', drawConsoles);
 $('merged').addEventListener('change', drawConsoles);
 $('console-tools').addEventListener('submit', (event) => event.preventDefault());
 $('hold').addEventListener('click', () => {

@@ -29,6 +29,8 @@ function drawState() {
   drawGraph();
   drawFaultList();
   fillRequest();
+  const chosen = (workload.tour?.step ?? []).flatMap((step) => Object.keys(step.choose ?? {}));
+  $('name').textContent = [workload.name, ...(state ? chosen.map((name) => `${name} = ${state.vars[name]}`) : [])].join(', ');
   const load = state?.load ?? { running: false, rate: workload.rate };
   $('load-toggle').textContent = load.running ? 'Stop load' : 'Start load';
   $('load-toggle').setAttribute('aria-pressed', load.running);
@@ -39,7 +41,6 @@ function drawState() {
 function drawAll(snapshot) {
   ({ workload, phase, state } = snapshot);
   document.title = `${workload.name}: harness lab`;
-  $('name').textContent = workload.name;
   $('name').title = workload.about;
   figures = snapshot.figures;
   logs.clear();
@@ -97,7 +98,7 @@ function listen() {
   on('event', addEvent);
   on('answer', (answer) => {
     addAnswer(answer);
-    showMessages(answer.messages);
+    showMessages(answer);
   });
   on('replicas', drawReplicas);
   on('check', drawVerdict);

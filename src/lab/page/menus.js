@@ -91,6 +91,7 @@ function openLinkMenu(from, to, x, y, both = false) {
     ['Reset connections', 'r', each((link) => ({ reset: link }))],
     ...(state?.datagrams ? [['Lose half of the datagrams', 'u', each((link) => ({ drop: { ...link, share: 0.5 } }))]] : []),
     turn,
+    ...(state?.datagrams ? [] : ['These nodes use TCP, which sends again what is lost. To lose messages, reset the connections.']),
   ], x, y);
 }
 
@@ -108,20 +109,24 @@ function openPartition() {
 
 function chip(id) {
   const element = make('button', { type: 'button', class: 'chip', 'data-node': id }, id);
-  const group = (at) => document.querySelector(`#groups [data-group="${at}"]`);
-  let dragged = false;
+  let pressed = null;
+  const isDragged = (event) => pressed && Math.hypot(event.clientX - pressed.clientX, event.clientY - pressed.clientY) > MOVED;
   element.addEventListener('pointerdown', (event) => {
-    dragged = false;
+    pressed = event;
     element.setPointerCapture(event.pointerId);
   });
+  // It changes its parent only when it is dropped: that would end the capture.
   element.addEventListener('pointermove', (event) => {
-    if (!element.hasPointerCapture(event.pointerId) || !event.buttons) return;
-    dragged = true;
-    const over = document.elementsFromPoint(event.clientX, event.clientY).find((found) => found.matches('.group'));
-    if (over && over !== element.parentElement) over.append(element);
+    if (element.hasPointerCapture(event.pointerId)) element.style.translate = `${event.clientX - pressed.clientX}px ${event.clientY - pressed.clientY}px`;
   });
-  element.addEventListener('click', () => {
-    if (!dragged) group(1 - Number(element.parentElement.dataset.group)).append(element);
+  element.addEventListener('lostpointercapture', () => (element.style.translate = ''));
+  element.addEventListener('pointerup', (event) => {
+    element.style.translate = '';
+    if (isDragged(event)) document.elementsFromPoint(event.clientX, event.clientY).find((found) => found.matches('.group'))?.append(element);
+  });
+  element.addEventListener('click', (event) => {
+    // A click by a key has the count 0.
+    if (!event.detail || !isDragged(event)) (element.parentElement.nextElementSibling ?? $('groups').firstElementChild).append(element);
     element.focus();
   });
   return element;
@@ -130,7 +135,7 @@ function chip(id) {
 partition.addEventListener('close', () => {
   if (partition.returnValue !== 'split') return;
   const groups = [...document.querySelectorAll('#groups .group')];
-  const ids = groups.map((group) => [...group.children].map((chip) => chip.dataset.node));
-  if (ids.every((group) => group.length)) begin({ partition: ids });
-  else notify('A partition needs a node on each side.');
+  const ids = groups.map((group) => [...group.children].map((chip) => chip.dataset.node)).filter((group) => group.length);
+  if (ids.length > 1) begin({ partition: ids });
+  else notify('A partition needs nodes in at least two groups.');
 });

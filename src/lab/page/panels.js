@@ -112,14 +112,17 @@ function drawReplicas(replicas) {
   const rows = replicas?.rows ?? [];
   const silent = workload.nodes.filter((_, at) => replicas && !replicas.answered[at]);
   const differing = replicas?.differing ?? 0;
-  const agreement = !rows.length ? 'Nothing.' : differing ? `${differing} of ${replicas.total} differ.` : `All ${replicas.total} are equal.`;
+  const agreement = !rows.length ? 'Nothing.' : differing ? `${differing} of ${replicas.total} differ.` : 'No differences.';
   const moving = differing && state?.load.running ? ' While clients write, some always do for a moment.' : '';
   $('agreement').textContent = agreement + moving + (silent.length ? ` Not compared: ${silent.join(', ')}.` : '');
   const head = make('tr', {}, make('th', {}), ...workload.nodes.map((node) => make('th', { scope: 'col' }, node)));
-  const cell = (text, at) => {
+  const cell = (text, at, cells) => {
+    // Where most nodes agree, only the others are marked.
+    const compared = cells.filter((_, node) => replicas.answered[node]);
+    const isOdd = replicas.answered[at] && compared.filter((other) => other === text).length * 2 <= compared.length;
     const [value, version] = (text ?? '').split('  ');
     const absent = replicas.answered[at] ? '–' : '';
-    return make('td', { 'data-name': workload.nodes[at] }, text === null ? absent : value, ...(version ? [make('span', { class: 'faint' }, ` ${version}`)] : []));
+    return make('td', { class: isOdd ? 'odd' : null }, text === null ? absent : value, ...(version ? [make('span', { class: 'faint' }, ` ${version}`)] : []));
   };
   const body = rows.map((row) => make('tr', { class: row.differs ? 'differs' : null }, make('th', { scope: 'row' }, row.name), ...row.cells.map(cell)));
   $('held').replaceChildren(...(rows.length ? [make('thead', {}, head), make('tbody', {}, ...body)] : []));

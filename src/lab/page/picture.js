@@ -14,8 +14,8 @@ function arrange() {
   const ids = workload.nodes;
   const width = $('picture').clientWidth;
   if (!width || !ids.length) return;
-  const radius = Math.max(22, Math.min(38, width / (ids.length > 6 ? 18 : 11)));
-  const height = Math.round(Math.min(520, Math.max(300, width * 0.62)));
+  const radius = ids.length > 6 ? Math.max(20, Math.min(34, width / 20)) : Math.max(28, Math.min(50, width / 13));
+  const height = Math.round(Math.min(480, Math.max(ids.length > 6 ? 360 : 300, width * 0.62)));
   Object.assign(layout, { width, height, radius });
   layout.places.clear();
   // Two nodes stand beside each other, more of them around a circle that begins at the top.
@@ -26,12 +26,15 @@ function arrange() {
     // The lower half of a triangle is empty.
     const lower = ids.length === 3 ? 0.12 : 0;
     layout.places.set(id, {
-      x: width / 2 + reach * Math.cos(angle) * (width / 2 - radius * 2.1),
+      x: width / 2 + reach * Math.cos(angle) * Math.min(width / 2 - radius * 1.6, height * 0.72),
       y: height * (0.5 + lower) + reach * Math.sin(angle) * (height * (0.5 + lower / 2) - radius - 26),
     });
   });
   graph.setAttribute('viewBox', `0 0 ${width} ${height}`);
   graph.style.height = `${height}px`;
+  // Texts grow with the nodes.
+  graph.style.fontSize = `${Math.max(11, radius * 0.32)}px`;
+  graph.classList.toggle('many', ids.length > 5);
   drawGraph();
 }
 
@@ -81,7 +84,7 @@ function drawLink(from, to, fault) {
   // The head of an arrow shows the direction.
   const [tip, back] = [pointOn(line, 1), pointOn(line, 0.94)];
   const angle = (Math.atan2(tip.y - back.y, tip.x - back.x) * 180) / Math.PI;
-  group.append(make('path', { class: 'head', d: 'M0 0L-7 -3.2L-7 3.2Z', transform: `translate(${tip.x} ${tip.y}) rotate(${angle})` }));
+  group.append(make('path', { class: 'head', d: workload.nodes.length > 5 ? 'M0 0L-6 -2.5L-6 2.5Z' : 'M2 0L-10 -5L-10 5Z', transform: `translate(${tip.x} ${tip.y}) rotate(${angle})` }));
   if (fault) {
     const at = pointOn(line, 0.36);
     const text = fault.label === 'cut' ? '✕' : fault.label;
@@ -106,7 +109,7 @@ function drawNode(id) {
     'aria-label': `${id}, ${role || node.state}`,
     keydown: (event) => pressedOnNode(event, id),
   });
-  group.append(make('circle', { r: layout.radius }), make('text', { class: 'id', y: -4 }, id), make('text', { class: 'rate', y: 14 }, rateAt(workload.nodes.indexOf(id))));
+  group.append(make('circle', { r: layout.radius }), make('text', { class: 'id' }, id), make('text', { class: 'rate', y: layout.radius * 0.55 }, rateAt(workload.nodes.indexOf(id))));
   // Outside the ring of links.
   const above = y < layout.height * 0.4;
   if (role) group.append(make('text', { class: 'role', y: (layout.radius + 15) * (above ? -1 : 1) }, role));
@@ -132,10 +135,11 @@ function rateAt(node) {
 
 // Traffic.
 
-function show(from, to, { delay = 0, size = 2.2, colour = 'ok', lasts = 650, until = 1 } = {}) {
-  if (still.matches || document.hidden || flows.length >= MOST_FLOWS || !layout.places.has(from) || !layout.places.has(to)) return;
+function show(from, to, { delay = 0, size = layout.radius / 14, colour = 'ok', lasts = 650, until = 1, label = '' } = {}) {
+  // What somebody has typed is shown however much else flows.
+  if (still.matches || document.hidden || (flows.length >= MOST_FLOWS && !label) || !layout.places.has(from) || !layout.places.has(to)) return;
   const begins = performance.now() + delay;
-  flows.push({ from, to, begins, ends: begins + lasts, size, colour, until });
+  flows.push({ from, to, begins, ends: begins + lasts, size, colour, until, label });
   if (!flowing) {
     flowing = true;
     requestAnimationFrame(drawFlows);
@@ -152,12 +156,12 @@ function showTraffic(traffic) {
 }
 
 /** The messages that carried a value: one after the other, slowly enough to be followed. */
-function showMessages(messages) {
+function showMessages({ messages, f }) {
   const last = Math.max(1, ...messages.map((message) => message.after_ms));
   for (const { from, to, after_ms } of messages) {
     // On a link that is cut it does not arrive.
     const cut = state?.links.some((link) => link.cut && link.from === from && link.to === to);
-    show(from, to, { delay: (after_ms / last) * 900, size: 6, colour: 'bad', lasts: 900, until: cut ? 0.36 : 1 });
+    show(from, to, { delay: (after_ms / last) * 900, size: 8, colour: 'ink', lasts: 1500, until: cut ? 0.36 : 1, label: f });
   }
 }
 
@@ -172,6 +176,7 @@ function drawFlows(now) {
   const context = trafficCanvas.getContext('2d');
   context.setTransform(ratio, 0, 0, ratio, 0, 0);
   context.clearRect(0, 0, width, height);
+  context.font = '600 14px system-ui, sans-serif';
   flows = flows.filter((flow) => flow.ends > now && layout.places.has(flow.from) && layout.places.has(flow.to));
   for (const flow of flows) {
     if (flow.begins > now) continue;
@@ -180,6 +185,7 @@ function drawFlows(now) {
     context.beginPath();
     context.arc(x, y, flow.size, 0, 2 * Math.PI);
     context.fill();
+    if (flow.label) context.fillText(flow.label, x + flow.size + 4, y + 5);
   }
   flowing = flows.length > 0;
   if (flowing) requestAnimationFrame(drawFlows);

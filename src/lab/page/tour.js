@@ -28,7 +28,16 @@ async function findRoles(tasks) {
 
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
+/** Ends the run, and starts another with the variables that are chosen. */
+async function startAgain() {
+  const vars = Object.fromEntries([...$('tour-choices').querySelectorAll('select')].map(({ name, value }) => [name, value]));
+  if (phase !== 'ended' && !(await ask('POST', '/finish'))) return null;
+  while (phase !== 'ended') await pause(50);
+  return ask('POST', '/cluster/start', { vars });
+}
+
 async function perform(task) {
+  if (task.again) return startAgain();
   if (task.ask) return sendRequest(task.ask);
   if (task.fault) return begin(task.fault);
   if (task.action) return act(task.node, task.action);
@@ -41,11 +50,13 @@ async function perform(task) {
 
 async function performStep() {
   $('tour-do').disabled = true;
-  // Roles are looked up once: a fault may change them.
   const begun = step;
   const tasks = tour.step[begun].do;
-  for (const task of withNodes(tasks, await findRoles(tasks))) {
-    if ((await perform(task)) === null) break;
+  let named = null;
+  for (const task of tasks) {
+    // Roles are looked up once, in the run that the step uses: a fault may change them.
+    if (!task.again) named ??= await findRoles(tasks);
+    if ((await perform(withNodes(task, named ?? {}))) === null) break;
   }
   $('tour-do').disabled = false;
   if (step === begun) turnTo(begun, true);
@@ -54,10 +65,13 @@ async function performStep() {
 function drawTour() {
   $('tour').hidden = !tour;
   if (!tour) return;
-  const { title, text, watch } = tour.step[step];
+  const { title, text, watch, choose = {} } = tour.step[step];
   $('tour-name').textContent = `${tour.title}: ${step + 1} of ${tour.step.length}`;
   $('tour-title').textContent = title;
   $('tour-text').textContent = text;
+  const choice = ([name, values]) =>
+    make('label', {}, `${name} = `, make('select', { name }, ...values.map((value) => new Option(value, value, false, `${value}` === state?.vars[name]))));
+  $('tour-choices').replaceChildren(...Object.entries(choose).map(choice));
   $('tour-watch').textContent = watch;
   $('tour-watch').hidden = !isDone;
   $('tour-back').disabled = step === 0;

@@ -118,8 +118,12 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
     until(&mut browser, "document.querySelectorAll('#held tbody tr').length > 5");
     browser.eval("begin({ partition: { from: 'n1', to: 'n2' } })");
     until(&mut browser, "state.links.length === 1 && flows.length > 5");
-    // For the documentation: docs/images/live.png.
-    browser.screenshot_to(&pictures().join("live.png"), "$('replicas').getBoundingClientRect().bottom");
+    // `INSTA_UPDATE=always` writes the picture of the documentation anew, as it does snapshots.
+    let folder = match std::env::var("INSTA_UPDATE").as_deref() {
+        Ok("always") => Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/images"),
+        _ => pictures(),
+    };
+    browser.screenshot_to(&folder.join("live.png"), "$('figures').getBoundingClientRect().bottom + 8");
     browser.eval("$('settle').click()");
     until(&mut browser, "!$('verdict').hidden && phase === 'running'");
     assert_eq!(browser.eval("$('verdict').className"), "valid");
@@ -144,7 +148,62 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
         browser.timed("0");
         browser.screenshot(&pictures().join(format!("lab-{name}.png")));
     }
+    use_a_phone(&mut browser);
+    use_the_consoles(&mut browser);
     assert_eq!(browser.complaints(), Vec::<String>::new());
+}
+
+/// Taps the middle of an element, once it is in the window.
+fn tap(browser: &mut Browser, selector: &str) {
+    let element = format!("document.querySelector('{selector}')");
+    until(browser, &format!("{element}?.checkVisibility()"));
+    browser.timed(&format!("{element}.scrollIntoView({{ block: 'nearest' }})"));
+    let place = middle(browser, &element);
+    browser.touch(&[place]);
+}
+
+/// A node, a link and a partition with a finger alone.
+fn use_a_phone(browser: &mut Browser) {
+    tap(browser, "#heal");
+    until(browser, "state.faults.length === 0");
+    tap(browser, ".node[data-node=n2] circle");
+    tap(browser, "#menu [data-key=p]");
+    until(browser, "nodeNamed('n2').state === 'paused'");
+    let ends = ["n1", "n3"].map(|node| place_of(browser, node));
+    browser.touch(&ends);
+    tap(browser, "#menu [data-key=c]");
+    until(browser, "state.faults[1]?.label === 'partition n1 | n3'");
+    tap(browser, "#partition-open");
+    until(browser, "partition.open");
+    let ends = ["querySelector('.chip[data-node=n3]')", "querySelector('.group:last-child')"];
+    let ends = ends.map(|element| middle(browser, &format!("document.{element}")));
+    browser.touch(&ends);
+    until(browser, "document.querySelector('.group:last-child .chip')");
+    browser.eval("$('partition-begin').click()");
+    until(browser, "state.faults[2]?.label === 'partition n1 | n2 | n3'");
+}
+
+/// Colours, search, filter, one after another, and pause.
+fn use_the_consoles(browser: &mut Browser) {
+    let print = |browser: &mut Browser, text: &str| {
+        let line = format!("{{ number: logs.get('n1').next, at_s: 1, mark: 'out', text: '{text}' }}");
+        browser.eval(&format!("addLines({{ n1: [{line}] }})"));
+    };
+    let count = |browser: &mut Browser, selector: &str| {
+        browser.eval(&format!("$('panes').querySelectorAll('{selector}').length")).as_u64().unwrap()
+    };
+    print(browser, r"a \x1b[31m<i>sought</i>\x1b[0m line");
+    assert_eq!(browser.eval("document.querySelector('#panes .ansi1').textContent"), "<i>sought</i>");
+    browser.eval("$('search').value = 'SOUGHT'; $('search').dispatchEvent(new Event('input'))");
+    assert_eq!([count(browser, "pre"), count(browser, "pre div")], [3, 1]);
+    browser.eval("$('filter').click(); $('merged').click()");
+    assert_eq!([count(browser, "pre"), count(browser, ".found")], [1, 1]);
+    assert!(count(browser, "pre div") > 1);
+    browser.eval("$('hold').click()");
+    print(browser, "sought again");
+    assert_eq!(count(browser, ".found"), 1);
+    browser.eval("$('hold').click()");
+    assert_eq!(count(browser, ".found"), 2);
 }
 
 /// Everything that a page shows and that does not change by itself.
@@ -398,11 +457,12 @@ fn split_the_network(browser: &mut Browser) {
 }
 
 fn use_the_load(browser: &mut Browser) {
+    // A low rate: on a busy machine the browser cannot draw what ten nodes print at a high one.
+    browser.eval("$('rate').value = 20; $('rate').dispatchEvent(new Event('change'))");
+    until(browser, "state.load.rate === 4");
     browser.eval("$('load-toggle').click()");
     // Where peers were restarted, a broadcast may reach nobody any more.
-    until(browser, "figures.at(-1).slice(1, 4).some((count) => count > 0)");
-    browser.eval("$('rate').value = 50; $('rate').dispatchEvent(new Event('change'))");
-    until(browser, "state.load.rate === 32");
+    until(browser, "figures.some((sample) => sample.slice(1, 4).some((count) => count > 0))");
     browser.eval("$('load-toggle').click()");
     until(browser, "!state.load.running");
 }
@@ -411,12 +471,15 @@ fn use_the_load(browser: &mut Browser) {
 fn ask_a_node(browser: &mut Browser) {
     let node = browser.eval("(state.nodes.find((node) => node.leads) ?? state.nodes[1]).id");
     let operations = browser.eval("state.operations.map((operation) => operation.f)");
+    // The page takes a flow away when it has arrived.
+    browser.eval("window.travelled = 0; flows = []; show = ((show) => (...all) => { show(...all); travelled += Boolean(flows.at(-1)?.label) })(show)");
     for (at, f) in operations.as_array().unwrap().iter().enumerate() {
         browser.eval(&format!("void sendRequest({{ node: {node}, f: {f} }})"));
         until(browser, &format!("$('answers').childElementCount === {}", at + 1));
     }
     let answers = browser.eval("$('answers').textContent");
     assert!(answers.as_str().unwrap().contains("sent "), "{answers}");
+    assert_eq!(browser.eval("travelled > 0"), true);
 }
 
 #[test]
@@ -435,11 +498,19 @@ fn tours_can_be_followed_to_their_end() {
             browser.eval("$('tour-do').click()");
             until(&mut browser, "!$('tour-watch').hidden");
             assert_eq!(browser.eval("$('notice').textContent"), "", "{tour}, step {step}");
-            if step < steps {
-                browser.eval("$('tour-next').click()");
+            if browser.eval("tour.step[step].do.some((task) => task.check)") == true {
+                until(&mut browser, "!$('verdict').hidden");
+                assert_ne!(browser.eval("$('verdict').className"), "invalid", "{tour}");
             }
+            browser.eval("$('tour-next').click()");
+            browser.eval("document.querySelectorAll('#tour select').forEach((select) => (select.value = 1))");
         }
-        until(&mut browser, "!$('verdict').hidden");
-        assert_ne!(browser.eval("$('verdict').className"), "invalid", "{tour}");
+        if tour == "quorum" {
+            assert_eq!(browser.eval("$('name').textContent"), "quorum-outage, W = 1, R = 1");
+            let refused = browser.eval(
+                "ask('POST', '/cluster/start', { vars: { node: 'sh' } }).then(() => $('notice').textContent)",
+            );
+            assert_eq!(refused, "expected variables that the tour offers");
+        }
     }
 }

@@ -14,8 +14,6 @@ mod causes_arrival;
 mod causes_deposed;
 #[path = "checks/causes_elected.rs"]
 mod causes_elected;
-#[path = "checks/causes_habits.rs"]
-mod causes_habits;
 #[path = "checks/causes_lost.rs"]
 mod causes_lost;
 #[path = "checks/causes_messages.rs"]
@@ -26,6 +24,8 @@ mod causes_overtaken;
 mod causes_quorum;
 #[path = "checks/causes_reads.rs"]
 mod causes_reads;
+#[path = "checks/causes_repeated.rs"]
+mod causes_repeated;
 #[path = "checks/causes_replaced.rs"]
 mod causes_replaced;
 #[path = "checks/causes_restart.rs"]

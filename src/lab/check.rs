@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use tokio::sync::oneshot;
 
 use super::session::Session;
-use super::{Lab, Order, Refusal, lock};
+use super::{Lab, Refusal, RunCommand, lock};
 use crate::check;
 use crate::history::{History, reader};
 use crate::report::RunFacts;
@@ -33,7 +33,7 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
     let length = match settle {
         true => {
             let (done, settled) = oneshot::channel();
-            lab.give(Order::Settle(done));
+            lab.give(RunCommand::Settle(done));
             let length = settled.await.map_err(|_| Refusal::conflict("the run has ended"))?;
             length.map_err(Refusal::conflict)?
         }

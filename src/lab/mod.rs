@@ -4,7 +4,7 @@
 //! [`engine`]: how the system starts, what is recorded, how it is checked, and that nothing is left behind.
 //!
 //! Requests reach the nemesis, the load and the clients from the server's threads, by way of [`Session`]. Only settling
-//! and ending need the thread of the run, which looks for such an [`Order`] every few milliseconds. [`View`] looks at the
+//! and ending need the thread of the run, which looks for such an [`RunCommand`] every few milliseconds. [`View`] looks at the
 //! counters, logs and links, and sends what has changed to all open pages.
 
 mod access;
@@ -64,7 +64,7 @@ pub(crate) struct Lab {
     runtime: Handle,
     view: View,
     session: Mutex<Option<Arc<Session>>>,
-    order: Mutex<Option<Order>>,
+    order: Mutex<Option<RunCommand>>,
     /// Held during a check.
     checking: tokio::sync::Mutex<()>,
     /// The page of the last check.
@@ -72,7 +72,7 @@ pub(crate) struct Lab {
 }
 
 /// What the thread of the run has to do.
-enum Order {
+enum RunCommand {
     /// Lift all faults, wait until the replicas agree, and go on.
     Settle(oneshot::Sender<Result<u64, String>>),
     /// End the run.
@@ -186,7 +186,7 @@ impl Lab {
             session
         });
         match self.take_order() {
-            Some(Order::Settle(done)) => {
+            Some(RunCommand::Settle(done)) => {
                 self.view.phase("settling");
                 wait_for_answers(&session, stage);
                 let settled = stage.settle_meanwhile();
@@ -196,12 +196,12 @@ impl Lab {
                 // Fails if the request was dropped.
                 let _ = done.send(settled);
             }
-            Some(Order::End) => {
+            Some(RunCommand::End) => {
                 self.view.phase("ending");
                 wait_for_answers(&session, stage);
                 stage.stop.send_replace(true);
             }
-            Some(Order::Start) | None => {}
+            Some(RunCommand::Start) | None => {}
         }
     }
 
@@ -217,18 +217,18 @@ impl Lab {
         self.view.end(failures);
     }
 
-    fn give(&self, order: Order) {
+    fn give(&self, order: RunCommand) {
         *lock(&self.order) = Some(order);
     }
 
     /// Whether another run was asked for, after the end of one. All other orders are void.
     fn is_asked_to_start(&self) -> bool {
         let mut order = lock(&self.order);
-        order.take_if(|order| !matches!(order, Order::Start));
+        order.take_if(|order| !matches!(order, RunCommand::Start));
         order.is_some()
     }
 
-    fn take_order(&self) -> Option<Order> {
+    fn take_order(&self) -> Option<RunCommand> {
         lock(&self.order).take()
     }
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value as Json, json};
 
 use super::session::Session;
-use super::{Lab, Order, Refusal};
+use super::{Lab, Refusal, RunCommand};
 use crate::cluster::NodeState;
 use crate::run::world::RunContext;
 
@@ -82,7 +82,7 @@ pub(super) async fn act(session: &Session, node: &str, action: &str) -> Result<J
 pub(super) async fn start_all(lab: &Lab) -> Result<Json, Refusal> {
     let Ok(session) = lab.session() else {
         if lab.view.phase_name() == "ended" {
-            lab.give(Order::Start);
+            lab.give(RunCommand::Start);
         }
         let within = lab.workload().cluster.ready_within + END_WITHIN;
         let deadline = Instant::now() + within * 4;

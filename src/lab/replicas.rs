@@ -21,7 +21,7 @@ const KEYS: usize = 20;
 const MESSAGES: usize = 1000;
 
 /// Reads the nodes' state for display. Nothing of it is recorded.
-pub(super) struct Looker {
+pub(super) struct ReplicaReader {
     probers: Vec<Option<Prober>>,
     /// For chats: the number of the next log line of each node, and what it delivered by position.
     lines: Vec<u64>,
@@ -31,7 +31,7 @@ pub(super) struct Looker {
 /// A row: its name, and what each node has there.
 type Row = (String, Vec<Option<String>>);
 
-impl Looker {
+impl ReplicaReader {
     pub fn new(session: &Session) -> Self {
         let nodes = session.nodes.len();
         Self {

@@ -37,7 +37,7 @@ impl From<RequestRefusal> for Refusal {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Asked {
+pub(super) struct TypedRequest {
     node: String,
     f: String,
     #[serde(default)]
@@ -51,7 +51,7 @@ pub(super) struct Asked {
 ///
 /// # Errors
 /// The request is not possible. An answer of the node is no error.
-pub(super) async fn perform(session: &Session, asked: Asked) -> Result<Json, Refusal> {
+pub(super) async fn perform(session: &Session, asked: TypedRequest) -> Result<Json, Refusal> {
     let place = session.place(&asked.node)?;
     session.must_not_settle()?;
     let shared = session.shared()?;

@@ -21,7 +21,7 @@ use serde_json::{Value as Json, json};
 use tokio::sync::broadcast::error::RecvError;
 
 use super::view::Message;
-use super::{Access, Lab, Order, Refusal, check, lock, node, openapi, request, saved};
+use super::{Access, Lab, Refusal, RunCommand, check, lock, node, openapi, request, saved};
 use crate::report::page::{DRAWING, STYLE};
 
 type Answer = Result<Body<Json>, Refusal>;
@@ -95,7 +95,7 @@ impl IntoResponse for Refusal {
 }
 
 #[derive(Deserialize)]
-struct Entry {
+struct TokenQuery {
     token: Option<String>,
 }
 
@@ -106,7 +106,7 @@ async fn guard(
     next: Next,
 ) -> Response {
     let entry = request.uri().path() == "/";
-    let given = Query::<Entry>::try_from_uri(request.uri()).ok().and_then(|Query(entry)| entry.token);
+    let given = Query::<TokenQuery>::try_from_uri(request.uri()).ok().and_then(|Query(entry)| entry.token);
     // Keeps the token out of the address that the browser shows and remembers.
     if let Some(cookie) = access.cookie(given.as_deref()).filter(|_| entry) {
         return ([(header::SET_COOKIE, cookie)], Redirect::to("/")).into_response();
@@ -274,6 +274,6 @@ async fn workload(State(lab): App, Query(Part { all }): Query<Part>) -> Result<R
 
 async fn finish(State(lab): App) -> Answer {
     lab.session()?;
-    lab.give(Order::End);
+    lab.give(RunCommand::End);
     Ok(Body(json!({"status": "ok"})))
 }

@@ -46,11 +46,11 @@ impl Message {
 
 /// The state that new pages get, and the stream for all.
 pub(super) struct View {
-    seen: Mutex<Seen>,
+    seen: Mutex<PageState>,
     stream: broadcast::Sender<Message>,
 }
 
-struct Seen {
+struct PageState {
     workload: Json,
     phase: &'static str,
     failures: Vec<Json>,
@@ -75,7 +75,7 @@ impl View {
             "rate": workload.load.rate,
             "tour": tour.map(Tour::describe),
         });
-        let seen = Seen {
+        let seen = PageState {
             workload: described,
             phase: "starting",
             failures: Vec::new(),
@@ -245,7 +245,7 @@ fn describe(event: &RunEvent, session: &Session) -> Option<(&'static str, String
 }
 
 /// What is compared with the previous look.
-struct Before {
+struct PreviousSample {
     /// Operations by node and outcome.
     counts: Vec<[u64; 3]>,
     /// Bytes by link.
@@ -262,7 +262,7 @@ async fn look(lab: Arc<Lab>, session: Arc<Session>) {
     let mut ticks = tokio::time::interval(PERIOD);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let nodes = session.nodes.len();
-    let mut before = Before {
+    let mut before = PreviousSample {
         counts: vec![[0; 3]; nodes],
         bytes: vec![0; session.links().count()],
         lines: vec![0; nodes],
@@ -302,7 +302,7 @@ fn operations(shared: &RunContext) -> Vec<Json> {
     protocol.operations().map(describe).collect()
 }
 
-fn look_at_figures(lab: &Lab, session: &Session, shared: &RunContext, before: &mut Before) {
+fn look_at_figures(lab: &Lab, session: &Session, shared: &RunContext, before: &mut PreviousSample) {
     let load = shared.targets.live();
     let (mut sums, mut nodes) = ([0; 3], Vec::new());
     for (place, before) in before.counts.iter_mut().enumerate() {
@@ -340,7 +340,7 @@ fn look_at_figures(lab: &Lab, session: &Session, shared: &RunContext, before: &m
     lab.view.figures(figures, &now);
 }
 
-fn look_at_logs(lab: &Lab, session: &Session, shared: &RunContext, before: &mut Before) {
+fn look_at_logs(lab: &Lab, session: &Session, shared: &RunContext, before: &mut PreviousSample) {
     let mut lines = serde_json::Map::new();
     for (node, next) in session.nodes.iter().zip(&mut before.lines) {
         let new = shared.cluster.log_since(node, *next);
@@ -355,7 +355,7 @@ fn look_at_logs(lab: &Lab, session: &Session, shared: &RunContext, before: &mut 
 }
 
 async fn look_at_replicas(lab: Arc<Lab>, session: Arc<Session>) {
-    let mut looker = replicas::Looker::new(&session);
+    let mut looker = replicas::ReplicaReader::new(&session);
     loop {
         let began = std::time::Instant::now();
         if lab.view.is_watched() && session.must_not_settle().is_ok() {

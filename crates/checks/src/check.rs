@@ -28,7 +28,7 @@ pub struct Check {
     /// Words for those of its counts whose names do not say it: the name, one, several.
     pub counted: &'static [(&'static str, &'static str, &'static str)],
     /// The operations of which it would notice that one went wrong; see [`power`](crate::power).
-    pub notices: &'static [Noticed],
+    pub notices: &'static [DetectedMistake],
     /// See [`Check::judge`].
     pub check: fn(&Run) -> CheckResult,
     /// Judges in place of `check`, if it needs nothing but operations.
@@ -77,7 +77,7 @@ pub enum Measures {
 
 /// Operations of which a check would notice that one went wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Noticed {
+pub enum DetectedMistake {
     /// Writes that do not reach one of the replicas.
     MissedWrites,
     /// Writes that are lost everywhere, in a store with a write quorum.

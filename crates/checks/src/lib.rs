@@ -22,7 +22,7 @@ pub mod start;
 use serde_json::{Map, Value as Json};
 
 pub use causes::{Cause, logged};
-pub use check::{Check, Measures, Need, Noticed};
+pub use check::{Check, DetectedMistake, Measures, Need};
 pub use checks::{CHECKS, find, needs};
 pub use findings::diagram::{DiagramEvent, space_time};
 pub use findings::text::{at, list};

@@ -21,11 +21,11 @@ use std::collections::{HashMap, HashSet};
 
 use crate::checks::total_order;
 use crate::facts::finals::Finals;
-use crate::facts::floor::{Floor, ReplayEvent, replay};
+use crate::facts::floor::{ProvenVersions, ReplayEvent, replay};
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
-use crate::{Check, Noticed, Run, find};
+use crate::{Check, DetectedMistake, Run, find};
 use histories::history::{History, Level, Op, Phase, ReplicaState, Value};
 
 /// Share of affected operations for which reports state the probability.
@@ -53,17 +53,18 @@ impl Power {
             return None;
         }
         let notice = |what| checks.iter().any(|check| check.notices.contains(&what));
-        let judged = Judged {
-            plain: notice(Noticed::ReadsOfNode),
-            session: notice(Noticed::ReadsAfterWrite),
-            again: notice(Noticed::ReadsAfterRead),
-            strong: notice(Noticed::StrongReads),
-            all: notice(Noticed::AllReads),
+        let judged = JudgedReads {
+            plain: notice(DetectedMistake::ReadsOfNode),
+            session: notice(DetectedMistake::ReadsAfterWrite),
+            again: notice(DetectedMistake::ReadsAfterRead),
+            strong: notice(DetectedMistake::StrongReads),
+            all: notice(DetectedMistake::AllReads),
         };
         let facts = run.facts();
         let writes = run.finals().map_or(0, |finals| {
-            let replicated = if notice(Noticed::MissedWrites) { replicated(facts, finals) } else { 0 };
-            let kept = if notice(Noticed::LostWrites) { kept(facts, finals) } else { 0 };
+            let replicated =
+                if notice(DetectedMistake::MissedWrites) { replicated(facts, finals) } else { 0 };
+            let kept = if notice(DetectedMistake::LostWrites) { kept(facts, finals) } else { 0 };
             replicated.max(kept)
         });
         Some(Power { writes, reads: reads(facts, judged) })
@@ -133,7 +134,7 @@ fn kept(facts: &Facts, finals: &Finals) -> u64 {
 
 /// Kinds of reads that the selected checks judge.
 #[derive(Clone, Copy)]
-struct Judged {
+struct JudgedReads {
     /// Whatever the node had shown.
     plain: bool,
     /// After a write of the same client.
@@ -146,15 +147,15 @@ struct Judged {
 }
 
 /// Reads whose expected value was known.
-fn reads(facts: &Facts, judged: Judged) -> u64 {
-    let (mut known, mut of_client) = (Floor::new(), Floor::new());
+fn reads(facts: &Facts, judged: JudgedReads) -> u64 {
+    let (mut known, mut of_client) = (ProvenVersions::new(), ProvenVersions::new());
     let shown = facts.shown();
     // For each key the last acknowledged write, and for each write the one that was the last when it was invoked.
     let (mut last, mut before): (HashMap<KeyId, WriteId>, HashMap<WriteId, WriteId>) = Default::default();
     let mut count = 0;
     let expected = |id: ObservationId,
-                    known: &Floor<(NodeId, KeyId)>,
-                    of_client: &Floor<(u64, NodeId, KeyId)>,
+                    known: &ProvenVersions<(NodeId, KeyId)>,
+                    of_client: &ProvenVersions<(u64, NodeId, KeyId)>,
                     before: &HashMap<WriteId, WriteId>| {
         let observation = facts.observation(id);
         let acked = |writer: WriteId| facts.write(writer).acked_ns() < observation.asked_ns();

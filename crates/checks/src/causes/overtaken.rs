@@ -52,7 +52,7 @@ fn stored_answer(facts: &Facts, id: WriteId, held: &Observation) -> Cause {
 /// If `shown` is older than `id`, and came to the node after it had had that write.
 pub fn answered_older(facts: &Facts, id: WriteId, shown: &Observation) -> Cause {
     let name = facts.node_name(shown.node);
-    let late = Late::find(facts, id, shown.node, shown.value, shown.answered_ns());
+    let late = LateMessage::find(facts, id, shown.node, shown.value, shown.answered_ns());
     Cause::of(late, |late| {
         let then = match shown.op.snapshot.is_some() {
             true => format!("{name} holds it in the end"),
@@ -94,7 +94,7 @@ pub fn replaced_elsewhere(facts: &Facts, id: WriteId, read: &Observation) -> Cau
     let has_it = write.node == read.node
         && write.acked_ns() < read.asked_ns()
         && facts.same_life(read.node, write.op.invoked_ns, read.answered_ns());
-    let find = |node| Late::find(facts, id, node, read.value, read.answered_ns());
+    let find = |node| LateMessage::find(facts, id, node, read.value, read.answered_ns());
     let late = facts.nodes.all().filter(|node| asks_others && has_it && *node != read.node).find_map(find);
     Cause::of(late, |late| format!("{name} itself had it. {}.", late.describe(facts)))
 }
@@ -171,7 +171,7 @@ fn last_held<'f, 'h>(facts: &'f Facts<'h>, node: NodeId, key: KeyId) -> Option<&
 }
 
 /// A message with an older value that came to a node after it had had a newer write.
-struct Late<'h> {
+struct LateMessage<'h> {
     newer: WriteId,
     /// When the node had the newer write, ns.
     had_ns: u64,
@@ -182,7 +182,7 @@ struct Late<'h> {
     came_ns: u64,
 }
 
-impl<'h> Late<'h> {
+impl<'h> LateMessage<'h> {
     /// The message that may have replaced `newer` at `node` by `value`, which it had at `until_ns`.
     fn find(
         facts: &Facts<'h>,
@@ -209,12 +209,19 @@ impl<'h> Late<'h> {
         }
         let is_last =
             write.deletes() || never_came_between(facts.history, &write.op.value, name, (came_ns, until_ns));
-        (came_ns < until_ns && is_last).then_some(Late { newer, had_ns, is_back, value, older, came_ns })
+        (came_ns < until_ns && is_last).then_some(LateMessage {
+            newer,
+            had_ns,
+            is_back,
+            value,
+            older,
+            came_ns,
+        })
     }
 
     /// `B sent A the older 1 at 0.300 s, 50 ms after A had acknowledged 2`
     fn describe(&self, facts: &Facts) -> String {
-        let Late { had_ns, value, older, came_ns, .. } = *self;
+        let LateMessage { had_ns, value, older, came_ns, .. } = *self;
         let (write, from, name) = (facts.write(self.newer), &older.from, &older.to);
         let taken = match facts.node_name(write.node) == &**name && !self.is_back {
             true if write.deletes() => format!("deleted {}", facts.key_name(write.key)),

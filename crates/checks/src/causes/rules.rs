@@ -52,12 +52,12 @@ impl Rule {
         [Rule::Greatest, Rule::FirstOfTies, Rule::LastOfTies, Rule::LastToCome, Rule::AsText, Rule::TwoSteps];
 
     /// Whether `new` replaces `old`; `None`: either may happen.
-    fn replaces(self, new: &Taken, old: &Taken) -> Option<bool> {
+    fn replaces(self, new: &HandledWrite, old: &HandledWrite) -> Option<bool> {
         let is_greater = match (old.stamp.is_below(new.stamp), new.stamp.is_below(old.stamp)) {
             (false, false) => None,
             (is_greater, _) => Some(is_greater),
         };
-        let text = |taken: &Taken| taken.stamp.ts.to_string();
+        let text = |taken: &HandledWrite| taken.stamp.ts.to_string();
         match self {
             Rule::Greatest => is_greater,
             Rule::FirstOfTies => Some(new.stamp.ts > old.stamp.ts),
@@ -75,7 +75,7 @@ impl Rule {
 }
 
 /// A write that a node handled, from a client or another node.
-struct Taken {
+struct HandledWrite {
     write: WriteId,
     stamp: Stamp,
     /// Whether the client gave it to this node.
@@ -86,18 +86,18 @@ struct Taken {
     span: (u64, u64),
 }
 
-impl Taken {
-    fn overlaps(&self, other: &Taken) -> bool {
+impl HandledWrite {
+    fn overlaps(&self, other: &HandledWrite) -> bool {
         self.span.0 <= other.span.1 && other.span.0 <= self.span.1
     }
 
     /// Whether the node certainly handled both at the same time, as far as the links can see.
-    fn is_crowded_by(&self, other: &Taken) -> bool {
+    fn is_crowded_by(&self, other: &HandledWrite) -> bool {
         self.write != other.write && self.is_certain && other.is_certain && self.overlaps(other)
     }
 
     /// Whether the node handled this before `other`.
-    fn is_before(&self, other: &Taken) -> bool {
+    fn is_before(&self, other: &HandledWrite) -> bool {
         // Had it known that timestamp, it would have given its own write a greater one.
         let would_know = self.is_own && !other.is_own && self.stamp.ts == other.stamp.ts;
         self.span.1 < other.span.0 || would_know && self.overlaps(other)
@@ -107,7 +107,7 @@ impl Taken {
 /// What a node made of several writes of a key.
 struct Choice {
     key: KeyId,
-    taken: Vec<Taken>,
+    taken: Vec<HandledWrite>,
     /// What it holds in the end.
     kept: WriteId,
 }
@@ -116,7 +116,7 @@ impl Choice {
     /// Whether the node may hold what it does if it follows a rule. True if there are too many possibilities.
     fn fits(&self, rule: Rule) -> bool {
         let all = (1_u32 << self.taken.len()) - 1;
-        let places = |fits: &dyn Fn(&Taken) -> bool| {
+        let places = |fits: &dyn Fn(&HandledWrite) -> bool| {
             let fitting = self.taken.iter().enumerate().filter(|(_, taken)| fits(taken));
             fitting.fold(0, |places, (place, _)| places | 1_u32 << place)
         };
@@ -171,7 +171,7 @@ impl Choice {
 
 /// All choices of one node.
 #[derive(Default)]
-struct Habits {
+struct NodeChoices {
     refuted: Vec<Rule>,
     /// Those that [`Rule::Greatest`] does not explain.
     wrong: Vec<Choice>,
@@ -182,7 +182,7 @@ struct Habits {
     crowded: usize,
 }
 
-impl Habits {
+impl NodeChoices {
     fn add(&mut self, choice: Choice) {
         let is_right = choice.fits(Rule::Greatest);
         let is_new = |rule: &Rule| {
@@ -210,7 +210,7 @@ impl Habits {
 
 /// The choices of all nodes.
 #[derive(Default)]
-pub struct Choices(HashMap<NodeId, Habits>);
+pub struct Choices(HashMap<NodeId, NodeChoices>);
 
 impl Choices {
     pub fn new(facts: &Facts) -> Self {
@@ -296,7 +296,7 @@ fn taken_over_links(
     (node, last): (NodeId, &Op),
     writes: &[WriteId],
     answers: bool,
-) -> Vec<Taken> {
+) -> Vec<HandledWrite> {
     let name = facts.node_name(node);
     let since_ns = facts.history.last_restart(name, u64::MAX).unwrap_or_default();
     let mut taken = Vec::new();
@@ -307,7 +307,7 @@ fn taken_over_links(
         let mut add = |is_own: bool, from_ns: u64, until_ns: u64| {
             let is_certain = since_ns < from_ns && until_ns < last.invoked_ns;
             let span = (from_ns, until_ns.min(last.invoked_ns));
-            taken.push(Taken { write: id, stamp, is_own, is_certain, span });
+            taken.push(HandledWrite { write: id, stamp, is_own, is_certain, span });
         };
         if write.node == node {
             let sent_ns = all.first_from(value, name).map_or(u64::MAX, |sent| sent.time);
@@ -338,14 +338,14 @@ fn taken_over_links(
 }
 
 /// What `node` had handled when `last` showed what it holds, if every write came to it at some time.
-fn taken_if_all_came(facts: &Facts, (node, last): (NodeId, &Op), writes: &[WriteId]) -> Vec<Taken> {
+fn taken_if_all_came(facts: &Facts, (node, last): (NodeId, &Op), writes: &[WriteId]) -> Vec<HandledWrite> {
     let taken = writes.iter().filter_map(|id| {
         let write = facts.write(*id);
         let is_own = write.node == node;
         let until_ns = if is_own { write.acked_ns().min(last.invoked_ns) } else { last.invoked_ns };
         let is_certain = write.acked() && facts.same_life(node, write.op.invoked_ns, u64::MAX);
         let span = (write.op.invoked_ns, until_ns);
-        Some(Taken { write: *id, stamp: write.stamp?, is_own, is_certain, span })
+        Some(HandledWrite { write: *id, stamp: write.stamp?, is_own, is_certain, span })
     });
     taken.collect()
 }
@@ -371,7 +371,7 @@ pub fn why_kept(facts: &Facts, id: WriteId, node: NodeId, kept: Option<WriteId>)
     })
 }
 
-fn compares_as_text(facts: &Facts, node: NodeId, habits: &Habits) -> Cause {
+fn compares_as_text(facts: &Facts, node: NodeId, habits: &NodeChoices) -> Cause {
     let pairs = habits.wrong.iter().filter_map(|choice| {
         let ts = |id: WriteId| facts.write(id).stamp.map(|stamp| stamp.ts);
         let greatest = choice.taken.iter().map(|taken| taken.stamp.ts).max()?;
@@ -385,11 +385,17 @@ fn compares_as_text(facts: &Facts, node: NodeId, habits: &Habits) -> Cause {
     })
 }
 
-fn in_two_steps(facts: &Facts, node: NodeId, habits: &Habits, (id, choice): (WriteId, &Choice)) -> Cause {
+fn in_two_steps(
+    facts: &Facts,
+    node: NodeId,
+    habits: &NodeChoices,
+    (id, choice): (WriteId, &Choice),
+) -> Cause {
     let kept = facts.write(choice.kept).stamp;
     let own = choice.taken.iter().filter(|taken| taken.write == id);
     // What replaced it may have been replaced since by a greater one.
-    let replaced = |taken: &&Taken| taken.write != id && kept.is_some_and(|kept| !kept.is_below(taken.stamp));
+    let replaced =
+        |taken: &&HandledWrite| taken.write != id && kept.is_some_and(|kept| !kept.is_below(taken.stamp));
     let pairs = own.flat_map(|own| {
         let others = choice.taken.iter().filter(replaced).filter(|other| other.is_crowded_by(own));
         others.map(move |other| (own, other))
@@ -397,7 +403,7 @@ fn in_two_steps(facts: &Facts, node: NodeId, habits: &Habits, (id, choice): (Wri
     let pair = pairs.min_by_key(|(_, other)| other.write != choice.kept);
     Cause::of(pair, |(own, other)| {
         let name = facts.node_name(node);
-        let show = |taken: &Taken| {
+        let show = |taken: &HandledWrite| {
             let [from, until] = [taken.span.0, taken.span.1].map(|ns| ns as f64 / 1e9);
             format!("{} ({from:.3}–{until:.3} s)", facts.write(taken.write).op.value)
         };

@@ -91,13 +91,13 @@ pub fn why_tie_differs(facts: &Facts, held: [ObservationId; 2]) -> Cause {
 /// For each node, how many of the newest writes that other nodes took it has in the end.
 #[derive(Default)]
 pub struct Ties {
-    of: HashMap<NodeId, Tally>,
+    of: HashMap<NodeId, TieCounts>,
     /// Whether any write was shown under two versions. Timestamps and origins then do not tell which write wins.
     relabelled: bool,
 }
 
 #[derive(Clone, Copy, Default)]
-struct Tally {
+struct TieCounts {
     ties_lost: u64,
     others_lost: u64,
     arrived: u64,

@@ -35,25 +35,25 @@ pub static AVAILABILITY: Check = Check {
         let load: Vec<&Op> =
             history.ops.iter().filter(|op| op.is_load() && main.contains(&op.invoked_ns)).collect();
         let faults: Vec<&Fault> = history.faults.iter().filter(|fault| !fault.did_nothing()).collect();
-        let mut phases: Vec<(String, Tally)> = vec![("healthy".into(), Tally::new())];
+        let mut phases: Vec<(String, OutcomeCounts)> = vec![("healthy".into(), OutcomeCounts::new())];
         for fault in &faults {
             if !phases.iter().any(|(name, _)| *name == fault.label) {
-                phases.push((fault.label.clone(), Tally::new()));
+                phases.push((fault.label.clone(), OutcomeCounts::new()));
             }
         }
-        phases.push(("recovered".into(), Tally::new()));
+        phases.push(("recovered".into(), OutcomeCounts::new()));
         let places: HashMap<String, usize> =
             phases.iter().enumerate().map(|(place, (name, _))| (name.clone(), place)).collect();
         let recovered = phases.len() - 1;
         let last_ns = faults.iter().map(|fault| fault.ended_ns.unwrap_or(u64::MAX)).max();
-        let mut by_f: BTreeMap<Arc<str>, Tally> = BTreeMap::new();
+        let mut by_f: BTreeMap<Arc<str>, OutcomeCounts> = BTreeMap::new();
         let outages = Outages::of(history);
-        let mut by_out: BTreeMap<(u64, Arc<str>), Tally> = BTreeMap::new();
+        let mut by_out: BTreeMap<(u64, Arc<str>), OutcomeCounts> = BTreeMap::new();
         for op in &load {
-            by_f.entry(op.f.clone()).or_insert_with(Tally::new).add(op);
+            by_f.entry(op.f.clone()).or_insert_with(OutcomeCounts::new).add(op);
             let end_ns = op.returned_ns.unwrap_or(op.invoked_ns);
             let out = outages.most_during(op.invoked_ns, end_ns);
-            by_out.entry((out, op.f.clone())).or_insert_with(Tally::new).add(op);
+            by_out.entry((out, op.f.clone())).or_insert_with(OutcomeCounts::new).add(op);
             let over = faults.iter().filter(|fault| fault.overlaps(op.invoked_ns, end_ns));
             let mut under = histories::sorted(over.filter_map(|fault| places.get(&fault.label).copied()));
             if under.is_empty() {
@@ -137,19 +137,19 @@ fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
     rows
 }
 
-struct Tally {
+struct OutcomeCounts {
     ok: u64,
     fail: u64,
     info: u64,
     latency_us: Histogram<u64>,
 }
 
-impl Tally {
+impl OutcomeCounts {
     fn new() -> Self {
         // `Histogram::new` fails only above 5 digits.
         #[expect(clippy::expect_used)]
         let latency_us = Histogram::new(3).expect("3 digits are a valid precision");
-        Tally { ok: 0, fail: 0, info: 0, latency_us }
+        OutcomeCounts { ok: 0, fail: 0, info: 0, latency_us }
     }
 
     fn add(&mut self, op: &Op) {

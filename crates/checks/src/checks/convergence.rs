@@ -31,7 +31,7 @@ use crate::facts::unversioned::Shown;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, WriteId};
 use crate::findings::text::{at, ended, list};
 use crate::findings::{Finding, Findings};
-use crate::{Check, Measures, Need, Noticed, Run, Violation};
+use crate::{Check, DetectedMistake, Measures, Need, Run, Violation};
 use histories::history::model::Agreement;
 use histories::history::{Fault, History, Op, Phase};
 
@@ -39,11 +39,11 @@ enum ConvergenceViolation {
     Diverged(Diverged),
     Phantom(ObservationId, Phantom, KeyId),
     NoAnswer(NodeId),
-    Late(Late),
+    Late(LateAgreement),
 }
 
 /// The nodes took longer to agree than they promise, whether or not they agreed in the end.
-struct Late {
+struct LateAgreement {
     agreed: bool,
     /// Whether they have each acknowledged write, or one that wins over it. They may also have agreed because all lost what one
     /// of them had.
@@ -75,7 +75,7 @@ pub static CONVERGENCE: Check = Check {
     needs: &[Need::EveryNode],
     of_whole_run: true,
     measures: Measures::Agreement,
-    notices: &[Noticed::MissedWrites],
+    notices: &[DetectedMistake::MissedWrites],
     counted: &[
         (
             "undecided_keys",
@@ -172,7 +172,7 @@ pub static CONVERGENCE: Check = Check {
 };
 
 /// If nodes exceeded a promised settle time. Nodes that never agreed are reported per key instead.
-fn late(run: &Run) -> Option<Late> {
+fn late(run: &Run) -> Option<LateAgreement> {
     let history = run.history;
     let settled = history.settled.filter(|settled| settled.how != Agreement::Stuck)?;
     let allowed_ms = history.contract.settle_within_ms + settled.starved_ms;
@@ -190,7 +190,7 @@ fn late(run: &Run) -> Option<Late> {
     let has_all = run.finals().is_ok_and(|finals| {
         acked.all(|id| facts.write(id).stamp.is_some() && !lost_everywhere(facts, finals, id))
     });
-    Some(Late { agreed: settled.how == Agreement::Agreed, has_all, took_ms: settled.took_ms, ops })
+    Some(LateAgreement { agreed: settled.how == Agreement::Agreed, has_all, took_ms: settled.took_ms, ops })
 }
 
 /// Whether some node holds `key`, or should.
@@ -373,7 +373,7 @@ impl Finding for ConvergenceViolation {
     }
 }
 
-impl Late {
+impl LateAgreement {
     fn to_violation(&self, facts: &Facts) -> Violation {
         let seconds = |ms: u64| at(ms * 1_000_000);
         let (took, promised) = (seconds(self.took_ms), seconds(facts.history.contract.settle_within_ms));

@@ -21,17 +21,17 @@ use std::collections::HashSet;
 use crate::causes::Cause;
 use crate::causes::explain::{acknowledged_alone, why_missing};
 use crate::checks::lww;
-use crate::checks::quorum::lost::{Fate, Lost, Unclear, fate};
+use crate::checks::quorum::lost::{Fate, LostWrite, UnclearWrites, fate};
 use crate::checks::quorum::violation;
 use crate::counts;
 use crate::facts::finals::Finals;
-use crate::facts::floor::{Floor, ReplayEvent, replay};
+use crate::facts::floor::{ProvenVersions, ReplayEvent, replay};
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::unversioned::{LostWrite as LostByValue, Shown, without_versions};
 use crate::facts::{Facts, KeyId, LifeId, NodeId, Observation, ObservationId, Witness, WriteId};
 use crate::findings::text::at;
 use crate::findings::{Finding, Findings};
-use crate::{Check, Need, Noticed, Violation};
+use crate::{Check, DetectedMistake, Need, Violation};
 use histories::history::{Fault, Phase};
 
 enum DurabilityViolation {
@@ -40,7 +40,7 @@ enum DurabilityViolation {
     /// The same, proven by values alone.
     GoneByValue(LostByValue),
     /// The same in a store with a write quorum.
-    GoneFromAll(Lost),
+    GoneFromAll(LostWrite),
     /// A node shows an older version than it had acknowledged before a restart.
     Forgotten { before: Witness, after: ObservationId },
 }
@@ -50,7 +50,7 @@ pub static DURABILITY: Check = Check {
     about: "What was acknowledged survives crashes, as far as the declared durability goes.",
     needs: &[Need::VersionsOrQuorum, Need::DoneWrites, Need::FinalStates, Need::EveryNode],
     of_whole_run: true,
-    notices: &[Noticed::LostWrites],
+    notices: &[DetectedMistake::LostWrites],
     counted: &[
         (
             "acked_before_crash",
@@ -66,9 +66,9 @@ pub static DURABILITY: Check = Check {
         let exposed = (0..facts.writes.len() as WriteId).filter(crashed).count() as u64;
         let seen_again = if facts.disk { judge_forgotten(facts, &mut findings) } else { 0 };
         let finals = run.finals();
-        let Judged { judged, blind, excused, unpromised, unclear } = match finals {
+        let ComparedWrites { judged, blind, excused, unpromised, unclear } = match finals {
             Ok(finals) => judge_finals(facts, finals, &mut findings),
-            Err(_) => Judged::default(),
+            Err(_) => ComparedWrites::default(),
         };
         let unknown = match finals {
             _ if exposed == 0 && history.contract.write_quorum.is_some() => {
@@ -131,7 +131,7 @@ fn exposed(facts: &Facts, id: WriteId) -> bool {
 
 /// How many exposed writes the final states were compared with.
 #[derive(Default)]
-struct Judged {
+struct ComparedWrites {
     judged: u64,
     /// Neither versions nor values tell whether they, or newer ones, are there.
     blind: u64,
@@ -140,11 +140,16 @@ struct Judged {
     /// Still there, but their loss would have been excused; not in `judged` either.
     unpromised: u64,
     /// Lost or replaced, with a write quorum.
-    unclear: Unclear,
+    unclear: UnclearWrites,
 }
 
-fn judge_finals(facts: &Facts, finals: &Finals, findings: &mut Findings<DurabilityViolation>) -> Judged {
-    let Judged { mut judged, mut blind, mut excused, mut unpromised, mut unclear } = Judged::default();
+fn judge_finals(
+    facts: &Facts,
+    finals: &Finals,
+    findings: &mut Findings<DurabilityViolation>,
+) -> ComparedWrites {
+    let ComparedWrites { mut judged, mut blind, mut excused, mut unpromised, mut unclear } =
+        ComparedWrites::default();
     let writes = facts.writes_by_key();
     let shown = facts.shown();
     let kept = kept_until_a_crash(facts);
@@ -217,7 +222,7 @@ fn judge_finals(facts: &Facts, finals: &Finals, findings: &mut Findings<Durabili
             lost.into_iter().for_each(|lost| findings.add(facts, DurabilityViolation::GoneByValue(lost)));
         }
     }
-    Judged { judged, blind, excused, unpromised, unclear }
+    ComparedWrites { judged, blind, excused, unpromised, unclear }
 }
 
 /// Whether some node has the write in the end, or one that values alone prove to be newer.
@@ -259,7 +264,7 @@ fn kept_until_a_crash(facts: &Facts) -> HashSet<WriteId> {
 /// For `disk`: compares observations after a restart with what the node had acknowledged in earlier lives. Returns the
 /// number of comparisons.
 fn judge_forgotten(facts: &Facts, findings: &mut Findings<DurabilityViolation>) -> u64 {
-    let mut own: Floor<(NodeId, KeyId)> = Floor::new();
+    let mut own: ProvenVersions<(NodeId, KeyId)> = ProvenVersions::new();
     let mut compared = 0;
     replay(facts, |moment| match moment {
         ReplayEvent::Returned(witness @ Witness::Write(id)) => {

@@ -14,7 +14,7 @@ mod staleness;
 pub mod total_order;
 mod writes_follow_reads;
 
-use crate::{Check, Need, Noticed, levels, linearizability, objects};
+use crate::{Check, DetectedMistake, Need, levels, linearizability, objects};
 
 /// All checks that a workload may name, in the order of messages and reports.
 pub static CHECKS: &[&Check] = &[
@@ -39,7 +39,7 @@ pub static CHECKS: &[&Check] = &[
     // For anything, by its operations alone. Each is also in `PLAIN`.
     &Check {
         needs: &[Need::DoneWrites, Need::LastWrites],
-        notices: &[Noticed::StrongReads, Noticed::AllReads],
+        notices: &[DetectedMistake::StrongReads, DetectedMistake::AllReads],
         // A single violation is enough for the verdict.
         counted: &[("keys_left", "key left undecided", "keys left undecided")],
         timeless: true,

@@ -19,12 +19,12 @@
 use std::collections::HashMap;
 
 use crate::counts;
-use crate::facts::floor::Floor;
+use crate::facts::floor::ProvenVersions;
 use crate::facts::unversioned::without_versions;
-use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, Step, Witness, WriteId};
+use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Witness, WriteId};
 use crate::findings::Findings;
 use crate::findings::session::SessionViolation;
-use crate::{Check, Need, Noticed, levels};
+use crate::{Check, DetectedMistake, Need, levels};
 use histories::history::Level;
 
 const PROMISE: &str = "What a client reads must never get older";
@@ -45,17 +45,17 @@ pub static MONOTONIC_READS: Check = Check {
     about: "What a client reads from its node never gets older.",
     needs: &[Need::Versions],
     timeless: true,
-    notices: &[Noticed::ReadsAfterRead],
+    notices: &[DetectedMistake::ReadsAfterRead],
     across_nodes: Some(&levels::MONOTONIC_READS),
     counted: &[("reads_after_read", "read after an own read", "reads after own reads")],
     check: |run| {
         let facts = run.facts();
         let mut findings = Findings::new();
-        let mut floor: Floor<Place> = Floor::new();
+        let mut floor: ProvenVersions<Place> = ProvenVersions::new();
         let mut seen: HashMap<(Place, LifeId), ReadValues> = HashMap::new();
         let (mut pairs, mut judged) = (0_u64, 0_u64);
         for step in &facts.steps {
-            let Step::Read(id) = *step else { continue };
+            let SessionStep::Read(id) = *step else { continue };
             let observation = facts.observation(id);
             if !observation.is_at(Level::Plain) {
                 continue;

@@ -23,12 +23,12 @@
 use std::collections::HashMap;
 
 use crate::counts;
-use crate::facts::floor::Floor;
+use crate::facts::floor::ProvenVersions;
 use crate::facts::unversioned::{Shown, without_versions};
-use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, Step, Witness, WriteId};
+use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Witness, WriteId};
 use crate::findings::Findings;
 use crate::findings::session::SessionViolation;
-use crate::{Check, Need, Noticed, levels};
+use crate::{Check, DetectedMistake, Need, levels};
 use histories::history::Level;
 use session_reads::{SessionReadResult, SessionReads};
 
@@ -51,28 +51,28 @@ pub static READ_YOUR_WRITES: Check = Check {
     about: "A client reads its own acknowledged writes, or something newer: at its node, and by a session read anywhere.",
     needs: &[Need::Versions, Need::DoneWrites, Need::OwnWrites],
     timeless: true,
-    notices: &[Noticed::ReadsAfterWrite],
+    notices: &[DetectedMistake::ReadsAfterWrite],
     across_nodes: Some(&levels::READ_YOUR_WRITES),
     counted: &[("reads_after_own_write", "read after an own write", "reads after own writes")],
     check: |run| {
         let facts = run.facts();
         let shown = run.facts().shown();
         let mut findings = Findings::new();
-        let mut floor: Floor<Place> = Floor::new();
+        let mut floor: ProvenVersions<Place> = ProvenVersions::new();
         let mut last: HashMap<Place, Vec<LastWrite>> = HashMap::new();
         let mut session_reads = SessionReads::default();
         let (mut pairs, mut judged, mut excused) = (0_u64, 0_u64, false);
         for step in &facts.steps {
             match *step {
-                Step::Write(id) if facts.write(id).acked() => {
+                SessionStep::Write(id) if facts.write(id).acked() => {
                     let write = facts.write(id);
                     let place = (write.op.process, write.node, write.key);
                     floor.raise(facts, place, Witness::Write(id));
                     remember(facts, last.entry(place).or_default(), id);
                     session_reads.wrote(facts, id);
                 }
-                Step::Write(_) => {}
-                Step::Read(id) if facts.observation(id).is_at(Level::Session) => {
+                SessionStep::Write(_) => {}
+                SessionStep::Read(id) if facts.observation(id).is_at(Level::Session) => {
                     let outcome = session_reads.judge(facts, id);
                     excused |= matches!(outcome, SessionReadResult::Excused);
                     let applies =
@@ -86,8 +86,8 @@ pub static READ_YOUR_WRITES: Check = Check {
                         findings.add(facts, SessionViolation::new("read-your-writes", PROMISE, witnesses));
                     }
                 }
-                Step::Read(id) if !facts.observation(id).is_at(Level::Plain) => {}
-                Step::Read(id) => {
+                SessionStep::Read(id) if !facts.observation(id).is_at(Level::Plain) => {}
+                SessionStep::Read(id) => {
                     let observation = facts.observation(id);
                     let place = (observation.op.process, observation.node, observation.key);
                     let Some(writes) = last.get(&place) else { continue };

@@ -7,7 +7,7 @@ use super::deletes::Deletes;
 use super::per_key::{begin_anew, counts_per_key};
 use super::reach::merge;
 use super::stamp::Origins;
-use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, Step, Write, WriteId};
+use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, SessionStep, Write, WriteId};
 use crate::causes::sent::answered_alone;
 use histories::history::{Durability, History, Level, Op, Outcome, Value, Version};
 
@@ -123,12 +123,12 @@ impl<'h> Facts<'h> {
             };
             match (&*op.f, &op.key, &op.snapshot) {
                 ("write" | "delete", Some(_), _) => {
-                    self.steps.push(Step::Write(write));
+                    self.steps.push(SessionStep::Write(write));
                     write += 1;
                 }
                 (_, Some(key), _) if op.is_ok() && op.level().is_some() => {
                     let key = self.keys.id(key);
-                    self.steps.push(Step::Read(self.observations.len() as ObservationId));
+                    self.steps.push(SessionStep::Read(self.observations.len() as ObservationId));
                     self.add_observation(op, node, key, (&op.value, op.version.as_ref()), local());
                 }
                 (_, _, Some(snapshot)) if op.is_ok() => {

@@ -30,14 +30,14 @@ pub fn replay(facts: &Facts, mut see: impl FnMut(ReplayEvent)) {
 }
 
 /// The greatest version proven so far, per `K` and life of a node, and the greatest that also survives restarts.
-pub struct Floor<K> {
+pub struct ProvenVersions<K> {
     life: HashMap<(K, LifeId), (Stamp, Witness)>,
     ever: HashMap<K, (Stamp, Witness)>,
 }
 
-impl<K: Copy + Eq + Hash> Floor<K> {
+impl<K: Copy + Eq + Hash> ProvenVersions<K> {
     pub fn new() -> Self {
-        Floor { life: HashMap::new(), ever: HashMap::new() }
+        ProvenVersions { life: HashMap::new(), ever: HashMap::new() }
     }
 
     /// Takes a witness into account. A witness without a known version is ignored.

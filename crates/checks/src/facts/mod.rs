@@ -158,7 +158,7 @@ pub enum Witness {
 
 /// An operation of a client session.
 #[derive(Clone, Copy)]
-pub enum Step {
+pub enum SessionStep {
     Write(WriteId),
     /// A read that returned `ok`.
     Read(ObservationId),
@@ -209,7 +209,7 @@ pub struct Facts<'h> {
     /// In order of invocation.
     pub observations: Vec<Observation<'h>>,
     /// Reads and writes, in order of invocation.
-    pub steps: Vec<Step>,
+    pub steps: Vec<SessionStep>,
     /// Keys on nodes that no client named and whose values no client wrote. They are ignored.
     pub foreign_keys: HashSet<&'h str>,
     /// Whether acknowledged writes must survive a crash of their node.

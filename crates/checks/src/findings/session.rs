@@ -9,8 +9,8 @@
 use crate::Violation;
 use crate::causes::clock::why_timestamp_too_low;
 use crate::causes::explain::why_less;
-use crate::facts::floor::Floor;
-use crate::facts::{Facts, KeyId, NodeId, Step, Witness, WriteId};
+use crate::facts::floor::ProvenVersions;
+use crate::facts::{Facts, KeyId, NodeId, SessionStep, Witness, WriteId};
 use crate::findings::{Finding, Findings};
 use histories::history::Level;
 
@@ -81,12 +81,12 @@ pub fn judge_clock(facts: &Facts, after_reads: bool, findings: &mut Findings<Ses
         true => ("writes-follow-reads", "A write must be ordered after what its client had read"),
         false => ("monotonic-writes", "A client's writes must be ordered as it made them"),
     };
-    let mut floor: Floor<Session> = Floor::new();
+    let mut floor: ProvenVersions<Session> = ProvenVersions::new();
     let mut compared = 0;
     for step in &facts.steps {
         match *step {
             // A node that asks others when it is read need not have received what it returns.
-            Step::Read(id)
+            SessionStep::Read(id)
                 if after_reads
                     && facts.observation(id).is_local()
                     && facts.observation(id).is_at(Level::Plain) =>
@@ -98,8 +98,8 @@ pub fn judge_clock(facts: &Facts, after_reads: bool, findings: &mut Findings<Ses
                     Witness::Observation(id),
                 );
             }
-            Step::Read(_) => {}
-            Step::Write(id) => {
+            SessionStep::Read(_) => {}
+            SessionStep::Write(id) => {
                 compared += u64::from(judge_write(facts, id, &floor, kind, promise, findings));
                 let write = facts.write(id);
                 if !after_reads && write.acked() && write.version_source.is_none() {
@@ -115,7 +115,7 @@ pub fn judge_clock(facts: &Facts, after_reads: bool, findings: &mut Findings<Ses
 fn judge_write(
     facts: &Facts,
     id: WriteId,
-    floor: &Floor<Session>,
+    floor: &ProvenVersions<Session>,
     kind: &'static str,
     promise: &'static str,
     findings: &mut Findings<SessionViolation>,

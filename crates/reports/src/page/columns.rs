@@ -51,14 +51,14 @@ fn zigzag(number: i64) -> u64 {
 
 /// Distinct names in order of appearance.
 #[derive(Default)]
-struct Table {
+struct NameTable {
     names: Vec<String>,
     ids: HashMap<Box<str>, u64>,
     bytes: usize,
     left_out: Option<u64>,
 }
 
-impl Table {
+impl NameTable {
     /// The index of `name`, which is stored as a single line without control characters.
     fn id(&mut self, name: &str, width: usize) -> u64 {
         if let Some(id) = self.ids.get(name) {
@@ -103,12 +103,12 @@ struct Columns {
     origin: Column,
     ts: Column,
     error: Column,
-    functions: Table,
-    nodes: Table,
-    keys: Table,
-    texts: Table,
-    origins: Table,
-    errors: Table,
+    functions: NameTable,
+    nodes: NameTable,
+    keys: NameTable,
+    texts: NameTable,
+    origins: NameTable,
+    errors: NameTable,
     last_us: u64,
     last_index: i64,
     last_ts: i64,
@@ -321,7 +321,7 @@ mod tests {
 
     #[test]
     fn names_beyond_the_table_limit_share_a_placeholder() {
-        let mut table = Table::default();
+        let mut table = NameTable::default();
         let long = "x".repeat(VALUE_WIDTH);
         for number in 0..40_000 {
             table.id(&format!("{number} {long}"), VALUE_WIDTH);

@@ -9,7 +9,7 @@ use histories::history::{Entry, Op, Value};
 const MIN_ENTRIES: usize = 5;
 
 /// The log of a node that begins again.
-pub(super) struct Again<'h> {
+pub(super) struct RestartedLog<'h> {
     node: &'h str,
     /// Where it does.
     pub place: usize,
@@ -19,7 +19,7 @@ pub(super) struct Again<'h> {
     answer: &'h Op,
 }
 
-impl<'h> Again<'h> {
+impl<'h> RestartedLog<'h> {
     /// If a node showed its log once, was restarted, and then showed it followed by its own first entries.
     pub fn find(facts: &Logs<'h>, topic: &Topic<'h>, node: &str) -> Option<Self> {
         let answers = || topic.answers.iter().copied().filter(|op| op.node.as_deref() == Some(node));
@@ -30,7 +30,7 @@ impl<'h> Again<'h> {
         let last = answers().rfind(|op| second_start(topic, op) == Some(place)).unwrap_or(answer);
         let count = repeated(last, place);
         let node = answer.node.as_deref()?;
-        answers().any(was_single).then_some(Again { node, place, count, restarted_ns, answer: last })
+        answers().any(was_single).then_some(RestartedLog { node, place, count, restarted_ns, answer: last })
     }
 
     pub fn repeats(&self, value: &Value) -> bool {
@@ -54,7 +54,7 @@ impl<'h> Again<'h> {
     }
 
     pub fn cause(&self) -> Cause {
-        let Again { node, place, count, restarted_ns, .. } = self;
+        let RestartedLog { node, place, count, restarted_ns, .. } = self;
         Cause::when(true, || {
             format!(
                 "After {node} was restarted at {} its log got its own first {count} entries again, from place {place} on.",

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::begins_again::Again;
+use super::begins_again::RestartedLog;
 use super::deposed::shows_uncommitted;
 use super::facts::{Logs, Message, Topic};
 use super::next_leader::lacked_it;
@@ -51,14 +51,14 @@ impl LogViolation {
 
     /// If it is a consequence of a log that begins again.
     fn why_again(&self, facts: &Logs) -> Cause {
-        let is_since = |again: &Again, event: u64| match facts.history.op(event) {
+        let is_since = |again: &RestartedLog, event: u64| match facts.history.op(event) {
             Some(op) => again.is_since(op.node.as_deref(), op.invoked_ns),
             None => facts
                 .history
                 .delivery(event)
                 .is_some_and(|delivery| again.is_since(Some(&delivery.node), delivery.time_ns)),
         };
-        let explains = |again: &Again| match &self.anomaly {
+        let explains = |again: &RestartedLog| match &self.anomaly {
             LogAnomaly::Duplicated { value, op: event }
             | LogAnomaly::SentTwice { value, deliveries: [_, event] } => {
                 // Otherwise the second request may have put it there.
@@ -81,7 +81,7 @@ impl LogViolation {
         if let LogAnomaly::Diverged { ops, .. } = &self.anomaly {
             nodes.extend(facts.history.op(ops[1]).and_then(|op| op.node.as_deref()).map(str::to_owned));
         }
-        let mut again = nodes.iter().filter_map(|node| Again::find(facts, self.topic(facts), node));
+        let mut again = nodes.iter().filter_map(|node| RestartedLog::find(facts, self.topic(facts), node));
         again.find(explains).map_or_else(Cause::none, |again| again.cause())
     }
 

@@ -9,7 +9,7 @@ use super::violation::{LogAnomaly, LogViolation};
 use histories::history::{Entry, Op, Value};
 
 #[derive(Default)]
-pub struct Judged {
+pub struct LogFindings {
     pub found: Vec<LogViolation>,
     /// Number of losses that the declared durability excuses.
     pub excused: u64,
@@ -17,8 +17,8 @@ pub struct Judged {
     pub unseen: u64,
 }
 
-pub fn judge(facts: &Logs) -> Judged {
-    let mut judged = Judged::default();
+pub fn judge(facts: &Logs) -> LogFindings {
+    let mut judged = LogFindings::default();
     for (at, topic) in facts.topics.iter().enumerate() {
         let mut anomalies = Vec::new();
         let log = LogIndex::of(topic, facts.limit);
@@ -234,7 +234,13 @@ fn real_time(topic: &Topic, log: &LogIndex, anomalies: &mut Vec<LogAnomaly>) {
     }
 }
 
-fn losses(facts: &Logs, topic: &Topic, log: &LogIndex, judged: &mut Judged, anomalies: &mut Vec<LogAnomaly>) {
+fn losses(
+    facts: &Logs,
+    topic: &Topic,
+    log: &LogIndex,
+    judged: &mut LogFindings,
+    anomalies: &mut Vec<LogAnomaly>,
+) {
     let Some(reference) = log.final_op else { return };
     for (value, message) in &topic.messages {
         let Some(acked) = message.acked().filter(|op| log.misses(value, op.end_ns())) else { continue };
@@ -248,7 +254,7 @@ fn losses(facts: &Logs, topic: &Topic, log: &LogIndex, judged: &mut Judged, anom
     }
 }
 
-fn differences(facts: &Logs, topic: &Topic, judged: &mut Judged, anomalies: &mut Vec<LogAnomaly>) {
+fn differences(facts: &Logs, topic: &Topic, judged: &mut LogFindings, anomalies: &mut Vec<LogAnomaly>) {
     let Some(reference) = topic.reference() else { return };
     let none = Vec::new();
     let longest = reference.entries.as_deref().unwrap_or(&none);

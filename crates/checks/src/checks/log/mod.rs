@@ -74,7 +74,7 @@ pub static LOG: Check = Check {
             facts = Logs::new(history);
         }
         let history = facts.history;
-        let judge::Judged { found, excused, unseen } = judge::judge(&facts);
+        let judge::LogFindings { found, excused, unseen } = judge::judge(&facts);
         let acked = facts.topics.iter().flat_map(|topic| topic.messages.values());
         let acked = acked.filter(|message| message.acked_ns().is_some()).count() as u64;
         let deliveries: usize = facts

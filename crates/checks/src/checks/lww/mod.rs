@@ -33,12 +33,12 @@ mod violation;
 use crate::causes::ties::{Ties, follow_no_rule};
 use crate::counts;
 use crate::facts::finals::Finals;
-use crate::facts::floor::{Floor, ReplayEvent, replay};
+use crate::facts::floor::{ProvenVersions, ReplayEvent, replay};
 use crate::facts::phantom;
 use crate::facts::unversioned::{who_shows_versions, without_versions};
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::findings::Findings;
-use crate::{Check, CheckMode, Need, Noticed};
+use crate::{Check, CheckMode, DetectedMistake, Need};
 use histories::history::History;
 use histories::history::spelling::{Spelling, quoted};
 use violation::LwwViolation;
@@ -73,7 +73,7 @@ pub static LWW: Check = Check {
     name: "lww",
     about: "The write with the greatest Lamport timestamp wins everywhere, ties by origin; no acknowledged update is lost to a lesser one.",
     needs: &[Need::Versions, Need::FinalStates],
-    notices: &[Noticed::ReadsOfNode],
+    notices: &[DetectedMistake::ReadsOfNode],
     default_mode: |history| history.contract.write_quorum.is_none().then_some(CheckMode::Required),
     counted: &[
         ("versioned_writes", "of them with a version", "of them with a version"),
@@ -139,9 +139,9 @@ pub static LWW: Check = Check {
 /// Checks versions and clocks in time order. Returns the number of compared pairs, and the number of writes that
 /// violate the clock condition if there is a node-wide clock, which is undecided.
 fn judge_replay(facts: &Facts, finals: Option<&Finals>, findings: &mut Findings<LwwViolation>) -> (u64, u64) {
-    let mut held: Floor<(NodeId, KeyId)> = Floor::new();
-    let mut clock: Floor<(NodeId, Option<KeyId>)> = Floor::new();
-    let mut seen: Floor<NodeId> = Floor::new();
+    let mut held: ProvenVersions<(NodeId, KeyId)> = ProvenVersions::new();
+    let mut clock: ProvenVersions<(NodeId, Option<KeyId>)> = ProvenVersions::new();
+    let mut seen: ProvenVersions<NodeId> = ProvenVersions::new();
     let (mut pairs, mut doubtful) = (0, 0);
     replay(facts, |moment| match moment {
         ReplayEvent::Invoked(Witness::Observation(id)) | ReplayEvent::Returned(Witness::Observation(id))

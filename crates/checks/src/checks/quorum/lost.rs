@@ -24,7 +24,7 @@ use crate::findings::Findings;
 use histories::history::{Durability, Op};
 
 /// An acknowledged write that is gone, with proof.
-pub struct Lost {
+pub struct LostWrite {
     pub write: WriteId,
     /// Nodes that hold something older, with the snapshots that show it.
     pub snapshots: Vec<(NodeId, u64)>,
@@ -43,16 +43,16 @@ pub enum Fate {
     Unclear,
     /// It is gone, but all replicas that had it may have lost their state.
     Excused,
-    Lost(Lost),
+    Lost(LostWrite),
     /// Some replicas have it, but too few for W replicas to have had it when it was acknowledged.
-    Scarce(Lost),
+    Scarce(LostWrite),
 }
 
 /// The writes whose [`Fate`] is unclear, by key.
 #[derive(Default)]
-pub struct Unclear(BTreeMap<KeyId, WriteId>);
+pub struct UnclearWrites(BTreeMap<KeyId, WriteId>);
 
-impl Unclear {
+impl UnclearWrites {
     /// Notes a write of `key`; the last one counts.
     pub fn note(&mut self, key: KeyId, write: WriteId) {
         self.0.insert(key, write);
@@ -89,8 +89,8 @@ pub fn judge(
     finals: &Finals,
     declared: DeclaredQuorums,
     findings: &mut Findings<QuorumViolation>,
-) -> (u64, Unclear) {
-    let (mut judged, mut unclear) = (0, Unclear::default());
+) -> (u64, UnclearWrites) {
+    let (mut judged, mut unclear) = (0, UnclearWrites::default());
     for key in facts.keys.all().filter(|key| !finals.busy(*key)) {
         for &id in finals.acked(key) {
             let fate = fate(facts, finals, declared, id);
@@ -143,7 +143,7 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
     }
     let snapshots = proof.iter().map(|(node, op, _)| (*node, *op)).collect();
     let lost =
-        Lost { write: id, snapshots, before: proof.iter().filter_map(|(.., before)| *before).collect() };
+        LostWrite { write: id, snapshots, before: proof.iter().filter_map(|(.., before)| *before).collect() };
     if nobody { Fate::Lost(lost) } else { Fate::Scarce(lost) }
 }
 

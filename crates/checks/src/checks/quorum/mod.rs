@@ -34,13 +34,13 @@ use crate::facts::Write;
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::reach::Reach;
 use crate::findings::Findings;
-use crate::{Check, CheckMode, Need, Noticed};
+use crate::{Check, CheckMode, DetectedMistake, Need};
 
 pub static QUORUM: Check = Check {
     name: "quorum",
     about: "W replicas hold what is acknowledged, strong reads see it where R + W > N, and a majority that can talk serves.",
     needs: &[Need::DoneWrites, Need::Status, Need::EveryNode],
-    notices: &[Noticed::LostWrites, Noticed::StrongReads],
+    notices: &[DetectedMistake::LostWrites, DetectedMistake::StrongReads],
     default_mode: |history| history.contract.write_quorum.map(|_| CheckMode::Required),
     check: |run| {
         let (history, facts) = (run.history, run.facts());

@@ -9,7 +9,7 @@
 //! N - W + 1 of those that kept their state show something older at the end, fewer than W ever had it; see
 //! [`lost`](super::lost).
 
-use super::lost::Lost;
+use super::lost::LostWrite;
 use super::violation::{Description, QuorumViolation};
 use crate::causes::Cause;
 use crate::causes::explain::{acknowledged_alone, confirmed_by, why_gone};
@@ -22,7 +22,7 @@ use histories::history::{Level, Phase};
 
 /// The number of strong reads answered with fewer than R reachable replicas that may have been those of a lease.
 #[derive(Default)]
-pub struct Doubtful {
+pub struct DoubtfulReads {
     /// As no election time is declared that would limit it.
     pub unlimited: u64,
     /// As the nodes waited for a CPU, so that it may have lasted for longer than that time.
@@ -35,8 +35,8 @@ pub fn judge(
     reach: &Reach,
     declared: DeclaredQuorums,
     findings: &mut Findings<QuorumViolation>,
-) -> Doubtful {
-    let mut doubtful = Doubtful::default();
+) -> DoubtfulReads {
+    let mut doubtful = DoubtfulReads::default();
     let Some(quorum) = declared.read.filter(|quorum| *quorum > 1) else { return doubtful };
     let elect_ns = facts.history.contract.elect_within_ms.map(|ms| ms.saturating_mul(1_000_000));
     for (id, observation) in
@@ -88,7 +88,7 @@ pub fn read(facts: &Facts, id: ObservationId, quorum: u64, others: &[String]) ->
 }
 
 /// Describes an acknowledged write that fewer than W replicas can have had.
-pub fn write(facts: &Facts, lost: &Lost) -> Description {
+pub fn write(facts: &Facts, lost: &LostWrite) -> Description {
     let write = facts.write(lost.write);
     let nodes: Vec<&str> = lost.snapshots.iter().map(|(node, _)| facts.node_name(*node)).collect();
     let quorum = facts.history.contract.write_quorum.unwrap_or_default();

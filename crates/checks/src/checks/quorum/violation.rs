@@ -1,6 +1,6 @@
 //! Violations of the `quorum` check and their descriptions.
 
-use super::lost::Lost;
+use super::lost::LostWrite;
 use super::stale::why_outranked;
 use super::unmet;
 use crate::Violation;
@@ -39,9 +39,9 @@ pub enum QuorumViolation {
         deleted: bool,
     },
     /// No replica has an acknowledged write.
-    Lost(Lost),
+    Lost(LostWrite),
     /// Fewer than W replicas can have had an acknowledged write.
-    Scarce(Lost),
+    Scarce(LostWrite),
     /// Two writes of a key have the same version.
     OneVersion { first: WriteId, second: WriteId },
     /// A strong read was answered while fewer than R replicas could be reached: the answering node and `others`.
@@ -84,8 +84,8 @@ impl Finding for QuorumViolation {
         match self {
             Self::Impossible { write, .. }
             | Self::OneVersion { second: write, .. }
-            | Self::Lost(Lost { write, .. })
-            | Self::Scarce(Lost { write, .. }) => Some(facts.write(*write).key),
+            | Self::Lost(LostWrite { write, .. })
+            | Self::Scarce(LostWrite { write, .. }) => Some(facts.write(*write).key),
             Self::Stale { read, .. } | Self::Unmet { read, .. } => Some(facts.observation(*read).key),
             Self::Refused { .. } => None,
         }
@@ -205,7 +205,7 @@ fn one_version(facts: &Facts, first: WriteId, second: WriteId) -> Description {
 }
 
 /// Describes an acknowledged write that no replica has.
-pub fn lost(facts: &Facts, Lost { write: id, snapshots, before }: &Lost) -> Description {
+pub fn lost(facts: &Facts, LostWrite { write: id, snapshots, before }: &LostWrite) -> Description {
     let write = facts.write(*id);
     let nodes: Vec<&str> = snapshots.iter().map(|(node, _)| facts.node_name(*node)).collect();
     let earlier: Vec<String> =

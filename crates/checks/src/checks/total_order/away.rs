@@ -22,7 +22,7 @@ const SHORTEST_NS: u64 = 500_000_000;
 type Spans = Vec<(u64, u64)>;
 
 /// A message of another node that was delivered.
-pub struct Heard<'h> {
+pub struct PeerDelivery<'h> {
     pub node: &'h str,
     pub sender: &'h str,
     pub asked_ns: u64,
@@ -31,13 +31,13 @@ pub struct Heard<'h> {
 
 /// When one node may have been out of the group.
 #[derive(Clone, Default)]
-pub struct Away {
+pub struct Absences {
     spans: Spans,
     /// When the last outage ended, ns.
     pub over_ns: u64,
 }
 
-impl Away {
+impl Absences {
     pub fn is_never(&self) -> bool {
         self.spans.is_empty()
     }
@@ -55,7 +55,7 @@ impl Away {
 }
 
 /// When each node may have been out of the group. `heard`: in order of delivery, without what came too late to reach all.
-pub fn away<'h>(history: &'h History, heard: &[Heard<'h>]) -> BTreeMap<&'h str, Away> {
+pub fn away<'h>(history: &'h History, heard: &[PeerDelivery<'h>]) -> BTreeMap<&'h str, Absences> {
     let nodes = &history.contract.nodes;
     let outages = outages(history);
     let joins: BTreeMap<&str, Joins> =
@@ -70,7 +70,7 @@ pub fn away<'h>(history: &'h History, heard: &[Heard<'h>]) -> BTreeMap<&'h str, 
         let until_ns = |to_ns: u64| joins[node].after(to_ns).max(to_ns.saturating_add(LATE_NS));
         let mut spans = outages.iter().map(|(from_ns, to_ns)| (*from_ns, until_ns(*to_ns))).collect();
         merge(&mut spans);
-        (node, Away { spans, over_ns: over_ns.unwrap_or_default() })
+        (node, Absences { spans, over_ns: over_ns.unwrap_or_default() })
     };
     outages.into_iter().map(away).collect()
 }
@@ -84,7 +84,7 @@ struct Joins {
 }
 
 impl Joins {
-    fn new(node: &str, heard: &[Heard]) -> Self {
+    fn new(node: &str, heard: &[PeerDelivery]) -> Self {
         let here = heard.iter().filter(|heard| heard.node == node);
         let elsewhere = heard.iter().filter(|heard| heard.node != node && heard.sender != node);
         Joins {

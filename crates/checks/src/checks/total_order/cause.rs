@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::early::{before_all_others, delivered_alone, too_early, waits_for_others};
 use super::facts::{Broadcasts, MessageId, ProcessId};
-use super::habits::{
+use super::repeated::{
     arrival_decides, holds_back_by_sender, neither_waited, only_in_silence, sent_out_of_order,
 };
 use super::violation::OrderViolation;

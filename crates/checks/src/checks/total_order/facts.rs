@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::away::{Away, Heard, away};
+use super::away::{Absences, PeerDelivery, away};
 use histories::history::{Delivery, History, Op, Outcome, Phase, Value};
 
 /// Index into [`Broadcasts::messages`].
@@ -55,7 +55,7 @@ pub struct Sequence<'h> {
     /// Removals that the process reported, as event indices; none if the contract does not allow removals.
     pub removed: Vec<u64>,
     /// When the group may have removed it, if the contract allows removals and nodes do not report them.
-    pub away: Away,
+    pub away: Absences,
     /// When it certainly belonged to the group, ns: a restarted process may first be alone.
     pub joined_ns: u64,
 }
@@ -161,11 +161,11 @@ impl<'h> Broadcasts<'h> {
     }
 
     /// What nodes delivered of others while there was time for all to do so.
-    fn heard(&self, by_value: &HashMap<&Value, MessageId>) -> Vec<Heard<'h>> {
+    fn heard(&self, by_value: &HashMap<&Value, MessageId>) -> Vec<PeerDelivery<'h>> {
         let deliveries = self.history.deliveries.iter().filter(|delivery| delivery.subscriber.is_none());
         let heard = deliveries.filter(|delivery| self.had_time(delivery)).filter_map(|delivery| {
             let message = *by_value.get(&delivery.entry.value)?;
-            Some(Heard {
+            Some(PeerDelivery {
                 node: &delivery.node,
                 sender: self.messages[message].ops[0].node.as_deref()?,
                 asked_ns: self.messages[message].asked_ns()?,
@@ -175,7 +175,7 @@ impl<'h> Broadcasts<'h> {
         heard.filter(|heard| heard.node != heard.sender).collect()
     }
 
-    fn add_sequences(&mut self, by_value: &HashMap<&Value, MessageId>, away: &BTreeMap<&'h str, Away>) {
+    fn add_sequences(&mut self, by_value: &HashMap<&Value, MessageId>, away: &BTreeMap<&'h str, Absences>) {
         let mut deliveries: BTreeMap<(&str, usize), Vec<&Delivery>> = BTreeMap::new();
         for (node, lives) in &self.history.lives {
             for life in 0..lives.len() {

@@ -2,12 +2,12 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::Order;
+use super::OrderLevel;
 use super::facts::{Broadcasts, MessageId, ProcessId, Sequence};
 use super::violation::OrderViolation;
 use histories::history::Delivery;
 
-pub fn judge(facts: &Broadcasts, promised: Order) -> Vec<OrderViolation> {
+pub fn judge(facts: &Broadcasts, promised: OrderLevel) -> Vec<OrderViolation> {
     let mut found = Vec::new();
     for process in 0..facts.sequences.len() {
         integrity(facts, process, &mut found);

@@ -43,9 +43,9 @@ mod away;
 mod cause;
 mod early;
 mod facts;
-mod habits;
 mod judge;
 mod power;
+mod repeated;
 mod stalled;
 mod violation;
 
@@ -61,7 +61,7 @@ use violation::OrderViolation;
 
 /// The order of a broadcast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Order {
+pub enum OrderLevel {
     /// A process delivers the messages of each sender in the order in which it sent them.
     Fifo,
     /// And each message after all that its sender had delivered when it sent it.
@@ -72,45 +72,45 @@ pub enum Order {
     Same,
 }
 
-impl Order {
+impl OrderLevel {
     fn keeps_senders(self) -> bool {
-        self != Order::Same
+        self != OrderLevel::Same
     }
 
     fn keeps_causes(self) -> bool {
-        matches!(self, Order::Causal | Order::Total)
+        matches!(self, OrderLevel::Causal | OrderLevel::Total)
     }
 
     fn is_one(self) -> bool {
-        matches!(self, Order::Total | Order::Same)
+        matches!(self, OrderLevel::Total | OrderLevel::Same)
     }
 }
 
 pub static TOTAL_ORDER: Check = Check {
     name: "total-order",
     about: "Every process delivers the same messages, once, in one order that respects cause and effect.",
-    check: |run| Order::Total.check(run.history),
+    check: |run| OrderLevel::Total.check(run.history),
     ..ORDER
 };
 
 pub static SAME_ORDER: Check = Check {
     name: "same-order",
     about: "Every process delivers the same messages, once, in the same order.",
-    check: |run| Order::Same.check(run.history),
+    check: |run| OrderLevel::Same.check(run.history),
     ..ORDER
 };
 
 pub static CAUSAL_ORDER: Check = Check {
     name: "causal-order",
     about: "Every process delivers the same messages, once, each after those that its sender had seen.",
-    check: |run| Order::Causal.check(run.history),
+    check: |run| OrderLevel::Causal.check(run.history),
     ..ORDER
 };
 
 pub static FIFO_ORDER: Check = Check {
     name: "fifo-order",
     about: "Every process delivers the same messages, once, those of each sender in its order.",
-    check: |run| Order::Fifo.check(run.history),
+    check: |run| OrderLevel::Fifo.check(run.history),
     ..ORDER
 };
 
@@ -121,7 +121,7 @@ const ORDER: Check = Check {
     ..Check::DEFAULT
 };
 
-impl Order {
+impl OrderLevel {
     fn check(self, history: &History) -> CheckResult {
         let misread = misread::deliveries(history);
         let cleaned = WithoutOwnTexts::new(history, "broadcast");

@@ -11,6 +11,7 @@ use crate::results::{ProofRow, ViolationRow};
 use crate::violations::value;
 use checks::{DiagramEvent, space_time};
 use histories::history::History;
+use histories::history::Impact;
 
 /// Maximum width in characters; more does not fit into the tables of a terminal with 80 columns.
 const WIDTH: usize = 68;
@@ -97,7 +98,7 @@ fn away(history: &History, node: &str, at_ms: f64) -> Option<&'static str> {
     let runs =
         lives.iter().any(|life| life.started_ns <= at_ns && life.ended_ns.is_none_or(|end| end > at_ns));
     let is_paused = history.faults.iter().any(|fault| {
-        &*fault.f == "pause"
+        fault.does(&[Impact::PausesProcess])
             && fault.overlaps(at_ns, at_ns)
             && fault.target.iter().any(|target| &**target == node)
     });

@@ -11,7 +11,7 @@ use crate::findings::text::{duration, times};
 use histories::history::Fault;
 use histories::history::Impact;
 
-/// Minimum number of pairs of messages that show a habit.
+/// Minimum number of pairs of messages that show a pattern.
 const SYSTEMATIC: usize = 5;
 /// Minimum number of pairs for a statement about their share.
 const MIN_SHARED: usize = 20;

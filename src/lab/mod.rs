@@ -4,7 +4,7 @@
 //! [`engine`]: how the system starts, what is recorded, how it is checked, and that nothing is left behind.
 //!
 //! Requests reach the nemesis, the load and the clients from the server's threads, by way of [`Session`]. Only settling
-//! and ending need the thread of the run, which looks for such an [`RunCommand`] every few milliseconds. [`View`] looks at the
+//! and ending need the thread of the run, which looks for such a [`RunCommand`] every few milliseconds. [`View`] looks at the
 //! counters, logs and links, and sends what has changed to all open pages.
 
 mod access;

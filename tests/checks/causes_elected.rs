@@ -1,5 +1,7 @@
 //! Causes told from who led after a message was acknowledged.
 
+use harness::history::sent::{SentAnswer, SentWrite};
+
 use crate::causes_sent::{cause, others, sent};
 use crate::topics::{Topic, topic};
 
@@ -27,6 +29,28 @@ fn a_leader_that_was_never_sent_the_message() {
     assert_eq!(told(2, Some(950), None), lacked("next leader, C (term 2)"), "too late");
     assert_eq!(told(2, None, Some("B")), never, "B may have lost it");
     assert_eq!(told(1, None, None), never, "it may have led before");
+}
+
+/// C passes b on to A, which replicates it to B, names it in its answer to C, and is killed. C leads next.
+#[test]
+fn a_leader_that_had_only_passed_the_message_on() {
+    let told = |to_c: Option<u64>| {
+        let log = leads(topic(), 5, "A", 1).publish([10, 20], "A", "a").publish([30, 40], "C", "b");
+        let log = leads(log.killed("A", 50, 900), 500, "C", 2);
+        let back = sent("A", "C", "b", 36);
+        let answer = Some(SentAnswer { time: back.time, text: "OK b".to_owned() });
+        let passed_on = SentWrite { answer, ..sent("C", "A", "b", 31) };
+        let mut messages = [vec![passed_on, sent("A", "B", "b", 32), back], others("A", "C", 9)].concat();
+        messages.extend(to_c.map(|ms| sent("A", "C", "b", ms)));
+        cause(log.agree(&["a"]).history(), messages, ("log", "lost-acknowledged"))
+    };
+    assert_eq!(
+        told(None),
+        "The next leader, C (term 2), had only passed it on as a follower. It was replicated to B, but not to C."
+    );
+    for replicated in [33, 45] {
+        assert!(!told(Some(replicated)).contains("next leader"), "{replicated}");
+    }
 }
 
 #[test]

@@ -11,7 +11,13 @@ use histories::history::{History, Op};
 /// running: it should not have voted for a log that lacks the message. `name`: the word for it in the text.
 pub fn lacked_it(history: &History, acked: &Op, name: &str) -> Cause {
     Cause::of(elected_without(history, acked), |(which, node, term, holder)| {
-        format!("The {which} leader, {node} (term {term}), had never been sent {name}, though {holder} had.")
+        let leader = format!("The {which} leader, {node} (term {term})");
+        match acked.node.as_deref() == Some(node) {
+            true => format!(
+                "{leader}, had only passed {name} on as a follower. It was replicated to {holder}, but not to {node}."
+            ),
+            false => format!("{leader}, had never been sent {name}, though {holder} had."),
+        }
     })
 }
 
@@ -21,9 +27,23 @@ fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str
     let before = led().filter(|(op, ..)| op.invoked_ns <= acked.end_ns()).map(|(.., term)| term).max()?;
     let next = led().filter(|(.., term)| *term > before).min_by_key(|(op, _, term)| (*term, op.end_ns()));
     let (op, node, term) = next?;
-    let lacks_it = acked.node.as_deref() != Some(node)
-        && all.count(|sent| &*sent.to == node) >= MIN_RECOGNISED
-        && never_came_between(history, &acked.value, node, (0, op.end_ns()));
+    let never_came = |span| never_came_between(history, &acked.value, node, span);
+    // A follower that passes a client's message on to the leader may read it again in the answer, which is no replication.
+    let leader = led().find(|(.., term)| *term == before).map(|(_, leader, _)| leader)?;
+    let between = |from: &str, to: &str| {
+        all.of(&acked.value).iter().find(|sent| &*sent.from == from && &*sent.to == to)
+    };
+    let only_passed_on = || {
+        let answered_ns = between(node, leader)?.answer.as_ref()?.time;
+        let Some(answer) = between(leader, node).filter(|answer| answer.time == answered_ns) else {
+            return Some(never_came((0, op.end_ns())));
+        };
+        let came_ns = all.arrival(answer).unwrap_or(answer.time);
+        Some(never_came((0, came_ns.saturating_sub(1))) && never_came((came_ns + 1, op.end_ns())))
+    };
+    let is_passed_on = acked.node.as_deref() == Some(node);
+    let lacks_it = all.count(|sent| &*sent.to == node) >= MIN_RECOGNISED
+        && if is_passed_on { only_passed_on()? } else { never_came((0, op.end_ns())) };
     let has_it = |other: &&String| {
         let mut sent = all.of(&acked.value).iter().filter(|sent| *sent.to == ***other);
         sent.any(|sent| {
@@ -36,7 +56,10 @@ fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str
         .nodes
         .iter()
         .filter(|other| acked.node.as_ref().is_none_or(|node| **node != ***other));
-    let holder = others.filter(|other| *other != node).find(has_it).filter(|_| lacks_it)?;
+    let holder = others
+        .filter(|other| *other != node && !(is_passed_on && *other == leader))
+        .find(has_it)
+        .filter(|_| lacks_it)?;
     // Each term has one leader, but not every leader is seen.
     Some((if term == before + 1 { "next" } else { "next known" }, node, term, holder))
 }

@@ -15,7 +15,7 @@ use checks::{CheckMode, Verdict};
 /// Kinds of findings that say that a node lacks something in the end.
 const LACKING: [&str; 5] = ["diverged", "lost-update", "wrong-tie-winner", "lost-acknowledged", "forgotten"];
 /// Kinds of findings that make others follow from the same mistake.
-const ROOTS: [&str; 1] = ["relabelled"];
+const ROOTS: [&str; 2] = ["relabelled", "impossible-quorum"];
 /// Maximum length of a key in a title, in characters.
 const KEY_WIDTH: usize = 24;
 
@@ -75,8 +75,11 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
             problems.push(Problem { mode: check.mode, found });
         }
     }
-    // Problems that make the run fail come first.
-    problems.sort_by_key(|problem| !problem.mode.forbids_violations());
+    // Problems that make the run fail come first, and of these the ones from which others follow.
+    problems.sort_by_key(|problem| {
+        let is_root = problem.found.iter().any(|(_, violation)| ROOTS.contains(&&*violation.kind));
+        (!problem.mode.forbids_violations(), !is_root)
+    });
     problems
 }
 
@@ -341,6 +344,15 @@ mod tests {
         assert_eq!(problems(&others), 1);
         others[2].ops = vec![99];
         assert_eq!(problems(&others), 2);
+    }
+
+    #[test]
+    fn a_problem_from_which_others_follow_comes_first() {
+        let checks = [
+            check("linearizability", vec![found("not-linearizable", "j", "B", &[7], "")]),
+            check("quorum", vec![found("impossible-quorum", "k", "A", &[1], "")]),
+        ];
+        assert_eq!(group(&checks)[0].title(), "impossible-quorum: k");
     }
 
     #[test]

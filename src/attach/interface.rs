@@ -13,6 +13,7 @@ use super::place;
 use super::search::{
     ANSWER_LIMIT, OperationTable, ProtocolSearch, json_commands, parse, wants_other_form, words,
 };
+use super::usual::{COMMAND_PATHS, EMPTY_CONTEXT, GETS, IN_QUERY, KEYS, PAIRS, ROOTS, SETS, VALUES};
 use super::{RETRY_INTERVAL, Running, ask, logs, paths};
 use crate::client::protocol::BUILT_IN;
 use crate::client::{Protocol, Request};
@@ -37,83 +38,6 @@ const MAX_READABLE: usize = 4;
 const CRLF: &str = "request-end = \"\\r\\n\"\n";
 /// For programs that send what they have to say without a line end, perhaps only once.
 const UNFRAMED: &str = "line-end = false        # an answer ends with its connection\n";
-/// Common paths.
-const ROOTS: [&str; 41] = [
-    "/key",
-    "/keys",
-    "/kv",
-    "/kvs",
-    "/kv-store",
-    "/key-value-store",
-    "/store",
-    "/data",
-    "/value",
-    "/values",
-    "/put",
-    "/set",
-    "/write",
-    "/get",
-    "/read",
-    "/item",
-    "/items",
-    "/entry",
-    "/entries",
-    "/db",
-    "/cache",
-    "/storage",
-    "/records",
-    "/objects",
-    "",
-    "/update",
-    "/save",
-    "/insert",
-    "/kv/set",
-    "/kv/put",
-    "/kv/get",
-    "/kv/read",
-    "/api/kv",
-    "/api/key",
-    "/api/keys",
-    "/api/data",
-    "/api/store",
-    "/v1/kv",
-    "/v1/keys",
-    "/api/v1/kv",
-    "/api/v1/keys",
-];
-/// Bodies of writes with the key in the path.
-const VALUES: [&str; 7] = [
-    r#"{"value": {{ value }}}"#,
-    "{{ value }}",
-    r#"{"val": {{ value }}}"#,
-    r#"{"data": {{ value }}}"#,
-    r#"{"v": {{ value }}}"#,
-    r#"{"value": {{ value }}, "causal-metadata": null}"#,
-    "value={{ value }}",
-];
-/// The causal context of a client that has read nothing yet.
-const EMPTY_CONTEXT: &str = r#""causal-metadata": null"#;
-/// Bodies of writes without the key in the path.
-const PAIRS: [&str; 8] = [
-    r#"{"key": {{ key }}, "value": {{ value }}}"#,
-    r#"{"key": {{ key }}, "val": {{ value }}}"#,
-    r#"{"key": {{ key }}, "data": {{ value }}}"#,
-    r#"{"k": {{ key }}, "v": {{ value }}}"#,
-    r#"{"name": {{ key }}, "value": {{ value }}}"#,
-    r#"{"id": {{ key }}, "value": {{ value }}}"#,
-    r#"{"{{ key | raw }}": {{ value }}}"#,
-    "key={{ key }}&value={{ value }}",
-];
-/// Key and value in the address.
-const IN_QUERY: &str = "?key={{ key }}&value={{ value | url }}";
-/// Names for the member with the key, if an error message names the member with the value.
-const KEYS: [&str; 4] = ["key", "k", "name", "id"];
-/// Commands for a write.
-const SETS: [&str; 7] = ["SET", "PUT", "WRITE", "STORE", "ADD", "INSERT", "SAVE"];
-/// Commands for a read.
-const GETS: [&str; 5] = ["GET", "READ", "FETCH", "LOAD", "SELECT"];
-/// Paths for commands in JSON.
-const COMMAND_PATHS: [&str; 6] = ["/", "/rpc", "/jsonrpc", "/api", "/command", "/execute"];
 
 /// The built-in protocol that the store supports, if any.
 fn built_in(workload: &Workload, system: &Running) -> Option<SupportedProtocol> {

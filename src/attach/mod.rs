@@ -21,6 +21,7 @@ mod place;
 mod search;
 mod start;
 mod usage;
+mod usual;
 mod version;
 mod writers;
 

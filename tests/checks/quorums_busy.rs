@@ -19,18 +19,20 @@ fn kill_followers(build: Build, at: u64, waited_ms: u64) -> Build {
 
 #[test]
 fn acknowledgements_after_a_kill_that_was_seen_late_are_not_valid() {
-    let judged = |kills: &[u64], waited_ms, written: u64| {
+    let judged = |waits_ms: &[u64], written: u64| {
         let said = Said::write("k", 1, "1", r#""achieved":true,"acks":2"#);
         let build = quorum("disk", 2, 2).does(1, "A", said, [written, written + 10]);
-        let build = kills.iter().fold(build, |build, at| kill_followers(build, *at, waited_ms));
+        let kills = [1000, 4000].into_iter().zip(waits_ms);
+        let build = kills.fold(build, |build, (at, waited_ms)| kill_followers(build, at, *waited_ms));
         let held: &[_] = &[("k", 1, "1")];
         build.settles(held, held, held).judge("quorum")
     };
-    let unseen = judged(&[1000], 500, 1300);
+    let unseen = judged(&[500], 1300);
     assert_eq!(unseen.verdict, Verdict::Unknown);
     assert!(unseen.reason.unwrap().contains("whether those nodes were still alive"));
-    assert_eq!(judged(&[1000], 500, 1700).verdict, Verdict::Invalid, "they were known to be dead");
-    assert_eq!(judged(&[1000], 500, 1010).verdict, Verdict::Valid, "it crossed the signal");
-    assert_eq!(judged(&[1000], 0, 1300).verdict, Verdict::Valid, "they ignored SIGTERM");
-    assert_eq!(judged(&[1000, 4000], 500, 1300).verdict, Verdict::Valid, "the second kill shows it");
+    assert_eq!(judged(&[500], 1700).verdict, Verdict::Invalid, "they were known to be dead");
+    assert_eq!(judged(&[500], 1010).verdict, Verdict::Valid, "it crossed the signal");
+    assert_eq!(judged(&[0], 1300).verdict, Verdict::Valid, "they ignored SIGTERM");
+    assert_eq!(judged(&[500, 500], 1300).verdict, Verdict::Unknown, "the second kill shows no more");
+    assert_eq!(judged(&[500, 0], 1300).verdict, Verdict::Valid, "the second kill shows it");
 }

@@ -13,8 +13,8 @@ use histories::history::{Fault, History, Impact};
 const FOUND_WITHIN_NS: u64 = 50_000_000;
 const SIGKILL: i32 = 9;
 
-/// Why nothing can be said: every kill that left fewer than W nodes was followed by acknowledgements that cannot be
-/// judged. `None`: there was no such kill, or one whose time is known.
+/// Why nothing can be said: every kill that left fewer than W nodes was seen late, and writes were acknowledged
+/// meanwhile.
 pub fn reason(history: &History, facts: &Facts, declared: DeclaredQuorums) -> Option<String> {
     let quorum = declared.write?;
     let leaves_too_few = |fault: &&Fault| {
@@ -22,15 +22,16 @@ pub fn reason(history: &History, facts: &Facts, declared: DeclaredQuorums) -> Op
         fault.took_effect && fault.does(&[Impact::EndsProcess]) && (1..quorum).contains(&left)
     };
     let kills = history.faults.iter().filter(leaves_too_few);
-    let unjudged: Option<Vec<usize>> = kills.map(|kill| unjudged_after(history, facts, kill)).collect();
-    let writes = unjudged.filter(|kills| !kills.is_empty())?.iter().sum::<usize>();
+    let unjudged: Option<usize> = kills.map(|kill| unjudged_after(history, facts, kill)).sum();
+    let writes = unjudged.filter(|writes| *writes > 0)?;
     Some(format!(
         "{writes} writes were acknowledged after so many nodes were to be killed that fewer than W are left. But the harness \
          waited for a CPU: whether those nodes were still alive shows on a machine that is less busy"
     ))
 }
 
-/// The number of writes that were acknowledged while the targets of `kill` may have been dead or alive; `None` for 0.
+/// The number of writes that were acknowledged while the targets of `kill` may have been dead or alive. `None`: their end was
+/// seen in time.
 fn unjudged_after(history: &History, facts: &Facts, kill: &Fault) -> Option<usize> {
     let lives = kill.target.iter().filter_map(|node| history.lives.get(&**node));
     let ended = lives.filter_map(|lives| lives.iter().find(|life| life.ended_ns >= Some(kill.began_ns)));
@@ -41,5 +42,5 @@ fn unjudged_after(history: &History, facts: &Facts, kill: &Fault) -> Option<usiz
     }
     let acknowledged = facts.writes.iter().filter(|write| acked(write)).map(|write| write.op);
     let later = acknowledged.filter(|op| op.invoked_ns > kill.began_ns + FOUND_WITHIN_NS);
-    Some(later.filter(|op| op.returned_ns < Some(found_ns)).count()).filter(|writes| *writes > 0)
+    Some(later.filter(|op| op.returned_ns < Some(found_ns)).count())
 }

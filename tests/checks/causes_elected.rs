@@ -31,6 +31,16 @@ fn a_leader_that_was_never_sent_the_message() {
     assert_eq!(told(1, None, None), never, "it may have led before");
 }
 
+/// B goes on showing b after C was elected without it, until it is restarted.
+#[test]
+fn a_restart_that_only_shows_the_loss_is_no_cause() {
+    let log = leads(topic(), 5, "A", 1).publish([10, 20], "A", "a").publish([30, 40], "A", "b");
+    let log = leads(log, 500, "C", 2).shows([600, 610], "B", &["a", "b"]).killed("B", 700, 800);
+    let messages = [vec![sent("A", "B", "b", 31)], others("A", "C", 9)].concat();
+    let told = cause(log.agree(&["a"]).history(), messages, ("log", "vanished"));
+    assert_eq!(told, "The next leader, C (term 2), had never been sent it, though B had.");
+}
+
 /// C passes b on to A, which replicates it to B, names it in its answer to C, and is killed. C leads next.
 #[test]
 fn a_leader_that_had_only_passed_the_message_on() {

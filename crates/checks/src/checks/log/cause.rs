@@ -91,7 +91,12 @@ impl LogViolation {
                 let op = facts.history.op(*op);
                 op.map_or_else(Cause::none, |op| self.why_lost(facts, op))
             }
-            LogAnomaly::Vanished { value, .. } => self.why_gone(facts, value),
+            LogAnomaly::Vanished { value, .. } => {
+                // A node may go on showing what a new leader has replaced, until it is restarted.
+                let acked = self.topic(facts).messages.get(value).and_then(Message::acked);
+                let elected = acked.map_or_else(Cause::none, |acked| lacked_it(facts.history, acked, "it"));
+                elected.or(|| self.why_gone(facts, value))
+            }
             LogAnomaly::Duplicated { value, op } => {
                 let shown_ns = facts.history.op(*op).map_or(u64::MAX, Op::end_ns);
                 self.why_twice(facts, value, shown_ns)

@@ -249,6 +249,11 @@ fn a_peer_that_accepts_and_never_answers_holds_up_nobody_and_is_told_when_it_is_
         held.push(silent.accept().unwrap());
     }
     drop((silent, held));
+    // A process that another test is starting holds the listener until its exec, which `start` would take for the node.
+    eventually("the port is closed", || match std::net::TcpStream::connect(("127.0.0.1", nodes[2].port)) {
+        Ok(_) => Err("it still accepts".to_owned()),
+        Err(_) => Ok(()),
+    });
     nodes[2].start();
     let healed = Instant::now();
     assert_eq!(agreed(&nodes).as_object().unwrap().len(), 20);

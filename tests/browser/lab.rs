@@ -463,6 +463,8 @@ fn use_the_load(browser: &mut Browser) {
     browser.eval("$('load-toggle').click()");
     // Where peers were restarted, a broadcast may reach nobody any more.
     until(browser, "figures.some((sample) => sample.slice(1, 4).some((count) => count > 0))");
+    browser.eval("$('rate').value = 10; $('rate').dispatchEvent(new Event('change'))");
+    until(browser, "state.load.rate === 2 && state.load.running");
     browser.eval("$('load-toggle').click()");
     until(browser, "!state.load.running");
 }

@@ -13,8 +13,7 @@ use super::fault::{self, ManualFault};
 use super::request::ManualRequest;
 use super::{Refusal, lock};
 use crate::fault::world::Message;
-use crate::history::Impact;
-use crate::history::LoadKind;
+use crate::history::{Impact, LoadKind};
 use crate::load::{LoadSpeed, ManualClient, Plan};
 use crate::network::LinkPolicy;
 use crate::report::progress::RunEvent;
@@ -30,6 +29,12 @@ const MAX_REQUESTS: usize = 10_000;
 const PAST_FAULTS: usize = 50;
 /// The highest rate that can be asked for, operations per second.
 const MAX_RATE: f64 = 100_000.0;
+
+/// Whether `fault` has one of `impacts` on `node`.
+fn affects(fault: &ManualFault, impacts: &[Impact], node: &str) -> bool {
+    Impact::of(fault.f).is_some_and(|impact| impacts.contains(&impact))
+        && fault.target.iter().any(|target| target == node)
+}
 
 /// The running system. Does not keep it alive: the run ends whether or not somebody still looks at it.
 pub(super) struct Session {
@@ -166,12 +171,7 @@ impl Session {
 
     /// Ends all faults, or those with one of `impacts` on `node`. Returns their numbers.
     pub fn lift_all(&self, of: Option<(&[Impact], &str)>) -> Vec<u64> {
-        let meant = |fault: &ManualFault| {
-            of.is_none_or(|(impacts, node)| {
-                Impact::of(fault.f).is_some_and(|impact| impacts.contains(&impact))
-                    && fault.target.iter().any(|target| target == node)
-            })
-        };
+        let meant = |fault: &ManualFault| of.is_none_or(|(impacts, node)| affects(fault, impacts, node));
         let ids: Vec<u64> =
             self.in_force().iter().filter(|fault| meant(fault)).map(|fault| fault.id).collect();
         ids.iter().for_each(|id| self.tell(Message::End(*id)));
@@ -308,11 +308,7 @@ impl Session {
 
     /// `up`, `starting`, `paused`, `slow` or `down`.
     pub fn state(&self, shared: &RunContext, node: &str) -> &'static str {
-        let under = |impact: Impact| {
-            self.in_force().iter().any(|fault| {
-                Impact::of(fault.f) == Some(impact) && fault.target.iter().any(|target| target == node)
-            })
-        };
+        let under = |impact: Impact| self.in_force().iter().any(|fault| affects(fault, &[impact], node));
         if !shared.cluster.is_started(node) {
             "down"
         } else if under(Impact::PausesProcess) {

@@ -1,8 +1,6 @@
 //! Causes told from who led after a message was acknowledged.
 
-use harness::history::sent::{SentAnswer, SentWrite};
-
-use crate::causes_sent::{cause, others, sent};
+use crate::causes_sent::{answered, cause, others, sent};
 use crate::topics::{Topic, topic};
 
 pub fn leads(topic: Topic, ms: u64, node: &str, term: u64) -> Topic {
@@ -48,8 +46,7 @@ fn a_leader_that_had_only_passed_the_message_on() {
         let log = leads(topic(), 5, "A", 1).publish([10, 20], "A", "a").publish([30, 40], "C", "b");
         let log = leads(log.killed("A", 50, 900), 500, "C", 2);
         let back = sent("A", "C", "b", 36);
-        let answer = Some(SentAnswer { time: back.time, text: "OK b".to_owned() });
-        let passed_on = SentWrite { answer, ..sent("C", "A", "b", 31) };
+        let passed_on = answered(sent("C", "A", "b", 31), 36, "OK b");
         let mut messages = [vec![passed_on, sent("A", "B", "b", 32), back], others("A", "C", 9)].concat();
         messages.extend(to_c.map(|ms| sent("A", "C", "b", ms)));
         cause(log.agree(&["a"]).history(), messages, ("log", "lost-acknowledged"))

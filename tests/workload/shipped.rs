@@ -1,6 +1,6 @@
 //! The workloads that are shipped.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use clap::Parser as _;
@@ -336,6 +336,14 @@ fn who_promises_a_new_leader_takes_the_old_one_away_for_longer_than_an_election(
     assert!(checked >= 9, "only {checked}");
 }
 
+/// The documentation and the README.
+fn pages() -> impl Iterator<Item = PathBuf> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let docs = std::fs::read_dir(folder.join("docs")).unwrap().map(|entry| entry.unwrap().path());
+    let pages = docs.filter(|path| path.extension().is_some_and(|kind| kind == "md"));
+    pages.chain([folder.join("README.md")])
+}
+
 /// The commands with a shipped workload that a page shows, as `sh` has them, without the name of the program.
 fn documented_commands(page: &str) -> Vec<String> {
     let text = page.replace("\\\n", " ").replace('`', "\n");
@@ -350,10 +358,8 @@ fn documented_commands(page: &str) -> Vec<String> {
 #[test]
 fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let docs = std::fs::read_dir(folder.join("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let pages = docs.filter(|path| path.extension().is_some_and(|kind| kind == "md"));
     let mut checked = 0;
-    for page in pages.chain([folder.join("README.md")]) {
+    for page in pages() {
         for command in documented_commands(&std::fs::read_to_string(&page).unwrap()) {
             // Flags of `run` and `try` that change no workload, and the reader's own protocol files.
             let flags =
@@ -380,11 +386,8 @@ fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
 
 #[test]
 fn the_commands_in_the_documentation_have_flags_that_exist() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let docs = std::fs::read_dir(folder.join("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let pages = docs.filter(|path| path.extension().is_some_and(|kind| kind == "md"));
     let mut checked = 0;
-    for page in pages.chain([folder.join("README.md")]) {
+    for page in pages() {
         let text = std::fs::read_to_string(&page).unwrap().replace("\\\n", " ");
         // Not a synopsis with `[--flag]`.
         for line in text.lines().filter(|line| !line.contains(" [--")) {

@@ -134,7 +134,7 @@ fn before_deliveries<'h>(
     // The node may have failed while it handled the missing message. Errors of other nodes at that time do not count.
     let brought = missing.zip(history.sent.as_ref()).map(|(op, all)| {
         let to_node = all.of(&op.value).iter().filter(|sent| is_at_fault(&sent.to));
-        to_node.map(|sent| all.arrival(sent).unwrap_or(sent.time)).collect::<Vec<u64>>()
+        to_node.map(|sent| all.earliest_arrival(sent)).collect::<Vec<u64>>()
     });
     let brought = brought.filter(|brought| !brought.is_empty());
     let has_come = brought.is_some();

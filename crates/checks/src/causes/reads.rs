@@ -12,7 +12,7 @@ pub fn did_not_wait(facts: &Facts, id: WriteId, read: &Observation) -> Cause {
     let all = history.all_sent().filter(|_| write.node != read.node);
     let first = all.and_then(|all| {
         let sent = all.of(&write.op.value).iter().filter(|sent| &*sent.to == name && !sent.lost);
-        sent.map(|sent| (all.arrival(sent).unwrap_or(sent.time), sent.asked.is_some())).min()
+        sent.map(|sent| (all.earliest_arrival(sent), sent.asked.is_some())).min()
     });
     // What it is told when it asks, it should return.
     let is_late = |(came_ns, is_answer): &(u64, bool)| {

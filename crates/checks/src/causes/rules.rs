@@ -325,13 +325,13 @@ fn taken_over_links(
         };
         for sent in came() {
             if let Some(until_ns) = read_ns(sent) {
-                add(false, all.arrival(sent).unwrap_or(sent.time), until_ns);
+                add(false, all.earliest_arrival(sent), until_ns);
             }
         }
         // It may have been read at any time since, or not at all, and later ones are not recorded.
         let unclear = came().find(|sent| read_ns(sent).is_none()).or(came().nth(MAX_REPEATS - 1));
         if let Some(sent) = unclear {
-            add(false, all.arrival(sent).unwrap_or(sent.time), u64::MAX);
+            add(false, all.earliest_arrival(sent), u64::MAX);
         }
     }
     taken

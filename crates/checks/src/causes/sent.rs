@@ -432,7 +432,7 @@ pub fn never_came_between(
         return false;
     };
     let came = |sent: &SentWrite| {
-        let came_ns = all.arrival(sent).unwrap_or(sent.time);
+        let came_ns = all.earliest_arrival(sent);
         &*sent.to == node && !sent.lost && (from_ns..=to_ns).contains(&came_ns)
     };
     to_ns <= recorded_until(all, value, node) && !all.of(value).iter().any(came)
@@ -465,7 +465,7 @@ pub fn brought_by<'h>(
     let to_ns = all.passed_on(value, node, from_ns).map_or(to_ns, |sent| sent.time.min(to_ns));
     // During a partition it may arrive long after it was sent.
     let arrives = |sent: &&SentWrite| {
-        let arrived_ns = all.arrival(sent).unwrap_or(sent.time);
+        let arrived_ns = all.earliest_arrival(sent);
         !sent.lost && !sent.is_refused() && (from_ns..=to_ns).contains(&arrived_ns)
     };
     let mut came = all.brought(value, node).into_iter().filter(arrives);

@@ -14,6 +14,11 @@ pub fn reported(history: &History) -> impl DoubleEndedIterator<Item = (&Op, &str
     told.filter_map(|op| Some((op, op.node.as_deref()?, op.claim.as_ref()?.term?)))
 }
 
+/// Whether the answering node called itself a follower.
+fn follows(op: &Op) -> bool {
+    op.claim.as_ref().is_some_and(|claim| claim.role.as_deref() == Some("follower"))
+}
+
 /// If a node confirmed `write` to the leader that acknowledged it, although it had been in a later term before.
 pub fn confirmed_in_later_term(history: &History, write: &Op) -> Cause {
     let find = || {
@@ -43,14 +48,12 @@ pub fn confirmed_in_later_term(history: &History, write: &Op) -> Cause {
 /// If a node had been in `term`, and was restarted without it before `until_ns`: it then reported an earlier term, or led in
 /// the one in which it had been a follower.
 pub fn forgot_term(history: &History, term: u64, until_ns: u64) -> Cause {
-    let role =
-        |op: &Op, role: &str| op.claim.as_ref().is_some_and(|claim| claim.role.as_deref() == Some(role));
     let find = |node: &String| {
         let own = || reported(history).filter(|(op, other, _)| other == node && op.end_ns() <= until_ns);
         let (before, ..) = own().find(|(.., told)| *told == term)?;
         let mut since = own().filter(|(op, ..)| op.invoked_ns > before.end_ns());
         let (after, _, told) = since.find(|(op, _, told)| {
-            (*told < term || *told == term && role(before, "follower") && leads(op))
+            (*told < term || *told == term && follows(before) && leads(op))
                 && history.restarted_between(node, before.end_ns(), op.invoked_ns)
         })?;
         let [had, has] = [before, after].map(|op| at(op.end_ns()));
@@ -73,7 +76,6 @@ pub fn nobody_stood(history: &History, group: &[&str], (from_ns, to_ns): (u64, u
         let within = reported(history).filter(|(op, ..)| from_ns <= op.invoked_ns && op.end_ns() <= to_ns);
         within.filter(|(_, node, _)| group.contains(node))
     };
-    let follows = |op: &Op| op.claim.as_ref().is_some_and(|claim| claim.role.as_deref() == Some("follower"));
     let term = told().next().map(|(.., term)| term).filter(|term| {
         told().all(|(op, _, told)| told == *term && follows(op))
             && group.iter().all(|node| told().filter(|(_, other, _)| other == node).count() > 1)

@@ -211,19 +211,21 @@ impl Phantom {
             Phantom::OtherKey(write) => {
                 let other = facts.write(write).key;
                 let misplaced_values = misplaced_values(facts, observation.key, other);
-                let pairs = equal_pairs(facts, [observation.key, other]);
+                let keys = [observation.key, other];
                 let other = facts.key_name(other);
                 Cause::when(misplaced_values >= MIN_MISPLACED, || {
                     format!(
                         "{key} and {other} share one place in the store: {key} showed {misplaced_values} values written to {other}."
                     )
                 })
-                .or_when(pairs >= MIN_MISPLACED, || {
+                .or(|| {
+                    let pairs = equal_pairs(facts, keys);
+                    Cause::when(pairs >= MIN_MISPLACED, || {
                     format!(
                         "{key} and {other} share one place in the store: in the end every node holds the same value under both, as \
-                         under {} other pairs of keys.",
+                             under {} other pairs of keys.",
                         pairs - 1
-                    )
+                    )})
                 })
             }
             Phantom::Failed(write) => Cause::when(facts.write(write).op.outcome == Outcome::Fail, || {

@@ -186,6 +186,11 @@ impl SentWrites {
         passed_ns.filter(|_| sent_ns.abs_diff(sent.time) < APART_NS)
     }
 
+    /// [`Self::arrival`], or when it was sent if that is not known: it cannot have come before this time, ns.
+    pub fn earliest_arrival(&self, sent: &SentWrite) -> u64 {
+        self.arrival(sent).unwrap_or(sent.time)
+    }
+
     /// Whether `node` sent no other node anything in an interval, ns, though it does at other times.
     pub fn was_silent(&self, node: &str, from_ns: u64, to_ns: u64) -> bool {
         let links = || self.pieces.iter().filter(|((from, _), _)| from == node).map(|(_, pieces)| pieces);

@@ -42,13 +42,16 @@ impl Starved {
 impl History {
     /// How long `node` may have waited for a CPU between two times, in ns.
     pub fn waited_ns(&self, node: &str, from_ns: u64, to_ns: u64) -> u64 {
-        let here = self.starved.iter().filter(|starved| starved.node.as_deref() == Some(node));
-        here.map(|starved| starved.within(from_ns, to_ns)).sum()
+        self.waits_ns(Some(node), from_ns, to_ns)
     }
 
     /// The same for the harness.
     pub fn harness_waited_ns(&self, from_ns: u64, to_ns: u64) -> u64 {
-        let own = self.starved.iter().filter(|starved| starved.node.is_none());
+        self.waits_ns(None, from_ns, to_ns)
+    }
+
+    fn waits_ns(&self, node: Option<&str>, from_ns: u64, to_ns: u64) -> u64 {
+        let own = self.starved.iter().filter(|starved| starved.node.as_deref() == node);
         own.map(|starved| starved.within(from_ns, to_ns)).sum()
     }
 

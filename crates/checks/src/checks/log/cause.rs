@@ -93,9 +93,7 @@ impl LogViolation {
             }
             LogAnomaly::Vanished { value, .. } => {
                 // A node may go on showing what a new leader has replaced, until it is restarted.
-                let acked = self.topic(facts).messages.get(value).and_then(Message::acked);
-                let elected = acked.map_or_else(Cause::none, |acked| lacked_it(facts.history, acked, "it"));
-                elected.or(|| self.why_gone(facts, value))
+                next_leader_lacked(facts, self.topic(facts), value, "it").or(|| self.why_gone(facts, value))
             }
             LogAnomaly::Duplicated { value, op } => {
                 let shown_ns = facts.history.op(*op).map_or(u64::MAX, Op::end_ns);
@@ -325,14 +323,22 @@ fn lost_later(facts: &Logs, topic: &Topic, node: &str, shown_ns: u64, name: &str
     })
 }
 
+/// [`lacked_it`], for the first acknowledgement of `value`.
+fn next_leader_lacked(facts: &Logs, topic: &Topic, value: &Value, name: &str) -> Cause {
+    let acked = topic.messages.get(value).and_then(Message::acked);
+    acked.map_or_else(Cause::none, |acked| lacked_it(facts.history, acked, name))
+}
+
 /// Why the final log of `node` lacks a message that another node has.
 fn why_lacking(facts: &Logs, topic: &Topic, value: &Value, node: &str) -> Cause {
     let name = value.plain();
-    let acked = topic.messages.get(value).and_then(Message::acked);
-    let elected = acked.map_or_else(Cause::none, |acked| lacked_it(facts.history, acked, &name));
-    elected.or(|| match last_shown(topic, value, |other| other == node) {
-        Some((_, shown_ns)) => lost_later(facts, topic, node, shown_ns, &name),
-        None => emptied_since(facts, topic, value, node).or(|| sent_to(facts.history, value, node, &name)),
+    next_leader_lacked(facts, topic, value, &name).or(|| {
+        match last_shown(topic, value, |other| other == node) {
+            Some((_, shown_ns)) => lost_later(facts, topic, node, shown_ns, &name),
+            None => {
+                emptied_since(facts, topic, value, node).or(|| sent_to(facts.history, value, node, &name))
+            }
+        }
     })
 }
 

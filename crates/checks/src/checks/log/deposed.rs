@@ -32,7 +32,7 @@ impl Uncommitted {
             }
         };
         let sent = all.of(value).iter().filter(|sent| &*sent.to != node && !sent.lost);
-        let came = sent.map(|sent| all.arrival(sent).unwrap_or(sent.time));
+        let came = sent.map(|sent| all.earliest_arrival(sent));
         let again = requests.filter(|op| !is_here(op)).map(|op| op.invoked_ns);
         let spread_ns = came.chain(again).min().unwrap_or(u64::MAX);
         // A node that has stepped down may not have put it in its log.

@@ -5,7 +5,7 @@ use crate::causes::sent::{came_ns, never_came_between};
 use crate::causes::terms::reported;
 use crate::facts::reach::answers::leads;
 use histories::history::sent::MIN_RECOGNISED;
-use histories::history::{History, Op};
+use histories::history::{History, Op, Value};
 
 /// If the node that led next after a message was acknowledged had never been sent it, while another one had, and kept
 /// running: it should not have voted for a log that lacks the message. `name`: the word for it in the text.
@@ -27,23 +27,13 @@ fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str
     let before = led().filter(|(op, ..)| op.invoked_ns <= acked.end_ns()).map(|(.., term)| term).max()?;
     let next = led().filter(|(.., term)| *term > before).min_by_key(|(op, _, term)| (*term, op.end_ns()));
     let (op, node, term) = next?;
-    let never_came = |span| never_came_between(history, &acked.value, node, span);
-    // A follower that passes a client's message on to the leader may read it again in the answer, which is no replication.
     let leader = led().find(|(.., term)| *term == before).map(|(_, leader, _)| leader)?;
-    let between = |from: &str, to: &str| {
-        all.of(&acked.value).iter().find(|sent| &*sent.from == from && &*sent.to == to)
-    };
-    let only_passed_on = || {
-        let answered_ns = between(node, leader)?.answer.as_ref()?.time;
-        let Some(answer) = between(leader, node).filter(|answer| answer.time == answered_ns) else {
-            return Some(never_came((0, op.end_ns())));
-        };
-        let came_ns = all.arrival(answer).unwrap_or(answer.time);
-        Some(never_came((0, came_ns.saturating_sub(1))) && never_came((came_ns + 1, op.end_ns())))
-    };
     let is_passed_on = acked.node.as_deref() == Some(node);
     let lacks_it = all.count(|sent| &*sent.to == node) >= MIN_RECOGNISED
-        && if is_passed_on { only_passed_on()? } else { never_came((0, op.end_ns())) };
+        && match is_passed_on {
+            true => only_passed_on(history, &acked.value, [node, leader], op.end_ns())?,
+            false => never_came_between(history, &acked.value, node, (0, op.end_ns())),
+        };
     let has_it = |other: &&String| {
         let mut sent = all.of(&acked.value).iter().filter(|sent| *sent.to == ***other);
         sent.any(|sent| {
@@ -62,4 +52,24 @@ fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str
         .filter(|_| lacks_it)?;
     // Each term has one leader, but not every leader is seen.
     Some((if term == before + 1 { "next" } else { "next known" }, node, term, holder))
+}
+
+/// Whether `value` came to `node` until `until_ns` at most in the answer to the request that passed it on to `leader`, which is
+/// no replication. `None`: there was no such answer.
+fn only_passed_on(
+    history: &History,
+    value: &Value,
+    [node, leader]: [&str; 2],
+    until_ns: u64,
+) -> Option<bool> {
+    let all = history.all_sent()?;
+    let between =
+        |from: &str, to: &str| all.of(value).iter().find(|sent| &*sent.from == from && &*sent.to == to);
+    let never_came = |span| never_came_between(history, value, node, span);
+    let answered_ns = between(node, leader)?.answer.as_ref()?.time;
+    let Some(answer) = between(leader, node).filter(|answer| answer.time == answered_ns) else {
+        return Some(never_came((0, until_ns)));
+    };
+    let came_ns = all.earliest_arrival(answer);
+    Some(never_came((0, came_ns.saturating_sub(1))) && never_came((came_ns + 1, until_ns)))
 }

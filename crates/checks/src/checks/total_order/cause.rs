@@ -112,7 +112,7 @@ fn brought<'h>(facts: &Broadcasts<'h>, message: MessageId, process: ProcessId) -
     let started_ns =
         facts.history.lives.get(node).and_then(|lives| lives.get(life)).map(|life| life.started_ns);
     let mut sent = all.brought(&facts.messages[message].ops[0].value, node);
-    sent.retain(|sent| life == 0 || all.arrival(sent).unwrap_or(sent.time) >= started_ns.unwrap_or_default());
+    sent.retain(|sent| life == 0 || all.earliest_arrival(sent) >= started_ns.unwrap_or_default());
     sent
 }
 
@@ -272,7 +272,7 @@ fn swapped_before(facts: &Broadcasts, late: MessageId, then: MessageId, node: &s
     let Some(all) = &facts.history.sent else { return String::new() };
     let came = |message: MessageId, to: &str| {
         let sent = all.brought(&facts.messages[message].ops[0].value, to).into_iter().find(|sent| !sent.lost);
-        sent.map(|sent| all.arrival(sent).unwrap_or(sent.time))
+        sent.map(|sent| all.earliest_arrival(sent))
     };
     let here = came(late, node).zip(came(then, node)).filter(|(late_ns, then_ns)| then_ns < late_ns);
     if let Some((late_ns, then_ns)) = here {

@@ -8,8 +8,7 @@ use super::judge;
 use super::violation::OrderViolation;
 use crate::causes::Cause;
 use crate::findings::text::{duration, times};
-use histories::history::Fault;
-use histories::history::Impact;
+use histories::history::{Fault, Impact};
 
 /// Minimum number of pairs of messages that show a pattern.
 const SYSTEMATIC: usize = 5;

@@ -10,8 +10,7 @@ use crate::page::RunFiles;
 use crate::results::{ProofRow, ViolationRow};
 use crate::violations::value;
 use checks::{DiagramEvent, space_time};
-use histories::history::History;
-use histories::history::Impact;
+use histories::history::{History, Impact};
 
 /// Maximum width in characters; more does not fit into the tables of a terminal with 80 columns.
 const WIDTH: usize = 68;

@@ -104,5 +104,7 @@ mod spelling;
 mod topics;
 #[path = "checks/trace.rs"]
 mod trace;
+#[path = "checks/unreplicated.rs"]
+mod unreplicated;
 #[path = "checks/versions_shown.rs"]
 mod versions_shown;

@@ -72,3 +72,18 @@ fn a_leader_that_was_never_sent_a_message_that_its_log_lacks() {
     assert!(told(None).ends_with("The next leader, C (term 2), had never been sent b, though B had."));
     assert!(!told(Some(35)).contains("leader"));
 }
+
+/// B passes b on to A, gets it back and keeps it. A is killed, and follows C, which leads next.
+#[test]
+fn a_follower_that_alone_keeps_what_the_next_leader_lacked() {
+    let told = |to_c: Option<u64>| {
+        let log = leads(topic(), 5, "A", 1).publish([10, 20], "A", "a").publish([30, 40], "B", "b");
+        let log = leads(log.killed("A", 50, 300), 500, "C", 2).publish([600, 610], "C", "c");
+        let mut messages =
+            [vec![sent("B", "A", "b", 31), sent("A", "B", "b", 32)], others("A", "C", 9)].concat();
+        messages.extend(to_c.map(|ms| sent("A", "C", "b", ms)));
+        cause(log.ends(&["a", "c"], &["a", "b"], &["a", "c"]).history(), messages, ("log", "diverged"))
+    };
+    assert!(told(None).ends_with("The next leader, C (term 2), had never been sent b, though B had."));
+    assert!(!told(Some(35)).contains("leader"));
+}

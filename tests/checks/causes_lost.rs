@@ -206,3 +206,66 @@ fn the_replica_on_which_an_acknowledgement_rests() {
     let told = cause(build.parse(), vec![sent("A", 250), sent("B", 203)], ("quorum", "lost-acknowledged"));
     assert_eq!(told, "C sent it to B at 0.203 s, and B answered `200 {}`.");
 }
+
+/// B is restarted twice. Its final log has everything twice.
+#[test]
+fn only_a_restart_that_is_known_to_have_repeated_the_log_is_named() {
+    let once = ["a", "b", "c", "d", "e", "f"];
+    let twice = [once, once].concat();
+    let told = |between: &[&str]| {
+        let publish = |topic: Topic, (ms, value): (u64, &str)| topic.publish([ms, ms + 5], "A", value);
+        let topic = (10..).step_by(10).zip(once).fold(topic(), publish).shows([300, 301], "B", &once[..5]);
+        let topic = topic.killed("B", 400, 500).shows([600, 601], "B", between).killed("B", 700, 800);
+        let found = topic.ends(&once, &twice, &once).judge().violations;
+        found.iter().find(|violation| violation.kind == "duplicated").unwrap().cause.to_string()
+    };
+    let begins = |between: &[&str], text: &str| assert!(told(between).starts_with(text), "{}", told(between));
+    begins(&twice[..7], "After B was restarted at 0.500 s its log");
+    begins(&once[..5], "After B was restarted at 0.800 s its log");
+    for unclear in [&once[..], &[]] {
+        begins(unclear, "After one of B's restarts from 0.500 s to 0.800 s its log");
+    }
+}
+
+#[test]
+fn a_copy_that_most_nodes_lack_is_not_put_down_to_the_second_request() {
+    let told = |others: &[&str]| {
+        let topic = topic().publish_as("info", [10, 20], "B", "a").publish([30, 40], "A", "a");
+        let found = topic.ends(others, &["a", "a"], others).judge().violations;
+        found.iter().find(|violation| violation.kind == "duplicated").unwrap().cause.to_string()
+    };
+    assert!(told(&["a", "a"]).contains("as the same message each time"));
+    assert!(told(&["a"]).ends_with("has it once: the other copy is not in the common log."));
+}
+
+/// C lacks b, which it had passed on to A.
+#[test]
+fn a_follower_that_passed_a_message_on_and_refused_it_later() {
+    let told = |first_attempt: bool| {
+        let mut log = topic().publish([10, 20], "A", "a").publish([130, 140], "C", "b");
+        let mut messages = vec![answered(sent("C", "A", "b", 131), 135, "ok b"), sent("A", "C", "b", 135)];
+        messages.push(answered(sent("A", "C", "b", 136), 137, r#"{"success":false}"#));
+        if first_attempt {
+            log = log.publish_as("info", [30, 120], "B", "b");
+            messages.push(answered(sent("B", "C", "b", 31), 32, "timeout"));
+        }
+        cause(log.ends(&["a", "b"], &["a", "b"], &["a"]).history(), messages, ("log", "diverged"))
+    };
+    for told in [false, true].map(told) {
+        assert!(
+            told.ends_with(r#"A sent b to C at 0.136 s, which refused it: `{"success":false}`."#),
+            "{told}"
+        );
+    }
+}
+
+#[test]
+fn a_follower_that_passed_a_message_on_and_never_got_it_back() {
+    let told = |replicator: &str| {
+        let log = topic().publish([10, 20], "A", "a").publish([30, 40], "C", "b");
+        let messages = vec![answered(sent("C", "A", "b", 31), 35, "ok"), sent(replicator, "B", "b", 32)];
+        cause(log.ends(&["a", "b"], &["a", "b"], &["a"]).history(), messages, ("log", "diverged"))
+    };
+    assert!(told("A").ends_with("C had only passed b on to A, and acknowledged it at 0.040 s."));
+    assert!(told("C").ends_with("C had acknowledged b itself at 0.040 s."), "C led");
+}

@@ -57,7 +57,7 @@ fn an_entry_that_was_published_again() {
     let told = |first: &str, again_ms: u64| {
         let topic =
             topic().publish_as(first, [10, 20], "A", "a").publish([again_ms, again_ms + 10], "B", "a");
-        cause(&topic.shows([100, 101], "C", &["a", "a"]).agree(&["a"]).judge(), "duplicated")
+        cause(&topic.shows([100, 101], "C", &["a", "a"]).agree(&["a", "a"]).judge(), "duplicated")
     };
     assert_eq!(
         told("info", 30),
@@ -77,7 +77,7 @@ fn an_entry_that_was_published_again() {
     let often =
         (0..5).fold(topic(), |topic, place| topic.publish([10 + 10 * place, 15 + 10 * place], "B", "a"));
     assert_eq!(
-        cause(&often.shows([100, 101], "C", &["a", "a"]).agree(&["a"]).judge(), "duplicated"),
+        cause(&often.shows([100, 101], "C", &["a", "a"]).agree(&["a", "a"]).judge(), "duplicated"),
         "Clients published it 5 times, as the same message each time: first at B (0.010 s), last at B (0.050 s)."
     );
     // Three entries are more than the number of requests.

@@ -17,8 +17,6 @@
 //! p)^n`. If versions are not shown, a plain read counts if it returned its client's own write, and the write before that
 //! one is known to be older.
 
-use std::collections::{HashMap, HashSet};
-
 use crate::checks::total_order;
 use crate::facts::finals::Finals;
 use crate::facts::floor::{ProvenVersions, ReplayEvent, replay};
@@ -26,6 +24,7 @@ use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::{Check, DetectedMistake, Run, find};
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Level, Op, Phase, ReplicaState, Value};
 
 /// Share of affected operations for which reports state the probability.
@@ -80,7 +79,7 @@ pub fn detection_probability(operations: u64, share: f64) -> f64 {
 fn messages(history: &History) -> u64 {
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
     // The last log that each node showed of each topic.
-    let mut logs: HashMap<(&str, &str), &Op> = HashMap::new();
+    let mut logs: FastMap<(&str, &str), &Op> = FastMap::default();
     for op in history.ops.iter().filter(|op| op.entries.is_some() && op.invoked_ns >= settle_ns) {
         if let (Some(node), Some(key)) = (&op.node, &op.key) {
             logs.insert((node, key), op);
@@ -94,8 +93,8 @@ fn messages(history: &History) -> u64 {
     let delivered = delivered.map(|delivery| {
         (&*delivery.node, delivery.key.as_deref().unwrap_or_default(), &delivery.entry.value)
     });
-    let mut first: HashMap<(&str, &Value), &str> = HashMap::new();
-    let mut twice: HashSet<(&str, &Value)> = HashSet::new();
+    let mut first: FastMap<(&str, &Value), &str> = FastMap::default();
+    let mut twice: FastSet<(&str, &Value)> = FastSet::default();
     for (node, key, value) in held.chain(delivered) {
         if *first.entry((key, value)).or_insert(node) != node {
             twice.insert((key, value));
@@ -151,12 +150,12 @@ fn reads(facts: &Facts, judged: JudgedReads) -> u64 {
     let (mut known, mut of_client) = (ProvenVersions::new(), ProvenVersions::new());
     let shown = facts.shown();
     // For each key the last acknowledged write, and for each write the one that was the last when it was invoked.
-    let (mut last, mut before): (HashMap<KeyId, WriteId>, HashMap<WriteId, WriteId>) = Default::default();
+    let (mut last, mut before): (FastMap<KeyId, WriteId>, FastMap<WriteId, WriteId>) = Default::default();
     let mut count = 0;
     let expected = |id: ObservationId,
                     known: &ProvenVersions<(NodeId, KeyId)>,
                     of_client: &ProvenVersions<(u64, NodeId, KeyId)>,
-                    before: &HashMap<WriteId, WriteId>| {
+                    before: &FastMap<WriteId, WriteId>| {
         let observation = facts.observation(id);
         let acked = |writer: WriteId| facts.write(writer).acked_ns() < observation.asked_ns();
         let own = |writer: WriteId| acked(writer) && facts.write(writer).op.process == observation.op.process;

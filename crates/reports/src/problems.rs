@@ -6,11 +6,12 @@
 //! Only checks with the same mode are grouped.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use super::results::{CheckRow, ViolationRow};
 use super::style::one_line;
 use checks::{CheckMode, Verdict};
+use histories::history::hash::FastMap;
 
 /// Kinds of findings that say that a node lacks something in the end.
 const LACKING: [&str; 5] = ["diverged", "lost-update", "wrong-tie-winner", "lost-acknowledged", "forgotten"];
@@ -57,7 +58,7 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
         let mut found: Vec<Finding> = members.flat_map(|kind| kinds[kind].iter().copied()).collect();
         // A stable sort: first findings with a cause, then those from which others follow, then those whose cause explains the
         // most of them, which is one of the program and not of a single event. Otherwise in the order of the checks.
-        let mut explained: HashMap<String, usize> = HashMap::new();
+        let mut explained: FastMap<String, usize> = FastMap::default();
         found
             .iter()
             .for_each(|(_, violation)| *explained.entry(without_numbers(&violation.cause)).or_default() += 1);

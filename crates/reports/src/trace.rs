@@ -1,10 +1,11 @@
 //! The path of one written value through the cluster: who wrote it where, which messages carried it to which node and
 //! how they were answered, who read it, and which nodes hold it in the end.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::BTreeSet;
 
 use super::style::{Paint, Style};
 use checks::at;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::{SentWrite, word_of};
 use histories::history::{History, Level, Op, Outcome, Phase, Value};
 
@@ -85,7 +86,7 @@ fn of_value(history: &History, write: &Op, style: &Style) -> String {
     }
     let all = sent(history, value).count();
     // An answer that has the value is a message with it, too.
-    let answers: HashSet<(u64, &str)> =
+    let answers: FastSet<(u64, &str)> =
         sent(history, value).filter_map(|sent| Some((sent.answer.as_ref()?.time, &*sent.to))).collect();
     for sent in
         sent(history, value).take(MAX_MESSAGES).filter(|sent| !answers.contains(&(sent.time, &*sent.from)))
@@ -206,9 +207,9 @@ fn summary(history: &History, write: &Op, messages: usize) -> Vec<String> {
 }
 
 /// The nodes that hold each value under `key` at the end.
-fn holders<'h>(history: &'h History, key: &str) -> HashMap<&'h Value, BTreeSet<&'h str>> {
+fn holders<'h>(history: &'h History, key: &str) -> FastMap<&'h Value, BTreeSet<&'h str>> {
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
-    let mut holders: HashMap<&Value, BTreeSet<&str>> = HashMap::new();
+    let mut holders: FastMap<&Value, BTreeSet<&str>> = FastMap::default();
     for op in history.final_snapshots().into_values() {
         let held = op.snapshot.as_ref().and_then(|snapshot| snapshot.get(key));
         if let Some((held, node)) = held.zip(op.node.as_deref()) {

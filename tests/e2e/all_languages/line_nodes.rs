@@ -63,6 +63,11 @@ const CASES: &[Case] = &[
         kinds: &["duplicated", "diverged", "reordered", "two-offsets"],
         ..case("pubsub/replays_twice.py", "pubsub/leader-kill", &["load.duration=6s"])
     },
+    // No leader fails here, so nothing is lost.
+    Case {
+        kinds: &["unreplicated", "lost-acknowledged"],
+        ..case("pubsub/commits_on_any_reply.py", "pubsub/follower-pause", &["load.duration=6s"])
+    },
     Case {
         kinds: &["two-leaders-one-term"],
         also: &["log"],

@@ -1,12 +1,11 @@
 //! Finds causes in the timestamps that a node assigned.
 
-use std::collections::HashMap;
-
 use crate::causes::Cause;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, NodeId, Witness, Write, WriteId};
 use crate::findings::text::at;
 use histories::history::Number;
+use histories::history::hash::FastMap;
 
 /// Number of writes with equal timestamps that shows a clock that does not advance.
 const MIN_WRITES: usize = 3;
@@ -197,7 +196,7 @@ fn received_between<'h>(facts: &Facts<'h>, since_ns: u64, write: &Write) -> Opti
 
 /// Whether the clock of `write` gave the same timestamp to two writes that were not concurrent.
 fn repeats(facts: &Facts, write: &Write) -> bool {
-    let mut acked: HashMap<Number, u64> = HashMap::new();
+    let mut acked: FastMap<Number, u64> = FastMap::default();
     of_same_clock(facts, write).any(|(write, ts)| {
         let first_ns = acked.entry(ts).or_insert(u64::MAX);
         let apart = *first_ns < write.op.invoked_ns;

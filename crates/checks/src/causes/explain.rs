@@ -3,7 +3,7 @@
 //! Whether a write *arrived* at a node is not observable; what the node showed is. So each sentence states what was
 //! shown, when, and which fault was in force at that moment.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::causes::Cause;
@@ -20,6 +20,7 @@ use crate::causes::ties::ignores_origins;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::{at, duration};
+use histories::history::hash::FastMap;
 use histories::history::model::Held;
 use histories::history::sent::SentWrite;
 use histories::history::{Fault, Impact, Level, Outcome};
@@ -533,7 +534,7 @@ fn replicates_without_faults(facts: &Facts, from: NodeId, to: NodeId) -> bool {
 /// Whether a key deleted at `from` was ever seen to disappear from another node without a restart. A store that does
 /// not replicate deletes lacks them regardless of faults.
 fn replicates_deletes(facts: &Facts, from: NodeId) -> bool {
-    let mut deleted: HashMap<KeyId, Vec<&Write>> = HashMap::new();
+    let mut deleted: FastMap<KeyId, Vec<&Write>> = FastMap::default();
     for write in facts.writes.iter().filter(|write| write.node == from && write.deletes()) {
         deleted.entry(write.key).or_default().push(write);
     }
@@ -549,7 +550,7 @@ fn replicates_deletes(facts: &Facts, from: NodeId) -> bool {
         deleted[&observation.key].iter().any(between)
             && facts.same_life(observation.node, observation.asked_ns(), asked_ns)
     };
-    let mut held: HashMap<(NodeId, KeyId), &Observation> = HashMap::new();
+    let mut held: FastMap<(NodeId, KeyId), &Observation> = FastMap::default();
     let elsewhere = |observation: &&Observation| {
         observation.node != from && observation.is_local() && deleted.contains_key(&observation.key)
     };
@@ -573,7 +574,7 @@ fn keeps_deleted(facts: &Facts, from: NodeId, node: NodeId) -> Cause {
         return Cause::none();
     };
     let done = facts.writes.iter().filter(|write| write.op.outcome != Outcome::Fail);
-    let last: HashMap<KeyId, &Write> = done.map(|write| (write.key, write)).collect();
+    let last: FastMap<KeyId, &Write> = done.map(|write| (write.key, write)).collect();
     let deleted = last.values().filter(|write| write.node == from && write.deletes() && write.acked());
     let deleted: Vec<&str> = deleted.map(|write| facts.key_name(write.key)).collect();
     let kept = deleted.iter().filter(|key| held.get(**key).is_some_and(|held| !held.value.is_nil())).count();

@@ -5,6 +5,7 @@
 
 pub mod clock;
 pub mod explain;
+pub mod forwarded;
 pub mod logged;
 pub mod overtaken;
 pub mod reads;

@@ -1,8 +1,6 @@
 //! What a node made of several writes of a key that it received: older ones that came after newer ones, and concurrent
 //! ones.
 
-use std::collections::{HashMap, HashSet};
-
 use crate::causes::Cause;
 use crate::causes::replaced::never_taken;
 use crate::causes::sent::{SAME_MOMENT_NS, brought_by, came_ns, first_since, never_came_between};
@@ -10,6 +8,7 @@ use crate::causes::terms::in_a_later_term;
 use crate::causes::ties::got;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Write, WriteId};
 use crate::findings::text::{at, duration, list, times};
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::{SentWrite, words};
 use histories::history::{History, Level, Value};
 
@@ -134,7 +133,7 @@ pub fn kept_different(facts: &Facts, held: &[(ObservationId, &[NodeId])]) -> Cau
 /// Whether the nodes hold the same for most keys whose last two writes were concurrent. Without a common rule, each of two
 /// nodes keeps either with the same chance.
 fn mostly_agree(facts: &Facts, nodes: &[&str]) -> bool {
-    let mut last: HashMap<KeyId, [Option<&Write>; 2]> = HashMap::new();
+    let mut last: FastMap<KeyId, [Option<&Write>; 2]> = FastMap::default();
     for write in facts.writes.iter().filter(|write| write.acked()) {
         let last = last.entry(write.key).or_default();
         *last = [last[1], Some(write)];
@@ -148,7 +147,7 @@ fn mostly_agree(facts: &Facts, nodes: &[&str]) -> bool {
         let held = nodes
             .iter()
             .map(|node| Some(&finals.get(*node)?.snapshot.as_ref()?.get(facts.key_name(key))?.value));
-        held.collect::<HashSet<_>>().len()
+        held.collect::<FastSet<_>>().len()
     };
     let concurrent = last.iter().filter(|(_, last)| is_concurrent(last));
     let (same, different): (Vec<usize>, Vec<usize>) =
@@ -247,7 +246,7 @@ impl<'h> LateMessage<'h> {
 
 /// ` among other writes`, if the message has several: nodes may send each other all that they hold.
 pub fn beside_others(history: &History, sent: &SentWrite) -> &'static str {
-    let named: HashSet<&[u8]> = words(sent.message.as_bytes()).map(|(_, word)| word).collect();
+    let named: FastSet<&[u8]> = words(sent.message.as_bytes()).map(|(_, word)| word).collect();
     let is_beside = |other: &SentWrite| {
         (other.time, &other.from, &other.to) == (sent.time, &sent.from, &sent.to)
             && other.write != sent.write

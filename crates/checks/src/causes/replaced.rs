@@ -1,13 +1,12 @@
 //! What a node did with writes that it had acknowledged itself: it never took them, or let older ones replace them.
 
-use std::collections::HashMap;
-
 use crate::causes::Cause;
 use crate::causes::explain::ShownState;
 use crate::causes::rules::Rule;
 use crate::causes::sent::{brought_by, last_arrived, may_have_come};
 use crate::facts::{Facts, KeyId, NodeId, Observation, Witness, Write, WriteId};
 use crate::findings::text::{at, duration};
+use histories::history::hash::FastMap;
 use histories::history::model::Held;
 
 /// Minimum number of keys for the statement that a node does so: a single write can have been lost in another way.
@@ -23,7 +22,7 @@ pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
     let name = facts.node_name(node);
     let finals = facts.history.final_snapshots();
     let Some(held) = finals.get(name).and_then(|op| op.snapshot.as_deref()) else { return Cause::none() };
-    let mut newest: HashMap<KeyId, WriteId> = HashMap::new();
+    let mut newest: FastMap<KeyId, WriteId> = FastMap::default();
     for (id, write) in facts.writes.iter().enumerate() {
         if write.node == node && write.acked() && write.stamp.is_some() {
             let known = newest.entry(write.key).or_insert(id as WriteId);
@@ -93,7 +92,7 @@ fn was_sent_older(facts: &Facts, write: &Write, name: &str) -> bool {
 
 /// If a node repeatedly answered without a write that it had acknowledged, and showed it later.
 pub fn shows_own_late(facts: &Facts, node: NodeId) -> Cause {
-    let mut shown: HashMap<KeyId, Vec<&Observation>> = HashMap::new();
+    let mut shown: FastMap<KeyId, Vec<&Observation>> = FastMap::default();
     for one in facts.observations.iter().filter(|one| one.node == node && one.is_local()) {
         shown.entry(one.key).or_default().push(one);
     }

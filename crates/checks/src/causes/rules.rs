@@ -7,8 +7,6 @@
 //!
 //! A message that was not answered, or came before the last restart, may have had no effect.
 
-use std::collections::{HashMap, HashSet};
-
 use crate::causes::Cause;
 use crate::causes::clock::no_clock_advances;
 use crate::causes::relabelled::relabelled;
@@ -16,6 +14,7 @@ use crate::causes::sent::{SAME_MOMENT_NS, came_ns};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, WriteId};
 use crate::findings::text::list;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::{MAX_REPEATS, SentWrite, SentWrites};
 use histories::history::{Op, Outcome};
 
@@ -124,7 +123,7 @@ impl Choice {
         let earlier: Vec<u32> =
             self.taken.iter().map(|taken| places(&|other| other.is_before(taken))).collect();
         let mut reached = vec![(0, None::<usize>)];
-        let mut seen = HashSet::new();
+        let mut seen = FastSet::default();
         while let Some((done, held)) = reached.pop() {
             let is_kept = held.is_some_and(|held| self.taken[held].write == self.kept);
             if done == all && is_kept || seen.len() > MAX_STATES {
@@ -210,7 +209,7 @@ impl NodeChoices {
 
 /// The choices of all nodes.
 #[derive(Default)]
-pub struct Choices(HashMap<NodeId, NodeChoices>);
+pub struct Choices(FastMap<NodeId, NodeChoices>);
 
 impl Choices {
     pub fn new(facts: &Facts) -> Self {
@@ -219,7 +218,7 @@ impl Choices {
         if relabelled(facts).next().is_some() {
             return choices;
         }
-        let mut written: HashMap<KeyId, Vec<WriteId>> = HashMap::new();
+        let mut written: FastMap<KeyId, Vec<WriteId>> = FastMap::default();
         for (id, write) in facts.writes.iter().enumerate() {
             if write.op.outcome != Outcome::Fail {
                 written.entry(write.key).or_default().push(id as WriteId);
@@ -233,7 +232,7 @@ impl Choices {
             let name = facts.node_name(node);
             all.is_some_and(|all| all.count(|sent| &*sent.to == name && sent.answer.is_some()) > 0)
         };
-        let answering: HashSet<NodeId> = facts.nodes.all().filter(|node| answers(*node)).collect();
+        let answering: FastSet<NodeId> = facts.nodes.all().filter(|node| answers(*node)).collect();
         let finals = facts.history.final_snapshots();
         for one in facts.observations.iter().filter(|one| one.is_local()) {
             let last = finals.get(facts.node_name(one.node)).filter(|last| last.index == one.op.index);

@@ -1,9 +1,9 @@
 //! Evidence from the links: which messages carried a write, to whom, when, and how they were answered.
 
-use std::collections::HashSet;
-
 use crate::causes::Cause;
+use crate::causes::forwarded::{forwarded_to, replicated};
 use crate::findings::text::{at, duration, list, times};
+use histories::history::hash::FastSet;
 use histories::history::sent::{ANSWERED_WITHIN_NS, MAX_REPEATS, MIN_RECOGNISED, SentWrite, words};
 use histories::history::{Fault, History, Impact, Op, SentWrites, Value};
 
@@ -24,12 +24,18 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     let all = history.sent.as_ref()?;
     // What comes after a node showed its final state is no part of that.
     let shown = history.ops.iter().rfind(|op| op.snapshot.is_some() && op.node.as_deref() == Some(node));
-    let mut sent = all.brought(value, node);
+    let mut sent = replicated(history, value, node).unwrap_or_else(|| all.brought(value, node));
     sent.retain(|sent| sent.time < shown.map_or(until_ns, |shown| shown.end_ns().min(until_ns)));
     let (Some(first), Some(last)) = (sent.first(), sent.last()) else {
         let is_given = |op: &&Op| op.node.as_deref() == Some(node) && op.value == *value && op.writes();
         if let Some(given) = history.ops.iter().filter(is_given).max_by_key(|op| op.is_ok()) {
-            let acked = || format!("{node} had acknowledged {name} itself at {}.", at(given.end_ns()));
+            let acked = || match forwarded_to(all, given) {
+                Some(to) => format!(
+                    "{node} had only passed {name} on to {to}, and acknowledged it at {}.",
+                    at(given.end_ns())
+                ),
+                None => format!("{node} had acknowledged {name} itself at {}.", at(given.end_ns())),
+            };
             return given.is_ok().then(acked);
         }
         if !history.never_sent(value, node) {
@@ -97,7 +103,9 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
         let mut came = all.brought(value, &on.to).into_iter().filter(|sent| !sent.lost && !sent.is_refused());
         !came.any(|sent| sent.time < on.time)
     };
-    if let Some(on) = all.passed_on(value, node, arrived.time).filter(is_new_there) {
+    if let Some(on) =
+        all.passed_on(value, node, arrived.time).filter(|on| !on.is_refused()).filter(is_new_there)
+    {
         return Some(format!("{head}, and {node} sent it on to {} at {}.", on.to, at(on.time)));
     }
     // A partition holds what is sent over a connection, and may let it through later.
@@ -348,7 +356,7 @@ pub fn sent_alike<'h>(history: &'h History, writes: [&Op; 2]) -> Option<[&'h Sen
     let version = writes[0].version.as_ref()?.ts.to_string();
     let first = |op: &Op| history.sent.as_ref()?.first_from(&op.value, op.node.as_deref()?);
     let sent = [first(writes[0])?, first(writes[1])?];
-    let [one, other] = sent.map(|sent| -> HashSet<&str> {
+    let [one, other] = sent.map(|sent| -> FastSet<&str> {
         words(sent.message.as_bytes()).filter_map(|(_, word)| std::str::from_utf8(word).ok()).collect()
     });
     let is_lower = |word: &str| {

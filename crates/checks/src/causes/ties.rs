@@ -5,8 +5,6 @@
 //! had both writes, or if it gets nothing but ties wrong: it lacks the winner of several ties, and has the newest write
 //! of other nodes for every key without a tie. It decided nothing if the winner was never sent to it.
 
-use std::collections::HashMap;
-
 use crate::causes::Cause;
 use crate::causes::clock::no_clock_advances;
 use crate::causes::explain::{had, why_missing};
@@ -15,6 +13,7 @@ use crate::causes::rules::Rule;
 use crate::causes::sent::last_arrived;
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, NodeId, ObservationId, Witness, WriteId};
+use histories::history::hash::FastMap;
 
 /// Minimum number of lost ties that is no coincidence.
 const MIN_TIES: u64 = 2;
@@ -91,7 +90,7 @@ pub fn why_tie_differs(facts: &Facts, held: [ObservationId; 2]) -> Cause {
 /// For each node, how many of the newest writes that other nodes took it has in the end.
 #[derive(Default)]
 pub struct Ties {
-    of: HashMap<NodeId, TieCounts>,
+    of: FastMap<NodeId, TieCounts>,
     /// Whether any write was shown under two versions. Timestamps and origins then do not tell which write wins.
     relabelled: bool,
 }

@@ -11,7 +11,7 @@
 //!
 //! **Complexity.** O(n log n + n × faults).
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hdrhistogram::Histogram;
@@ -20,6 +20,7 @@ use serde_json::{Map, Value as Json, json};
 use crate::counts;
 use crate::facts::outages::{Outages, main_phase};
 use crate::{Check, CheckMode, CheckResult, Measures, Verdict};
+use histories::history::hash::FastMap;
 use histories::history::{Fault, History, Op, Outcome};
 
 pub static AVAILABILITY: Check = Check {
@@ -42,7 +43,7 @@ pub static AVAILABILITY: Check = Check {
             }
         }
         phases.push(("recovered".into(), OutcomeCounts::new()));
-        let places: HashMap<String, usize> =
+        let places: FastMap<String, usize> =
             phases.iter().enumerate().map(|(place, (name, _))| (name.clone(), place)).collect();
         let recovered = phases.len() - 1;
         let last_ns = faults.iter().map(|fault| fault.ended_ns.unwrap_or(u64::MAX)).max();
@@ -98,7 +99,7 @@ pub static AVAILABILITY: Check = Check {
 /// For each fault and node: ms from the end of the fault to the first ok answer to a later operation; `null` if there
 /// is none. Without later operations at the node there is no row.
 fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
-    let mut answers: HashMap<&str, Vec<(u64, u64)>> = HashMap::new();
+    let mut answers: FastMap<&str, Vec<(u64, u64)>> = FastMap::default();
     // A line can be written to a process that does not read yet, so the answers of a chat are what it delivers.
     for op in history.ops.iter().filter(|op| op.is_load() && op.is_ok() && &*op.f != "broadcast") {
         if let Some(node) = &op.node {

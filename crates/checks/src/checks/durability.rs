@@ -16,8 +16,6 @@
 //! restart. Without versions, a write is there if its value is, or one that replaced it; it is gone for certain only where
 //! no other write or delete of the key may have replaced it.
 
-use std::collections::HashSet;
-
 use crate::causes::Cause;
 use crate::causes::explain::{acknowledged_alone, why_missing};
 use crate::checks::lww;
@@ -32,6 +30,7 @@ use crate::facts::{Facts, KeyId, LifeId, NodeId, Observation, ObservationId, Wit
 use crate::findings::text::at;
 use crate::findings::{Finding, Findings};
 use crate::{Check, DetectedMistake, Need, Violation};
+use histories::history::hash::FastSet;
 use histories::history::{Fault, Phase};
 
 enum DurabilityViolation {
@@ -249,7 +248,7 @@ fn keeper(facts: &Facts, finals: &Finals, id: WriteId) -> Option<(u64, Witness)>
 
 /// Writes that their own node showed before a later restart. Without versions, a write that was never shown may have
 /// lost to another one long before the crash.
-fn kept_until_a_crash(facts: &Facts) -> HashSet<WriteId> {
+fn kept_until_a_crash(facts: &Facts) -> FastSet<WriteId> {
     let before_a_crash =
         |node: NodeId, seen_ns: u64| facts.life_until(node, seen_ns) < facts.life_until(node, u64::MAX);
     let shown = facts.observations.iter().filter(|observation| observation.is_local());

@@ -16,8 +16,6 @@
 //! **Levels.** Only plain reads. Session reads promise only the session's own writes, eventual reads nothing, and
 //! strong reads more (`quorum`, `linearizability`).
 
-use std::collections::HashMap;
-
 use crate::counts;
 use crate::facts::floor::ProvenVersions;
 use crate::facts::unversioned::without_versions;
@@ -26,6 +24,7 @@ use crate::findings::Findings;
 use crate::findings::session::SessionViolation;
 use crate::{Check, DetectedMistake, Need, levels};
 use histories::history::Level;
+use histories::history::hash::FastMap;
 
 const PROMISE: &str = "What a client reads must never get older";
 
@@ -37,7 +36,7 @@ struct ReadValues {
     last: Option<ObservationId>,
     /// For each write of unknown version that a later read found replaced: the read that showed it, and that later
     /// read.
-    replaced: HashMap<WriteId, (ObservationId, ObservationId)>,
+    replaced: FastMap<WriteId, (ObservationId, ObservationId)>,
 }
 
 pub static MONOTONIC_READS: Check = Check {
@@ -52,7 +51,7 @@ pub static MONOTONIC_READS: Check = Check {
         let facts = run.facts();
         let mut findings = Findings::new();
         let mut floor: ProvenVersions<Place> = ProvenVersions::new();
-        let mut seen: HashMap<(Place, LifeId), ReadValues> = HashMap::new();
+        let mut seen: FastMap<(Place, LifeId), ReadValues> = FastMap::default();
         let (mut pairs, mut judged) = (0_u64, 0_u64);
         for step in &facts.steps {
             let SessionStep::Read(id) = *step else { continue };

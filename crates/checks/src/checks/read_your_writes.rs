@@ -20,8 +20,6 @@
 //! missing key is below a write only if no delete may have followed it. Without durable storage, a restart of any node
 //! excuses session reads.
 
-use std::collections::HashMap;
-
 use crate::counts;
 use crate::facts::floor::ProvenVersions;
 use crate::facts::unversioned::{Shown, without_versions};
@@ -30,6 +28,7 @@ use crate::findings::Findings;
 use crate::findings::session::SessionViolation;
 use crate::{Check, DetectedMistake, Need, levels};
 use histories::history::Level;
+use histories::history::hash::FastMap;
 use session_reads::{SessionReadResult, SessionReads};
 
 mod session_reads;
@@ -59,7 +58,7 @@ pub static READ_YOUR_WRITES: Check = Check {
         let shown = run.facts().shown();
         let mut findings = Findings::new();
         let mut floor: ProvenVersions<Place> = ProvenVersions::new();
-        let mut last: HashMap<Place, Vec<LastWrite>> = HashMap::new();
+        let mut last: FastMap<Place, Vec<LastWrite>> = FastMap::default();
         let mut session_reads = SessionReads::default();
         let (mut pairs, mut judged, mut excused) = (0_u64, 0_u64, false);
         for step in &facts.steps {

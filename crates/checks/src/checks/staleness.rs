@@ -13,8 +13,6 @@
 //! **Soundness.** Not needed for a verdict. The statistics only include reads and acknowledged writes with known
 //! versions, compared as in [`stamp`](crate::facts::stamp). Versions with equal timestamps and no origins count as equal.
 
-use std::collections::HashMap;
-
 use hdrhistogram::Histogram;
 use serde_json::{Value as Json, json};
 
@@ -22,6 +20,7 @@ use crate::counts;
 use crate::facts::{Facts, KeyId, ObservationId, WriteId};
 use crate::{Check, CheckMode, CheckResult, Measures, Verdict};
 use histories::history::Level;
+use histories::history::hash::FastMap;
 
 /// Upper bounds of the age buckets for P(stale), ms since the last acknowledged write.
 const AGES_MS: [u64; 6] = [1, 10, 100, 1_000, 10_000, u64::MAX];
@@ -76,7 +75,7 @@ pub static STALENESS: Check = Check {
 
 /// For each key: acknowledged writes by time of acknowledgement, and reads by time of invocation.
 fn by_key(facts: &Facts) -> Vec<(Vec<WriteId>, Vec<ObservationId>)> {
-    let mut keys: HashMap<KeyId, (Vec<WriteId>, Vec<ObservationId>)> = HashMap::new();
+    let mut keys: FastMap<KeyId, (Vec<WriteId>, Vec<ObservationId>)> = FastMap::default();
     for (id, write) in facts.writes.iter().enumerate() {
         if write.acked() && write.stamp.is_some() {
             keys.entry(write.key).or_default().0.push(id as WriteId);

@@ -1,6 +1,5 @@
 //! Builds the index of a history.
 
-use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 
 use super::deletes::Deletes;
@@ -9,6 +8,7 @@ use super::reach::merge;
 use super::stamp::Origins;
 use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, SessionStep, Write, WriteId};
 use crate::causes::sent::answered_alone;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Durability, History, Level, Op, Outcome, Value, Version};
 
 impl<'h> Facts<'h> {
@@ -21,14 +21,14 @@ impl<'h> Facts<'h> {
             writes: Vec::new(),
             observations: Vec::new(),
             steps: Vec::new(),
-            foreign_keys: HashSet::new(),
+            foreign_keys: FastSet::default(),
             disk: history.durability() == Durability::Disk,
             deletes: Deletes::default(),
             per_key: None,
             smaller_wins: OnceLock::new(),
             shown: OnceLock::new(),
             choices: OnceLock::new(),
-            by_value: HashMap::new(),
+            by_value: FastMap::default(),
             down: Vec::new(),
             origins_are_nodes: true,
         };
@@ -54,7 +54,7 @@ impl<'h> Facts<'h> {
     /// Whether a single node may have what all return: they ask each other, no quorum says how many have a write, and no
     /// two showed the same one by themselves.
     fn may_have_one_copy(&self) -> bool {
-        let mut holders: HashMap<WriteId, NodeId> = HashMap::new();
+        let mut holders: FastMap<WriteId, NodeId> = FastMap::default();
         let mut is_second = |observation: &Observation| {
             let writer = observation.writer.filter(|_| observation.is_local());
             writer.is_some_and(|id| *holders.entry(id).or_insert(observation.node) != observation.node)

@@ -4,15 +4,14 @@
 //! effect at any moment after its invocation. If its version is known, it does not explain missing writes above that
 //! version.
 
-use std::collections::HashMap;
-
 use crate::facts::stamp::Stamp;
 use crate::facts::{KeyId, Write};
+use histories::history::hash::FastMap;
 
 /// All deletes that may have taken effect, by key.
 #[derive(Default)]
 pub struct Deletes {
-    of: HashMap<KeyId, Vec<DeletesSoFar>>,
+    of: FastMap<KeyId, Vec<DeletesSoFar>>,
 }
 
 /// Summary of a delete and all earlier deletes of the same key.
@@ -27,7 +26,7 @@ struct DeletesSoFar {
 impl Deletes {
     /// `writes` must be in order of invocation.
     pub fn new(writes: &[Write]) -> Self {
-        let mut of: HashMap<KeyId, Vec<DeletesSoFar>> = HashMap::new();
+        let mut of: FastMap<KeyId, Vec<DeletesSoFar>> = FastMap::default();
         for write in writes.iter().filter(|write| write.may_delete()) {
             let before = of.entry(write.key).or_default();
             let (mut top, mut acked_ns) = (write.stamp, write.acked_ns());

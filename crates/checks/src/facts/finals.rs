@@ -1,10 +1,9 @@
 //! The final states of the nodes.
 
-use std::collections::{HashMap, HashSet};
-
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::findings::text::list;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op, Outcome, Phase};
 
 pub struct Finals<'h> {
@@ -22,12 +21,12 @@ pub struct Finals<'h> {
     pub closed: Vec<NodeId>,
     /// Keys that one of `nodes` refused to show, with its answer. What it holds there is unknown.
     pub refused: Vec<(NodeId, KeyId, &'h str)>,
-    at: HashMap<(NodeId, KeyId), ObservationId>,
-    at_first: HashMap<(NodeId, KeyId), ObservationId>,
-    surviving: HashMap<KeyId, (Stamp, Witness)>,
+    at: FastMap<(NodeId, KeyId), ObservationId>,
+    at_first: FastMap<(NodeId, KeyId), ObservationId>,
+    surviving: FastMap<KeyId, (Stamp, Witness)>,
     /// The greatest version that a node provably had in its last life.
-    had: HashMap<(NodeId, KeyId), Stamp>,
-    written: HashMap<KeyId, Vec<WriteId>>,
+    had: FastMap<(NodeId, KeyId), Stamp>,
+    written: FastMap<KeyId, Vec<WriteId>>,
     busy: Vec<bool>,
 }
 
@@ -81,11 +80,11 @@ impl<'h> Finals<'h> {
             not_understood: Vec::new(),
             closed: Vec::new(),
             refused: Vec::new(),
-            at: HashMap::new(),
-            at_first: HashMap::new(),
-            surviving: HashMap::new(),
-            had: HashMap::new(),
-            written: HashMap::new(),
+            at: FastMap::default(),
+            at_first: FastMap::default(),
+            surviving: FastMap::default(),
+            had: FastMap::default(),
+            written: FastMap::default(),
             busy: vec![false; facts.keys.all().len()],
         };
         finals.classify_nodes(facts, deadline_ns);
@@ -113,8 +112,8 @@ impl<'h> Finals<'h> {
     fn classify_nodes(&mut self, facts: &Facts<'h>, deadline_ns: u64) {
         let history = facts.history;
         let answered = history.final_snapshots();
-        let mut refused: HashMap<&str, u64> = HashMap::new();
-        let (mut not_understood, mut closed): (HashSet<&str>, HashSet<&str>) = Default::default();
+        let mut refused: FastMap<&str, u64> = FastMap::default();
+        let (mut not_understood, mut closed): (FastSet<&str>, FastSet<&str>) = Default::default();
         for op in &history.ops {
             if &*op.f == "snapshot" && op.end_index.is_some() && op.outcome != Outcome::Ok {
                 if op.invoked_ns < self.settle_ns {
@@ -174,8 +173,8 @@ impl<'h> Finals<'h> {
     }
 
     fn add_observations(&mut self, facts: &Facts) {
-        let finals: HashMap<NodeId, u64> = self.nodes.iter().map(|(node, op)| (*node, op.index)).collect();
-        let mut first: HashMap<NodeId, u64> = HashMap::new();
+        let finals: FastMap<NodeId, u64> = self.nodes.iter().map(|(node, op)| (*node, op.index)).collect();
+        let mut first: FastMap<NodeId, u64> = FastMap::default();
         for (id, observation) in facts.observations.iter().enumerate() {
             if observation.op.snapshot.is_none() || observation.asked_ns() < self.settle_ns {
                 continue;

@@ -1,10 +1,10 @@
 //! Replays a history in real-time order and tracks the lowest version that a node may show.
 
-use std::collections::HashMap;
 use std::hash::Hash;
 
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, LifeId, NodeId, ObservationId, Witness, WriteId};
+use histories::history::hash::FastMap;
 
 #[derive(Clone, Copy)]
 pub enum ReplayEvent {
@@ -31,13 +31,13 @@ pub fn replay(facts: &Facts, mut see: impl FnMut(ReplayEvent)) {
 
 /// The greatest version proven so far, per `K` and life of a node, and the greatest that also survives restarts.
 pub struct ProvenVersions<K> {
-    life: HashMap<(K, LifeId), (Stamp, Witness)>,
-    ever: HashMap<K, (Stamp, Witness)>,
+    life: FastMap<(K, LifeId), (Stamp, Witness)>,
+    ever: FastMap<K, (Stamp, Witness)>,
 }
 
 impl<K: Copy + Eq + Hash> ProvenVersions<K> {
     pub fn new() -> Self {
-        ProvenVersions { life: HashMap::new(), ever: HashMap::new() }
+        ProvenVersions { life: FastMap::default(), ever: FastMap::default() }
     }
 
     /// Takes a witness into account. A witness without a known version is ignored.

@@ -8,9 +8,10 @@
 //! judged only if it showed nothing else either. A single unknown message counts as a message that nobody sent: a
 //! decoding error yields at least [`SYSTEMATIC`] of them.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 
 use crate::facts::phantom;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::{word_of, words};
 use histories::history::{History, MAX_UNREAD_FORMS, Op, UnmatchedLine, Value};
 
@@ -28,7 +29,7 @@ const QUOTED_CHARS: usize = 120;
 type Message<'h> = (Option<&'h str>, &'h Value);
 
 /// Messages sent by operations called `f`.
-fn sent<'h>(history: &'h History, f: &str) -> HashSet<Message<'h>> {
+fn sent<'h>(history: &'h History, f: &str) -> FastSet<Message<'h>> {
     history.ops.iter().filter(|op| &*op.f == f).map(|op| (op.key.as_deref(), &op.value)).collect()
 }
 
@@ -59,12 +60,12 @@ pub fn partly_decoded(history: &History) -> Option<String> {
         let rest = unread.line.get(unread.message_at?..)?;
         Some((&*unread.node, word_of(rest.as_bytes())))
     }
-    let mut missed: HashSet<_> = history.unread.iter().filter_map(message).collect();
+    let mut missed: FastSet<_> = history.unread.iter().filter_map(message).collect();
     if missed.is_empty() {
         return None;
     }
     let sent: Vec<String> = sent(history, "broadcast").into_iter().map(|(_, value)| value.plain()).collect();
-    let sent: HashSet<&str> = sent.iter().map(|text| word_of(text.as_bytes())).collect();
+    let sent: FastSet<&str> = sent.iter().map(|text| word_of(text.as_bytes())).collect();
     missed.retain(|(_, word)| sent.contains(word));
     remove_delivered(history, &mut missed);
     let is_missed =
@@ -79,7 +80,7 @@ pub fn partly_decoded(history: &History) -> Option<String> {
 }
 
 /// Removes the messages that a node delivered, each given by the node and its first word.
-fn remove_delivered<'h>(history: &'h History, messages: &mut HashSet<(&'h str, &'h str)>) {
+fn remove_delivered<'h>(history: &'h History, messages: &mut FastSet<(&'h str, &'h str)>) {
     for delivery in history.deliveries.iter().filter(|delivery| delivery.subscriber.is_none()) {
         if let Value::Text(text) = &delivery.entry.value {
             messages.remove(&(&*delivery.node, word_of(text.as_bytes())));
@@ -97,7 +98,7 @@ pub fn unmatched_line(history: &History, node: &str, message: &Value) -> Option<
         let words = words(unread.line.as_bytes()).filter_map(|(_, word)| std::str::from_utf8(word).ok());
         words.map(|word| (&*unread.node, word))
     });
-    let named: HashSet<_> = named.collect();
+    let named: FastSet<_> = named.collect();
     let mut undelivered = named.clone();
     remove_delivered(history, &mut undelivered);
     (undelivered.len() == named.len()).then(|| quoted(&line.line))
@@ -148,10 +149,10 @@ pub fn without_misread_values(history: &History) -> Option<(String, History)> {
         // Recorded by another tool, without a protocol file.
         return None;
     }
-    let written: HashSet<&Value> =
+    let written: FastSet<&Value> =
         history.ops.iter().filter(|op| &*op.f == "write").map(|op| &op.value).collect();
     let asked = written.iter().min()?;
-    let mut understood: HashSet<&str> = HashSet::new();
+    let mut understood: FastSet<&str> = FastSet::default();
     let mut strange: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
     for op in history.ops.iter().filter(|op| op.is_ok()) {
         let kind = match (&op.snapshot, op.level()) {
@@ -171,7 +172,7 @@ pub fn without_misread_values(history: &History) -> Option<(String, History)> {
     let is_misread =
         |kind: &str, values: &[&Value]| !understood.contains(kind) && values.len() >= SYSTEMATIC_VALUES;
     let misread = strange.iter().filter(|(kind, values)| is_misread(kind, values));
-    let misread: HashSet<&Value> = misread.flat_map(|(_, values)| values).copied().collect();
+    let misread: FastSet<&Value> = misread.flat_map(|(_, values)| values).copied().collect();
     // Snapshots may be put together of such reads, and have a written value by chance.
     strange.retain(|kind, values| {
         is_misread(kind, values) || values.iter().any(|value| misread.contains(value))
@@ -202,11 +203,11 @@ pub fn without_misread_values(history: &History) -> Option<(String, History)> {
 /// A kind of read, not in `understood`, that never found anything, although at least [`SYSTEMATIC`] times the key had
 /// been written and a snapshot of the same node shows it; at least once the node had acknowledged the write itself.
 /// Servers answer an unknown path like a missing key.
-fn never_there<'h>(history: &'h History, understood: &HashSet<&str>) -> Option<&'h str> {
-    let mut written: HashMap<&str, u64> = HashMap::new();
-    let mut taken: HashMap<(&str, &str), u64> = HashMap::new();
-    let mut shown: HashSet<(&str, &str)> = HashSet::new();
-    let mut deleted: HashSet<&str> = HashSet::new();
+fn never_there<'h>(history: &'h History, understood: &FastSet<&str>) -> Option<&'h str> {
+    let mut written: FastMap<&str, u64> = FastMap::default();
+    let mut taken: FastMap<(&str, &str), u64> = FastMap::default();
+    let mut shown: FastSet<(&str, &str)> = FastSet::default();
+    let mut deleted: FastSet<&str> = FastSet::default();
     let at = |op: &'h Op| Some((op.node.as_deref()?, op.key.as_deref()?));
     for op in &history.ops {
         if let Some(held) = &op.snapshot {
@@ -248,7 +249,7 @@ fn never_there<'h>(history: &'h History, understood: &HashSet<&str>) -> Option<&
 /// `every_form` of such lines, and no message is in them, no pattern could fit.
 fn why<'h>(
     pattern: &str,
-    sent: &HashSet<Message<'_>>,
+    sent: &FastSet<Message<'_>>,
     shown: impl Iterator<Item = Message<'h>>,
     unread: impl Iterator<Item = &'h str>,
     every_form: bool,

@@ -55,7 +55,6 @@ pub mod refusals;
 pub mod stamp;
 pub mod unversioned;
 
-use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 
 use crate::causes::rules::Choices;
@@ -63,6 +62,7 @@ use crate::causes::sent::answered_alone;
 use crate::facts::deletes::Deletes;
 use crate::facts::stamp::{Origins, Stamp};
 use crate::facts::unversioned::Shown;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Level, Op, Outcome, Tie, Value};
 
 /// Index of a node in [`Facts::nodes`].
@@ -167,7 +167,7 @@ pub enum SessionStep {
 /// Interns names as consecutive numbers.
 #[derive(Default)]
 pub struct Names<'h> {
-    ids: HashMap<&'h str, u32>,
+    ids: FastMap<&'h str, u32>,
     names: Vec<&'h str>,
 }
 
@@ -211,7 +211,7 @@ pub struct Facts<'h> {
     /// Reads and writes, in order of invocation.
     pub steps: Vec<SessionStep>,
     /// Keys on nodes that no client named and whose values no client wrote. They are ignored.
-    pub foreign_keys: HashSet<&'h str>,
+    pub foreign_keys: FastSet<&'h str>,
     /// Whether acknowledged writes must survive a crash of their node.
     pub disk: bool,
     /// Deletes that may explain missing keys.
@@ -225,7 +225,7 @@ pub struct Facts<'h> {
     shown: OnceLock<Shown>,
     /// See [`Self::choices`].
     pub choices: OnceLock<Choices>,
-    by_value: HashMap<&'h Value, Writers>,
+    by_value: FastMap<&'h Value, Writers>,
     /// Per node: when it, or another one that may keep its data, was down.
     down: Vec<Vec<(u64, u64)>>,
     origins_are_nodes: bool,
@@ -357,8 +357,8 @@ impl<'h> Facts<'h> {
     }
 
     /// The number of writes and deletes of each key that have not certainly failed.
-    pub fn writes_by_key(&self) -> HashMap<KeyId, u64> {
-        let mut writes = HashMap::new();
+    pub fn writes_by_key(&self) -> FastMap<KeyId, u64> {
+        let mut writes = FastMap::default();
         for write in self.writes.iter().filter(|write| write.op.outcome != Outcome::Fail) {
             *writes.entry(write.key).or_default() += 1;
         }

@@ -3,11 +3,11 @@
 //! They take no message's place: where one did, the message itself would be missing. A text that resembles messages, or is a
 //! part of one, may be one that was damaged, or left by an earlier run, and stays.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use crate::facts::phantom::looks_like_default;
 use crate::{CheckResult, Verdict};
+use histories::history::hash::FastSet;
 use histories::history::{History, Op, Value};
 
 /// With more forms of messages than this, people typed them, and nothing resembles them all.
@@ -23,8 +23,8 @@ pub struct WithoutOwnTexts {
 impl WithoutOwnTexts {
     /// `None` if there are none. `f`: the operation that sends messages. Linear.
     pub fn new(history: &History, f: &str) -> Option<Self> {
-        let sent: HashSet<&Value> = history.ops.iter().filter(|op| &*op.f == f).map(|op| &op.value).collect();
-        let forms: HashSet<String> = sent.iter().map(|value| form(value)).collect();
+        let sent: FastSet<&Value> = history.ops.iter().filter(|op| &*op.f == f).map(|op| &op.value).collect();
+        let forms: FastSet<String> = sent.iter().map(|value| form(value)).collect();
         let is_own = |value: &Value| {
             let resembles =
                 |text: String| forms.iter().any(|sent| text.contains(sent) || sent.contains(&text));

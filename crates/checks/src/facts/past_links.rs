@@ -5,14 +5,15 @@
 //! before the value was written until it was shown, has it from elsewhere. So has one to which nothing at all came on such a way
 //! since. What the messages say does not matter: they may be compressed, encrypted or cut short in the record.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use histories::history::sent::Piece;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Impact, Level, Op, Value};
 
 use crate::facts::phantom::looks_like_default;
 use crate::facts::reach::Reach;
+use crate::facts::reach::transfers::Transfers;
 use crate::findings::text::times;
 
 /// Adds such nodes to [`History::bypasses`], with a remark that has the first proof of each pair.
@@ -35,16 +36,16 @@ pub fn note(history: &mut History) {
 const MIN_VALUES: usize = 3;
 
 /// What one node knows of another: the values, and the first proof.
-type Proofs<'h> = BTreeMap<(&'h Arc<str>, &'h Arc<str>), (HashSet<&'h Value>, String)>;
+type Proofs<'h> = BTreeMap<(&'h Arc<str>, &'h Arc<str>), (FastSet<&'h Value>, String)>;
 
 fn find(history: &History) -> Proofs<'_> {
     let reach = Reach::new(history);
-    let messages = Messages::new(history);
-    let mut writes: HashMap<&Value, Option<&Op>> = HashMap::new();
+    let transfers = Transfers::new(history);
+    let mut writes: FastMap<&Value, Option<&Op>> = FastMap::default();
     for op in history.ops.iter().filter(|op| op.writes()) {
         writes.entry(&op.value).and_modify(|known| *known = None).or_insert(Some(op));
     }
-    let (mut proofs, mut wrong) = (Proofs::new(), HashSet::new());
+    let (mut proofs, mut wrong) = (Proofs::new(), FastSet::default());
     for (to, key, value, shown_ns) in shown(history) {
         let written = writes.get(value).copied().flatten();
         let is_of_key = |write: &&Op| write.key.is_none() || key.is_none() || write.key.as_ref() == key;
@@ -57,7 +58,7 @@ fn find(history: &History) -> Proofs<'_> {
         let Some(from) = write.node.as_ref().filter(|from| *from != to && is_clear) else { continue };
         let (Some(teller), Some(knower)) = (reach.find(from), reach.find(to)) else { continue };
         let since_ns = write.invoked_ns;
-        let first_ns = |from, to| messages.first_ns(from, to, since_ns);
+        let first_ns = |from, to| transfers.first_ns(from, to, since_ns);
         if reach.can_tell((teller, knower), first_ns, shown_ns) {
             continue;
         }
@@ -69,35 +70,13 @@ fn find(history: &History) -> Proofs<'_> {
                 "{to} showed {value} at {shown}, which {from} had been given at {written}, {why} to {to}: the nodes share something else, such \
                  as a file, a service or a device"
             );
-            (HashSet::new(), proof)
+            (FastSet::default(), proof)
         });
         values.insert(value);
     }
     proofs.retain(|(_, to), _| !wrong.contains(to));
-    let all: HashSet<&Value> = proofs.values().flat_map(|(values, _)| values.iter().copied()).collect();
+    let all: FastSet<&Value> = proofs.values().flat_map(|(values, _)| values.iter().copied()).collect();
     if all.len() < MIN_VALUES { Proofs::new() } else { proofs }
-}
-
-/// What each node sent each other one; `None` if some of it may not be listed.
-struct Messages<'h>(Option<Vec<Vec<&'h [Piece]>>>);
-
-impl<'h> Messages<'h> {
-    fn new(history: &'h History) -> Self {
-        let nodes = &history.contract.nodes;
-        let sent = history.sent.as_ref().filter(|_| history.bypasses.is_empty());
-        let of = |from: &String| nodes.iter().map(|to| sent?.pieces(from, to)).collect::<Option<Vec<_>>>();
-        Messages(nodes.iter().map(of).collect())
-    }
-
-    /// When one node first sent another anything after `since_ns`, or may have.
-    fn first_ns(&self, from: usize, to: usize, since_ns: u64) -> u64 {
-        /// Times are rounded.
-        const ROUNDED_NS: u64 = 1_000;
-        let Some(all) = &self.0 else { return since_ns };
-        let pieces = all[from][to];
-        let first = pieces.partition_point(|(sent_ns, _)| sent_ns + ROUNDED_NS < since_ns);
-        pieces.get(first).map_or(u64::MAX, |(sent_ns, _)| *sent_ns)
-    }
 }
 
 /// Everything that nodes showed: the node, the key, the value, and when the answer was there, ns.

@@ -15,10 +15,10 @@
 //! orders only writes without a delete between them.
 
 use std::cmp::Ordering;
-use std::collections::{HashMap, HashSet};
 
 use crate::facts::{Facts, KeyId, NodeId, Write, WriteId};
 use histories::history::Number;
+use histories::history::hash::{FastMap, FastSet};
 
 /// Number of writes, each with a greater version than its node's previous write to another key, that shows a node-wide
 /// clock.
@@ -26,16 +26,16 @@ const BY_ONE_CLOCK: usize = 8;
 
 /// Whether the known versions count the writes of their key; `None` if there are too few to tell. O(n log n).
 pub fn counts_per_key(facts: &Facts) -> Option<bool> {
-    let mut asked: HashMap<KeyId, Vec<u64>> = HashMap::new();
+    let mut asked: FastMap<KeyId, Vec<u64>> = FastMap::default();
     for write in &facts.writes {
         // Ascending, because writes are sorted by invocation.
         asked.entry(write.key).or_default().push(write.op.invoked_ns);
     }
-    let mut last_of_key: HashMap<(NodeId, KeyId), WriteId> = HashMap::new();
-    let mut last: HashMap<NodeId, WriteId> = HashMap::new();
+    let mut last_of_key: FastMap<(NodeId, KeyId), WriteId> = FastMap::default();
+    let mut last: FastMap<NodeId, WriteId> = FastMap::default();
     let (mut grew, mut fell) = (0, 0);
     // Nodes that did not count a write of a key, and those that gave a write of another key a smaller number.
-    let (mut stuck, mut falling) = (HashSet::new(), HashSet::new());
+    let (mut stuck, mut falling) = (FastSet::default(), FastSet::default());
     for (id, write) in facts.writes.iter().enumerate() {
         let Some(stamp) = write.stamp else { continue };
         let until = asked[&write.key].partition_point(|asked_ns| *asked_ns <= write.acked_ns());
@@ -81,7 +81,7 @@ fn step(facts: &Facts, before: WriteId, write: &Write) -> Option<Ordering> {
 /// Whether the versions of a key begin anew after a delete: most writes that follow one have a number that does not
 /// exceed the number of writes since, and one of them has no greater number than a write before the delete. O(n log n).
 pub fn begin_anew(writes: &[Write]) -> bool {
-    let mut keys: HashMap<KeyId, Vec<&Write>> = HashMap::new();
+    let mut keys: FastMap<KeyId, Vec<&Write>> = FastMap::default();
     for write in writes.iter().filter(|write| write.may_delete()) {
         keys.entry(write.key).or_default();
     }

@@ -3,12 +3,11 @@
 //! Stores start empty and values are unique, so every value shown for a key was written to that key before. Writes of
 //! unknown outcome count as written; writes that certainly failed or were invoked later do not.
 
-use std::collections::{HashMap, HashSet};
-
 use crate::causes::Cause;
 use crate::causes::sent::never_came_between;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::at;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::MIN_RECOGNISED;
 use histories::history::{Op, Outcome, Value};
 
@@ -129,13 +128,13 @@ fn equal_pairs(facts: &Facts, pair: [KeyId; 2]) -> usize {
         let written = facts.write(shown.writer?).key;
         (written != shown.key).then(|| [written.min(shown.key), written.max(shown.key)])
     });
-    pairs.collect::<HashSet<_>>().into_iter().filter(is_equal).count()
+    pairs.collect::<FastSet<_>>().into_iter().filter(is_equal).count()
 }
 
 /// Whether a node never answered that a key is missing, and showed `value` for one of which it had got no write.
 fn gives_default(facts: &Facts, node: NodeId, value: &Value) -> bool {
     let (history, name) = (facts.history, facts.node_name(node));
-    let mut written: HashMap<KeyId, Vec<&Write>> = HashMap::new();
+    let mut written: FastMap<KeyId, Vec<&Write>> = FastMap::default();
     facts.writes.iter().for_each(|write| written.entry(write.key).or_default().push(write));
     let is_seen = history.all_sent().is_some_and(|all| all.count(|sent| &*sent.to == name) >= MIN_RECOGNISED);
     let lacks = |write: &Write, until_ns: u64| {

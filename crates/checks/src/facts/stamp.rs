@@ -5,9 +5,10 @@
 //! [`Tie`] says that it is the origin. Without it, and where a node does not show the origin, two versions with one
 //! timestamp are **incomparable**, and no check may conclude anything from their order.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use histories::history::hash::FastMap;
 use histories::history::{History, Number, Op, Tie, Version};
 
 /// Minimum number of keys with a decided tie that shows a rule. Nodes that keep what came first, or last, do not agree on
@@ -57,7 +58,7 @@ impl Stamp {
 pub struct Origins {
     /// Ascending: the last one wins. The name of rank `r` is `names[r - 1]`.
     names: Vec<Arc<str>>,
-    ranks: HashMap<Arc<str>, u32>,
+    ranks: FastMap<Arc<str>, u32>,
     /// Whether this order decides ties.
     decide: bool,
 }
@@ -165,7 +166,7 @@ impl<'h> FinalTies<'h> {
     fn new(history: &'h History) -> Self {
         let finals = history.final_snapshots();
         let held: Vec<(&str, &Version)> = finals.values().flat_map(|op| versions(op)).collect();
-        let mut origins: HashMap<(&str, Number), BTreeSet<&str>> =
+        let mut origins: FastMap<(&str, Number), BTreeSet<&str>> =
             held.iter().map(|(key, version)| ((*key, version.ts), BTreeSet::new())).collect();
         for (key, version) in history.ops.iter().filter(|op| op.is_ok()).flat_map(versions) {
             if let Some(known) = origins.get_mut(&(key, version.ts)) {

@@ -4,15 +4,14 @@
 //! then N gave w a version above that of x (Lamport's clock condition): x ≺ w. So a node that must have received w but
 //! holds x has lost w. Nothing else can be concluded: the last write in real time need not win.
 
-use std::collections::HashMap;
-
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, Witness, WriteId};
+use histories::history::hash::FastMap;
 use histories::history::{History, Phase};
 
 /// For each write, node and life: when the node first showed the write.
 pub struct Shown {
-    first: HashMap<(WriteId, NodeId, LifeId), Witness>,
+    first: FastMap<(WriteId, NodeId, LifeId), Witness>,
 }
 
 impl Facts<'_> {
@@ -23,7 +22,7 @@ impl Facts<'_> {
 
 impl Shown {
     fn new(facts: &Facts) -> Self {
-        let mut shown = Shown { first: HashMap::new() };
+        let mut shown = Shown { first: FastMap::default() };
         for (id, write) in facts.writes.iter().enumerate().filter(|(_, write)| write.acked()) {
             shown.add(facts, id as WriteId, write.node, Witness::Write(id as WriteId));
         }
@@ -68,7 +67,7 @@ impl Shown {
         key: KeyId,
         include: impl Fn(WriteId, NodeId, Option<ObservationId>) -> bool,
     ) -> Option<LostWrite> {
-        let mut latest: HashMap<NodeId, WriteId> = HashMap::new();
+        let mut latest: FastMap<NodeId, WriteId> = FastMap::default();
         for &id in finals.acked(key) {
             let write = facts.write(id);
             let kept = facts.disk || (!finals.absent.contains(&write.node) && facts.outlived(id));

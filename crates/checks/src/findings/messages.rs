@@ -1,11 +1,10 @@
 //! Turns findings about messages, instead of keys, into a check result.
 
-use std::collections::HashSet;
-
 use serde_json::{Map, Value as Json};
 
 use crate::{CheckResult, MAX_VIOLATIONS, Verdict, Violation};
 use histories::history::Value;
+use histories::history::hash::FastSet;
 
 /// A violation in a check's own representation; `F` is the check's index of the history.
 pub trait MessageFinding<F> {
@@ -30,11 +29,11 @@ pub fn conclude<F, L: MessageFinding<F>>(
     evidence: Map<String, Json>,
     unknown: Option<&str>,
 ) -> CheckResult {
-    let messages: HashSet<&Value> = found.iter().filter_map(|found| found.message(facts)).collect();
+    let messages: FastSet<&Value> = found.iter().filter_map(|found| found.message(facts)).collect();
     let others = found.iter().filter(|found| found.message(facts).is_none()).count();
     let violations_total = (messages.len() + others) as u64;
     found.sort_by_cached_key(|found| (found.severity(), found.moment(facts)));
-    let mut seen = HashSet::new();
+    let mut seen = FastSet::default();
     found.retain(|found| seen.insert((found.kind(), found.about(facts))));
     let violations: Vec<_> =
         found.iter().take(MAX_VIOLATIONS).map(|found| found.to_violation(facts)).collect();

@@ -7,12 +7,12 @@ pub mod session;
 pub mod text;
 
 use std::collections::hash_map::Entry;
-use std::collections::{HashMap, HashSet};
 
 use serde_json::{Map, Value as Json};
 
 use crate::facts::{Facts, KeyId, NodeId};
 use crate::{CheckResult, MAX_VIOLATIONS, Verdict, Violation};
+use histories::history::hash::{FastMap, FastSet};
 
 /// A violation in a check's own representation: small, and convertible to a [`Violation`].
 pub trait Finding {
@@ -29,12 +29,12 @@ pub trait Finding {
 }
 
 pub struct Findings<V> {
-    worst: HashMap<(&'static str, Option<KeyId>, Option<NodeId>), V>,
+    worst: FastMap<(&'static str, Option<KeyId>, Option<NodeId>), V>,
 }
 
 impl<V: Finding> Findings<V> {
     pub fn new() -> Self {
-        Findings { worst: HashMap::new() }
+        Findings { worst: FastMap::default() }
     }
 
     /// Adds a finding. If two are equally severe the first is kept.
@@ -57,7 +57,7 @@ impl<V: Finding> Findings<V> {
         evidence: Map<String, Json>,
         unknown: Option<String>,
     ) -> CheckResult {
-        let keys: HashSet<KeyId> = self.worst.keys().filter_map(|(_, key, _)| *key).collect();
+        let keys: FastSet<KeyId> = self.worst.keys().filter_map(|(_, key, _)| *key).collect();
         let others = self.worst.keys().filter(|(_, key, _)| key.is_none()).count();
         let violations_total = (keys.len() + others) as u64;
         let mut worst: Vec<V> = self.worst.into_values().collect();

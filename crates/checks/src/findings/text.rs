@@ -1,9 +1,8 @@
 //! Formats values, versions, times, operations and faults for reports.
 
-use std::collections::HashSet;
-
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
+use histories::history::hash::FastSet;
 use histories::history::{Fault, Level, Life, Outcome, Value};
 
 /// `3.214 s`
@@ -14,8 +13,8 @@ pub fn at(ns: u64) -> String {
 /// The times of one sentence as [`at`] shows them, with more digits where two of them would look the same.
 pub fn times<const N: usize>(all_ns: [u64; N]) -> [String; N] {
     let shown = |digits: usize| all_ns.map(|ns| format!("{:.digits$} s", ns as f64 / 1e9));
-    let different = |shown: &[String; N]| shown.iter().collect::<HashSet<_>>().len();
-    let all = all_ns.iter().collect::<HashSet<_>>().len();
+    let different = |shown: &[String; N]| shown.iter().collect::<FastSet<_>>().len();
+    let all = all_ns.iter().collect::<FastSet<_>>().len();
     [3, 6].map(shown).into_iter().find(|shown| different(shown) == all).unwrap_or_else(|| shown(9))
 }
 

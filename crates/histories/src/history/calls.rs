@@ -4,11 +4,11 @@
 //! equal timestamps are ordered as recorded. Names, keys and values are interned. Small non-negative integers, which
 //! most generated values are, are their own id and need no table entry.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::model::single_copy_name;
 use super::{History, Level, Life, Op, Outcome, Value};
+use crate::history::hash::FastMap;
 
 /// The position of a missing completion.
 pub const OPEN: u32 = u32::MAX;
@@ -43,12 +43,12 @@ impl ValueId {
 #[derive(Clone, Debug)]
 pub struct Values {
     table: Vec<Value>,
-    ids: HashMap<Value, u32>,
+    ids: FastMap<Value, u32>,
 }
 
 impl Default for Values {
     fn default() -> Self {
-        Values { table: vec![Value::Nil], ids: HashMap::from([(Value::Nil, 0)]) }
+        Values { table: vec![Value::Nil], ids: FastMap::from_iter([(Value::Nil, 0)]) }
     }
 }
 
@@ -130,8 +130,8 @@ pub struct Calls {
     pub values: Values,
     /// Warnings from reading the history, as sentences.
     pub notes: Vec<String>,
-    text_keys: HashMap<Arc<str>, u32>,
-    other_keys: HashMap<Value, u32>,
+    text_keys: FastMap<Arc<str>, u32>,
+    other_keys: FastMap<Value, u32>,
 }
 
 impl Calls {

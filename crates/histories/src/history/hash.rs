@@ -1,7 +1,7 @@
-//! A fast hash for the contents of histories. It does not resist deliberate collisions; these would only slow down
-//! the check of one file, which has a time limit.
+//! A fast hash for the contents of histories. It has no random seed, so that a history is always judged and reported
+//! alike. It does not resist deliberate collisions; these would only slow down the check of one file.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasherDefault, Hasher};
 
 /// A hasher with one multiplication per word.
@@ -42,8 +42,10 @@ impl Hasher for Mix {
     }
 }
 
-/// A map keyed by small numbers.
-pub type Fast<K, V> = HashMap<K, V, BuildHasherDefault<Mix>>;
+/// A map with this hash.
+pub type FastMap<K, V> = HashMap<K, V, BuildHasherDefault<Mix>>;
+/// A set with this hash.
+pub type FastSet<T> = HashSet<T, BuildHasherDefault<Mix>>;
 
 #[cfg(test)]
 mod tests {

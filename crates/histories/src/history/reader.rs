@@ -8,7 +8,7 @@
 //! NUL bytes that some file systems leave after a power failure. Anything else is an error with file and line:
 //! checking a history that was repaired by guessing would prove nothing.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -25,6 +25,7 @@ use super::model::{
 use super::nemesis::{Edge, Event, Evidence, FaultChange};
 use super::starved::Starved;
 use super::{Number, SentWrites, Value, Version, refused, spelling};
+use crate::history::hash::{FastMap, FastSet};
 
 /// The longest line, in bytes: enough for a snapshot of some hundred thousand keys.
 pub const MAX_LINE: u64 = 64 << 20;
@@ -172,8 +173,8 @@ fn malformed(error: &serde_json::Error) -> Problem {
 #[derive(Default)]
 struct Reader {
     history: History,
-    names: HashSet<Arc<str>>,
-    open: HashMap<u64, usize>,
+    names: FastSet<Arc<str>>,
+    open: FastMap<u64, usize>,
     /// Members of answers that may be versions, with the index of the operation in `ops`.
     fields: Vec<(usize, Json)>,
     last: Option<(u64, u64)>,

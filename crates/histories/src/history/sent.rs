@@ -5,7 +5,6 @@
 //! {"is_complete":true}
 //! ```
 
-use std::collections::HashMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _};
 use std::path::Path;
@@ -14,6 +13,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Value;
+use crate::history::hash::FastMap;
 
 /// The name of the file.
 pub const FILE_NAME: &str = "sent.jsonl";
@@ -78,7 +78,7 @@ impl SentWrite {
     }
 
     /// Whether the receiver answered that it does not lead: it was asked as clients ask it, and told nothing.
-    fn is_misdirected(&self) -> bool {
+    pub fn is_misdirected(&self) -> bool {
         let says = |answer: &SentAnswer| {
             let text = answer.text.to_lowercase().replace('_', " ");
             ["not leader", "not the leader", "notleader"].iter().any(|words| text.contains(words))
@@ -126,9 +126,9 @@ pub struct SentWrites {
     /// Whether everything that passed the links was searched, so that a write that is not here was not sent as text.
     pub is_complete: bool,
     /// By write, in order of time.
-    by_write: HashMap<Arc<str>, Vec<SentWrite>>,
+    by_write: FastMap<Arc<str>, Vec<SentWrite>>,
     /// What each link carried, by sender and receiver, in order of time.
-    pieces: HashMap<(String, String), Vec<Piece>>,
+    pieces: FastMap<(String, String), Vec<Piece>>,
     /// Whether `pieces` has everything that the links carried.
     has_every_piece: bool,
 }
@@ -139,7 +139,7 @@ pub type Piece = (u64, Option<u64>);
 impl SentWrites {
     /// Collects `sent`, in any order.
     pub fn new(sent: impl IntoIterator<Item = SentWrite>, is_complete: bool) -> Self {
-        let mut by_write: HashMap<Arc<str>, Vec<SentWrite>> = HashMap::new();
+        let mut by_write: FastMap<Arc<str>, Vec<SentWrite>> = FastMap::default();
         for one in sent {
             by_write.entry(Arc::clone(&one.write)).or_default().push(one);
         }
@@ -295,18 +295,32 @@ impl SentWrites {
     }
 }
 
-/// The words of a text: letters, digits, `_` and `-`. Each comes with its position in bytes.
+/// Whether words can have this byte: letters, digits, `_` and `-`.
+#[inline]
+pub fn is_in_word(byte: &u8) -> bool {
+    // A table, as all that nodes send each other passes here.
+    static IN_WORD: [bool; 256] = {
+        let (mut table, mut byte) = ([false; 256], 0);
+        while byte < 128_u8 {
+            table[byte as usize] = byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
+            byte += 1;
+        }
+        table
+    };
+    IN_WORD[usize::from(*byte)]
+}
+
+/// The words of a text, each with its position in bytes.
 pub fn words(text: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
-    let is_inside = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-    let mut at = 0;
-    let split = text.split(move |byte| !is_inside(byte));
-    split
-        .map(move |word| {
-            let start = at;
-            at += word.len() + 1;
-            (start, word)
-        })
-        .filter(|(_, word)| !word.is_empty())
+    let mut end = 0;
+    std::iter::from_fn(move || {
+        let start = end + text[end..].iter().position(is_in_word)?;
+        end = text[start..]
+            .iter()
+            .position(|byte| !is_in_word(byte))
+            .map_or(text.len(), |length| start + length);
+        Some((start, &text[start..end]))
+    })
 }
 
 /// The word by which a written value is recognised in a text: its first, which is unique in a run.

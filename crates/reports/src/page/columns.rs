@@ -6,12 +6,12 @@
 //! where necessary, as indicated by a flag in the column `what`. `script/data.js` decodes the columns and
 //! must be changed together with this file.
 
-use std::collections::HashMap;
 use std::fmt::Write as _;
 
 use serde_json::{Map, Value as Json, json};
 
 use crate::style::{clean, one_line};
+use histories::history::hash::FastMap;
 use histories::history::{Delivery, History, Number, Op, Outcome, Value};
 
 /// Maximum length of a value, in characters; the history has it in full.
@@ -53,7 +53,7 @@ fn zigzag(number: i64) -> u64 {
 #[derive(Default)]
 struct NameTable {
     names: Vec<String>,
-    ids: HashMap<Box<str>, u64>,
+    ids: FastMap<Box<str>, u64>,
     bytes: usize,
     left_out: Option<u64>,
 }
@@ -113,7 +113,7 @@ struct Columns {
     last_index: i64,
     last_ts: i64,
     /// The node of each process's last operation.
-    node_of: HashMap<u64, u64>,
+    node_of: FastMap<u64, u64>,
     rows: u64,
     last_error: u64,
     /// End of the last operation, µs.

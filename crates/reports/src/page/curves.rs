@@ -1,7 +1,7 @@
 //! Draws staleness and convergence as curves: P(stale | age of the newest write), and the number of updates
 //! each node lacked.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use super::{Drawing, escape, rows, shown};
 use crate::results::Results;
 use crate::style::{clean, one_line};
 use checks::Measures;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::model::Held;
 use histories::history::{Entry, History, Phase, Value};
 
@@ -318,8 +319,8 @@ fn logs(history: &History, settle_ns: u64) -> Lacks {
 fn deliveries(history: &History) -> Lacks {
     let own = || history.deliveries.iter().filter(|delivery| delivery.subscriber.is_none());
     let Some(last_ns) = own().map(|delivery| delivery.time_ns).max() else { return Lacks::new() };
-    let mut anywhere: HashSet<&Value> = HashSet::new();
-    let mut at: HashMap<&str, HashSet<&Value>> = HashMap::new();
+    let mut anywhere: FastSet<&Value> = FastSet::default();
+    let mut at: FastMap<&str, FastSet<&Value>> = FastMap::default();
     let mut lacks = Lacks::new();
     let mut rest = own().peekable();
     for sample in 0..=SAMPLES {
@@ -329,7 +330,7 @@ fn deliveries(history: &History) -> Lacks {
             at.entry(&delivery.node).or_default().insert(&delivery.entry.value);
         }
         for node in &history.contract.nodes {
-            let has = at.get(node.as_str()).map_or(0, HashSet::len);
+            let has = at.get(node.as_str()).map_or(0, FastSet::len);
             let lack = (anywhere.len() - has) as f64;
             lacks.entry(node.as_str().into()).or_default().push((until_ns, Some(lack)));
         }

@@ -3,10 +3,9 @@
 //! Whoever learns of an election names the new leader from then on. So nodes that name none but one that they cannot
 //! reach have heard of no election, however seldom they answered.
 
-use std::collections::HashMap;
-
 use crate::facts::reach::answers::{Answers, leads};
 use crate::facts::reach::{NodeSet, Reach, members};
+use histories::history::hash::FastMap;
 use histories::history::{History, Op};
 
 /// The last answer of each node of `group` in an interval, if none of their answers in it names one of them as leader.
@@ -35,7 +34,7 @@ fn named(op: &Op) -> Option<&str> {
 }
 
 /// What nodes call themselves when they lead: their name, a URL …
-fn names<'h>(history: &'h History, reach: &Reach) -> HashMap<&'h str, usize> {
+fn names<'h>(history: &'h History, reach: &Reach) -> FastMap<&'h str, usize> {
     let own = history.ops.iter().filter(|op| &*op.f == "status" && op.is_ok() && leads(op));
     own.filter_map(|op| Some((named(op)?, reach.find(op.node.as_deref()?)?))).collect()
 }

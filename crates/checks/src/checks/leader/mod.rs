@@ -36,7 +36,7 @@
 mod lost;
 mod violation;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::counts;
 use crate::facts::reach::answers::Answers;
@@ -46,6 +46,7 @@ use crate::facts::{Facts, LifeId, NodeId};
 use crate::findings::Findings;
 use crate::findings::text::{at, list};
 use crate::{Check, CheckMode, Need};
+use histories::history::hash::FastMap;
 use histories::history::{Op, Phase};
 use violation::LeaderViolation;
 
@@ -238,8 +239,8 @@ fn leaders<'h>(facts: &Facts<'h>) -> Vec<LeaderClaim<'h>> {
 }
 
 fn judge_terms<'h>(facts: &Facts<'h>, led: &[LeaderClaim<'h>], findings: &mut Findings<LeaderViolation<'h>>) {
-    let mut first: HashMap<u64, LeaderClaim> = HashMap::new();
-    let mut told: HashMap<u64, NodeId> = HashMap::new();
+    let mut first: FastMap<u64, LeaderClaim> = FastMap::default();
+    let mut told: FastMap<u64, NodeId> = FastMap::default();
     for &later in led {
         let earlier = *first.entry(later.term).or_insert(later);
         let new = earlier.node != later.node && told.insert(later.term, later.node) != Some(later.node);

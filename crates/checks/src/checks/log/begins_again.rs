@@ -1,5 +1,7 @@
 //! A node whose log begins again after a restart: it loads the old one and then appends the same entries anew.
 
+use std::collections::BTreeMap;
+
 use super::facts::{Logs, Topic};
 use crate::causes::Cause;
 use crate::findings::text::at;
@@ -15,22 +17,42 @@ pub(super) struct RestartedLog<'h> {
     pub place: usize,
     /// How many entries are repeated.
     count: usize,
-    restarted_ns: u64,
+    /// The first and the last restart after which it may have begun again.
+    restarted_ns: [u64; 2],
     answer: &'h Op,
 }
 
 impl<'h> RestartedLog<'h> {
-    /// If a node showed its log once, was restarted, and then showed it followed by its own first entries.
-    pub fn find(facts: &Logs<'h>, topic: &Topic<'h>, node: &str) -> Option<Self> {
+    /// Each place where a node that had shown its log once, and was restarted, goes on with its own first entries.
+    pub fn all(facts: &Logs<'h>, topic: &Topic<'h>, node: &str) -> Vec<Self> {
         let answers = || topic.answers.iter().copied().filter(|op| op.node.as_deref() == Some(node));
-        let (answer, place) = answers().find_map(|op| Some((op, second_start(topic, op)?)))?;
-        let restarted_ns = facts.history.last_restart(node, answer.invoked_ns)?;
-        let was_single = |op: &Op| op.end_ns() < restarted_ns && op.shown_entries().len() >= MIN_ENTRIES;
         // The last answer has the most of them.
-        let last = answers().rfind(|op| second_start(topic, op) == Some(place)).unwrap_or(answer);
-        let count = repeated(last, place);
-        let node = answer.node.as_deref()?;
-        answers().any(was_single).then_some(RestartedLog { node, place, count, restarted_ns, answer: last })
+        let places: BTreeMap<usize, &Op> =
+            answers().flat_map(|op| later_starts(topic, op).map(move |place| (place, op))).collect();
+        let at_place = |(place, answer): (usize, &'h Op)| {
+            let first = &answer.shown_entries()[place];
+            let has_it =
+                |op: &&Op| op.shown_entries().get(place).is_some_and(|entry| entry.value == first.value);
+            let delivered = topic.subscriptions.values().flat_map(|subscription| &subscription.deliveries);
+            let delivered = delivered.filter(|one| {
+                &*one.node == node && first.offset.is_some() && one.entry.offset >= first.offset
+            });
+            let seen_ns =
+                answers().filter(has_it).map(Op::end_ns).chain(delivered.map(|one| one.time_ns)).min()?;
+            // A log that was just loaded may be empty until the node knows what is committed.
+            let is_shorter =
+                |op: &&Op| op.end_ns() < seen_ns && (MIN_ENTRIES..place).contains(&op.shown_entries().len());
+            let shorter_ns = answers().filter(is_shorter).map(|op| op.invoked_ns).max().unwrap_or_default();
+            let restarts = facts.history.lives.get(node)?.iter().skip(1).map(|life| life.started_ns);
+            let mut restarts = restarts.filter(|ns| (shorter_ns..seen_ns).contains(ns));
+            let earliest_ns = restarts.next()?;
+            let restarted_ns = [earliest_ns, restarts.next_back().unwrap_or(earliest_ns)];
+            let was_single =
+                |op: &Op| op.end_ns() < restarted_ns[1] && op.shown_entries().len() >= MIN_ENTRIES;
+            let (node, count) = (answer.node.as_deref()?, repeated(answer, place));
+            answers().any(was_single).then_some(RestartedLog { node, place, count, restarted_ns, answer })
+        };
+        places.into_iter().filter_map(at_place).collect()
     }
 
     pub fn repeats(&self, value: &Value) -> bool {
@@ -44,7 +66,7 @@ impl<'h> RestartedLog<'h> {
 
     /// Whether the node showed something after that restart.
     pub fn is_since(&self, node: Option<&str>, shown_ns: u64) -> bool {
-        node == Some(self.node) && shown_ns > self.restarted_ns
+        node == Some(self.node) && shown_ns > self.restarted_ns[0]
     }
 
     /// Whether an entry with this offset comes after the place where the log begins again.
@@ -55,26 +77,28 @@ impl<'h> RestartedLog<'h> {
 
     pub fn cause(&self) -> Cause {
         let RestartedLog { node, place, count, restarted_ns, .. } = self;
+        let restart = match *restarted_ns {
+            [only, last] if only == last => format!("{node} was restarted at {}", at(only)),
+            [first, last] => format!("one of {node}'s restarts from {} to {}", at(first), at(last)),
+        };
         Cause::when(true, || {
-            format!(
-                "After {node} was restarted at {} its log got its own first {count} entries again, from place {place} on.",
-                at(*restarted_ns)
-            )
+            format!("After {restart} its log got its own first {count} entries again, from place {place} on.")
         })
     }
 }
 
 /// Where the log in an answer begins again.
-fn second_start(topic: &Topic, answer: &Op) -> Option<usize> {
+fn later_starts(topic: &Topic, answer: &Op) -> impl Iterator<Item = usize> {
     let entries = answer.shown_entries();
-    let first = entries.first()?;
-    let places = entries.iter().enumerate().skip(MIN_ENTRIES).filter(|(_, entry)| entry.value == first.value);
-    places.map(|(place, _)| place).find(|place| {
-        // Clients that published them again would be another reason.
-        let is_single =
-            |entry: &&Entry| topic.messages.get(&entry.value).is_some_and(|message| message.ops.len() == 1);
-        entries[..repeated(answer, *place)].iter().filter(is_single).count() >= MIN_ENTRIES
-    })
+    (MIN_ENTRIES..entries.len()).filter(move |place| entries[*place].value == entries[0].value).filter(
+        move |place| {
+            // Clients that published them again would be another reason.
+            let is_single = |entry: &&Entry| {
+                topic.messages.get(&entry.value).is_some_and(|message| message.ops.len() == 1)
+            };
+            entries[..repeated(answer, *place)].iter().filter(is_single).count() >= MIN_ENTRIES
+        },
+    )
 }
 
 /// How many entries from `place` on are the first ones of the log.

@@ -1,16 +1,16 @@
 //! Causes of violations of the `log` check.
 
-use std::collections::HashSet;
-
 use super::begins_again::RestartedLog;
 use super::deposed::shows_uncommitted;
 use super::facts::{Logs, Message, Topic};
 use super::next_leader::lacked_it;
 use super::swapped::{any_swapped, orders_differ, swapped};
+use super::unreplicated;
 use super::violation::{LogAnomaly, LogViolation};
 use crate::causes::Cause;
 use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_before, sent_to};
 use crate::findings::text::{at, duration, ended, list};
+use histories::history::hash::FastSet;
 use histories::history::sent::SentWrite;
 use histories::history::{History, Life, Op, Value};
 
@@ -81,7 +81,8 @@ impl LogViolation {
         if let LogAnomaly::Diverged { ops, .. } = &self.anomaly {
             nodes.extend(facts.history.op(ops[1]).and_then(|op| op.node.as_deref()).map(str::to_owned));
         }
-        let mut again = nodes.iter().filter_map(|node| RestartedLog::find(facts, self.topic(facts), node));
+        let mut again =
+            nodes.iter().flat_map(|node| RestartedLog::all(facts, self.topic(facts), node).into_iter().rev());
         again.find(explains).map_or_else(Cause::none, |again| again.cause())
     }
 
@@ -90,6 +91,9 @@ impl LogViolation {
             LogAnomaly::Lost { op, .. } => {
                 let op = facts.history.op(*op);
                 op.map_or_else(Cause::none, |op| self.why_lost(facts, op))
+            }
+            LogAnomaly::Unreplicated { op } => {
+                facts.history.op(*op).map_or_else(Cause::none, |op| unreplicated::cause(facts.history, op))
             }
             LogAnomaly::Vanished { value, .. } => {
                 // A node may go on showing what a new leader has replaced, until it is restarted.
@@ -104,8 +108,8 @@ impl LogViolation {
                 self.why_twice(facts, value, again_ns)
             }
             LogAnomaly::TwoOffsets { value, .. } => self.why_twice(facts, value, u64::MAX),
-            LogAnomaly::Diverged { node, there, ops, .. } => {
-                compare(facts, self.topic(facts), node, *ops, there)
+            LogAnomaly::Diverged { node, here, there, ops, .. } => {
+                compare(facts, self.topic(facts), node, *ops, (there, here.as_ref()))
             }
             LogAnomaly::SentWithGap { missing, deliveries: [_, next], .. } => {
                 let next = facts.history.delivery(*next);
@@ -171,6 +175,16 @@ impl LogViolation {
                 }
                 all => format!("at {}", list(all)),
             };
+            let agreed = topic.reference().filter(|_| facts.settled && facts.limit.is_none());
+            if let Some(keeper) =
+                agreed.filter(|log| times_in(log, value) == 1).and_then(|log| log.node.as_deref())
+            {
+                return format!(
+                    "Clients published it {} times, {asked}. {keeper}'s final log, with which most nodes agree, has it once: the \
+                     other copy is not in the common log.",
+                    taken.len()
+                );
+            }
             let restart = once_until_restart(facts, topic, value);
             format!(
                 "Clients published it {} times, as the same message each time: {asked}.{restart}",
@@ -226,7 +240,7 @@ fn once_until_restart(facts: &Logs, topic: &Topic, value: &Value) -> String {
         before.count() > 1 && shown.any(|op| times_in(op, value) == 1)
     };
     let log = topic.log().map_or(&[][..], |entries| entries);
-    let mut seen = HashSet::new();
+    let mut seen = FastSet::default();
     let twice: Vec<&Value> =
         log.iter().map(|entry| &entry.value).filter(|value| !seen.insert(*value)).collect();
     let is_between = |life: &Life, value: &Value| {
@@ -370,14 +384,20 @@ fn times_in(answer: &Op, value: &Value) -> usize {
 }
 
 /// How a node's final log differs from the longest one. `ops`: the answers with both; `first`: what the node should have
-/// at the first difference.
-fn compare(facts: &Logs, topic: &Topic, node: &str, ops: [u64; 2], first: &Value) -> Cause {
+/// at the first difference; `instead`: what it has there.
+fn compare(
+    facts: &Logs,
+    topic: &Topic,
+    node: &str,
+    ops: [u64; 2],
+    (first, instead): (&Value, Option<&Value>),
+) -> Cause {
     let [Some(here), Some(there)] = ops.map(|op| facts.history.op(op)) else { return Cause::none() };
     let [ours, theirs] =
-        [here, there].map(|op| op.shown_entries().iter().map(|entry| &entry.value).collect::<HashSet<_>>());
+        [here, there].map(|op| op.shown_entries().iter().map(|entry| &entry.value).collect::<FastSet<_>>());
     let keeper = there.node.as_deref().unwrap_or("?");
     let (lacks, adds) = (theirs.difference(&ours).count(), ours.difference(&theirs).count());
-    let twice = |(who, op, messages): (&str, &Op, &HashSet<&Value>)| {
+    let twice = |(who, op, messages): (&str, &Op, &FastSet<&Value>)| {
         let (entries, messages) = (op.shown_entries().len(), messages.len());
         Cause::when(entries > messages, || {
             format!("{who}'s log has {entries} entries, but only {messages} different messages.")
@@ -400,10 +420,13 @@ fn compare(facts: &Logs, topic: &Topic, node: &str, ops: [u64; 2], first: &Value
             format!("{node} has {them} more of {keeper}'s log, but does not show them as committed.")
         }));
     }
-    let sent = match ours.contains(first) {
+    // The node may be right, and most others wrong.
+    let kept = instead.filter(|value| !theirs.contains(value));
+    let elected = kept.map_or_else(Cause::none, |kept| next_leader_lacked(facts, topic, kept, &kept.plain()));
+    let sent = elected.or(|| match ours.contains(first) {
         true if lacks + adds == 0 => any_swapped(facts, topic, [here, there]),
         true => Cause::none(),
         false => why_lacking(facts, topic, first, node),
-    };
+    });
     twice.and(differ).and(sent)
 }

@@ -1,11 +1,12 @@
 //! Index of a history of logs: who published which message, and what each node returned and delivered.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::limit::limit;
 use crate::facts::misread;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Delivery, Durability, Entry, History, Op, Outcome, Phase, Value};
 
 /// A message that a client tried to publish.
@@ -58,7 +59,7 @@ pub struct Topic<'h> {
     /// Empty if there are no topics.
     pub name: &'h str,
     /// Published messages, by value.
-    pub messages: HashMap<&'h Value, Message<'h>>,
+    pub messages: FastMap<&'h Value, Message<'h>>,
     /// Every answer that returned the log, in order of invocation.
     pub answers: Vec<&'h Op>,
     /// The last answer of each node in the settle phase.
@@ -84,13 +85,13 @@ impl<'h> Topic<'h> {
         if self.are_equal_to(first) {
             return first;
         }
-        let logs: Vec<(&Op, HashSet<&Value>)> = self
+        let logs: Vec<(&Op, FastSet<&Value>)> = self
             .finals
             .values()
             .map(|op| (*op, op.shown_entries().iter().map(|entry| &entry.value).collect()))
             .collect();
         let values = |op: &'h Op| op.shown_entries().iter().map(|entry| &entry.value);
-        let rank = |(op, messages): &(&'h Op, HashSet<&Value>)| {
+        let rank = |(op, messages): &(&'h Op, FastSet<&Value>)| {
             let equal = logs.iter().filter(|(other, _)| values(other).eq(values(op))).count();
             let covered = logs.iter().filter(|(_, others)| others.is_subset(messages)).count();
             // Of logs with the same messages, the longer one has some of them twice.
@@ -117,7 +118,7 @@ impl<'h> Topic<'h> {
     /// Whether every final answer has the same messages once, and all that were acknowledged.
     pub fn has_same_messages(&self) -> bool {
         let messages = |op: &'h Op| op.shown_entries().iter().map(|entry| &entry.value).collect();
-        let known: HashSet<&Value> = self.reference.map_or_else(HashSet::new, messages);
+        let known: FastSet<&Value> = self.reference.map_or_else(FastSet::default, messages);
         let is_same = |op: &'h Op| op.shown_entries().len() == known.len() && messages(op) == known;
         self.finals.values().copied().all(is_same)
             && self.messages.iter().all(|(value, message)| message.acked().is_none() || known.contains(value))
@@ -150,7 +151,7 @@ fn shared_offsets(topics: &[Topic]) -> Option<String> {
     const MIN_SHARED: usize = 5;
     let (mut all, mut shared, mut example) = (0, 0, None);
     for op in topics.iter().flat_map(|topic| &topic.answers) {
-        let mut messages: HashMap<u64, HashSet<&Value>> = HashMap::new();
+        let mut messages: FastMap<u64, FastSet<&Value>> = FastMap::default();
         for entry in op.shown_entries() {
             messages.entry(entry.offset?).or_default().insert(&entry.value);
         }
@@ -250,7 +251,7 @@ impl<'h> Logs<'h> {
         let until_ns = self.settle_ns + asked_ns.saturating_sub(self.settle_ns) / 2;
         let entries = topic.log().map_or(&[][..], |entries| entries);
         // Later entries were known later, so the earliest of all is when the first one was known.
-        let rest: HashSet<&Value> = entries.iter().skip(place).map(|entry| &entry.value).collect();
+        let rest: FastSet<&Value> = entries.iter().skip(place).map(|entry| &entry.value).collect();
         let acked = topic.messages.iter().filter(|(value, _)| rest.contains(*value));
         let mut acked = acked.filter_map(|(_, message)| message.acked_ns());
         let mut shown = topic.answers.iter().filter(|op| op.end_ns() <= until_ns);

@@ -1,11 +1,13 @@
 //! Compares all answers and deliveries with the log.
 
 use std::cell::LazyCell;
-use std::collections::{HashMap, HashSet};
+use std::collections::BTreeMap;
 
 use super::facts::{Logs, Message, Subscription, Topic};
 use super::limit::{Window, shifted};
+use super::unreplicated;
 use super::violation::{LogAnomaly, LogViolation};
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Entry, Op, Value};
 
 #[derive(Default)]
@@ -40,7 +42,14 @@ pub fn judge(facts: &Logs) -> LogFindings {
         for subscription in topic.subscriptions.values() {
             subscriber(facts, topic, subscription, &log, &mut anomalies);
         }
+        anomalies.extend(
+            unreplicated::find(facts, topic).iter().map(|op| LogAnomaly::Unreplicated { op: op.index }),
+        );
         judged.found.extend(anomalies.into_iter().map(|anomaly| LogViolation { topic: at, anomaly }));
+    }
+    // A message that was lost says more than one that could have been.
+    if judged.found.iter().any(|found| matches!(found.anomaly, LogAnomaly::Lost { .. })) {
+        judged.found.retain(|found| !matches!(found.anomaly, LogAnomaly::Unreplicated { .. }));
     }
     judged
 }
@@ -50,12 +59,12 @@ struct LogIndex<'h> {
     final_op: Option<u64>,
     entries: &'h [Entry],
     /// Index of the first occurrence.
-    at: HashMap<&'h Value, usize>,
+    at: FastMap<&'h Value, usize>,
     /// Messages that occur more than once. They are reported as duplicates and have no defined order.
-    repeated: HashSet<&'h Value>,
+    repeated: FastSet<&'h Value>,
     /// Messages in any final answer. If nodes differ, that is reported separately; a message that one of them has is
     /// not lost.
-    anywhere: HashSet<&'h Value>,
+    anywhere: FastSet<&'h Value>,
     /// When the first final request was sent, ns. Later messages need not be in the answers.
     asked_ns: u64,
     /// The part of the log that is known, if the answers are limited.
@@ -64,7 +73,7 @@ struct LogIndex<'h> {
 
 impl<'h> LogIndex<'h> {
     fn of(topic: &Topic<'h>, limit: Option<usize>) -> Self {
-        let (mut at, mut repeated) = (HashMap::new(), HashSet::new());
+        let (mut at, mut repeated) = (FastMap::default(), FastSet::default());
         let entries = topic.log().map_or(&[][..], |entries| entries);
         for (place, entry) in entries.iter().enumerate() {
             if *at.entry(&entry.value).or_insert(place) != place {
@@ -140,9 +149,9 @@ impl<'h, T: Copy> SequenceCheck<'h, T> {
 fn answer(facts: &Logs, topic: &Topic, op: &Op, log: &LogIndex, anomalies: &mut Vec<LogAnomaly>) {
     let Some(entries) = &op.entries else { return };
     let is_final = Some(op.index) == log.final_op;
-    let mut seen: HashMap<&Value, usize> = HashMap::new();
+    let mut seen: FastMap<&Value, usize> = FastMap::default();
     let mut sequence = SequenceCheck::new(log);
-    let all = LazyCell::new(|| entries.iter().map(|entry| &entry.value).collect::<HashSet<_>>());
+    let all = LazyCell::new(|| entries.iter().map(|entry| &entry.value).collect::<FastSet<_>>());
     for (place, entry) in entries.iter().enumerate() {
         if seen.insert(&entry.value, place).is_some() {
             anomalies.push(LogAnomaly::Duplicated { value: entry.value.clone(), op: op.index });
@@ -184,8 +193,8 @@ fn answer(facts: &Logs, topic: &Topic, op: &Op, log: &LogIndex, anomalies: &mut 
 
 /// Checks that messages and offsets correspond one to one.
 fn offsets(topic: &Topic, anomalies: &mut Vec<LogAnomaly>) {
-    let mut by_offset: HashMap<u64, (&Value, u64)> = HashMap::new();
-    let mut by_value: HashMap<&Value, (u64, u64)> = HashMap::new();
+    let mut by_offset: FastMap<u64, (&Value, u64)> = FastMap::default();
+    let mut by_value: FastMap<&Value, (u64, u64)> = FastMap::default();
     let shown = topic.answers.iter().flat_map(|op| op.shown_entries().iter().map(|entry| (op.index, entry)));
     let sent = topic.subscriptions.values().flat_map(|subscription| &subscription.deliveries);
     let sent = sent.map(|delivery| (delivery.index, &delivery.entry));
@@ -242,8 +251,12 @@ fn losses(
     anomalies: &mut Vec<LogAnomaly>,
 ) {
     let Some(reference) = log.final_op else { return };
-    for (value, message) in &topic.messages {
-        let Some(acked) = message.acked().filter(|op| log.misses(value, op.end_ns())) else { continue };
+    let missing = topic.messages.iter().filter_map(|(value, message)| {
+        let acked = message.acked().filter(|op| log.misses(value, op.end_ns()))?;
+        Some((acked.index, (acked, message)))
+    });
+    // In order, so that the first loss is the one that is told.
+    for (acked, message) in missing.collect::<BTreeMap<_, _>>().into_values() {
         if !log.would_show(message, acked.end_ns(), None) {
             judged.unseen += 1;
         } else if facts.excuses(acked.end_ns()) {
@@ -290,8 +303,8 @@ fn subscriber(
     log: &LogIndex,
     anomalies: &mut Vec<LogAnomaly>,
 ) {
-    let mut seen: HashMap<&Value, u64> = HashMap::new();
-    let all: HashSet<&Value> = subscription.deliveries.iter().map(|delivery| &delivery.entry.value).collect();
+    let mut seen: FastMap<&Value, u64> = FastMap::default();
+    let all: FastSet<&Value> = subscription.deliveries.iter().map(|delivery| &delivery.entry.value).collect();
     let mut sequence = SequenceCheck::new(log);
     for delivery in &subscription.deliveries {
         let value = &delivery.entry.value;
@@ -339,7 +352,7 @@ fn ends(
     topic: &Topic,
     subscription: &Subscription,
     log: &LogIndex,
-    (furthest, sent): (Option<usize>, &HashSet<&Value>),
+    (furthest, sent): (Option<usize>, &FastSet<&Value>),
     anomalies: &mut Vec<LogAnomaly>,
 ) {
     let (Some(op), Some(shown)) = (subscription.op, topic.reference()) else { return };

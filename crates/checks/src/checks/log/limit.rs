@@ -4,9 +4,8 @@
 //! number of entries, which several nodes showed, and that number is a usual one for a page, or the longest answers began at
 //! many different entries. They do not if the log did not grow: then its subscribers were sent nothing either.
 
-use std::collections::{HashMap, HashSet};
-
 use super::facts::{Logs, Message, Topic};
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op, Phase, Value};
 
 /// Fewest entries of a page, and fewest entries at which answers of one length must have begun.
@@ -22,7 +21,7 @@ pub fn limit(history: &History, topics: &[Topic]) -> Option<usize> {
 /// Whether several nodes showed `most` entries, because their answers have no more.
 fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
     let full = || topic.answers.iter().filter(|op| op.shown_entries().len() == most);
-    let nodes: HashSet<_> = full().map(|op| op.node.as_deref()).collect();
+    let nodes: FastSet<_> = full().map(|op| op.node.as_deref()).collect();
     let Some(reference) = topic.reference().filter(|op| op.shown_entries().len() == most) else {
         return false;
     };
@@ -31,7 +30,7 @@ fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
         message.asked_ns().is_some_and(|ns| ns > first_ns)
             && message.acked_ns().is_some_and(|ns| ns < reference.invoked_ns)
     };
-    let later: HashMap<&Value, &Message> = topic
+    let later: FastMap<&Value, &Message> = topic
         .messages
         .iter()
         .filter(|(_, message)| is_later(message))
@@ -40,7 +39,7 @@ fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
     if is_unsent(history, topic, &later) {
         return false;
     }
-    let begins: HashSet<&Value> = full().map(|op| &op.shown_entries()[0].value).collect();
+    let begins: FastSet<&Value> = full().map(|op| &op.shown_entries()[0].value).collect();
     // Pages have round sizes. A log has any.
     let is_round = most.is_multiple_of(10) || most.is_multiple_of(25) || most.is_power_of_two();
     let is_page = most >= FEWEST && is_round;
@@ -48,7 +47,7 @@ fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
 }
 
 /// Whether a subscriber whose connection lasted was sent none of the messages `later`, though it was owed some.
-fn is_unsent(history: &History, topic: &Topic, later: &HashMap<&Value, &Message>) -> bool {
+fn is_unsent(history: &History, topic: &Topic, later: &FastMap<&Value, &Message>) -> bool {
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(0);
     topic.subscriptions.values().any(|subscription| {
         let Some(confirmed_ns) = subscription.op.and_then(|op| op.returned_ns) else { return false };
@@ -106,7 +105,7 @@ impl Window {
 /// How many entries at the beginning of each answer are not in the other, because it begins later in the log.
 pub fn shifted([one, other]: [&Op; 2]) -> [usize; 2] {
     let place = |op: &Op, of: &Op| {
-        let later: HashSet<&Value> = of.shown_entries().iter().map(|entry| &entry.value).collect();
+        let later: FastSet<&Value> = of.shown_entries().iter().map(|entry| &entry.value).collect();
         let first = &of.shown_entries().first()?.value;
         let place = op.shown_entries().iter().position(|entry| entry.value == *first)?;
         // Otherwise it has another order.

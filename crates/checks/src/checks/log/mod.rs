@@ -8,6 +8,7 @@
 //! | kind | what it proves |
 //! |---|---|
 //! | `lost-acknowledged` | no node's final log has an acknowledged message |
+//! | `unreplicated` | a node acknowledged a message before another one can have confirmed it ([`unreplicated`]) |
 //! | `duplicated` | a log has a message twice |
 //! | `reordered` | two answers have two messages in different orders, or a message precedes one that was acknowledged before it was sent |
 //! | `diverged` | two nodes' logs differ after the faults ended |
@@ -48,6 +49,7 @@ mod limit;
 mod newest_first;
 mod next_leader;
 mod swapped;
+mod unreplicated;
 mod violation;
 
 use serde_json::{Map, Value as Json, json};

@@ -1,9 +1,10 @@
 //! Logs that show their newest entry first, such as a feed.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::facts::{Logs, Topic};
+use histories::history::hash::FastSet;
 use histories::history::{Entry, History, Value};
 
 /// Fewest messages out of order that show a habit where entries have no offsets: a log that swapped two messages is wrong.
@@ -16,7 +17,7 @@ const SYSTEMATIC: usize = 10;
 pub fn reversed(facts: &Logs) -> Option<History> {
     // Per node: how many pairs rise, and how many fall.
     let mut pairs: BTreeMap<&str, [usize; 2]> = BTreeMap::new();
-    let (mut swapped, mut have_offsets) = (HashSet::<&Value>::new(), true);
+    let (mut swapped, mut have_offsets) = (FastSet::<&Value>::default(), true);
     for topic in &facts.topics {
         for answer in &topic.answers {
             let entries = answer.shown_entries();

@@ -41,12 +41,14 @@ fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str
             came_ns.is_some_and(|came_ns| !history.restarted_between(other, came_ns, op.end_ns()))
         })
     };
-    let others = history
-        .contract
-        .nodes
-        .iter()
-        .filter(|other| acked.node.as_ref().is_none_or(|node| **node != ***other));
+    // A follower that passed it on may only have been told that it was published.
+    let has_shown = |other: &str| {
+        let mut own = history.ops.iter().filter(|op| op.node.as_deref() == Some(other));
+        other != leader && own.any(|op| op.shown_entries().iter().any(|entry| entry.value == acked.value))
+    };
+    let others = history.contract.nodes.iter();
     let holder = others
+        .filter(|other| acked.node.as_deref() != Some(other) || has_shown(other))
         .filter(|other| *other != node && !(is_passed_on && *other == leader))
         .find(has_it)
         .filter(|_| lacks_it)?;

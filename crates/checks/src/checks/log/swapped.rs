@@ -1,9 +1,8 @@
 //! Nodes that changed the order of entries which they had been sent in the right order.
 
-use std::collections::HashSet;
-
 use super::facts::{Logs, Topic};
 use crate::causes::Cause;
+use histories::history::hash::FastSet;
 use histories::history::{Op, Value};
 
 /// If `answer` has `then` before `first`, although the only node that passed them on has them the other way round, and they came
@@ -53,7 +52,7 @@ pub fn any_swapped(facts: &Logs, topic: &Topic, answers: [&Op; 2]) -> Cause {
 /// Whether two final logs have messages in different orders.
 pub fn orders_differ(topic: &Topic) -> bool {
     fn common<'h>(op: &'h Op, other: &Op) -> Vec<&'h Value> {
-        let mut theirs: HashSet<&Value> = other.shown_entries().iter().map(|entry| &entry.value).collect();
+        let mut theirs: FastSet<&Value> = other.shown_entries().iter().map(|entry| &entry.value).collect();
         op.shown_entries().iter().map(|entry| &entry.value).filter(|value| theirs.remove(value)).collect()
     }
     topic.reference().is_some_and(|log| topic.finals.values().any(|op| common(op, log) != common(log, op)))

@@ -1,6 +1,7 @@
 //! Violations of the `log` check and their descriptions.
 
 use super::facts::{Logs, Topic};
+use super::unreplicated;
 use crate::Violation;
 use crate::findings::messages::MessageFinding;
 use crate::findings::text::at;
@@ -17,6 +18,8 @@ pub struct LogViolation {
 pub enum LogAnomaly {
     /// No final log has this acknowledged `publish`.
     Lost { op: u64, log: u64 },
+    /// This `publish` was acknowledged before another node can have confirmed it.
+    Unreplicated { op: u64 },
     /// An answer contains the message twice.
     Duplicated { value: Value, op: u64 },
     /// An answer or delivery contains a message that nobody can have published by then.
@@ -51,6 +54,7 @@ impl MessageFinding<Logs<'_>> for LogViolation {
     fn kind(&self) -> &'static str {
         match self.anomaly {
             LogAnomaly::Lost { .. } => "lost-acknowledged",
+            LogAnomaly::Unreplicated { .. } => "unreplicated",
             LogAnomaly::Duplicated { .. } => "duplicated",
             LogAnomaly::FromNowhere { .. } => "from-nowhere",
             LogAnomaly::Vanished { .. } => "vanished",
@@ -74,7 +78,9 @@ impl MessageFinding<Logs<'_>> for LogViolation {
     fn message<'f>(&'f self, facts: &'f Logs) -> Option<&'f Value> {
         let sent = |event: u64| facts.history.delivery(event).map(|delivery| &delivery.entry.value);
         match &self.anomaly {
-            LogAnomaly::Lost { op, .. } => facts.history.op(*op).map(|op| &op.value),
+            LogAnomaly::Lost { op, .. } | LogAnomaly::Unreplicated { op } => {
+                facts.history.op(*op).map(|op| &op.value)
+            }
             LogAnomaly::Duplicated { value, .. }
             | LogAnomaly::FromNowhere { value, .. }
             | LogAnomaly::Vanished { value, .. }
@@ -94,7 +100,7 @@ impl MessageFinding<Logs<'_>> for LogViolation {
 
     fn severity(&self) -> u8 {
         match self.anomaly {
-            LogAnomaly::Lost { .. } => 0,
+            LogAnomaly::Lost { .. } | LogAnomaly::Unreplicated { .. } => 0,
             LogAnomaly::Duplicated { .. } => 1,
             LogAnomaly::Diverged { .. } => 2,
             LogAnomaly::Vanished { .. } => 3,
@@ -163,7 +169,9 @@ impl LogViolation {
     pub fn events(&self, facts: &Logs) -> Vec<u64> {
         let events = match &self.anomaly {
             LogAnomaly::Lost { op, log } => vec![*op, *log],
-            LogAnomaly::Duplicated { op, .. } | LogAnomaly::Silent { op } => vec![*op],
+            LogAnomaly::Unreplicated { op }
+            | LogAnomaly::Duplicated { op, .. }
+            | LogAnomaly::Silent { op } => vec![*op],
             LogAnomaly::FromNowhere { value, event } => {
                 let mut events = self.requests(facts, value);
                 events.push(*event);
@@ -203,6 +211,7 @@ impl LogViolation {
         };
         match &self.anomaly {
             LogAnomaly::Lost { op, .. }
+            | LogAnomaly::Unreplicated { op }
             | LogAnomaly::Duplicated { op, .. }
             | LogAnomaly::Silent { op }
             | LogAnomaly::Reordered { op, .. }
@@ -244,6 +253,9 @@ impl LogViolation {
                 };
                 let value = value.map(Value::plain).unwrap_or_default();
                 format!("{node} acknowledged {value} at {}. {end}.", when(*op))
+            }
+            LogAnomaly::Unreplicated { op } => {
+                facts.history.op(*op).map(unreplicated::story).unwrap_or_default()
             }
             LogAnomaly::Duplicated { value, op } => {
                 format!("{node}'s log, as it showed it at {}, has {} twice.", when(*op), value.plain())

@@ -1,18 +1,17 @@
 //! Checks that versions and writes correspond one to one.
 
-use std::collections::HashMap;
-
 use super::LwwViolation;
 use crate::causes::relabelled::relabelled;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Witness, Write, WriteId};
 use crate::findings::Findings;
 use histories::history::Number;
+use histories::history::hash::FastMap;
 
 /// Returns how many timestamps occur twice for the same key, that is, how many ties had to be decided.
 pub fn judge(facts: &Facts, findings: &mut Findings<LwwViolation>) -> u64 {
-    let mut by_stamp: HashMap<(Stamp, Option<KeyId>), Vec<WriteId>> = HashMap::new();
-    let mut by_ts: HashMap<(u32, Number), u32> = HashMap::new();
+    let mut by_stamp: FastMap<(Stamp, Option<KeyId>), Vec<WriteId>> = FastMap::default();
+    let mut by_ts: FastMap<(u32, Number), u32> = FastMap::default();
     for (id, write) in facts.writes.iter().enumerate() {
         let Some(stamp) = write.stamp else { continue };
         *by_ts.entry((write.key, stamp.ts)).or_default() += 1;

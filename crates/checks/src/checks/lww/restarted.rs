@@ -4,13 +4,12 @@
 //! before the new process started. A node that asks any peer before it takes a write knows them, and so does a node
 //! that saves its clock to a file or initialises it from the wall clock.
 
-use std::collections::HashMap;
-
 use super::LwwViolation;
 use crate::facts::floor::{ReplayEvent, replay};
 use crate::facts::{Facts, LifeId, NodeId, ObservationId, Witness, WriteId};
 use crate::findings::Findings;
 use histories::history::Number;
+use histories::history::hash::FastMap;
 
 /// A timestamp assigned by one node and shown by another.
 #[derive(Clone, Copy)]
@@ -28,8 +27,8 @@ pub fn judge(facts: &Facts, findings: &mut Findings<LwwViolation>) -> u64 {
     }
     let mut starts = facts.starts().into_iter().peekable();
     // By (assigning node, showing node): the greatest timestamp, and the life of the showing node.
-    let mut shown: HashMap<(NodeId, NodeId), (LifeId, SharedTimestamp)> = HashMap::new();
-    let mut bound: HashMap<(NodeId, LifeId), SharedTimestamp> = HashMap::new();
+    let mut shown: FastMap<(NodeId, NodeId), (LifeId, SharedTimestamp)> = FastMap::default();
+    let mut bound: FastMap<(NodeId, LifeId), SharedTimestamp> = FastMap::default();
     let mut judged = 0;
     replay(facts, |moment| {
         let (witness, now_ns) = match moment {
@@ -74,7 +73,7 @@ pub fn judge(facts: &Facts, findings: &mut Findings<LwwViolation>) -> u64 {
 fn record_shown(
     facts: &Facts,
     id: ObservationId,
-    shown: &mut HashMap<(NodeId, NodeId), (LifeId, SharedTimestamp)>,
+    shown: &mut FastMap<(NodeId, NodeId), (LifeId, SharedTimestamp)>,
 ) {
     let observation = facts.observation(id);
     let Some(writer) = observation.writer.filter(|_| observation.is_local()) else { return };

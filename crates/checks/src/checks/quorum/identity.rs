@@ -11,14 +11,13 @@
 //!   to another one, in messages that do not name a lower number for only one of them. Writes that share a message
 //!   are one step.
 
-use std::collections::{HashMap, HashSet};
-
 use super::acked;
 use super::violation::QuorumViolation;
 use crate::causes::sent::sent_alike;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Write, WriteId};
 use crate::findings::Findings;
+use histories::history::hash::{FastMap, FastSet};
 
 /// Minimum number of writes compared with an earlier one of their key that shows what the numbers are.
 const MIN_COMPARED: usize = 10;
@@ -26,7 +25,7 @@ const MIN_COMPARED: usize = 10;
 const MAX_EXCEPTIONS: usize = 20;
 
 pub fn judge(facts: &Facts, findings: &mut Findings<QuorumViolation>) {
-    let mut by_version: HashMap<(KeyId, Stamp), Vec<WriteId>> = HashMap::new();
+    let mut by_version: FastMap<(KeyId, Stamp), Vec<WriteId>> = FastMap::default();
     for (id, stamp) in versioned(facts) {
         by_version.entry((facts.write(id).key, stamp)).or_default().push(id);
     }
@@ -35,7 +34,7 @@ pub fn judge(facts: &Facts, findings: &mut Findings<QuorumViolation>) {
         return;
     }
     let explicit = facts.observations.iter().filter(|observation| observation.explicit);
-    let shown: HashSet<WriteId> = explicit
+    let shown: FastSet<WriteId> = explicit
         .filter_map(|observation| observation.writer.filter(|id| facts.write(*id).stamp == observation.stamp))
         .collect();
     for pair in by_version.values().flat_map(|writes| writes.windows(2)) {
@@ -59,7 +58,7 @@ fn versioned(facts: &Facts) -> impl Iterator<Item = (WriteId, Stamp)> {
 
 /// Whether the numbers that answers show as versions behave as such.
 fn are_versions(facts: &Facts) -> bool {
-    let mut ended: HashMap<KeyId, Vec<(u64, Stamp)>> = HashMap::new();
+    let mut ended: FastMap<KeyId, Vec<(u64, Stamp)>> = FastMap::default();
     for (id, stamp) in versioned(facts) {
         let write = facts.write(id);
         ended.entry(write.key).or_default().push((write.acked_ns(), stamp));

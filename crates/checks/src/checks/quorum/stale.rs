@@ -15,8 +15,6 @@
 //! copies, and the two sets must still intersect without them. A restart may also lose votes and terms, and with them
 //! the correspondence of versions and time, so after a restart a read that is older by time alone is only doubtful.
 
-use std::collections::HashMap;
-
 use super::acked;
 use super::violation::QuorumViolation;
 use crate::causes::Cause;
@@ -25,6 +23,7 @@ use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Observation, ObservationId, Write, WriteId};
 use crate::findings::Findings;
 use histories::history::Level;
+use histories::history::hash::FastMap;
 
 /// What was judged.
 #[derive(Default)]
@@ -39,7 +38,7 @@ pub struct Reads {
 pub fn judge(facts: &Facts, declared: DeclaredQuorums, findings: &mut Findings<QuorumViolation>) -> Reads {
     let mut found = Reads::default();
     let Some(overlap) = declared.overlap() else { return found };
-    let mut keys: HashMap<KeyId, (Vec<WriteId>, Vec<ObservationId>)> = HashMap::new();
+    let mut keys: FastMap<KeyId, (Vec<WriteId>, Vec<ObservationId>)> = FastMap::default();
     for (id, write) in facts.writes.iter().enumerate().filter(|(_, write)| acked(write)) {
         keys.entry(write.key).or_default().0.push(id as WriteId);
     }

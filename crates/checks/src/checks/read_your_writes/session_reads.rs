@@ -1,16 +1,15 @@
 //! Session reads, which must show the session's writes at any node.
 
-use std::collections::HashMap;
-
 use crate::checks::quorum::stale::older_in_time;
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, ObservationId, Witness, WriteId};
+use histories::history::hash::FastMap;
 
 /// The writes of all sessions so far, at any node.
 #[derive(Default)]
 pub struct SessionReads {
-    own: HashMap<(u64, KeyId), OwnWrites>,
+    own: FastMap<(u64, KeyId), OwnWrites>,
 }
 
 /// A session's acknowledged writes of a key.

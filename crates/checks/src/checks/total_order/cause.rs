@@ -1,7 +1,5 @@
 //! Causes of violations of the `total-order` check.
 
-use std::collections::HashSet;
-
 use super::early::{before_all_others, delivered_alone, too_early, waits_for_others};
 use super::facts::{Broadcasts, MessageId, ProcessId};
 use super::repeated::{
@@ -12,6 +10,7 @@ use crate::causes::Cause;
 use crate::causes::sent::{held_up, lost_in, sent_again, sent_less, sent_to, sent_to_few};
 use crate::facts::misread;
 use crate::findings::text::{at, duration, list, times};
+use histories::history::hash::FastSet;
 use histories::history::sent::SentWrite;
 use histories::history::{Delivery, Value};
 
@@ -171,7 +170,7 @@ fn both_had_both(facts: &Broadcasts, processes: [ProcessId; 2], messages: [Messa
 fn why_twice(facts: &Broadcasts, again: &Delivery) -> Cause {
     let here = || facts.sequences.iter().filter(|sequence| *sequence.node == *again.node);
     let repeated = here().flat_map(|sequence| &sequence.repeated);
-    let repeated: HashSet<&Value> = repeated.map(|(first, _)| &first.entry.value).collect();
+    let repeated: FastSet<&Value> = repeated.map(|(first, _)| &first.entry.value).collect();
     let once = here().flat_map(|sequence| &sequence.items).map(|(_, delivery)| &delivery.entry.value);
     let once = once.filter(|value| !repeated.contains(value));
     sent_again(facts.history, &again.entry.value, &again.node, once)

@@ -1,8 +1,9 @@
 //! Index of a history of broadcasts: who sent which message, and which process delivered it when.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 
 use super::away::{Absences, PeerDelivery, away};
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Delivery, History, Op, Outcome, Phase, Value};
 
 /// Index into [`Broadcasts::messages`].
@@ -39,7 +40,7 @@ pub struct Sequence<'h> {
     /// First deliveries of known messages, in order.
     pub items: Vec<(MessageId, &'h Delivery)>,
     /// Index of each message in `items`.
-    pub place: HashMap<MessageId, usize>,
+    pub place: FastMap<MessageId, usize>,
     /// Messages that this process certainly sent, in order of the requests.
     pub sent: Vec<(MessageId, &'h Op)>,
     /// When it was last given a message that it delivered, ns.
@@ -124,7 +125,7 @@ const SYSTEMATIC: usize = 5;
 impl<'h> Broadcasts<'h> {
     pub fn new(history: &'h History) -> Self {
         let mut messages: Vec<Message> = Vec::new();
-        let mut by_value: HashMap<&Value, MessageId> = HashMap::new();
+        let mut by_value: FastMap<&Value, MessageId> = FastMap::default();
         for op in history.ops.iter().filter(|op| &*op.f == "broadcast") {
             let id = *by_value.entry(&op.value).or_insert_with(|| {
                 messages.push(Message { ops: Vec::new() });
@@ -161,7 +162,7 @@ impl<'h> Broadcasts<'h> {
     }
 
     /// What nodes delivered of others while there was time for all to do so.
-    fn heard(&self, by_value: &HashMap<&Value, MessageId>) -> Vec<PeerDelivery<'h>> {
+    fn heard(&self, by_value: &FastMap<&Value, MessageId>) -> Vec<PeerDelivery<'h>> {
         let deliveries = self.history.deliveries.iter().filter(|delivery| delivery.subscriber.is_none());
         let heard = deliveries.filter(|delivery| self.had_time(delivery)).filter_map(|delivery| {
             let message = *by_value.get(&delivery.entry.value)?;
@@ -175,7 +176,7 @@ impl<'h> Broadcasts<'h> {
         heard.filter(|heard| heard.node != heard.sender).collect()
     }
 
-    fn add_sequences(&mut self, by_value: &HashMap<&Value, MessageId>, away: &BTreeMap<&'h str, Absences>) {
+    fn add_sequences(&mut self, by_value: &FastMap<&Value, MessageId>, away: &BTreeMap<&'h str, Absences>) {
         let mut deliveries: BTreeMap<(&str, usize), Vec<&Delivery>> = BTreeMap::new();
         for (node, lives) in &self.history.lives {
             for life in 0..lives.len() {
@@ -195,7 +196,7 @@ impl<'h> Broadcasts<'h> {
                 node,
                 life,
                 items: Vec::new(),
-                place: HashMap::new(),
+                place: FastMap::default(),
                 sent: self.sent_by(node, life),
                 last_own_ns: 0,
                 unknown: Vec::new(),
@@ -230,7 +231,7 @@ impl<'h> Broadcasts<'h> {
     }
 
     fn no_process_shows_its_own(&self) -> bool {
-        let mut hidden = HashSet::new();
+        let mut hidden = FastSet::default();
         for (id, delivery) in self.sequences.iter().flat_map(|sequence| &sequence.items) {
             if self.is_own(*id, &delivery.node) {
                 return false;
@@ -320,7 +321,7 @@ impl<'h> Broadcasts<'h> {
     /// Number of neighbouring requests, in time order, that went to different nodes and whose messages were concurrent:
     /// the second was sent before the first had been delivered anywhere.
     pub fn concurrent(&self) -> u64 {
-        let mut first: HashMap<MessageId, u64> = HashMap::new();
+        let mut first: FastMap<MessageId, u64> = FastMap::default();
         for (id, delivery) in self.sequences.iter().flat_map(|sequence| &sequence.items) {
             let known = first.entry(*id).or_insert(delivery.time_ns);
             *known = delivery.time_ns.min(*known);
@@ -338,7 +339,7 @@ impl<'h> Broadcasts<'h> {
 
     /// Number of deliveries missing from processes that may have been removed.
     pub fn excused(&self) -> u64 {
-        let delivered: HashSet<MessageId> =
+        let delivered: FastSet<MessageId> =
             self.sequences.iter().flat_map(|sequence| sequence.items.iter().map(|(id, _)| *id)).collect();
         let excused = (0..self.sequences.len()).filter(|process| {
             let sequence = &self.sequences[*process];

@@ -1,11 +1,10 @@
 //! Compares the deliveries of all processes with the definitions.
 
-use std::collections::{HashMap, HashSet};
-
 use super::OrderLevel;
 use super::facts::{Broadcasts, MessageId, ProcessId, Sequence};
 use super::violation::OrderViolation;
 use histories::history::Delivery;
+use histories::history::hash::{FastMap, FastSet};
 
 pub fn judge(facts: &Broadcasts, promised: OrderLevel) -> Vec<OrderViolation> {
     let mut found = Vec::new();
@@ -41,7 +40,7 @@ fn most_specific(mut found: Vec<OrderViolation>) -> Vec<OrderViolation> {
         }
         _ => None,
     };
-    let pairs: HashSet<(MessageId, MessageId)> = found.iter().filter_map(related).collect();
+    let pairs: FastSet<(MessageId, MessageId)> = found.iter().filter_map(related).collect();
     found.retain(|found| match *found {
         OrderViolation::Order { first, then, .. } => {
             !pairs.contains(&(first, then)) && !pairs.contains(&(then, first))
@@ -200,8 +199,8 @@ fn add_missing(
 }
 
 /// When a process delivered something that the same one of `senders` was given after a message, and so passed that over, ns.
-fn passed_over(here: &Sequence, senders: &[Sequence]) -> HashMap<MessageId, u64> {
-    let mut passed = HashMap::new();
+fn passed_over(here: &Sequence, senders: &[Sequence]) -> FastMap<MessageId, u64> {
+    let mut passed = FastMap::default();
     for sender in senders {
         let mut next_ns = u64::MAX;
         for (id, _) in sender.sent.iter().rev() {

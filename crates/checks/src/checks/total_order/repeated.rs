@@ -1,13 +1,12 @@
 //! What processes did again and again, where one pair of messages does not tell.
 
-use std::collections::HashMap;
-
 use super::cause::came;
 use super::facts::{Broadcasts, MessageId, ProcessId};
 use super::judge;
 use super::violation::OrderViolation;
 use crate::causes::Cause;
 use crate::findings::text::{duration, times};
+use histories::history::hash::FastMap;
 use histories::history::{Fault, Impact};
 
 /// Minimum number of pairs of messages that show a pattern.
@@ -162,7 +161,7 @@ pub fn sent_out_of_order(facts: &Broadcasts, first: MessageId, then: MessageId) 
 /// If a process that delivered `then` before its cause `late` restores the order of each sender.
 pub fn holds_back_by_sender(facts: &Broadcasts, process: ProcessId, [late, then]: [MessageId; 2]) -> Cause {
     let sender = |id: MessageId| facts.messages[id].ops[0].node.as_deref();
-    let mut last = HashMap::new();
+    let mut last = FastMap::default();
     let restored = facts.sequences[process].items.iter().filter(|(id, _)| {
         came(facts, *id, process)
             .is_some_and(|ns| last.insert(sender(*id), ns).is_some_and(|before_ns| ns < before_ns))

@@ -29,10 +29,10 @@
 //! - Slow, delayed and throttled links deliver eventually, and count as intact.
 
 pub mod answers;
+pub mod transfers;
 pub mod windows;
 
-use std::collections::HashMap;
-
+use histories::history::hash::FastMap;
 use histories::history::{Fault, History, Impact};
 
 /// Maximum delay between recording a fault and applying it, or between lifting it and recording that, ns. Both take a
@@ -55,14 +55,14 @@ pub struct Reach<'h> {
     /// When each node certainly did nothing.
     idle: Vec<Spans>,
     /// When nothing sent by the first node was delivered to the second.
-    cut: HashMap<(usize, usize), Spans>,
+    cut: FastMap<(usize, usize), Spans>,
 }
 
 impl<'h> Reach<'h> {
     pub fn new(history: &'h History) -> Self {
         let names: Vec<&str> = history.contract.nodes.iter().map(String::as_str).collect();
         let names = if names.len() > MAX_NODES { Vec::new() } else { names };
-        let mut reach = Reach { idle: vec![Vec::new(); names.len()], names, cut: HashMap::new() };
+        let mut reach = Reach { idle: vec![Vec::new(); names.len()], names, cut: FastMap::default() };
         for node in 0..reach.names.len() {
             reach.idle[node] = reach.idle_of(history, node);
         }

@@ -22,8 +22,6 @@
 //!
 //! **Complexity.** O(n log n), for sorting the reads of each key.
 
-use std::collections::HashSet;
-
 use super::causal::conclude;
 use super::registers::{Access, Accesses, MODELS};
 use crate::check::MAX_VIOLATIONS;
@@ -31,6 +29,7 @@ use crate::check::counts;
 use crate::check::models::show_value;
 use crate::check::plain::{CheckOptions, PlainCheck, PlainResult, PlainViolation};
 use crate::history::calls::{Calls, ValueId};
+use crate::history::hash::FastSet;
 use crate::history::{Outcome, Value};
 
 pub static EVENTUAL: PlainCheck = PlainCheck {
@@ -42,10 +41,10 @@ pub static EVENTUAL: PlainCheck = PlainCheck {
 
 fn judge(calls: &Calls, options: &CheckOptions) -> Result<PlainResult, String> {
     let accesses = Accesses::new(calls, options)?;
-    let written: HashSet<(u32, ValueId)> =
+    let written: FastSet<(u32, ValueId)> =
         writes(&accesses).filter_map(|access| Some((access.key, access.write?))).collect();
     let (mut proofs, mut total): (Vec<PlainViolation>, u64) = (Vec::new(), 0);
-    let mut thin_keys: HashSet<u32> = HashSet::new();
+    let mut thin_keys: FastSet<u32> = FastSet::default();
     for access in accesses.list.iter().filter(|access| access.outcome == Outcome::Ok) {
         let Some(value) = access.read else { continue };
         if Some(value) == accesses.initial || written.contains(&(access.key, value)) {
@@ -76,7 +75,7 @@ fn reads(accesses: &Accesses) -> impl Iterator<Item = &Access> {
 }
 
 fn keys(accesses: &Accesses) -> Vec<u32> {
-    let mut seen = HashSet::new();
+    let mut seen = FastSet::default();
     writes(accesses).map(|access| access.key).filter(|key| seen.insert(*key)).collect()
 }
 
@@ -87,7 +86,7 @@ struct Key {
     /// Whether a write of unknown outcome may still take effect.
     unknown: bool,
     acknowledged: bool,
-    values: HashSet<ValueId>,
+    values: FastSet<ValueId>,
     /// For each session: (session, invocation of its last read, value read).
     last: Vec<(u32, u32, ValueId)>,
 }
@@ -111,7 +110,7 @@ fn count_converged(calls: &Calls, accesses: &Accesses) -> (u64, u64, Option<Stri
         key.values.extend(access.write);
     }
     // A process whose operation never returned is no longer active.
-    let mut gone: HashSet<u32> = HashSet::new();
+    let mut gone: FastSet<u32> = FastSet::default();
     for call in &calls.calls {
         if call.outcome == Outcome::Info {
             gone.insert(call.process);

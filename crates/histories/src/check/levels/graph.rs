@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 
 /// `from` precedes `to`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,7 +126,7 @@ impl Graph {
         allowed: impl Fn(u32) -> bool,
         weight: impl Fn(u32) -> u32,
     ) -> Option<Vec<Edge>> {
-        let mut reached: Fast<u32, (u32, Edge)> = Fast::default();
+        let mut reached: FastMap<u32, (u32, Edge)> = FastMap::default();
         let mut queue = BinaryHeap::from([Reverse((0_u32, from))]);
         reached.insert(from, (0, Edge { from, to: from, via: 0 }));
         while let Some(Reverse((so_far, node))) = queue.pop() {

@@ -9,7 +9,6 @@
 //!
 //! A failed guess proves nothing.
 
-use std::collections::HashSet;
 use std::time::Duration;
 
 use super::cpu_timer::CpuTimer;
@@ -18,6 +17,7 @@ use super::registers::{INITIAL, NONE, Sessions, WRITE};
 use super::saturate::Closure;
 use crate::check::budget::Budget;
 use crate::history::calls::{Call, Calls, OPEN};
+use crate::history::hash::FastSet;
 
 const MAX_TIME: Duration = Duration::from_secs(3);
 
@@ -99,7 +99,7 @@ fn split_by_cycle(
     guesses: &[Edge],
     assumed: &[Edge],
 ) -> (Vec<Edge>, Vec<Edge>) {
-    let assumed: HashSet<(u32, u32)> = assumed.iter().map(|edge| (edge.from, edge.to)).collect();
+    let assumed: FastSet<(u32, u32)> = assumed.iter().map(|edge| (edge.from, edge.to)).collect();
     let component = graph.components();
     let mut seen: Vec<bool> = vec![false; sessions.nodes.len()];
     let (mut acyclic, mut cyclic) = (Vec::new(), Vec::new());

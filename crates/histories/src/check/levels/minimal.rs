@@ -5,13 +5,12 @@
 //! never. For registers, only the relaxed writes whose values the set reads remain relevant (including failed writes,
 //! which may have taken effect once relaxed). So each attempt examines only a few operations, however long the history.
 
-use std::collections::HashSet;
 use std::time::Instant;
 
 use super::registers::{Access, Accesses, Sessions, arrange};
 use crate::history::Outcome;
 use crate::history::calls::ValueId;
-use crate::history::hash::Fast;
+use crate::history::hash::{FastMap, FastSet};
 
 /// Maximum number of ways to match ambiguous reads with writes; beyond it, a set does not count as a proof.
 const MAX_PAIRINGS: u64 = 4096;
@@ -20,13 +19,13 @@ const MAX_PAIRINGS: u64 = 4096;
 pub(super) struct Prover<'a> {
     accesses: &'a Accesses,
     /// All writes of a value, including failed ones.
-    writers: Fast<(u32, ValueId), Vec<u32>>,
+    writers: FastMap<(u32, ValueId), Vec<u32>>,
     pub(super) deadline: Instant,
 }
 
 impl<'a> Prover<'a> {
     pub(super) fn new(accesses: &'a Accesses, deadline: Instant) -> Self {
-        let mut writers: Fast<(u32, ValueId), Vec<u32>> = Fast::default();
+        let mut writers: FastMap<(u32, ValueId), Vec<u32>> = FastMap::default();
         for (at, access) in accesses.list.iter().enumerate() {
             if let Some(value) = access.write {
                 writers.entry((access.key, value)).or_default().push(at as u32);
@@ -47,7 +46,7 @@ impl<'a> Prover<'a> {
 
     /// The history with everything outside `kept` (ascending) relaxed, without operations that are then irrelevant.
     fn relaxed(&self, kept: &[u32]) -> Vec<Access> {
-        let mut present: HashSet<u32> = kept.iter().copied().collect();
+        let mut present: FastSet<u32> = kept.iter().copied().collect();
         let mut unseen: Vec<u32> = kept.to_vec();
         while let Some(at) = unseen.pop() {
             for writer in self.writers_of(&self.accesses.list[at as usize]) {

@@ -5,7 +5,7 @@ use super::clocks::{
 };
 use super::graph::{Edge, Graph};
 use super::registers::{INITIAL, Sessions, WRITE};
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 
 /// "Before" refers to the causal order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -256,7 +256,7 @@ fn calls_along(sessions: &Sessions, path: &[Edge]) -> Vec<u32> {
 
 /// The conflicts in which the write that was read precedes the other one: w before w' before a read of w.
 fn overwritten(sessions: &Sessions, order: &[u32], inside: &[Edge], max_bytes: usize) -> Vec<Edge> {
-    let mut asked: Fast<u32, Vec<usize>> = Fast::default();
+    let mut asked: FastMap<u32, Vec<usize>> = FastMap::default();
     for (at, edge) in inside.iter().enumerate() {
         asked.entry(edge.from).or_default().push(at);
     }
@@ -279,7 +279,7 @@ fn add_cycles(sessions: &Sessions, graph: &Graph, causal: &Graph, outcome: &mut 
     /// Maximum number of edges per component for which a cycle is searched.
     const MAX_TRIED: usize = 24;
     let component = graph.components();
-    let mut candidates: Fast<u32, Vec<Edge>> = Fast::default();
+    let mut candidates: FastMap<u32, Vec<Edge>> = FastMap::default();
     for from in 0..graph.len() as u32 {
         for (to, via) in graph.edges_from(from) {
             if component[from as usize] == component[*to as usize] && *via != IN_ORDER {

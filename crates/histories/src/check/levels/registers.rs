@@ -13,7 +13,7 @@
 use crate::check::models::{Initial, Meaning, Model, RawOp, Register, RegisterOp, Spec};
 use crate::check::plain::CheckOptions;
 use crate::history::calls::{Call, Calls, ValueId, Values};
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 use crate::history::{Outcome, Value};
 
 /// In [`OpNode::source`]: this is a write.
@@ -171,13 +171,13 @@ const DROPPED: u32 = u32::MAX - 3;
 
 /// Writes by key and value: (first write, number of writes); and for each write the next one with the same value.
 struct Writers {
-    first: Fast<(u32, ValueId), (u32, u32)>,
+    first: FastMap<(u32, ValueId), (u32, u32)>,
     next: Vec<u32>,
 }
 
 impl Writers {
     fn new(list: &[Access]) -> Self {
-        let mut writers = Writers { first: Fast::default(), next: vec![NONE; list.len()] };
+        let mut writers = Writers { first: FastMap::default(), next: vec![NONE; list.len()] };
         writers.first.reserve(list.len() / 2);
         for (at, access) in list.iter().enumerate().rev() {
             if let Some(value) = access.write.filter(|_| access.outcome != Outcome::Fail) {

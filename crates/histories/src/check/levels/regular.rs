@@ -32,7 +32,7 @@ use crate::check::models::show_value;
 use crate::check::plain::{CheckOptions, PlainCheck, PlainResult, PlainViolation};
 use crate::history::Outcome;
 use crate::history::calls::{Calls, OPEN, ValueId};
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 
 pub static REGULAR: PlainCheck = PlainCheck {
     name: "regular",
@@ -104,15 +104,15 @@ impl Writes {
 struct WriteIndex<'a> {
     calls: &'a Calls,
     initial: Option<ValueId>,
-    keys: Fast<u32, Writes>,
-    values: Fast<(u32, ValueId), Writes>,
+    keys: FastMap<u32, Writes>,
+    values: FastMap<(u32, ValueId), Writes>,
     safe: bool,
 }
 
 impl<'a> WriteIndex<'a> {
     fn new(calls: &'a Calls, list: &[Access], initial: Option<ValueId>, safe: bool) -> Self {
         let mut register =
-            WriteIndex { calls, initial, keys: Fast::default(), values: Fast::default(), safe };
+            WriteIndex { calls, initial, keys: FastMap::default(), values: FastMap::default(), safe };
         for access in list {
             let Some(value) = access.write.filter(|_| access.outcome != Outcome::Fail) else { continue };
             let call = &calls.calls[access.call as usize];

@@ -15,7 +15,6 @@
 //! up when it makes no more progress.
 
 use std::cmp::Reverse;
-use std::collections::{HashMap, HashSet};
 
 use super::saturate::ForcedOrder;
 use crate::check::budget::Budget;
@@ -24,7 +23,7 @@ use crate::check::models::{
 };
 use crate::history::Outcome;
 use crate::history::calls::Calls;
-use crate::history::hash::Fast;
+use crate::history::hash::{FastMap, FastSet};
 
 /// Longer histories are not searched exhaustively, only for an order that is nearly found.
 const LONG_HISTORY: usize = 5_000;
@@ -117,8 +116,8 @@ impl<'a, S: Spec> DecodedCalls<'a, S> {
 impl<S: Spec> Searcher for DecodedCalls<'_, S> {
     fn search(&mut self, kept: Option<&[u32]>, hints: &Hints, budget: &Budget) -> SearchResult {
         let mut search = OrderSearch::new(&self.spec);
-        let mut processes: Fast<u32, u32> = Fast::default();
-        let mut objects: Fast<u32, u32> = Fast::default();
+        let mut processes: FastMap<u32, u32> = FastMap::default();
+        let mut objects: FastMap<u32, u32> = FastMap::default();
         for index in 0..self.calls.calls.len() as u32 {
             let call = &self.calls.calls[index as usize];
             let relaxed = kept.is_some_and(|kept| kept.binary_search(&index).is_err());
@@ -194,8 +193,8 @@ struct OrderSearch<'s, S: Spec> {
     placed: Vec<bool>,
     state_of: Vec<u32>,
     states: Vec<S::State>,
-    state_ids: HashMap<S::State, u32>,
-    memo: Fast<(u32, u32), u32>,
+    state_ids: FastMap<S::State, u32>,
+    memo: FastMap<(u32, u32), u32>,
     steps: Vec<Placement>,
     /// By item: number of items that must still be placed before it, and the items that wait for it.
     waits_for: Vec<u32>,
@@ -222,8 +221,8 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
             placed: Vec::new(),
             state_of: Vec::new(),
             states: Vec::new(),
-            state_ids: HashMap::new(),
-            memo: Fast::default(),
+            state_ids: FastMap::default(),
+            memo: FastMap::default(),
             steps: Vec::new(),
             waits_for: Vec::new(),
             waiting: Vec::new(),
@@ -252,13 +251,13 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
             return;
         }
         let mut ops: Vec<Vec<&S::Op>> = vec![Vec::new(); self.objects];
-        let mut seen: HashSet<(u32, &S::Op)> = HashSet::new();
+        let mut seen: FastSet<(u32, &S::Op)> = FastSet::default();
         for item in &self.items {
             if seen.insert((item.object, &item.op)) {
                 ops[item.object as usize].push(&item.op);
             }
         }
-        let mut needless: HashSet<(u32, S::Op)> = HashSet::new();
+        let mut needless: FastSet<(u32, S::Op)> = FastSet::default();
         for (object, ops) in (0_u32..).zip(ops) {
             let ops: Vec<S::Op> = ops.into_iter().cloned().collect();
             let unobserved = self.spec.unobserved(&ops);
@@ -435,7 +434,7 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
         let required_count: usize = self.required.iter().map(Vec::len).sum();
         let each =
             (self.progress.len() + self.state_of.len() + self.placed.len() / 32 + 8) * size_of::<u32>();
-        let mut visited: HashSet<Box<[u32]>> = HashSet::new();
+        let mut visited: FastSet<Box<[u32]>> = FastSet::default();
         let mut branches: Vec<Branch> = Vec::new();
         let (mut farthest, mut visited_then) = (0, 0);
         loop {

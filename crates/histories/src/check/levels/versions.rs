@@ -3,7 +3,7 @@
 use super::clocks::ByKey;
 use super::graph::{Edge, Graph};
 use super::registers::{INITIAL, NONE, Sessions, WRITE};
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Guarantee {
@@ -33,11 +33,11 @@ pub(super) struct Constraints {
 /// What a session has done so far.
 #[derive(Clone, Default)]
 struct SessionState {
-    wrote: Fast<u32, u32>,
+    wrote: FastMap<u32, u32>,
     /// For each key, the last read that returned a write: (read, write).
-    read: Fast<u32, (u32, u32)>,
+    read: FastMap<u32, (u32, u32)>,
     /// For each other session: the number of its operations known to precede a write that was read, and that read.
-    seen: Fast<u32, (u32, u32)>,
+    seen: FastMap<u32, (u32, u32)>,
 }
 
 impl SessionState {
@@ -76,7 +76,7 @@ impl Constraints {
             Guarantee::WritesFollowReads => ByKey::new(sessions, keys, |source| source < INITIAL),
             _ => ByKey::new(sessions, 0, |_| false),
         };
-        let mut branches: Fast<u32, Vec<u32>> = Fast::default();
+        let mut branches: FastMap<u32, Vec<u32>> = FastMap::default();
         for (session, parent) in (0_u32..).zip(&sessions.parents) {
             if *parent != NONE {
                 branches.entry(*parent).or_default().push(session);

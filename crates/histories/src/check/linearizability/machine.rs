@@ -7,7 +7,7 @@ use std::rc::Rc;
 use crate::check::models::{Meaning, RawOp, Spec};
 use crate::history::Outcome;
 use crate::history::calls::{Call, Calls};
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 
 /// Result of an impossible step.
 pub(super) const NONE: u32 = u32::MAX;
@@ -67,14 +67,14 @@ pub(super) trait Machine {
 pub(super) struct Interned<S: Spec> {
     spec: S,
     states: Vec<S::State>,
-    state_ids: Fast<S::State, u32>,
+    state_ids: FastMap<S::State, u32>,
     kinds: Vec<S::Op>,
     reads: Vec<bool>,
-    kind_ids: Fast<S::Op, u32>,
-    memo: Fast<u64, u32>,
-    decoded: Fast<u128, Option<(u32, bool)>>,
-    needs: Fast<u32, Rc<[u32]>>,
-    may_restore: Fast<u64, bool>,
+    kind_ids: FastMap<S::Op, u32>,
+    memo: FastMap<u64, u32>,
+    decoded: FastMap<u128, Option<(u32, bool)>>,
+    needs: FastMap<u32, Rc<[u32]>>,
+    may_restore: FastMap<u64, bool>,
     heap: usize,
 }
 
@@ -83,14 +83,14 @@ impl<S: Spec> Interned<S> {
         Interned {
             spec,
             states: Vec::new(),
-            state_ids: Fast::default(),
+            state_ids: FastMap::default(),
             kinds: Vec::new(),
             reads: Vec::new(),
-            kind_ids: Fast::default(),
-            memo: Fast::default(),
-            decoded: Fast::default(),
-            needs: Fast::default(),
-            may_restore: Fast::default(),
+            kind_ids: FastMap::default(),
+            memo: FastMap::default(),
+            decoded: FastMap::default(),
+            needs: FastMap::default(),
+            may_restore: FastMap::default(),
             heap: 0,
         }
     }
@@ -226,7 +226,7 @@ impl<S: Spec> Machine for Interned<S> {
         self.state_ids.clear();
         self.memo.clear();
         self.heap = 0;
-        let mut renumbered: Fast<u32, u32> = Fast::default();
+        let mut renumbered: FastMap<u32, u32> = FastMap::default();
         for state in live {
             *state = match renumbered.get(state) {
                 Some(id) => *id,

@@ -211,7 +211,7 @@ impl ZoneStory<'_> {
                 let later_access = self.later_access(other, self.ret(before))?;
                 let older = show_value(self.calls, one);
                 format!(
-                    ", but {older} is the older value: {} before {later_access}",
+                    ", but {older} must be the older value: {} before {later_access}",
                     self.completed_access(before)
                 )
             }

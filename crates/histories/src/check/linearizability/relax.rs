@@ -25,7 +25,7 @@ use std::time::Instant;
 use super::machine::{Machine, NONE, SearchOp};
 use super::search::{Slot, has, is_subset, set, step_and_read, unset};
 use crate::history::calls::OPEN;
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 
 /// An operation as input of this search.
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +61,7 @@ struct Config<const W: usize> {
 /// Sets of operations with structural sharing: each is a list of other sets, or a single operation.
 struct Origins {
     lists: Vec<Box<[u32]>>,
-    ids: Fast<Box<[u32]>, u32>,
+    ids: FastMap<Box<[u32]>, u32>,
     entries: usize,
 }
 
@@ -69,7 +69,7 @@ impl Origins {
     /// The empty set, and one set for each operation.
     fn new(operations: u32) -> Self {
         let lists = (0..=operations).map(|_| Box::default()).collect();
-        Origins { lists, ids: Fast::default(), entries: 0 }
+        Origins { lists, ids: FastMap::default(), entries: 0 }
     }
 
     fn one(operation: u32) -> u32 {
@@ -173,7 +173,7 @@ struct RelaxSearch<'a, const W: usize> {
 }
 
 struct ConfigGraph<const W: usize> {
-    ids: Fast<Config<W>, u32>,
+    ids: FastMap<Config<W>, u32>,
     configs: Vec<Config<W>>,
     /// The origins with which each configuration entered the step.
     own: Vec<u32>,
@@ -211,7 +211,7 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
             frontier: vec![(config, 0)],
             origins: Origins::new(asked),
             step: ConfigGraph {
-                ids: Fast::default(),
+                ids: FastMap::default(),
                 configs: Vec::new(),
                 own: Vec::new(),
                 edges: Vec::new(),

@@ -39,7 +39,7 @@ use super::supply::Supply;
 use super::table::{Config, ConfigSet, Counts};
 use crate::check::budget::Budget;
 use crate::history::calls::OPEN;
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 
 pub(super) struct Limits<'a> {
     /// Shared with all other searches under the same budget.
@@ -152,7 +152,7 @@ struct ConfigSearch<'a, const W: usize> {
     readers: [u64; W],
     writers: [u64; W],
     unknown_kinds: Vec<UnknownKind<W>>,
-    unknown_kind_ids: Fast<u32, u32>,
+    unknown_kind_ids: FastMap<u32, u32>,
     counts: Counts,
     frontier: Vec<Config<W>>,
     tried: ConfigSet<W>,
@@ -186,7 +186,7 @@ impl<'a, const W: usize> ConfigSearch<'a, W> {
             readers: [0; W],
             writers: [0; W],
             unknown_kinds: Vec::new(),
-            unknown_kind_ids: Fast::default(),
+            unknown_kind_ids: FastMap::default(),
             counts: Counts::new(),
             frontier: vec![Config { state: initial, used: 0, done: [0; W] }],
             tried: ConfigSet::new(),

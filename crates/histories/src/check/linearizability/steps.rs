@@ -8,12 +8,13 @@
 //! Proofs are small, and most relaxed operations are removed as unobserved; if the limits are exceeded, story and
 //! diagram omit the states.
 
+use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeSet, HashMap};
 
 use super::machine::{Machine, NONE, SearchOp};
 use super::{Options, machine};
 use crate::history::calls::{Calls, OPEN};
+use crate::history::hash::FastMap;
 
 /// Maximum number of steps between configurations.
 const MAX_STEPS: usize = 200_000;
@@ -33,7 +34,7 @@ pub(super) struct Step {
 
 /// Configurations: (state, open operations done) → counts of used operations of unknown outcome by kind. Of several
 /// count vectors only the minimal ones are kept.
-type Configurations = HashMap<(u32, u64), Vec<Vec<u16>>>;
+type Configurations = FastMap<(u32, u64), Vec<Vec<u16>>>;
 
 /// The completions of `proof` in order, up to the contradiction; `None` if a limit was exceeded. `order` contains all
 /// operations on the object, by invocation.
@@ -105,7 +106,7 @@ impl<'a> StateTracker<'a> {
             open: Vec::new(),
             free: u64::MAX,
             available: vec![0; kinds.len()],
-            configurations: HashMap::from([((start, 0), vec![vec![0; kinds.len()]])]),
+            configurations: FastMap::from_iter([((start, 0), vec![vec![0; kinds.len()]])]),
             enough: (items.len() - items.iter().filter(|item| item.ret == OPEN).count() + 1) as u16,
             kinds,
             machine,

@@ -10,15 +10,15 @@
 
 use super::machine::{Machine, SearchOp};
 use crate::history::calls::OPEN;
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 
 /// When operations of a kind need not be counted.
 pub(super) enum Supply {
     /// By kind: from this position on.
-    From(Fast<u32, u32>),
+    From(FastMap<u32, u32>),
     /// Always, for kinds that settle, even if there are not enough. A history without a legal order under this
     /// assumption certainly has none.
-    Unlimited(Fast<u32, bool>),
+    Unlimited(FastMap<u32, bool>),
 }
 
 struct KindSupply {
@@ -30,7 +30,7 @@ struct KindSupply {
 impl Supply {
     /// Computes the supply of the operations of unknown outcome among `items`, which are in order of invocation.
     pub(super) fn of(machine: &dyn Machine, items: &[SearchOp]) -> Supply {
-        let mut kinds: Fast<u32, KindSupply> = Fast::default();
+        let mut kinds: FastMap<u32, KindSupply> = FastMap::default();
         let mut demanding = 0;
         for item in items {
             if item.ret != OPEN {

@@ -1,6 +1,6 @@
 //! Configurations, and a set that keeps only those that no other one dominates.
 
-use crate::history::hash::{Fast, Mix};
+use crate::history::hash::{FastMap, Mix};
 use std::hash::Hasher;
 
 /// One possible past.
@@ -16,8 +16,8 @@ pub(super) struct Config<const W: usize> {
 /// Interned vectors of counts: sorted lists of (kind, count) without zeros. Id 0 is the empty one.
 pub(super) struct Counts {
     lists: Vec<Box<[(u32, u32)]>>,
-    ids: Fast<Box<[(u32, u32)]>, u32>,
-    steps: Fast<u64, u32>,
+    ids: FastMap<Box<[(u32, u32)]>, u32>,
+    steps: FastMap<u64, u32>,
     held: usize,
     kept: usize,
 }
@@ -25,8 +25,8 @@ pub(super) struct Counts {
 impl Counts {
     pub(super) fn new() -> Self {
         let none: Box<[(u32, u32)]> = Box::new([]);
-        let ids = Fast::from_iter([(none.clone(), 0)]);
-        Counts { lists: vec![none], ids, steps: Fast::default(), held: 0, kept: 0 }
+        let ids = FastMap::from_iter([(none.clone(), 0)]);
+        Counts { lists: vec![none], ids, steps: FastMap::default(), held: 0, kept: 0 }
     }
 
     pub(super) fn get(&self, id: u32, kind: u32) -> u32 {

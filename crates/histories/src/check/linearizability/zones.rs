@@ -22,7 +22,7 @@
 
 use crate::history::Outcome;
 use crate::history::calls::{Call, Calls, OPEN, ValueId};
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 
 /// How a function accesses a register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,7 +114,7 @@ pub(super) struct Scratch {
     small: Vec<u32>,
     table: Vec<u32>,
     /// For numbers that are too large for `small`.
-    sparse: Fast<u32, u32>,
+    sparse: FastMap<u32, u32>,
     forward: Vec<(u32, u32, u32)>,
 }
 

@@ -1,8 +1,7 @@
 //! One register with read, write and compare-and-set.
 
-use std::collections::HashSet;
-
 use super::{Initial, Meaning, Model, RawOp, Spec, items, show};
+use crate::history::hash::FastSet;
 use crate::history::{Outcome, Value};
 
 /// `register`, `cas-register` and `etcd-cas-register`. They differ only in the meaning of outcomes.
@@ -110,7 +109,7 @@ impl Spec for Register {
     /// it and the next write observed the register. This does not hold if an operation observed which value the
     /// register did *not* hold.
     fn unobserved(&self, ops: &[RegisterOp]) -> Vec<bool> {
-        let mut seen = HashSet::new();
+        let mut seen = FastSet::default();
         for op in ops {
             match op {
                 RegisterOp::Read(value) | RegisterOp::Cas(value, _) => {

@@ -22,7 +22,7 @@ use super::models::RawOp;
 use super::plain::{PlainResult, PlainViolation};
 use super::{MAX_VIOLATIONS, Verdict};
 use crate::history::calls::{Call, Calls};
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 use crate::history::{Number, Outcome, Value};
 
 /// Violations found so far, over all keys.
@@ -141,13 +141,13 @@ fn proof(calls: &Calls, kind: &'static str, key: &Value, ops: Vec<u32>, story: S
 
 /// A map that keeps the order in which values were first inserted.
 struct ByValue<T> {
-    ids: Fast<Value, u32>,
+    ids: FastMap<Value, u32>,
     entries: Vec<(Value, T)>,
 }
 
 impl<T> Default for ByValue<T> {
     fn default() -> Self {
-        ByValue { ids: Fast::default(), entries: Vec::new() }
+        ByValue { ids: FastMap::default(), entries: Vec::new() }
     }
 }
 

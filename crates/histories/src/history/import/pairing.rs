@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use super::ParseError;
 use super::echo::contradiction;
 use crate::history::calls::{Call, Calls, OPEN, ValueId};
-use crate::history::hash::Fast;
+use crate::history::hash::FastMap;
 use crate::history::{Outcome, Value};
 
 /// The type of an event.
@@ -180,7 +180,7 @@ pub(super) struct Pairing<'a> {
     pub(super) refused: Option<std::io::Error>,
     /// Whether the first event was the `run` of our own recorder; `None` before the first event.
     ours: Option<bool>,
-    open: Fast<u32, Pending>,
+    open: FastMap<u32, Pending>,
     next: u32,
     newest: Option<Newest>,
     disorder: u64,
@@ -199,7 +199,7 @@ impl<'a> Pairing<'a> {
             watch,
             refused: None,
             ours: None,
-            open: Fast::default(),
+            open: FastMap::default(),
             next: 0,
             newest: None,
             disorder: 0,
@@ -395,7 +395,7 @@ impl<'a> Pairing<'a> {
     /// Checks that a completion with another value than its invocation has a result, not a contradiction.
     fn check_output(&self, process: u32, invoked: &Call, output: ValueId, line: u64) -> Result<(), String> {
         let f = self.calls.name(invoked);
-        // Fast path for reads.
+        // FastMap path for reads.
         if matches!(f, "read" | "get") {
             return Ok(());
         }

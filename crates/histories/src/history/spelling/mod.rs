@@ -21,12 +21,13 @@ mod names;
 pub mod siblings;
 mod table;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::Value as Json;
 
 use super::{History, Number, Op, Value, Version};
+use crate::history::hash::FastMap;
 pub use table::names_a_node;
 use table::{AnswerKind, AnswerTable, AnsweredValue, Column};
 
@@ -158,9 +159,9 @@ impl Pair {
 fn pairs(table: &AnswerTable<'_>, history: &History) -> Vec<Pair> {
     let mut pairs: Vec<Pair> = Vec::new();
     // The timestamp that each node returned for each value.
-    let mut known: HashMap<(&str, &Value), Number> = HashMap::new();
+    let mut known: FastMap<(&str, &Value), Number> = FastMap::default();
     for kind in [AnswerKind::Entry, AnswerKind::Read, AnswerKind::Ack] {
-        let mut against: HashMap<usize, [u32; 2]> = HashMap::new();
+        let mut against: FastMap<usize, [u32; 2]> = FastMap::default();
         let of_kind = || table.shown.iter().filter(|shown| shown.kind == kind);
         for shown in of_kind() {
             let Some(known) = known.get(&(shown.node, shown.value)) else { continue };

@@ -4,11 +4,11 @@
 //! A set is recognised where the same values were shown in different orders. Then all answers with several values get them
 //! all as their value, sorted: it is no write's, so that no check takes a part of the set for the newest write.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+use crate::history::hash::FastMap;
 use crate::history::{History, Value};
 
 /// The member of the recorded `fields` with all values, in the order of the answer.
@@ -30,7 +30,7 @@ pub fn decide(history: &mut History, answers: &mut Vec<(usize, Json)>) {
         return;
     }
     answers.retain(|(_, fields)| !is_empty(fields) && !fields.get("reads").is_some_and(is_empty));
-    let mut orders: HashMap<String, &Vec<Json>> = HashMap::new();
+    let mut orders: FastMap<String, &Vec<Json>> = FastMap::default();
     let is_set = lists.iter().any(|(_, _, list)| *orders.entry(sorted(list)).or_insert(list) != list);
     for (place, key, list) in lists.iter().filter(|_| is_set) {
         let (op, all) = (&mut history.ops[*place], Value::Json(sorted(list).into()));

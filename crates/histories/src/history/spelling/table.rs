@@ -1,10 +1,11 @@
 //! Statistics about the members of answers in a run.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
 use super::names::Name;
+use crate::history::hash::FastMap;
 use crate::history::{History, Number, Op, Value, Version};
 
 /// The most different origins that are counted; there are fewer nodes.
@@ -71,7 +72,7 @@ pub struct Numbers {
     /// The least and the greatest number.
     pub range: Option<(Number, Number)>,
     /// For each node the invocation time (s) and the number of its first and last write.
-    by_node: HashMap<String, [(f64, f64); 2]>,
+    by_node: FastMap<String, [(f64, f64); 2]>,
 }
 
 /// Statistics of a column's values as node names.
@@ -80,9 +81,9 @@ pub struct Texts {
     /// All different values.
     pub all: BTreeSet<Value>,
     /// The column's value for values that were written at the answering node.
-    own: HashMap<String, Value>,
+    own: FastMap<String, Value>,
     /// The column's values for values that were written at another node, with their number.
-    foreign: HashMap<(String, Value), u32>,
+    foreign: FastMap<(String, Value), u32>,
 }
 
 impl Numbers {
@@ -156,11 +157,11 @@ impl Texts {
 }
 
 /// The acknowledged writes of each node: the end of each, and the latest invocation among those that ended by then.
-struct AcceptedWrites<'h>(HashMap<&'h str, Vec<(u64, u64)>>);
+struct AcceptedWrites<'h>(FastMap<&'h str, Vec<(u64, u64)>>);
 
 impl<'h> AcceptedWrites<'h> {
     fn new(history: &'h History) -> Self {
-        let mut accepted: HashMap<&str, Vec<(u64, u64)>> = HashMap::new();
+        let mut accepted: FastMap<&str, Vec<(u64, u64)>> = FastMap::default();
         for op in history.ops.iter().filter(|op| &*op.f == "write" && op.is_ok()) {
             if let Some(node) = &op.node {
                 accepted.entry(node).or_default().push((op.end_ns(), op.invoked_ns));
@@ -199,7 +200,7 @@ impl<'h> AnswerTable<'h> {
     /// Analyses the answers: index of the operation and members.
     pub fn new(history: &'h History, answers: &'h [(usize, Json)]) -> Self {
         let mut table = AnswerTable { columns: Vec::new(), shown: Vec::new(), vector: None };
-        let mut ids: HashMap<AnswerKind, HashMap<String, usize>> = HashMap::new();
+        let mut ids: FastMap<AnswerKind, FastMap<String, usize>> = FastMap::default();
         let declared = history.contract.version.first();
         let is_declared = |path: &str| {
             declared.is_some_and(|name| name == path || name == path.rsplit('/').next().unwrap_or(path))
@@ -256,7 +257,7 @@ impl<'h> AnswerTable<'h> {
 
     fn count_shared_numbers(&mut self) {
         for answer in self.shown.chunk_by(|one, next| one.place == next.place) {
-            let mut ranges: HashMap<usize, (u32, Number, Number)> = HashMap::new();
+            let mut ranges: FastMap<usize, (u32, Number, Number)> = FastMap::default();
             let entries = answer.iter().filter(|shown| shown.kind == AnswerKind::Entry);
             for (id, content) in entries.flat_map(|shown| &shown.members) {
                 let Some(number) = Number::of_version(content) else { continue };
@@ -281,9 +282,9 @@ impl<'h> AnswerTable<'h> {
     fn add_statistics(&mut self, history: &'h History) {
         let accepted = AcceptedWrites::new(history);
         let writes = history.ops.iter().filter(|op| &*op.f == "write");
-        let written: HashMap<&Value, &Op> = writes.map(|op| (&op.value, op)).collect();
+        let written: FastMap<&Value, &Op> = writes.map(|op| (&op.value, op)).collect();
         self.count_shared_numbers();
-        let mut last: HashMap<(&str, &str, usize), (&Value, Number, u64)> = HashMap::new();
+        let mut last: FastMap<(&str, &str, usize), (&Value, Number, u64)> = FastMap::default();
         for shown in &self.shown {
             let writer = written.get(shown.value).and_then(|op| Some((op.node.as_deref()?, op.invoked_ns)));
             for (id, content) in &shown.members {

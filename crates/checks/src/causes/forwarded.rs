@@ -1,0 +1,26 @@
+//! Messages of a log that a follower passes on to the leader: that is no replication.
+
+use histories::history::sent::SentWrite;
+use histories::history::{History, Op, SentWrites, Value};
+
+/// The requests with an acknowledged message of a log that `node` answered, if there are any since the client's successful
+/// attempt. They are no answers to `node`, even if it had passed the message on itself; and an earlier attempt may have
+/// been discarded.
+pub fn replicated<'h>(history: &'h History, value: &Value, node: &str) -> Option<Vec<&'h SentWrite>> {
+    let acked = history.ops.iter().find(|op| &*op.f == "publish" && op.is_ok() && op.value == *value)?;
+    let all = history.sent.as_ref()?;
+    let brought = all.brought(value, node);
+    let is_request = |sent: &SentWrite| &*sent.to == node && sent.answer.is_some() && !sent.is_misdirected();
+    let sent = all.of(value).iter().filter(|sent| is_request(sent) || brought.contains(sent));
+    let sent: Vec<&SentWrite> = sent.filter(|sent| sent.time >= acked.invoked_ns).collect();
+    sent.iter().any(|sent| is_request(sent)).then_some(sent)
+}
+
+/// The only node to which the one that took `op` sent it, if that answered in time and sent it to a third.
+pub fn forwarded_to<'h>(all: &'h SentWrites, op: &Op) -> Option<&'h str> {
+    let sent = all.of(&op.value);
+    let own = || sent.iter().filter(|sent| Some(&sent.from) == op.node.as_ref());
+    let first = own().next().filter(|first| first.confirmed_ns().is_some_and(|ns| ns <= op.end_ns()))?;
+    let is_replicated = sent.iter().any(|sent| sent.from == first.to && sent.to != first.from);
+    (&*op.f == "publish" && is_replicated && own().all(|sent| sent.to == first.to)).then_some(&first.to)
+}

@@ -1,0 +1,83 @@
+//! Messages that a node acknowledged before it could know that another node has them.
+//!
+//! With `elect-within`, any majority elects a leader and goes on. Had the node been cut off when it acknowledged such a
+//! message, the others would have gone on without it. A fault must hit within a few milliseconds to show that loss, so the
+//! acknowledgement itself is reported.
+//!
+//! **Soundness.** Between request and acknowledgement no data left the node and caused a reply, over any path. That holds
+//! whatever the messages say. It assumes that nodes replicate over their links, so the node must have been seen to send the
+//! message there. A node may also reply by closing a connection, which is not recorded. So either nothing was sent at all,
+//! or the message had an answer, which came too late.
+
+use super::facts::{Logs, Topic};
+use crate::causes::Cause;
+use crate::facts::reach::transfers::Transfers;
+use crate::findings::text::times;
+use histories::history::sent::SentWrite;
+use histories::history::{History, Impact, Op};
+
+/// The acknowledged requests. Only in runs that test whether the log survives the failure of a node.
+pub fn find<'h>(facts: &Logs<'h>, topic: &Topic<'h>) -> Vec<&'h Op> {
+    let (history, contract) = (facts.history, &facts.history.contract);
+    let fails = [Impact::EndsProcess, Impact::PausesProcess, Impact::CutsLink];
+    let is_promised = contract.elect_within_ms.is_some()
+        && contract.nodes.len() >= 3
+        && contract.write_quorum != Some(1)
+        && !contract.shares
+        && history.faults.iter().any(|fault| fault.does(&fails));
+    if !is_promised {
+        return Vec::new();
+    }
+    let transfers = Transfers::new(history);
+    let is_early = |op: &&Op| {
+        let Some(node) = contract.nodes.iter().position(|node| op.node.as_deref() == Some(node)) else {
+            return false;
+        };
+        let [sent_ns, back_ns] = transfers.round_trip(node, op.invoked_ns);
+        let is_known = |sent: &SentWrite| sent_ns > op.end_ns() || sent.answer.is_some();
+        back_ns > op.end_ns() && sent_by_node(history, op).any(is_known)
+    };
+    let acked = topic.messages.values().filter_map(|message| {
+        let acked = message.acked().filter(|op| !history.asked_first.contains_key(&op.index))?;
+        // Another request may have brought it to the others.
+        let is_only = message.ops.iter().all(|op| op.index == acked.index || op.invoked_ns > acked.end_ns());
+        is_only.then_some(acked)
+    });
+    acked.filter(is_early).collect()
+}
+
+/// The messages in which the node that took `op` sent its value to others.
+fn sent_by_node<'h>(history: &'h History, op: &'h Op) -> impl Iterator<Item = &'h SentWrite> {
+    let sent = history.sent.as_ref().map_or(&[][..], |all| all.of(&op.value));
+    sent.iter().filter(|sent| Some(&sent.from) == op.node.as_ref())
+}
+
+pub fn story(op: &Op) -> String {
+    let (node, value) = (op.node.as_deref().unwrap_or("?"), op.value.plain());
+    let [asked, acked] = times([op.invoked_ns, op.end_ns()]);
+    format!(
+        "{node} was given {value} at {asked} and acknowledged it at {acked}, before any other node can have confirmed it. If \
+         {node} fails at such a moment, the next leader may lack the message."
+    )
+}
+
+/// When the node sent the message, and when that was answered.
+pub fn cause(history: &History, op: &Op) -> Cause {
+    let sent = || sent_by_node(history, op).filter(|_| history.all_sent().is_some());
+    let answered = sent().filter_map(|sent| Some((sent.answer.as_ref()?.time, sent)));
+    let answered = answered.min_by_key(|(answered_ns, _)| *answered_ns).filter(|(ns, _)| *ns > op.end_ns());
+    Cause::of(sent().next().filter(|sent| sent.time > op.end_ns()), |sent| {
+        let [acked, sent_at] = times([op.end_ns(), sent.time]);
+        format!("{} acknowledged it at {acked}, and sent it to another node only at {sent_at}.", sent.from)
+    })
+    .or(|| {
+        Cause::of(answered, |(answered_ns, sent)| {
+            let [sent_at, acked, answered] = times([sent.time, op.end_ns(), answered_ns]);
+            format!(
+                "{} sent it to {} at {sent_at}, and did not wait for the answer: it acknowledged at {acked}, and {1} answered at \
+                 {answered}.",
+                sent.from, sent.to
+            )
+        })
+    })
+}

@@ -99,3 +99,10 @@ fn the_terminal_shows_who_got_a_value() {
     C ──────────────────────── got 118 ─────────────── holds 118 ─
     ");
 }
+
+#[test]
+fn an_answer_that_repeats_the_value_is_not_drawn() {
+    let taken = answered(sent("C", 118, 4_121), "200 {\"value\":118}");
+    let answer = SentWrite { from: "C".into(), ..sent("A", 118, 4_122) };
+    assert_eq!(in_text(vec![taken.clone(), answer]), in_text(vec![taken]));
+}

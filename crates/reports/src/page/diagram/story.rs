@@ -62,6 +62,14 @@ impl Story {
             for (all, sent) in
                 sent.iter().flat_map(|all| all.of(&write.value).iter().map(move |sent| (all, sent)))
             {
+                // An answer that repeats the value brings it nowhere; its text is shown with the message.
+                let answers = |asked: &SentWrite| {
+                    (&asked.from, &asked.to) == (&sent.to, &sent.from)
+                        && asked.answer.as_ref().is_some_and(|answer| answer.time == sent.time)
+                };
+                if all.of(&write.value).iter().any(answers) {
+                    continue;
+                }
                 let arrow = Arrow::of_write(sent, all.arrival(sent), write.value.plain(), &files.messages);
                 let is_same = |known: &&mut Arrow| {
                     (&known.label, &known.from, &known.to) == (&arrow.label, &arrow.from, &arrow.to)

@@ -32,6 +32,18 @@ pub fn in_text(history: &History, violation: &ViolationRow) -> Option<String> {
     let files = RunFiles { history: Some(history), ..RunFiles::default() };
     let story = Story::new(violation, &files);
     let mut events: Vec<Event> = story.ops.iter().filter_map(of_operation).collect();
+    // If one write is the whole proof, what is wrong is when it was acknowledged.
+    if let [write] = &violation.proof[..]
+        && let (Some(node), Some(returned_ms)) = (&write.node, write.returned_ms)
+        && (&*write.f, &*write.outcome) == ("publish", "ok")
+    {
+        events.push(Event {
+            node: node.clone(),
+            at_us: us(returned_ms),
+            what: "acknowledged",
+            value: String::new(),
+        });
+    }
     let known = events.len();
     // What comes to a node of a chat is not delivered yet.
     let got = if story.ops.iter().any(|op| op.f == "broadcast") { "received" } else { "got" };

@@ -9,7 +9,7 @@ use foldhash::fast::FixedState;
 
 use super::binary;
 use histories::history::Value;
-use histories::history::sent::{word_of, words};
+use histories::history::sent::{is_in_word, word_of, words};
 
 /// The most writes kept. Recognising a part of them is sufficient.
 const MAX_WRITES: usize = 1 << 20;
@@ -85,18 +85,17 @@ impl WrittenValues {
     /// need not repeat the key.
     pub fn find_in(&self, text: &[u8], question: &[u8]) -> Vec<(u64, Range<usize>)> {
         let known = self.lock();
-        let value = |(at, word): (usize, &[u8])| {
+        let (mut values, mut keys) = (Vec::new(), Vec::<u64>::new());
+        for (at, word) in words(text) {
             let hash = hash(word);
-            Some((hash, *known.values.get(&hash)?, at..at + word.len()))
-        };
-        let values: Vec<_> = words(text).filter_map(value).collect();
-        // Most messages have no value, so the keys are looked for only then.
-        let mut all: Vec<u64> = match values.is_empty() {
-            true => Vec::new(),
-            false => words(text).chain(words(question)).map(|(_, word)| hash(word)).collect(),
-        };
-        all.sort_unstable();
-        let is_write = |key: &Option<u64>| key.is_none_or(|key| all.binary_search(&key).is_ok());
+            values.extend(known.values.get(&hash).map(|key| (hash, *key, at..at + word.len())));
+            keys.extend(known.keys.get(&hash));
+        }
+        if !values.is_empty() {
+            keys.extend(words(question).map(|(_, word)| hash(word)));
+            keys.sort_unstable();
+        }
+        let is_write = |key: &Option<u64>| key.is_none_or(|key| keys.binary_search(&key).is_ok());
         let writes = values.into_iter().filter(|(_, key, _)| is_write(key));
         writes.map(|(hash, _, word)| (hash, word)).collect()
     }
@@ -136,9 +135,11 @@ impl WrittenValues {
             known.keys.contains(&name) || known.values.get(&name).is_some_and(Option::is_none)
         };
         let is_apart = |name: &[u8]| words(text).any(|(_, word)| word == name);
-        let is_joined =
-            |name: &[u8], word: &[u8]| name.len() < word.len() && is_name(name) && !is_apart(name);
-        words(text).any(|(_, word)| names(word).any(|name| is_joined(name, word)))
+        let touches = |at: Option<usize>| at.and_then(|at| text.get(at)).is_some_and(is_in_word);
+        names(text).any(|name| {
+            let is_joined = touches(name.start.checked_sub(1)) || touches(Some(name.end));
+            is_joined && is_name(&text[name.clone()]) && !is_apart(&text[name])
+        })
     }
 
     fn lock(&self) -> MutexGuard<'_, WordHashes> {
@@ -146,14 +147,13 @@ impl WrittenValues {
     }
 }
 
-/// The parts of a word that may be a key or a message: a few letters and a number.
-fn names(word: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let is_end = |at: &usize| word[*at].is_ascii_digit() && !word.get(at + 1).is_some_and(u8::is_ascii_digit);
-    (0..word.len()).filter(is_end).flat_map(move |end| {
-        let digits = word[..=end].iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
-        let number = end + 1 - digits;
-        let letters = word[..number].iter().rev().take_while(|byte| byte.is_ascii_alphabetic());
-        (1..=letters.take(MAX_LETTERS).count()).map(move |letters| &word[number - letters..=end])
+/// The parts of a text that may be a key or a message: a few letters and a number.
+fn names(text: &[u8]) -> impl Iterator<Item = Range<usize>> {
+    let begins_number = |at: &usize| text[*at].is_ascii_digit() && text[at - 1].is_ascii_alphabetic();
+    (1..text.len()).filter(begins_number).flat_map(move |number| {
+        let end = number + text[number..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let letters = text[..number].iter().rev().take_while(|byte| byte.is_ascii_alphabetic());
+        (1..=letters.take(MAX_LETTERS).count()).map(move |letters| number - letters..end)
     })
 }
 

@@ -1,5 +1,6 @@
 //! Short texts for messages: of HTTP the request or status and the body, of everything else the line.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 /// The longest text of a message, in characters.
@@ -7,6 +8,11 @@ const MAX_LEN: usize = 160;
 const METHODS: [&[u8]; 5] = [b"POST ", b"PUT ", b"GET ", b"DELETE ", b"PATCH "];
 const VERSION: &[u8] = b"HTTP/1.";
 const HEAD_END: &[u8] = b"\r\n\r\n";
+
+/// Where `wanted` begins. Most messages are too short to gain from the preparation that `memmem` needs.
+pub(super) fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
+    memchr::memchr_iter(wanted[0], bytes).find(|at| bytes[*at..].starts_with(wanted))
+}
 
 /// Whether the data is the beginning of an HTTP message.
 pub(super) fn begins_http(bytes: &[u8]) -> bool {
@@ -17,7 +23,7 @@ pub(super) fn begins_http(bytes: &[u8]) -> bool {
 pub(super) fn begins_request(bytes: &[u8]) -> bool {
     // Other protocols have lines such as `PUT k9 412`.
     let is_http = || match memchr::memchr(b'\n', bytes) {
-        Some(end) => memchr::memmem::find(&bytes[..end], VERSION).is_some(),
+        Some(end) => find(&bytes[..end], VERSION).is_some(),
         None => true,
     };
     METHODS.iter().any(|method| bytes.starts_with(method)) && is_http()
@@ -26,7 +32,9 @@ pub(super) fn begins_request(bytes: &[u8]) -> bool {
 /// The first HTTP message, shortened: `400 {"error":"too old"}`.
 pub(super) fn whole(bytes: &[u8]) -> String {
     let body = body(bytes).map(|body| shorten(bytes, body.clone(), body.start)).unwrap_or_default();
-    format!("{} {body}", first_line(bytes)).trim_end().to_owned()
+    let mut text = [&first_line(bytes), " ", &body].concat();
+    text.truncate(text.trim_end().len());
+    text
 }
 
 /// Data with messages to shorten. One message may have thousands of writes, so what is the same for all is searched once.
@@ -45,7 +53,7 @@ impl<'b> Messages<'b> {
     pub fn with(&self, at: usize) -> String {
         let Some((first, body)) = &self.http else { return shorten(self.bytes, line(self.bytes, at), at) };
         match body.as_ref().filter(|body| body.contains(&at)) {
-            Some(body) => format!("{first} {}", shorten(self.bytes, body.clone(), at)),
+            Some(body) => [first, " ", &shorten(self.bytes, body.clone(), at)].concat(),
             None => first.clone(),
         }
     }
@@ -58,11 +66,11 @@ pub(super) fn answer(bytes: &[u8]) -> String {
 
 /// The body of the first HTTP message, as far as it is there.
 fn body(bytes: &[u8]) -> Option<Range<usize>> {
-    let start = memchr::memmem::find(bytes, HEAD_END)? + HEAD_END.len();
+    let start = find(bytes, HEAD_END)? + HEAD_END.len();
     if let Some(part) = chunk(bytes, start).filter(|part| !part.is_empty()) {
         return Some(part);
     }
-    let next = memchr::memmem::find(&bytes[start..], b"HTTP/1.").map(|next| line(bytes, start + next).start);
+    let next = find(&bytes[start..], b"HTTP/1.").map(|next| line(bytes, start + next).start);
     Some(start..next.unwrap_or(bytes.len())).filter(|body| !body.is_empty())
 }
 
@@ -78,18 +86,19 @@ fn chunk(bytes: &[u8], start: usize) -> Option<Range<usize>> {
 
 /// `POST /replicate` of a request, `400` of an answer.
 fn first_line(bytes: &[u8]) -> String {
-    let text = String::from_utf8_lossy(&bytes[line(bytes, 0)]).into_owned();
-    let mut parts = text.split(' ');
-    let (first, second) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-    if first.starts_with("HTTP/1.") { second.to_owned() } else { format!("{first} {second}") }
+    let line = &bytes[line(bytes, 0)];
+    let mut spaces = memchr::memchr_iter(b' ', line);
+    let (first_end, second_end) = (spaces.next(), spaces.next().unwrap_or(line.len()));
+    let start = if line.starts_with(VERSION) { first_end.map_or(line.len(), |end| end + 1) } else { 0 };
+    String::from_utf8_lossy(&line[start..second_end]).into_owned()
 }
 
 /// The line around `at`. Of a long one, more on both sides than is shown.
 fn line(bytes: &[u8], at: usize) -> Range<usize> {
     let near = at.saturating_sub(2 * MAX_LEN)..bytes.len().min(at + 2 * MAX_LEN);
-    let is_end = |byte: &u8| matches!(byte, b'\r' | b'\n');
-    let start = bytes[near.start..at].iter().rposition(is_end).map_or(near.start, |end| near.start + end + 1);
-    let end = bytes[at..near.end].iter().position(is_end).map_or(near.end, |end| at + end);
+    let start =
+        memchr::memrchr2(b'\r', b'\n', &bytes[near.start..at]).map_or(near.start, |end| near.start + end + 1);
+    let end = memchr::memchr2(b'\r', b'\n', &bytes[at..near.end]).map_or(near.end, |end| at + end);
     start..end
 }
 
@@ -126,13 +135,22 @@ fn shorten(bytes: &[u8], part: Range<usize>, at: usize) -> String {
         ..=MAX_LEN => part.clone(),
         _ => object(bytes, &part, at).unwrap_or(start..part.end.min(start + MAX_LEN)),
     };
+    let before = if shown.start > part.start { "…" } else { "" };
+    let after = if shown.end < part.end { "…" } else { "" };
+    [before, &printable(&bytes[shown]), after].concat()
+}
+
+/// The text without control characters, with single spaces between its words.
+fn printable(bytes: &[u8]) -> Cow<'_, str> {
+    let is_plain = bytes.iter().all(|byte| (b' '..=b'~').contains(byte)) && find(bytes, b"  ").is_none();
+    if is_plain && let Ok(text) = str::from_utf8(bytes.trim_ascii()) {
+        return text.into();
+    }
     let is_shown = |letter: &char| {
         letter.is_whitespace() || !letter.is_control() && *letter != char::REPLACEMENT_CHARACTER
     };
-    let text: String = String::from_utf8_lossy(&bytes[shown.clone()]).chars().filter(is_shown).collect();
-    let before = if shown.start > part.start { "…" } else { "" };
-    let after = if shown.end < part.end { "…" } else { "" };
-    format!("{before}{}{after}", text.split_whitespace().collect::<Vec<_>>().join(" "))
+    let text: String = String::from_utf8_lossy(bytes).chars().filter(is_shown).collect();
+    text.split_whitespace().collect::<Vec<_>>().join(" ").into()
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use super::excerpt;
+
 /// The longest head of an HTTP message, bytes.
 const MAX_HEAD: usize = 64 << 10;
 /// How much is kept of a message besides its head, bytes.
@@ -59,7 +61,11 @@ impl Framing {
     /// Reads until a message begins or ends, and removes from `bytes` what was read.
     pub fn next(&mut self, bytes: &mut &[u8]) -> Option<Event> {
         while !bytes.is_empty() {
+            // Up to the next byte that may change the state.
+            let through = |at: Option<usize>| at.map_or(bytes.len(), |at| at + 1);
             let count = match &self.state {
+                FrameState::Line => through(memchr::memchr2(b'\n', b'{', bytes)),
+                FrameState::HttpHead => through(memchr::memchr(b'\n', bytes)),
                 FrameState::Body(left) | FrameState::Chunk(left) => bytes.len().min(*left),
                 FrameState::Rest | FrameState::Lost => bytes.len(),
                 _ => 1,
@@ -81,7 +87,7 @@ impl Framing {
                 _ => MAX_KEPT,
             };
             self.message.extend_from_slice(&part[..count.min(room.saturating_sub(self.message.len()))]);
-            let ends = self.advance(part[0], count);
+            let ends = self.advance(part[count - 1], count);
             if begins || ends {
                 return Some(if begins { Event::Begins } else { Event::Ends });
             }
@@ -138,7 +144,7 @@ impl Framing {
         self.starts.pop_back();
     }
 
-    /// Returns whether the message ends. `count`: the length of the data that begins with `byte`.
+    /// Returns whether the message ends. `count`: the length of the data that ends with `byte`.
     fn advance(&mut self, byte: u8, count: usize) -> bool {
         let next = match &mut self.state {
             FrameState::Between => match byte {
@@ -191,7 +197,7 @@ impl Framing {
         let is_control = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
         let line = &self.message;
         if byte == b'\n' {
-            let is_http = line.starts_with(b"HTTP/1.") || memchr::memmem::find(line, b" HTTP/1.").is_some();
+            let is_http = line.starts_with(b"HTTP/1.") || excerpt::find(line, b" HTTP/1.").is_some();
             self.state = match is_http {
                 true => FrameState::HttpHead,
                 false if self.is_http => FrameState::Lost,
@@ -211,16 +217,24 @@ impl Framing {
         if !self.message.ends_with(b"\n\r\n") && !self.message.ends_with(b"\n\n") {
             return false;
         }
-        let head = String::from_utf8_lossy(&self.message);
+        let head = &self.message;
         let header = |wanted: &str| {
-            let mut fields = head.lines().skip(1).filter_map(|line| line.split_once(':'));
-            fields.find_map(|(name, value)| name.trim().eq_ignore_ascii_case(wanted).then(|| value.trim()))
+            memchr::memchr_iter(b'\n', head).find_map(|end| {
+                let (name, rest) = head[end + 1..].split_at_checked(wanted.len())?;
+                let rest = rest
+                    .trim_ascii_start()
+                    .strip_prefix(b":")
+                    .filter(|_| name.eq_ignore_ascii_case(wanted.as_bytes()))?;
+                Some(String::from_utf8_lossy(rest[..memchr::memchr(b'\n', rest)?].trim_ascii()))
+            })
         };
-        let answer = head.strip_prefix("HTTP/1.").map(|rest| rest.split_whitespace().nth(1));
-        let status = answer.map(|status| status.and_then(|status| status.parse::<u16>().ok()));
+        let status = head.strip_prefix(b"HTTP/1.").map(|rest| {
+            let status = rest.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).nth(1)?;
+            str::from_utf8(status).ok()?.parse::<u16>().ok()
+        });
         let is_chunked =
             header("transfer-encoding").is_some_and(|how| how.to_ascii_lowercase().contains("chunked"));
-        self.state = match (status, header("content-length").map(str::parse)) {
+        self.state = match (status, header("content-length").map(|length| length.parse())) {
             (Some(None | Some(101)), _) | (_, Some(Err(_))) => FrameState::Lost,
             (Some(Some(100..=199)), _) => {
                 // The answer itself is still to come.

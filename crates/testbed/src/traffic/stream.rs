@@ -1,10 +1,9 @@
 //! One direction of a connection: finds writes wherever the data is split.
 
-use std::collections::HashMap;
-
 use super::excerpt;
 use super::framing::Framing;
 use crate::load::{BinaryWrite, WrittenValues};
+use histories::history::hash::FastMap;
 
 /// How much data is kept to be searched together with the next, bytes.
 const OVERLAP: usize = 512;
@@ -67,7 +66,7 @@ impl Stream {
         let found = written.find_in(tail, question.unwrap_or_default());
         // A message may name a write several times, for example as its id and as its text. Without HTTP it is one line.
         let is_http = excerpt::begins_http(tail);
-        let mut last: HashMap<u64, usize> = HashMap::new();
+        let mut last: FastMap<u64, usize> = FastMap::default();
         let new = found.iter().filter(|(hash, word)| {
             let is_new = before.binary_search(&(start + word.start)).is_err();
             let named = if is_new || is_http { last.insert(*hash, word.end) } else { None };

@@ -45,8 +45,15 @@ fn protocol() -> Arc<Protocol> {
 
 #[tokio::test]
 async fn a_node_with_a_self_signed_certificate_is_read() {
+    for key in ["rsa:2048", "ec -pkeyopt ec_paramgen_curve:P-521"] {
+        read_twice(key).await;
+    }
+}
+
+async fn read_twice(key: &str) {
     let folder = tempfile::tempdir().unwrap();
-    let arguments = "req -x509 -newkey rsa:2048 -nodes -subj /CN=node -keyout key.pem -out certificate.pem";
+    let arguments =
+        format!("req -x509 -newkey {key} -nodes -subj /CN=node -keyout key.pem -out certificate.pem");
     let made = Command::new("openssl").args(arguments.split(' ')).current_dir(&folder).output();
     if !made.is_ok_and(|made| made.status.success()) {
         return eprintln!("skipped: there is no openssl");

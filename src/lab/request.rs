@@ -1,5 +1,6 @@
 //! Requests to a node that somebody types: recorded like those of the load.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde::Deserialize;
@@ -47,7 +48,7 @@ pub(super) struct TypedRequest {
 }
 
 /// Sends a request and returns the answer, as text and as the harness understands it, with the links that carried the
-/// written value.
+/// written value, or the key of a read while it lasted.
 ///
 /// # Errors
 /// The request is not possible. An answer of the node is no error.
@@ -59,10 +60,12 @@ pub(super) async fn perform(session: &Session, asked: TypedRequest) -> Result<Js
     session.note_request(&shared, &asked.node, &request)?;
     let (f, value) = (request.f, &request.value);
     let writes = !value.is_nil();
-    if writes {
-        shared.traffic.follow(value);
-        // Copying starts with the first search.
-        shared.traffic.search(&shared.search_scope(), |_, _, _| {});
+    let key = Value::Text(Arc::clone(&request.key));
+    // Copying starts with the first search.
+    shared.traffic.search(&shared.search_scope(), |_, _, _| {});
+    match writes {
+        true => shared.traffic.follow(value),
+        false => shared.traffic.follow_key(&key),
     }
     let mut slot = session.clients[place].lock().await;
     if slot.is_none() {
@@ -73,7 +76,9 @@ pub(super) async fn perform(session: &Session, asked: TypedRequest) -> Result<Js
     let (answer, exchange) = client.perform(&request).await;
     let took = began.elapsed();
     drop(slot);
-    let messages = if writes { messages(session, &shared, value, began).await } else { Vec::new() };
+    // What a read causes is sent before its answer.
+    let (followed, watch) = if writes { (value, WATCH) } else { (&key, Duration::ZERO) };
+    let messages = messages(session, &shared, followed, began, watch).await;
     let read = answer.entries.as_ref().map_or_else(
         || answer.value.to_json(),
         |entries| entries.iter().map(|entry| entry.value.to_json()).collect(),
@@ -93,11 +98,20 @@ pub(super) async fn perform(session: &Session, asked: TypedRequest) -> Result<Js
     }))
 }
 
-/// The links that carried the value, in the order of time.
-async fn messages(session: &Session, shared: &RunContext, value: &Value, since: Instant) -> Vec<Json> {
-    let deadline = Instant::now() + WATCH;
-    while shared.traffic.passage_count(value) + 1 < session.nodes.len() && Instant::now() < deadline {
+/// The links that carried the value, in the order of time. Waits up to `watch` for it to reach all nodes.
+async fn messages(
+    session: &Session,
+    shared: &RunContext,
+    value: &Value,
+    since: Instant,
+    watch: Duration,
+) -> Vec<Json> {
+    let deadline = Instant::now() + watch;
+    loop {
         shared.traffic.search(&shared.search_scope(), |_, _, _| {});
+        if shared.traffic.passage_count(value) + 1 >= session.nodes.len() || Instant::now() >= deadline {
+            break;
+        }
         tokio::time::sleep(POLL).await;
     }
     let describe = |passage: FirstMessage| {

@@ -1,54 +1,11 @@
 //! The page of `harness lab` with a real cluster.
 
-use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 
 use serde_json::json;
 
 use crate::cdp::Browser;
-
-/// A running `harness lab`; ended as by Ctrl-C.
-struct Lab {
-    process: Child,
-    url: String,
-    _results: tempfile::TempDir,
-}
-
-impl Lab {
-    fn start(arguments: &[&str]) -> Lab {
-        let results = tempfile::tempdir().unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_harness"));
-        command.arg("lab").args(arguments).args(["--port", "0", "--results"]).arg(results.path());
-        let mut process = command.stdout(Stdio::piped()).stdin(Stdio::null()).spawn().unwrap();
-        let mut line = String::new();
-        let mut output = BufReader::new(process.stdout.take().unwrap());
-        output.read_line(&mut line).unwrap();
-        // Read to the end, so that it can print.
-        std::thread::spawn(move || std::io::copy(&mut output, &mut std::io::sink()));
-        let url = line.split_whitespace().next().unwrap().to_owned();
-        Lab { process, url, _results: results }
-    }
-}
-
-impl Drop for Lab {
-    fn drop(&mut self) {
-        let pid = nix::unistd::Pid::from_raw(self.process.id() as i32);
-        let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGINT);
-        let _ = self.process.wait();
-    }
-}
-
-/// Waits until an expression is true.
-#[track_caller]
-fn until(browser: &mut Browser, condition: &str) {
-    let looked = browser.eval(&format!(
-        "new Promise((done) => {{ const end = Date.now() + 110000; const look = () => ({condition} ? done(true) : \
-         Date.now() > end ? done(false) : setTimeout(look, 20)); look(); }})"
-    ));
-    let notice = browser.eval("$('notice').textContent");
-    assert_eq!(looked, true, "never: {condition}; {notice}");
-}
+use crate::lab_process::{Lab, until};
 
 fn place_of(browser: &mut Browser, node: &str) -> (f64, f64) {
     middle(browser, &format!("graph.querySelector('[data-node=\"{node}\"] circle')"))
@@ -181,6 +138,12 @@ fn use_a_phone(browser: &mut Browser) {
     until(browser, "document.querySelector('.group:last-child .chip')");
     browser.eval("$('partition-begin').click()");
     until(browser, "state.faults[2]?.label === 'partition n1 | n2 | n3'");
+    tap(browser, "#heal");
+    until(browser, "state.faults.length === 0");
+    browser.timed("graph.scrollIntoView({ block: 'nearest' })");
+    let between = (place_of(browser, "n1").1 + place_of(browser, "n2").1) / 2.0;
+    browser.touch(&[30.0, 120.0, 240.0, 360.0].map(|x| (x, between)));
+    until(browser, "state.links.filter((link) => link.cut).length === 4");
 }
 
 /// Colours, search, filter, one after another, and pause.

@@ -4,6 +4,7 @@
 mod cdp;
 mod diagrams;
 mod lab;
+mod lab_process;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -265,6 +265,12 @@ fn requests_by_hand_are_recorded_and_checked() {
         assert_eq!(answer["outcome"], "ok", "{answer}");
         assert!(answer["asked"].as_str().unwrap().contains("hello"), "{answer}");
         assert_eq!(answer["messages"].as_array().unwrap().len(), 2, "to the two others: {answer}");
+        if f == "write" {
+            let read = session.post("/requests", json!({"node": node["id"], "f": "strong-read", "key": "x"}));
+            let messages = read["messages"].as_array().unwrap();
+            let has = |end: &str| messages.iter().any(|message| message[end] == node["id"]);
+            assert!(has("from") && has("to"), "it asks another replica, which answers: {read}");
+        }
         let (status, refused) = session.call("POST", "/requests", &asked.to_string());
         assert_eq!(status, 409, "a read could not tell which write it saw: {refused}");
         let found = session.post("/check", json!({"settle": true}));

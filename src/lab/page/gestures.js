@@ -32,8 +32,6 @@ graph.addEventListener('pointerdown', (event) => {
   if (event.button !== 0 || !layout.width) return;
   const from = placeIn(event);
   const node = nodeAt(from);
-  // On a touch screen a drag beside the nodes scrolls the page.
-  if (!node && event.pointerType === 'touch') return;
   drag = { from, node, moved: false, line: null };
   graph.setPointerCapture(event.pointerId);
 });

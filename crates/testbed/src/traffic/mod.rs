@@ -5,10 +5,10 @@
 
 mod excerpt;
 mod exchange;
+mod followed;
 mod framing;
 mod stream;
 
-use std::collections::HashMap;
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -16,13 +16,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use exchange::Exchange;
+pub use followed::FirstMessage;
+use followed::Followed;
 use stream::Stream;
 
 use crate::load::WrittenValues;
 use crate::network::{Network, Piece};
 use histories::history::Value;
+use histories::history::hash::FastMap;
 use histories::history::sent::{
-    ANSWERED_WITHIN_NS, MAX_ANSWERS, MAX_REPEATS, SentEnd, SentWrite, SentWrites,
+    ANSWERED_WITHIN_NS, MAX_ANSWERS, MAX_REPEATS, SentEnd, SentWrite, SentWrites, word_of,
 };
 
 /// How often the data is searched during the load.
@@ -57,12 +60,12 @@ pub struct TrafficLog {
 struct SearchState {
     links: Vec<LinkTraffic>,
     /// By the link from the node that opened the connection, and the number of the connection.
-    exchanges: HashMap<(usize, u64), Exchange>,
+    exchanges: FastMap<(usize, u64), Exchange>,
     /// Data that may have been copied before older data of another link, with the index of its link.
     recent: Vec<(usize, Piece)>,
     rows: Rows,
-    /// The first message on each link with a write, for the writes that are followed, by their hash.
-    followed: HashMap<u64, Vec<FirstMessage>>,
+    /// By the hash of the write or key.
+    followed: FastMap<u64, Followed>,
     /// Whether data was skipped.
     has_gaps: bool,
     /// Whether data was compressed, encrypted or binary.
@@ -71,23 +74,12 @@ struct SearchState {
     has_unread: bool,
 }
 
-/// The first message from one node to another with a certain write.
-#[derive(Clone, Debug)]
-pub struct FirstMessage {
-    /// The sender.
-    pub from: Arc<str>,
-    /// The receiver.
-    pub to: Arc<str>,
-    /// When it was sent.
-    pub at: Instant,
-}
-
 /// What one node sent another.
 struct LinkTraffic {
     from: Arc<str>,
     to: Arc<str>,
     /// How often each write was recorded, by its hash, in answers and in other messages.
-    recorded: HashMap<(u64, bool), usize>,
+    recorded: FastMap<(u64, bool), usize>,
 }
 
 struct Rows {
@@ -102,10 +94,10 @@ impl TrafficLog {
         let rows = Rows { out: BufWriter::new(File::create(path)?), count: 0, result: Ok(()) };
         let seen = SearchState {
             links: Vec::new(),
-            exchanges: HashMap::new(),
+            exchanges: FastMap::default(),
             recent: Vec::new(),
             rows,
-            followed: HashMap::new(),
+            followed: FastMap::default(),
             has_gaps: false,
             has_encoded: false,
             has_unread: false,
@@ -143,14 +135,21 @@ impl TrafficLog {
         self.lock().followed.entry(WrittenValues::hash_of(value)).or_default();
     }
 
+    /// [`Self::follow`], for the messages that name a key and the answers to them.
+    pub fn follow_key(&self, key: &Value) {
+        self.lock()
+            .followed
+            .insert(WrittenValues::hash_of(key), Followed::key(word_of(key.plain().as_bytes())));
+    }
+
     /// The first message on each link with a value that is followed, in order of time. Ends following it.
     pub fn passages(&self, value: &Value) -> Vec<FirstMessage> {
-        self.lock().followed.remove(&WrittenValues::hash_of(value)).unwrap_or_default()
+        self.lock().followed.remove(&WrittenValues::hash_of(value)).unwrap_or_default().messages
     }
 
     /// The number of links on which a value that is followed was seen.
     pub fn passage_count(&self, value: &Value) -> usize {
-        self.lock().followed.get(&WrittenValues::hash_of(value)).map_or(0, Vec::len)
+        self.lock().followed.get(&WrittenValues::hash_of(value)).map_or(0, |followed| followed.messages.len())
     }
 
     /// Forgets the connections, so that a write that is sent again is found again. Not those on which an answer is due: it
@@ -219,14 +218,14 @@ fn is_encoded(bytes: &[u8]) -> bool {
     const GZIP: &[u8] = &[0x1f, 0x8b, 0x08];
     let is_text = |byte: &u8| (b' '..=b'~').contains(byte) || byte.is_ascii_whitespace();
     let others = bytes.iter().filter(|byte| !is_text(byte)).count();
-    others > MAX_FRAMING && others * 5 > bytes.len() || memchr::memmem::find(bytes, GZIP).is_some()
+    others > MAX_FRAMING && others * 5 > bytes.len() || excerpt::find(bytes, GZIP).is_some()
 }
 
 /// The index of a link.
 fn link(links: &mut Vec<LinkTraffic>, from: &str, to: &str) -> usize {
     links.iter().position(|link| &*link.from == from && &*link.to == to).unwrap_or_else(|| {
         let (from, to) = (from.into(), to.into());
-        links.push(LinkTraffic { from, to, recorded: HashMap::new() });
+        links.push(LinkTraffic { from, to, recorded: FastMap::default() });
         links.len() - 1
     })
 }
@@ -257,13 +256,11 @@ impl SearchState {
         // The next number may be further from its key, or touch it.
         let has_binary = found.iter().any(|found| found.is_binary);
         self.has_unread |= has_binary || exchange.as_ref().is_some_and(|exchange| exchange.is_pipelined);
+        for (hash, followed) in &mut self.followed {
+            followed.note([&from, &to], piece, found.iter().any(|one| one.hash == *hash));
+        }
         let mut done = Vec::new();
         for one in &found {
-            if let Some(passages) = self.followed.get_mut(&one.hash)
-                && !passages.iter().any(|passage| passage.from == from && passage.to == to)
-            {
-                passages.push(FirstMessage { from: Arc::clone(&from), to: Arc::clone(&to), at: piece.at });
-            }
             let times = self.links[link].recorded.entry((one.hash, one.asked.is_some())).or_default();
             if *times < if one.asked.is_some() { MAX_ANSWERS } else { MAX_REPEATS } {
                 *times += 1;

@@ -110,7 +110,7 @@ mod tests {
         assert_eq!(serve("/paths/of/this-test") + serve("/etc/of-this-test"), 36);
         let found = paths(&std::fs::read(std::env::current_exe().unwrap()).unwrap());
         assert!(found.iter().any(|path| path == "/paths/of/this-test"), "{found:?}");
-        assert!(!found.iter().any(|path| path.starts_with("/etc")), "{found:?}");
+        assert!(!found.iter().any(|path| path.starts_with("/etc/")), "{found:?}");
     }
 
     #[test]

@@ -138,7 +138,7 @@ fn use_a_phone(browser: &mut Browser) {
     until(browser, "document.querySelector('.group:last-child .chip')");
     browser.eval("$('partition-begin').click()");
     until(browser, "state.faults[2]?.label === 'partition n1 | n2 | n3'");
-    tap(browser, "#heal");
+    browser.eval("$('heal').click()");
     until(browser, "state.faults.length === 0");
     browser.timed("graph.scrollIntoView({ block: 'nearest' })");
     let between = (place_of(browser, "n1").1 + place_of(browser, "n2").1) / 2.0;

@@ -36,7 +36,8 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
                 ),
                 None => format!("{node} had acknowledged {name} itself at {}.", at(given.end_ns())),
             };
-            return given.is_ok().then(acked);
+            // That it only passed a message on may not be recorded.
+            return (given.is_ok() && (all.is_complete || &*given.f != "publish")).then(acked);
         }
         if !history.never_sent(value, node) {
             return left_out(history, value, node);

@@ -44,7 +44,7 @@ use crate::workload::Workload;
 const MAX_DURATION: Duration = Duration::from_secs(7 * 86_400);
 /// The rate, in operations per second, if the workload does not limit it.
 const DEFAULT_RATE: f64 = 100.0;
-/// How often a session that has ended checks whether to start again.
+/// How often a change of the session is looked for.
 const POLL: Duration = Duration::from_millis(20);
 
 /// A way to run the cluster.

@@ -21,7 +21,7 @@ use serde_json::{Value as Json, json};
 use tokio::sync::broadcast::error::RecvError;
 
 use super::view::Message;
-use super::{Access, Lab, Refusal, RunCommand, check, lock, node, openapi, request, saved};
+use super::{Access, Lab, POLL, Refusal, RunCommand, check, lock, node, openapi, request, saved};
 use crate::report::page::{DRAWING, STYLE};
 
 type Answer = Result<Body<Json>, Refusal>;
@@ -273,7 +273,14 @@ async fn workload(State(lab): App, Query(Part { all }): Query<Part>) -> Result<R
 }
 
 async fn finish(State(lab): App) -> Answer {
-    lab.session()?;
-    lab.give(RunCommand::End);
+    let session = Arc::downgrade(&lab.session()?);
+    let is_same = || lab.session().is_ok_and(|now| Arc::as_ptr(&now) == session.as_ptr());
+    while is_same() || lab.view.phase_name() == "ending" {
+        // Again and again, as a check may have replaced it. Not later, when it could replace a start.
+        if lab.view.phase_name() == "running" {
+            lab.give(RunCommand::End);
+        }
+        tokio::time::sleep(POLL).await;
+    }
     Ok(Body(json!({"status": "ok"})))
 }

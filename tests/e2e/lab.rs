@@ -155,7 +155,7 @@ fn nodes_are_controlled_by_requests() {
     assert_eq!(session.call("OPTIONS", "/nothing", "").0, 404);
 
     session.post("/finish", json!({}));
-    session.until("the run has ended", |session| session.call("GET", "/state", "").1["phase"] == "ended");
+    assert_eq!(session.call("GET", "/state", "").1["phase"], "ended");
     let results = lab.last_results();
     let kill = &results["faults"][0];
     assert_eq!((&kill["label"], &kill["evidence"]["exits"]["n2"]["signal"]), (&json!("kill n2"), &json!(9)));

@@ -91,7 +91,10 @@ impl SingleRequest {
             _ => Value::Text(text.into()),
         };
         match is_of_the_load(f, &value) {
-            true => Err(RequestRefusal::NotUnique(text.to_owned(), "is of the form that the load writes")),
+            true => Err(RequestRefusal::NotUnique(
+                text.to_owned(),
+                "is of the form that the load writes, unlike \"apple\"",
+            )),
             false => Ok(Self { f, key: key.into(), value }),
         }
     }

@@ -42,14 +42,11 @@ pub fn judge(facts: &Logs) -> LogFindings {
         for subscription in topic.subscriptions.values() {
             subscriber(facts, topic, subscription, &log, &mut anomalies);
         }
-        anomalies.extend(
-            unreplicated::find(facts, topic).iter().map(|op| LogAnomaly::Unreplicated { op: op.index }),
-        );
         judged.found.extend(anomalies.into_iter().map(|anomaly| LogViolation { topic: at, anomaly }));
     }
     // A message that was lost says more than one that could have been.
-    if judged.found.iter().any(|found| matches!(found.anomaly, LogAnomaly::Lost { .. })) {
-        judged.found.retain(|found| !matches!(found.anomaly, LogAnomaly::Unreplicated { .. }));
+    if !judged.found.iter().any(|found| matches!(found.anomaly, LogAnomaly::Lost { .. })) {
+        judged.found.extend(unreplicated::find(facts));
     }
     judged
 }

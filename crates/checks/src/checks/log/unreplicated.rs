@@ -9,15 +9,16 @@
 //! message there. A node may also reply by closing a connection, which is not recorded. So either nothing was sent at all,
 //! or the message had an answer, which came too late.
 
-use super::facts::{Logs, Topic};
+use super::facts::Logs;
+use super::violation::{LogAnomaly, LogViolation};
 use crate::causes::Cause;
 use crate::facts::reach::transfers::Transfers;
 use crate::findings::text::times;
 use histories::history::sent::SentWrite;
 use histories::history::{History, Impact, Op};
 
-/// The acknowledged requests. Only in runs that test whether the log survives the failure of a node.
-pub fn find<'h>(facts: &Logs<'h>, topic: &Topic<'h>) -> Vec<&'h Op> {
+/// Finds them only in runs that test whether the log survives the failure of a node.
+pub fn find(facts: &Logs) -> Vec<LogViolation> {
     let (history, contract) = (facts.history, &facts.history.contract);
     let fails = [Impact::EndsProcess, Impact::PausesProcess, Impact::CutsLink];
     let is_promised = contract.elect_within_ms.is_some()
@@ -29,7 +30,7 @@ pub fn find<'h>(facts: &Logs<'h>, topic: &Topic<'h>) -> Vec<&'h Op> {
         return Vec::new();
     }
     let transfers = Transfers::new(history);
-    let is_early = |op: &&Op| {
+    let is_early = |op: &Op| {
         let Some(node) = contract.nodes.iter().position(|node| op.node.as_deref() == Some(node)) else {
             return false;
         };
@@ -37,13 +38,16 @@ pub fn find<'h>(facts: &Logs<'h>, topic: &Topic<'h>) -> Vec<&'h Op> {
         let is_known = |sent: &SentWrite| sent_ns > op.end_ns() || sent.answer.is_some();
         back_ns > op.end_ns() && sent_by_node(history, op).any(is_known)
     };
-    let acked = topic.messages.values().filter_map(|message| {
+    let topics = facts.topics.iter().enumerate();
+    let messages = topics.flat_map(|(at, topic)| topic.messages.values().map(move |message| (at, message)));
+    let found = messages.filter_map(|(topic, message)| {
         let acked = message.acked().filter(|op| !history.asked_first.contains_key(&op.index))?;
         // Another request may have brought it to the others.
         let is_only = message.ops.iter().all(|op| op.index == acked.index || op.invoked_ns > acked.end_ns());
-        is_only.then_some(acked)
+        let anomaly = LogAnomaly::Unreplicated { op: acked.index };
+        (is_only && is_early(acked)).then_some(LogViolation { topic, anomaly })
     });
-    acked.filter(is_early).collect()
+    found.collect()
 }
 
 /// The messages in which the node that took `op` sent its value to others.

@@ -1,39 +1,118 @@
 //! What it costs to search messages between nodes for what clients wrote: `cargo bench --bench traffic`.
 //!
 //! A run searches at most [`traffic::MAX_RATE`] on average, so the cost of one byte bounds that of a run. The throughput of
-//! a link is compared too, with and without the search, in rounds that alternate; the median of their ratios counts.
+//! a link and that of a load are compared too, with and without the search, in rounds that alternate; the median of their
+//! ratios counts. The nodes here do nothing but read and write: with real ones the search has a smaller share.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use harness::history::Value;
-use harness::load::WrittenValues;
+use harness::client::Protocol;
+use harness::history::recorder::Recorder;
+use harness::history::{LoadKind, Sessions, Value};
+use harness::load::{self, Plan, Targets, WrittenValues};
 use harness::network::{Endpoint, Network, Options};
 use harness::traffic::{self, SearchScope, TrafficLog};
+use harness::workload::LoadSpec;
 use tokio::runtime::Builder;
 
 /// How much is sent between two searches, bytes.
 const PART: usize = 1 << 16;
+const CLIENTS: u32 = 16;
+const ANSWER: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 24\r\n\r\n{\"ok\":true,\"value\":null}";
 
 fn main() {
     // `cargo test --benches` passes no `--bench`: then once through, quickly, to see that it works.
     let is_full = std::env::args().any(|argument| argument == "--bench");
     let bytes = if is_full { 8 << 20 } else { 1 << 18 };
     cost_per_byte(bytes);
-    let (rounds, round) = if is_full { (9, Duration::from_secs(1)) } else { (1, Duration::from_millis(50)) };
+    let (rounds, round) =
+        if is_full { (41, Duration::from_millis(500)) } else { (1, Duration::from_millis(50)) };
     for (connections, pause) in [(1, Duration::ZERO), (8, Duration::ZERO), (8, Duration::from_millis(1))] {
-        let ratio =
-            |_| requests(connections, pause, round, true) / requests(connections, pause, round, false);
-        let mut ratios: Vec<f64> = (0..rounds).map(ratio).collect();
-        ratios.sort_by(f64::total_cmp);
-        let (least, median, most) = (ratios[0], ratios[rounds / 2], ratios[rounds - 1]);
-        println!(
-            "{connections} connections, {pause:?} between requests: on/off {median:.2} ({least:.2} to {most:.2}; target 0.90)"
-        );
+        let name = format!("link, {connections} connections, {pause:?} between requests");
+        compare(&name, rounds, |is_searched| requests(connections, pause, round, is_searched));
     }
+    compare(&format!("load, {CLIENTS} clients, rate = 0"), rounds, |is_searched| {
+        operations(round, is_searched)
+    });
+}
+
+/// Prints the ratio of a throughput with the search to that without.
+fn compare(name: &str, rounds: usize, throughput: impl Fn(bool) -> f64) {
+    let mut ratios: Vec<f64> = (0..rounds).map(|_| throughput(true) / throughput(false)).collect();
+    ratios.sort_by(f64::total_cmp);
+    let [lower, median, upper] = [1, 2, 3].map(|quarter| ratios[rounds * quarter / 4]);
+    println!("{name}: on/off {median:.2} (quartiles {lower:.2} and {upper:.2}; target 0.90)");
+}
+
+/// Answers each request, until the connection is closed. A write is sent to `peer` first.
+fn serve(mut client: TcpStream, mut peer: Option<TcpStream>) {
+    let mut request = [0; 512];
+    while let Ok(length @ 1..) = client.read(&mut request) {
+        if let Some(peer) = peer.as_mut().filter(|_| request.starts_with(b"POST")) {
+            peer.write_all(&request[..length]).expect("a message");
+            peer.read_exact(&mut [0; ANSWER.len()]).expect("its answer");
+        }
+        client.write_all(ANSWER).expect("an answer");
+    }
+}
+
+/// Recorded operations a second of a load without a limit, at a node that replicates each write over a link.
+fn operations(round: Duration, is_searched: bool) -> f64 {
+    let [a, b] = [(); 2].map(|()| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port"));
+    let (network, to_b) = link_to(b.local_addr().expect("its address").port());
+    let nodes = [("A".to_owned(), a.local_addr().expect("its address"))];
+    thread::spawn(move || {
+        for client in a.incoming().flatten().take(CLIENTS as usize) {
+            let peer = TcpStream::connect(to_b).expect("a connection");
+            let (far, _) = b.accept().expect("its other end");
+            thread::spawn(move || serve(client, Some(peer)));
+            thread::spawn(move || serve(far, None));
+        }
+    });
+    let spec = LoadSpec {
+        size: 0,
+        subscribers: 0,
+        repeat: 0.0,
+        once: 0.0,
+        kind: LoadKind::REGISTER,
+        clients: CLIENTS,
+        rate: 0.0,
+        duration: round,
+        keys: 8,
+        rotate: None,
+        burst: 1,
+        mix: vec![("read".into(), 1), ("write".into(), 1)],
+        sessions: Sessions::Sticky,
+        routes: Default::default(),
+    };
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let recorder = Recorder::create(folder.path().join("history.jsonl")).expect("a history");
+    let log = TrafficLog::create(&folder.path().join("sent.jsonl")).expect("a file");
+    let protocol = Protocol::load("lab2", folder.path()).expect("a built-in protocol");
+    let targets = Targets::new(protocol, recorder, &nodes, Duration::from_secs(5), None);
+    let scope = SearchScope { network: &network, written: targets.written(), epoch: Instant::now() };
+    let (_stop, stopped) = tokio::sync::watch::channel(false);
+    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("a runtime");
+    let load = runtime.spawn(load::run(
+        Arc::new(Plan::new(&spec, 1, 1)),
+        Arc::clone(&targets),
+        scope.epoch,
+        stopped,
+    ));
+    let stats = runtime.block_on(async {
+        if is_searched {
+            let _ = tokio::time::timeout(round, log.watch(&scope)).await;
+        }
+        load.await.expect("the load")
+    });
+    assert_eq!(stats.counts.ok, stats.counts.total(), "{stats:?}");
+    assert_eq!(log.so_far(&scope).expect("what was sent").is_empty(), !is_searched);
+    stats.achieved_rate
 }
 
 /// A link from A to B, which listens at `port`.
@@ -56,7 +135,6 @@ fn message(written: &WrittenValues, number: usize) -> String {
 
 /// The number of requests that are answered over a link in `round`, each with a new write.
 fn requests(connections: usize, pause: Duration, round: Duration, is_searched: bool) -> f64 {
-    const ANSWER: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 11\r\n\r\n{\"ok\":true}";
     let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
     let (network, address) = link_to(server.local_addr().expect("its address").port());
     let (written, answered, began) = (WrittenValues::default(), AtomicUsize::new(0), Instant::now());
@@ -66,12 +144,8 @@ fn requests(connections: usize, pause: Duration, round: Duration, is_searched: b
     thread::scope(|threads| {
         for _ in 0..connections {
             let mut near = TcpStream::connect(address).expect("a connection");
-            let (mut far, _) = server.accept().expect("its other end");
-            threads.spawn(move || {
-                while far.read(&mut [0; 512]).is_ok_and(|length| length > 0) {
-                    far.write_all(ANSWER).expect("an answer");
-                }
-            });
+            let (far, _) = server.accept().expect("its other end");
+            threads.spawn(move || serve(far, None));
             let (written, answered) = (&written, &answered);
             threads.spawn(move || {
                 while began.elapsed() < round {

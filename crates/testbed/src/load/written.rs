@@ -29,6 +29,24 @@ struct WordHashes {
     keys: HashSet<u64, FixedState>,
     /// Every key that was written.
     written_keys: HashSet<u64, FixedState>,
+    value_outlines: Outlines,
+    key_outlines: Outlines,
+}
+
+/// The first letters of some words, a bit each, by length. Most words of a message are excluded by this, without a hash.
+#[derive(Debug, Default)]
+struct Outlines([[u64; 2]; 32]);
+
+impl Outlines {
+    fn add(&mut self, word: &[u8]) {
+        let first = usize::from(word.first().copied().unwrap_or_default());
+        self.0[word.len() % 32][first / 64 % 2] |= 1 << (first % 64);
+    }
+
+    fn may_have(&self, word: &[u8]) -> bool {
+        let first = usize::from(word.first().copied().unwrap_or_default());
+        self.0[word.len() % 32][first / 64 % 2] & 1 << (first % 64) != 0
+    }
 }
 
 /// A write in binary data.
@@ -48,14 +66,19 @@ pub struct WrittenValues(Mutex<WordHashes>);
 
 impl WrittenValues {
     pub fn note(&self, key: Option<&str>, value: &Value) {
-        let key = key.map(|key| hash(key.as_bytes()));
+        let text = value.plain();
+        let (word, key) = (word_of(text.as_bytes()).as_bytes(), key.map(str::as_bytes));
         let mut known = self.lock();
         if known.values.len() < MAX_WRITES {
-            known.written_keys.extend(key);
+            known.written_keys.extend(key.map(hash));
             // A number alone is ambiguous, as it could be a port or a timestamp: it must occur together with its key.
             let key = key.filter(|_| matches!(value, Value::Number(_)));
-            known.values.insert(first_word(value), key);
-            known.keys.extend(key);
+            known.values.insert(hash(word), key.map(hash));
+            known.value_outlines.add(word);
+            if let Some(key) = key {
+                known.keys.insert(hash(key));
+                known.key_outlines.add(key);
+            }
         }
     }
 
@@ -87,10 +110,16 @@ impl WrittenValues {
         let known = self.lock();
         let (mut values, mut keys) = (Vec::new(), Vec::<u64>::new());
         for (at, word) in words(text) {
-            let hash = hash(word);
-            values.extend(known.values.get(&hash).map(|key| (hash, *key, at..at + word.len())));
-            keys.extend(known.keys.get(&hash));
+            if known.value_outlines.may_have(word)
+                && let Some((hash, key)) = known.values.get_key_value(&hash(word))
+            {
+                values.push((*hash, *key, at..at + word.len()));
+            }
+            if known.key_outlines.may_have(word) {
+                keys.push(hash(word));
+            }
         }
+        drop(known);
         if !values.is_empty() {
             keys.extend(words(question).map(|(_, word)| hash(word)));
             keys.sort_unstable();
@@ -126,12 +155,8 @@ impl WrittenValues {
     /// Whether a key or message occurs only joined to other letters or digits, as after a length without a separator
     /// (`0015k7`) or in an encoded text (`%22k7%22`). [`Self::find_in`] does not recognise such writes.
     pub fn has_joined_words(&self, text: &[u8]) -> bool {
-        let known = self.lock();
-        if known.values.is_empty() {
-            return false;
-        }
         let is_name = |name: &[u8]| {
-            let name = hash(name);
+            let (name, known) = (hash(name), self.lock());
             known.keys.contains(&name) || known.values.get(&name).is_some_and(Option::is_none)
         };
         let is_apart = |name: &[u8]| words(text).any(|(_, word)| word == name);

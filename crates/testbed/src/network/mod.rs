@@ -281,13 +281,15 @@ impl Network {
     /// Calls `each` with sender, receiver and data for everything that nodes have sent each other since the last call.
     /// Copying starts with the first call, which therefore yields nothing. Returns whether the data is complete: under
     /// heavy traffic some is omitted.
-    pub fn tap(&self, mut each: impl FnMut(&str, &str, Piece)) -> bool {
+    pub fn tap(&self, mut each: impl FnMut(&str, &str, Vec<Piece>)) -> bool {
         let id = |node: usize| self.core.nodes[node].id.as_str();
         let mut is_complete = true;
         for (directed, _) in &self.core.directed_links {
             let copied = directed.tap.take();
             is_complete &= !copied.is_incomplete;
-            copied.pieces.into_iter().for_each(|piece| each(id(directed.from), id(directed.to), piece));
+            if !copied.pieces.is_empty() {
+                each(id(directed.from), id(directed.to), copied.pieces);
+            }
         }
         is_complete
     }

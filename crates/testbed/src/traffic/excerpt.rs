@@ -31,8 +31,9 @@ pub(super) fn begins_request(bytes: &[u8]) -> bool {
 
 /// The first HTTP message, shortened: `400 {"error":"too old"}`.
 pub(super) fn whole(bytes: &[u8]) -> String {
-    let body = body(bytes).map(|body| shorten(bytes, body.clone(), body.start)).unwrap_or_default();
-    let mut text = [&first_line(bytes), " ", &body].concat();
+    let first = first_line(bytes);
+    let Some(body) = body(bytes) else { return first.trim_end().to_owned() };
+    let mut text = shorten([&first, " "], bytes, body.clone(), body.start);
     text.truncate(text.trim_end().len());
     text
 }
@@ -41,7 +42,7 @@ pub(super) fn whole(bytes: &[u8]) -> String {
 pub(super) struct Messages<'b> {
     bytes: &'b [u8],
     /// Of HTTP: the request, and where the body is.
-    http: Option<(String, Option<Range<usize>>)>,
+    http: Option<(Cow<'b, str>, Option<Range<usize>>)>,
 }
 
 impl<'b> Messages<'b> {
@@ -51,17 +52,19 @@ impl<'b> Messages<'b> {
 
     /// The message with the word at `at`: `POST /replicate {"key":"k9","value":412}`.
     pub fn with(&self, at: usize) -> String {
-        let Some((first, body)) = &self.http else { return shorten(self.bytes, line(self.bytes, at), at) };
+        let Some((first, body)) = &self.http else {
+            return shorten([""; 2], self.bytes, line(self.bytes, at), at);
+        };
         match body.as_ref().filter(|body| body.contains(&at)) {
-            Some(body) => [first, " ", &shorten(self.bytes, body.clone(), at)].concat(),
-            None => first.clone(),
+            Some(body) => shorten([first, " "], self.bytes, body.clone(), at),
+            None => first.to_string(),
         }
     }
 }
 
 /// A message that is an answer, shortened: `400 {"error":"too old"}`.
 pub(super) fn answer(bytes: &[u8]) -> String {
-    if begins_http(bytes) { whole(bytes) } else { shorten(bytes, 0..bytes.len(), 0) }
+    if begins_http(bytes) { whole(bytes) } else { shorten([""; 2], bytes, 0..bytes.len(), 0) }
 }
 
 /// The body of the first HTTP message, as far as it is there.
@@ -85,12 +88,12 @@ fn chunk(bytes: &[u8], start: usize) -> Option<Range<usize>> {
 }
 
 /// `POST /replicate` of a request, `400` of an answer.
-fn first_line(bytes: &[u8]) -> String {
+fn first_line(bytes: &[u8]) -> Cow<'_, str> {
     let line = &bytes[line(bytes, 0)];
     let mut spaces = memchr::memchr_iter(b' ', line);
     let (first_end, second_end) = (spaces.next(), spaces.next().unwrap_or(line.len()));
     let start = if line.starts_with(VERSION) { first_end.map_or(line.len(), |end| end + 1) } else { 0 };
-    String::from_utf8_lossy(&line[start..second_end]).into_owned()
+    String::from_utf8_lossy(&line[start..second_end])
 }
 
 /// The line around `at`. Of a long one, more on both sides than is shown.
@@ -128,8 +131,8 @@ fn unmatched<'b>(mut bytes: impl Iterator<Item = &'b u8>, [open, close]: [u8; 2]
     })
 }
 
-/// A part of `bytes` as text. If it is too long, the JSON object or the text around `at`.
-fn shorten(bytes: &[u8], part: Range<usize>, at: usize) -> String {
+/// A part of `bytes` as text, after `head`. If it is too long, the JSON object or the text around `at`.
+fn shorten(head: [&str; 2], bytes: &[u8], part: Range<usize>, at: usize) -> String {
     let start = part.start.max(at.saturating_sub(MAX_LEN / 2));
     let shown = match part.len() {
         ..=MAX_LEN => part.clone(),
@@ -137,12 +140,13 @@ fn shorten(bytes: &[u8], part: Range<usize>, at: usize) -> String {
     };
     let before = if shown.start > part.start { "…" } else { "" };
     let after = if shown.end < part.end { "…" } else { "" };
-    [before, &printable(&bytes[shown]), after].concat()
+    [head[0], head[1], before, &printable(&bytes[shown]), after].concat()
 }
 
 /// The text without control characters, with single spaces between its words.
 fn printable(bytes: &[u8]) -> Cow<'_, str> {
-    let is_plain = bytes.iter().all(|byte| (b' '..=b'~').contains(byte)) && find(bytes, b"  ").is_none();
+    let is_plain = !bytes.iter().fold(false, |found, byte| found | !(b' '..=b'~').contains(byte))
+        && find(bytes, b"  ").is_none();
     if is_plain && let Ok(text) = str::from_utf8(bytes.trim_ascii()) {
         return text.into();
     }

@@ -5,6 +5,7 @@
 //! with the same id, or the only one that was open. If the other node sends messages of its own, too, nothing is certain.
 //! That shows only after a while, so these answers are kept until the connection is no longer used.
 
+use std::cell::OnceCell;
 use std::collections::HashSet;
 use std::time::Instant;
 
@@ -115,19 +116,20 @@ impl Exchange {
         self.open.push((number, sent));
     }
 
-    /// Removes and returns the writes that need not be kept any longer. `is_answer`: whether data came back.
-    pub fn take_done(&mut self, is_answer: bool) -> Vec<SentWrite> {
+    /// Moves the writes that need not be kept any longer to `done`. `is_answer`: whether data came back.
+    pub fn take_done(&mut self, is_answer: bool, done: &mut Vec<SentWrite>) {
         let (is_http, last) = (self.is_http(), self.asked.framing.count);
         let may_be_done = if is_http { is_answer } else { self.open.len() > MAX_KEPT };
         if !may_be_done {
-            return Vec::new();
+            return;
         }
         let is_done = |(number, sent): &mut (usize, SentWrite)| match is_http {
             true => sent.answer.is_some() || sent.unclear,
             false => *number < last,
         };
-        let done: Vec<_> = self.open.extract_if(.., is_done).collect();
-        done.into_iter().map(|(_, sent)| self.ended(sent)).collect()
+        let mut open = std::mem::take(&mut self.open);
+        done.extend(open.extract_if(.., is_done).map(|(_, sent)| self.ended(sent)));
+        self.open = open;
     }
 
     /// Removes and returns [`Self::all`], and forgets what the messages were.
@@ -206,10 +208,14 @@ impl Exchange {
         // Of HTTP the first line is needed.
         let answer = self.answer.as_ref().filter(|_| !self.is_http() || message.contains(&b'\n'))?;
         let number = if self.is_http() { Some(answer.number) } else { self.answered_by(message, answer) };
-        let text = excerpt::answer(message);
+        // Most messages have no write.
+        let text = OnceCell::new();
         for (of, sent) in open.iter_mut().filter(|(_, sent)| sent.answer.is_none()) {
             if number == Some(*of) && !sent.unclear {
-                sent.answer = Some(SentAnswer { time: answer.began_ns, text: text.clone() });
+                sent.answer = Some(SentAnswer {
+                    time: answer.began_ns,
+                    text: text.get_or_init(|| excerpt::answer(message)).clone(),
+                });
             }
             sent.unclear |= number.is_none();
         }

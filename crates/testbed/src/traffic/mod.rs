@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use exchange::Exchange;
 pub use followed::FirstMessage;
 use followed::Followed;
-use stream::Stream;
+use stream::{FoundWrite, Stream};
 
 use crate::load::WrittenValues;
 use crate::network::{Network, Piece};
@@ -78,8 +78,10 @@ struct SearchState {
 struct LinkTraffic {
     from: Arc<str>,
     to: Arc<str>,
-    /// How often each write was recorded, by its hash, in answers and in other messages.
-    recorded: FastMap<(u64, bool), usize>,
+    /// The index of the link in the other direction.
+    back: usize,
+    /// How often each write was recorded, by its hash: in messages that are no answers, and in answers.
+    recorded: FastMap<u64, [u8; 2]>,
 }
 
 struct Rows {
@@ -91,7 +93,8 @@ struct Rows {
 impl TrafficLog {
     /// Creates the file.
     pub fn create(path: &Path) -> io::Result<Self> {
-        let rows = Rows { out: BufWriter::new(File::create(path)?), count: 0, result: Ok(()) };
+        let rows =
+            Rows { out: BufWriter::with_capacity(64 << 10, File::create(path)?), count: 0, result: Ok(()) };
         let seen = SearchState {
             links: Vec::new(),
             exchanges: FastMap::default(),
@@ -111,18 +114,21 @@ impl TrafficLog {
         let mut seen = self.lock();
         let seen = &mut *seen;
         let (now, mut bytes) = (Instant::now(), 0);
-        let is_complete = scope.network.tap(|from, to, piece| {
-            bytes += piece.bytes.len();
-            seen.recent.push((link(&mut seen.links, from, to), piece));
+        let is_complete = scope.network.tap(|from, to, pieces| {
+            let link = link(&mut seen.links, from, to);
+            bytes += pieces.iter().map(|piece| piece.bytes.len()).sum::<usize>();
+            seen.recent.extend(pieces.into_iter().map(|piece| (link, piece)));
         });
         // The links are read one after the other, so a request could otherwise be seen after its answer.
         seen.recent.sort_by_key(|(_, piece)| piece.at);
         let complete = seen.recent.partition_point(|(_, piece)| piece.at <= now);
-        for (link, piece) in seen.recent.drain(..complete).collect::<Vec<_>>() {
+        let mut recent = std::mem::take(&mut seen.recent);
+        for (link, piece) in recent.drain(..complete) {
             for write in seen.read(link, &piece, scope) {
-                each(&seen.links[link].from, &seen.links[link].to, write);
+                each(&seen.links[link].from, &seen.links[link].to, write.hash);
             }
         }
+        seen.recent = recent;
         seen.forget(|exchange| exchange.last_at.elapsed() >= FORGOTTEN_AFTER);
         if !is_complete {
             seen.skip();
@@ -216,7 +222,11 @@ impl TrafficLog {
 /// after a binary length does not count.
 fn is_encoded(bytes: &[u8]) -> bool {
     const GZIP: &[u8] = &[0x1f, 0x8b, 0x08];
-    let is_text = |byte: &u8| (b' '..=b'~').contains(byte) || byte.is_ascii_whitespace();
+    let is_text = |byte: &u8| (b' '..=b'~').contains(byte) | (b'\t'..=b'\r').contains(byte);
+    // Without an early exit the loop is vectorised.
+    if bytes.iter().fold(true, |is_all, byte| is_all & is_text(byte)) {
+        return false;
+    }
     let others = bytes.iter().filter(|byte| !is_text(byte)).count();
     others > MAX_FRAMING && others * 5 > bytes.len() || excerpt::find(bytes, GZIP).is_some()
 }
@@ -224,26 +234,28 @@ fn is_encoded(bytes: &[u8]) -> bool {
 /// The index of a link.
 fn link(links: &mut Vec<LinkTraffic>, from: &str, to: &str) -> usize {
     links.iter().position(|link| &*link.from == from && &*link.to == to).unwrap_or_else(|| {
-        let (from, to) = (from.into(), to.into());
-        links.push(LinkTraffic { from, to, recorded: FastMap::default() });
-        links.len() - 1
+        let index = links.len();
+        for (from, to, back) in [(from, to, index + 1), (to, from, index)] {
+            links.push(LinkTraffic { from: from.into(), to: to.into(), back, recorded: FastMap::default() });
+        }
+        index
     })
 }
 
 impl SearchState {
-    /// Searches a piece of data. Returns the hashes of the writes in it.
-    fn read(&mut self, link: usize, piece: &Piece, scope: &SearchScope<'_>) -> Vec<u64> {
-        let (from, to) = (Arc::clone(&self.links[link].from), Arc::clone(&self.links[link].to));
+    /// Searches a piece of data. Returns the writes in it, without their messages.
+    fn read(&mut self, link: usize, piece: &Piece, scope: &SearchScope<'_>) -> Vec<FoundWrite> {
+        let LinkTraffic { from, to, back, recorded } = &mut self.links[link];
         let time = piece.at.saturating_duration_since(scope.epoch).as_nanos();
         let time = u64::try_from(time).unwrap_or(u64::MAX);
         self.has_encoded = self.has_encoded || is_encoded(&piece.bytes);
         self.has_unread = self.has_unread || self.has_encoded || scope.written.has_joined_words(&piece.bytes);
-        let opener = if piece.is_opener { link } else { self::link(&mut self.links, &to, &from) };
+        let opener = if piece.is_opener { link } else { *back };
         let mut exchange = piece.connection.map(|connection| {
             let exchange = self.exchanges.entry((opener, connection));
             exchange.or_insert_with(|| Exchange::new(piece.at, self.has_gaps))
         });
-        let found = match &mut exchange {
+        let mut found = match &mut exchange {
             Some(exchange) => {
                 exchange.last_at = piece.at;
                 match piece.is_opener {
@@ -257,20 +269,20 @@ impl SearchState {
         let has_binary = found.iter().any(|found| found.is_binary);
         self.has_unread |= has_binary || exchange.as_ref().is_some_and(|exchange| exchange.is_pipelined);
         for (hash, followed) in &mut self.followed {
-            followed.note([&from, &to], piece, found.iter().any(|one| one.hash == *hash));
+            followed.note([from, to], piece, found.iter().any(|one| one.hash == *hash));
         }
         let mut done = Vec::new();
-        for one in &found {
-            let times = self.links[link].recorded.entry((one.hash, one.asked.is_some())).or_default();
-            if *times < if one.asked.is_some() { MAX_ANSWERS } else { MAX_REPEATS } {
+        for one in &mut found {
+            let times = &mut recorded.entry(one.hash).or_default()[usize::from(one.asked.is_some())];
+            if usize::from(*times) < if one.asked.is_some() { MAX_ANSWERS } else { MAX_REPEATS } {
                 *times += 1;
                 let sent = SentWrite {
                     time,
-                    from: Arc::clone(&from),
-                    to: Arc::clone(&to),
-                    write: one.word.as_str().into(),
-                    message: one.message.clone(),
-                    asked: one.asked.clone(),
+                    from: Arc::clone(from),
+                    to: Arc::clone(to),
+                    write: Arc::clone(&one.word),
+                    message: std::mem::take(&mut one.message),
+                    asked: one.asked.take(),
                     answer: None,
                     // What a node answers that was asked over its own connection is not known.
                     unclear: !piece.is_opener
@@ -283,9 +295,11 @@ impl SearchState {
                 }
             }
         }
-        done.extend(exchange.into_iter().flat_map(|exchange| exchange.take_done(!piece.is_opener)));
+        if let Some(exchange) = exchange {
+            exchange.take_done(!piece.is_opener, &mut done);
+        }
         self.record(done);
-        found.iter().map(|one| one.hash).collect()
+        found
     }
 
     fn record(&mut self, sent: Vec<SentWrite>) {

@@ -1,5 +1,7 @@
 //! One direction of a connection: finds writes wherever the data is split.
 
+use std::sync::Arc;
+
 use super::excerpt;
 use super::framing::Framing;
 use crate::load::{BinaryWrite, WrittenValues};
@@ -23,7 +25,7 @@ pub(super) struct Stream {
 
 pub(super) struct FoundWrite {
     pub hash: u64,
-    pub word: String,
+    pub word: Arc<str>,
     /// Where it is in the stream.
     pub at: usize,
     /// The message, shortened.
@@ -62,14 +64,15 @@ impl Stream {
         }
         self.tail.extend_from_slice(bytes);
         let (tail, start, before) = (&self.tail, self.start, &self.found);
-        let question = question.filter(|_| excerpt::begins_http(tail) && !excerpt::begins_request(tail));
+        let is_http = excerpt::begins_http(tail);
+        let question = question.filter(|_| is_http && !excerpt::begins_request(tail));
         let found = written.find_in(tail, question.unwrap_or_default());
         // A message may name a write several times, for example as its id and as its text. Without HTTP it is one line.
-        let is_http = excerpt::begins_http(tail);
         let mut last: FastMap<u64, usize> = FastMap::default();
         let new = found.iter().filter(|(hash, word)| {
             let is_new = before.binary_search(&(start + word.start)).is_err();
-            let named = if is_new || is_http { last.insert(*hash, word.end) } else { None };
+            let is_noted = (is_new || is_http) && found.len() > 1;
+            let named = if is_noted { last.insert(*hash, word.end) } else { None };
             is_new && named.is_none_or(|end| !is_http && tail[end..word.start].contains(&b'\n'))
         });
         // One message may have thousands of writes.
@@ -82,7 +85,7 @@ impl Stream {
             }
             FoundWrite {
                 hash: *hash,
-                word: String::from_utf8_lossy(&tail[word.clone()]).into_owned(),
+                word: String::from_utf8_lossy(&tail[word.clone()]).into(),
                 at: start + word.start,
                 message: message.1.with(word.start - message.0.start),
                 asked: question.map(excerpt::whole),
@@ -94,7 +97,7 @@ impl Stream {
         let is_new = |write: &&BinaryWrite| before.binary_search(&(start + write.at)).is_err();
         new.extend(binary.iter().filter(is_new).map(|write| FoundWrite {
             hash: write.hash,
-            word: write.value.to_string(),
+            word: write.value.to_string().into(),
             at: start + write.at,
             message: format!(
                 "binary data with {} and {}",
@@ -105,9 +108,10 @@ impl Stream {
             is_binary: true,
         }));
         let places = found.iter().map(|(_, word)| word.start).chain(binary.iter().map(|write| write.at));
-        self.found = places.map(|at| start + at).collect();
+        self.found.clear();
+        self.found.extend(places.map(|at| start + at));
         self.found.sort_unstable();
-        let overlap = if excerpt::begins_http(&self.tail) { HTTP_OVERLAP } else { OVERLAP };
+        let overlap = if is_http { HTTP_OVERLAP } else { OVERLAP };
         let excess = self.tail.len().saturating_sub(overlap);
         self.tail.drain(..excess);
         self.start += excess;
@@ -129,7 +133,7 @@ mod tests {
             let mut stream = Stream::default();
             let pieces = [&message[..split], &message[split..], b" and more"];
             let found = pieces.iter().flat_map(|bytes| stream.find(bytes, None, &written));
-            let words: Vec<String> = found.map(|found| found.word).collect();
+            let words: Vec<String> = found.map(|found| found.word.to_string()).collect();
             assert_eq!(words, ["4321"], "split at {split}");
         }
     }
@@ -176,9 +180,10 @@ mod tests {
         let found = Stream::default().find(message.as_bytes(), None, &written);
         assert_eq!(found.len(), 20_000);
         assert!(
-            found.iter().all(
-                |found| found.message.starts_with("POST /sync …{") && found.message.contains(&found.word)
-            )
+            found
+                .iter()
+                .all(|found| found.message.starts_with("POST /sync …{")
+                    && found.message.contains(&*found.word))
         );
     }
 

@@ -4,10 +4,14 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 
+use bytes::{Bytes, BytesMut};
+
 use crate::network::lock;
 
 /// Maximum bytes kept per direction until taken; the excess is not copied.
 const MOST: usize = 1 << 20;
+/// Bytes allocated at once. An allocation for each piece, freed by another thread, costs more than the copy.
+const BLOCK: usize = 16 << 10;
 
 /// Data as one read returned it.
 #[derive(Debug)]
@@ -16,7 +20,7 @@ pub struct Piece {
     pub connection: Option<u64>,
     /// Whether the sender has opened the connection.
     pub is_opener: bool,
-    pub bytes: Box<[u8]>,
+    pub bytes: Bytes,
     /// When it was read.
     pub at: Instant,
     /// Whether it is a datagram that the link loses.
@@ -35,6 +39,8 @@ pub(in crate::network) struct Tap {
 pub(in crate::network) struct Copied {
     pub pieces: Vec<Piece>,
     bytes: usize,
+    /// The rest of the block that the last piece is in.
+    free: BytesMut,
     /// Whether there was more than could be kept.
     pub is_incomplete: bool,
 }
@@ -56,7 +62,7 @@ impl Tap {
         self.copy(bytes, |bytes, at| Piece { connection: None, is_opener: true, bytes, at, is_lost });
     }
 
-    fn copy(&self, bytes: &[u8], piece: impl FnOnce(Box<[u8]>, Instant) -> Piece) {
+    fn copy(&self, bytes: &[u8], piece: impl FnOnce(Bytes, Instant) -> Piece) {
         if bytes.is_empty() || !self.wanted.load(Relaxed) {
             return;
         }
@@ -67,7 +73,12 @@ impl Tap {
             return;
         }
         copied.bytes += bytes.len();
-        copied.pieces.push(piece(bytes.into(), Instant::now()));
+        if copied.free.capacity() < bytes.len() {
+            copied.free = BytesMut::with_capacity(bytes.len().max(BLOCK));
+        }
+        copied.free.extend_from_slice(bytes);
+        let bytes = copied.free.split().freeze();
+        copied.pieces.push(piece(bytes, Instant::now()));
     }
 
     /// Takes what was copied since the last call. The first call enables copying.

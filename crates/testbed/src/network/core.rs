@@ -34,6 +34,10 @@ use crate::machine::{Machine, Site};
 /// Polling interval for the nodes' ports while a node is expected to start listening, and otherwise.
 const POLL_FAST: Duration = Duration::from_millis(2);
 const POLL_SLOW: Duration = Duration::from_millis(10);
+/// The same once a node has opened all of its ports and changed nothing for `SETTLED_AFTER`. Until then it may open a
+/// port for the other protocol, too.
+const POLL_SETTLED: Duration = Duration::from_millis(50);
+const SETTLED_AFTER: Duration = Duration::from_secs(2);
 /// A node that is not listening after this time is no longer expected to start at any moment.
 const EXPECT_FOR: Duration = Duration::from_secs(30);
 /// Interval between searches for idle proxies of undeclared sockets.
@@ -252,25 +256,38 @@ impl Core {
     /// task would move connections between workers each time.
     pub fn watch(self: &Arc<Self>, stop: &Receiver<()>) {
         let mut swept = Instant::now();
+        let mut last_changes = vec![(Vec::new(), swept); self.nodes.len()];
         loop {
             if swept.elapsed() > SWEPT_EVERY {
                 self.sweep_flows();
                 swept = Instant::now();
             }
-            let mut awaited = false;
-            for (at, node) in self.nodes.iter().enumerate() {
-                if node.down.load(Ordering::Acquire) {
-                    continue;
-                }
-                self.check_ports(at);
-                awaited |= node.ports.iter().any(|port| lock(&port.state).now.is_none());
-            }
-            let poll_fast = awaited && Instant::now() < *lock(&self.poll_fast_until);
-            let pause = if poll_fast { POLL_FAST } else { POLL_SLOW };
-            if stop.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+            let pauses = last_changes.iter_mut().enumerate().map(|(node, last)| self.poll(node, last));
+            if stop.recv_timeout(pauses.min().unwrap_or(POLL_SETTLED)) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
         }
+    }
+
+    /// Checks the ports of a node, and returns the time until the next check. `last`: whether each port was open for TCP
+    /// and for UDP, and since when.
+    fn poll(self: &Arc<Self>, node: usize, last: &mut (Vec<[bool; 2]>, Instant)) -> Duration {
+        let LinkedNode { down, ports, .. } = &self.nodes[node];
+        if down.load(Ordering::Acquire) {
+            last.0.clear();
+            return POLL_SLOW;
+        }
+        self.check_ports(node);
+        let open = ports.iter().map(|port| [&port.state, &port.datagrams].map(|it| lock(it).now.is_some()));
+        let open: Vec<[bool; 2]> = open.collect();
+        if open != last.0 {
+            *last = (open, Instant::now());
+        }
+        if last.1.elapsed() > SETTLED_AFTER && !last.0.contains(&[false; 2]) {
+            return POLL_SETTLED;
+        }
+        let is_awaited = last.0.iter().any(|[tcp, _]| !tcp) && Instant::now() < *lock(&self.poll_fast_until);
+        if is_awaited { POLL_FAST } else { POLL_SLOW }
     }
 
     pub fn expect_listener(&self) {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::style::{Paint, Style};
 use checks::at;
-use histories::history::hash::{FastMap, FastSet};
+use histories::history::hash::FastMap;
 use histories::history::sent::{SentWrite, word_of};
 use histories::history::{History, Level, Op, Outcome, Phase, Value};
 
@@ -85,12 +85,9 @@ fn of_value(history: &History, write: &Op, style: &Style) -> String {
         steps.push(TraceEvent { at_ns, who: format!("{node} → {client}"), what });
     }
     let all = sent(history, value).count();
-    // An answer that has the value is a message with it, too.
-    let answers: FastSet<(u64, &str)> =
-        sent(history, value).filter_map(|sent| Some((sent.answer.as_ref()?.time, &*sent.to))).collect();
-    for sent in
-        sent(history, value).take(MAX_MESSAGES).filter(|sent| !answers.contains(&(sent.time, &*sent.from)))
-    {
+    // An answer that has the value is shown after its request.
+    let is_echo = |sent: &SentWrite| history.sent.as_ref().is_some_and(|all| all.is_echo(sent));
+    for sent in sent(history, value).take(MAX_MESSAGES).filter(|sent| !is_echo(sent)) {
         let who = format!("{} → {}", sent.from, sent.to);
         let came = history.sent.as_ref().and_then(|all| all.arrival(sent));
         let late = came.filter(|came_ns| came_ns.saturating_sub(sent.time) >= LATE_NS);

@@ -18,9 +18,9 @@ pub fn replicated<'h>(history: &'h History, value: &Value, node: &str) -> Option
 
 /// The only node to which the one that took `op` sent it, if that answered in time and sent it to a third.
 pub fn forwarded_to<'h>(all: &'h SentWrites, op: &Op) -> Option<&'h str> {
-    let sent = all.of(&op.value);
-    let own = || sent.iter().filter(|sent| Some(&sent.from) == op.node.as_ref());
+    let node = op.node.as_deref()?;
+    let own = || all.sent_by(&op.value, node);
     let first = own().next().filter(|first| first.confirmed_ns().is_some_and(|ns| ns <= op.end_ns()))?;
-    let is_replicated = sent.iter().any(|sent| sent.from == first.to && sent.to != first.from);
+    let is_replicated = all.sent_by(&op.value, &first.to).any(|sent| sent.to != first.from);
     (&*op.f == "publish" && is_replicated && own().all(|sent| sent.to == first.to)).then_some(&first.to)
 }

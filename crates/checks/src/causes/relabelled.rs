@@ -25,7 +25,7 @@ pub fn sent_anew(facts: &Facts, shown: ObservationId) -> Cause {
         let (known, other) = (write.stamp?, observation.stamp?);
         let node = facts.node_name(write.node);
         let first = |has: Stamp, lacks: Stamp| {
-            let mut own = all.of(&write.op.value).iter().filter(|sent| &*sent.from == node);
+            let mut own = all.sent_by(&write.op.value, node);
             own.find(|sent| names(sent, has) && !names(sent, lacks))
         };
         let anew = first(other, known).filter(|_| known.ts != other.ts)?;

@@ -243,7 +243,7 @@ pub fn stopped_sending(history: &History, op: &Op) -> Cause {
     let Some((all, node)) = all.zip(op.node.as_deref()) else { return Cause::none() };
     let own = || history.ops.iter().filter(|op| op.node.as_deref() == Some(node) && op.writes());
     // Also those that it has not acknowledged.
-    let is_sent = |op: &&Op| all.of(&op.value).iter().any(|sent| &*sent.from == node);
+    let is_sent = |op: &&Op| all.first_from(&op.value, node).is_some();
     let last = own().rfind(is_sent).filter(|last| last.invoked_ns < op.invoked_ns);
     let lives = history.lives.get(node).map_or(&[][..], |lives| lives);
     let since = last.map(|last| {
@@ -271,7 +271,7 @@ pub fn acknowledged_alone(history: &History, op: &Op, read_ns: Option<u64>) -> C
 fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Option<String> {
     let all = history.all_sent()?;
     let node = op.node.as_deref().filter(|_| op.is_ok())?;
-    let sent: Vec<&SentWrite> = all.of(&op.value).iter().filter(|sent| &*sent.from == node).collect();
+    let sent: Vec<&SentWrite> = all.sent_by(&op.value, node).collect();
     let is_late = |ns: u64| ns > op.end_ns() && read_ns.is_none_or(|read_ns| ns > read_ns);
     let acked = at(op.end_ns());
     let others: Vec<&str> =

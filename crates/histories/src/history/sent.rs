@@ -60,6 +60,12 @@ pub struct SentWrite {
 }
 
 impl SentWrite {
+    /// Whether `other` is the answer to this message.
+    pub fn is_answered_by(&self, other: &SentWrite) -> bool {
+        (&self.from, &self.to) == (&other.to, &other.from)
+            && self.answer.as_ref().is_some_and(|answer| answer.time == other.time)
+    }
+
     /// Whether the receiver answered with an HTTP status that blames the request, or with `"success": false` as followers
     /// do in Raft. After an error of its own it may have taken the write.
     pub fn is_refused(&self) -> bool {
@@ -259,9 +265,23 @@ impl SentWrites {
         self.by_write.get(word_of(value.plain().as_bytes())).map_or(&[], Vec::as_slice)
     }
 
-    /// The first message with `value` that `node` sent.
+    /// The messages with `value` that `node` sent, in order of time.
+    pub fn sent_by<'s, 'n>(
+        &'s self,
+        value: &Value,
+        node: &'n str,
+    ) -> impl DoubleEndedIterator<Item = &'s SentWrite> + use<'s, 'n> {
+        self.of(value).iter().filter(move |sent| &*sent.from == node)
+    }
+
+    /// The first of [`Self::sent_by`].
     pub fn first_from(&self, value: &Value, node: &str) -> Option<&SentWrite> {
-        self.of(value).iter().find(|sent| &*sent.from == node)
+        self.sent_by(value, node).next()
+    }
+
+    /// Whether `sent` is the answer to a message with the same write, which it only repeats.
+    pub fn is_echo(&self, sent: &SentWrite) -> bool {
+        self.by_write.get(&sent.write).is_some_and(|all| all.iter().any(|asked| asked.is_answered_by(sent)))
     }
 
     /// The messages that may have brought `value` to `node`, in order of time. A node to which `node` had sent it itself

@@ -272,9 +272,7 @@ fn not_on_disk(facts: &Logs, topic: &Topic, acked: &Op) -> Cause {
         let is_here = |op: &&Op| op.node.as_deref() == Some(node);
         let first =
             topic.answers.iter().copied().filter(is_here).find(|op| op.invoked_ns > next.started_ns)?;
-        let is_alone = |value: &Value| {
-            !all.of(value).iter().any(|sent| &*sent.from == node && sent.time < next.started_ns)
-        };
+        let is_alone = |value: &Value| !all.sent_by(value, node).any(|sent| sent.time < next.started_ns);
         let is_kept = |op: &&Op| {
             is_here(op)
                 && history.life_at(node, op.invoked_ns) == life

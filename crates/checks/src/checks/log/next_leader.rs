@@ -65,11 +65,10 @@ fn only_passed_on(
     until_ns: u64,
 ) -> Option<bool> {
     let all = history.all_sent()?;
-    let between =
-        |from: &str, to: &str| all.of(value).iter().find(|sent| &*sent.from == from && &*sent.to == to);
+    let between = |from: &str, to: &str| all.sent_by(value, from).find(|sent| &*sent.to == to);
     let never_came = |span| never_came_between(history, value, node, span);
-    let answered_ns = between(node, leader)?.answer.as_ref()?.time;
-    let Some(answer) = between(leader, node).filter(|answer| answer.time == answered_ns) else {
+    let request = between(node, leader).filter(|request| request.answer.is_some())?;
+    let Some(answer) = between(leader, node).filter(|answer| request.is_answered_by(answer)) else {
         return Some(never_came((0, until_ns)));
     };
     let came_ns = all.earliest_arrival(answer);

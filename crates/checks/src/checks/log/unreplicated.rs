@@ -52,8 +52,8 @@ pub fn find(facts: &Logs) -> Vec<LogViolation> {
 
 /// The messages in which the node that took `op` sent its value to others.
 fn sent_by_node<'h>(history: &'h History, op: &'h Op) -> impl Iterator<Item = &'h SentWrite> {
-    let sent = history.sent.as_ref().map_or(&[][..], |all| all.of(&op.value));
-    sent.iter().filter(|sent| Some(&sent.from) == op.node.as_ref())
+    let known = history.sent.as_ref().zip(op.node.as_deref());
+    known.into_iter().flat_map(|(all, node)| all.sent_by(&op.value, node))
 }
 
 pub fn story(op: &Op) -> String {

@@ -63,11 +63,7 @@ impl Story {
                 sent.iter().flat_map(|all| all.of(&write.value).iter().map(move |sent| (all, sent)))
             {
                 // An answer that repeats the value brings it nowhere; its text is shown with the message.
-                let answers = |asked: &SentWrite| {
-                    (&asked.from, &asked.to) == (&sent.to, &sent.from)
-                        && asked.answer.as_ref().is_some_and(|answer| answer.time == sent.time)
-                };
-                if all.of(&write.value).iter().any(answers) {
+                if all.is_echo(sent) {
                     continue;
                 }
                 let arrow = Arrow::of_write(sent, all.arrival(sent), write.value.plain(), &files.messages);

@@ -39,15 +39,17 @@ fn path<'p>(program: &'p [u8], at: usize, code: &[u8]) -> Option<&'p str> {
     }
     let is_of_path = |byte: &u8| byte.is_ascii_alphanumeric() || b"/_-.{}:*".contains(byte);
     let longest = text.iter().take_while(|byte| is_of_path(byte)).count();
-    // mov r32, length
-    let mut passed = code.windows(5).filter(|code| (0xb8..=0xbf).contains(&code[0]));
+    let mut passed = (0..code.len()).filter_map(|at| match code[at..] {
+        // mov r32, length
+        [0xb8..=0xbf, a, b, c, d, ..] => Some(u32::from_le_bytes([a, b, c, d]) as usize),
+        // push length; pop r64, in code that is optimised for size
+        [0x6a, length, 0x58..=0x5f, ..] | [0x6a, length, 0x41, 0x58..=0x5f, ..] => Some(usize::from(length)),
+        _ => None,
+    });
     let is_zero = |at: usize| program.get(at) == Some(&0);
     let length = match at.checked_sub(1).is_some_and(is_zero) && is_zero(at + longest) {
         true => longest,
-        false => passed.find_map(|code| {
-            let length = u32::from_le_bytes([code[1], code[2], code[3], code[4]]) as usize;
-            (1..=longest).contains(&length).then_some(length)
-        })?,
+        false => passed.find(|length| (1..=longest).contains(length))?,
     };
     // A single `/`, with another text behind it.
     if length == 1 {
@@ -110,7 +112,7 @@ mod tests {
         assert_eq!(serve("/paths/of/this-test") + serve("/etc/of-this-test"), 36);
         let found = paths(&std::fs::read(std::env::current_exe().unwrap()).unwrap());
         assert!(found.iter().any(|path| path == "/paths/of/this-test"), "{found:?}");
-        assert!(!found.iter().any(|path| path.starts_with("/etc/")), "{found:?}");
+        assert!(!found.iter().any(|path| path.starts_with("/etc")), "{found:?}");
     }
 
     #[test]
@@ -119,6 +121,7 @@ mod tests {
         assert_eq!(path(b"text/kv/get\0", 4, &passed(3)), Some("/kv"));
         assert_eq!(path(b"text/kv/get\0", 4, &passed(1)), None);
         assert_eq!(path(b"text/kv/get\0", 4, &[]), None);
+        assert_eq!(path(b"text/kv/get\0", 4, &[0x6a, 3, 0x5e, 0xba, 6, 0, 0, 0]), Some("/kv"));
         // As in C.
         assert_eq!(path(b"text\0/kv/get\0", 5, &passed(3)), Some("/kv/get"));
     }

@@ -16,6 +16,7 @@ mod etcd;
 mod first_try;
 mod gateways;
 mod grade;
+mod guides;
 mod hostile;
 mod jail;
 mod joining;

@@ -1,0 +1,211 @@
+//! The commands that the README and the guides show, run as they are written. Nodes of `tests/nodes` stand in for the reader's
+//! programs. What takes long is interrupted once its load has begun; other tests check the verdicts.
+
+use std::fs;
+use std::net::UdpSocket;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::Path;
+use std::process::Command;
+
+use nix::sys::signal::Signal;
+use regex::Regex;
+
+use crate::support::{Lab, Running, installed, side_by_side};
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+const HARNESS: &str = env!("CARGO_BIN_EXE_harness");
+
+/// The programs that the workloads in these folders start. Without its program a run is only begun.
+const SERVERS: [(&str, &str); 7] = [
+    ("etcd", "etcd"),
+    ("redis", "redis-server"),
+    ("postgresql", "psql"),
+    ("galera", "mariadbd"),
+    ("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh"),
+    ("nats", "nats-server"),
+    ("rabbitmq", "rabbitmq-server"),
+];
+
+/// The reader's programs, in Python. `node(script, *arguments)` runs a script of `tests/nodes`.
+const PROGRAMS: [(&str, &str); 6] = [
+    ("path/to/node.py", "node('threading_ok.py', *given)"),
+    (
+        "submissions/ada/node.py",
+        "os.execvp('python3', ['python3', os.path.dirname(sys.argv[0]) + '/store.py', *given])",
+    ),
+    ("path/to/chat.py", "node('broadcast/chat_tcp.py', *given)"),
+    ("kv.py", "node('unframed.py', *given[:2], 'text')"),
+    (
+        "app.py",
+        "os.environ.update(ROLE='first' if os.environ['ROLE'] == 'master' else 'copy', COPIES=os.environ['SECONDARIES'])\n\
+         node('pubsub/single_log.py')",
+    ),
+    (
+        "chat",
+        "os.execvp('sh', ['sh', '-c', f'grep --line-buffered -v ^add | harness node broadcast --id {given[0]} --config peers.txt'])",
+    ),
+];
+
+/// The commands of a page that begin with `harness`, each without that word, and its `curl` commands.
+fn commands(page: &str) -> [Vec<String>; 2] {
+    let before = r#"(?:- (?:run: )?|\$ |setpriv .*|command: \[sh, -c, ")?"#;
+    let harness = format!(r"{before}(?:cargo run --release --|(?:\./|target/release/)?harness) ([a-z]+ .*)");
+    let text = page.replace("\\\n", "").replace(" /class/", " ");
+    [harness.as_str(), "(curl .*)"].map(|pattern| {
+        let pattern = Regex::new(&format!("(?m)^ *{pattern}$")).unwrap();
+        let mut commands = Vec::new();
+        // A synopsis is no command.
+        for found in pattern.captures_iter(&text).filter(|found| !found[1].contains("--rubric FILE")) {
+            let command = found[1].split(" > ").next().unwrap().split(" || ").next().unwrap();
+            commands.extend(["1", "2", "3", "4"].map(|part| command.replace("${{ matrix.part }}", part)));
+        }
+        commands.dedup();
+        commands
+    })
+}
+
+/// The folder of a reader.
+struct Reader(Lab);
+
+impl Reader {
+    fn new(page: &str) -> Self {
+        let reader = Reader(Lab::new("outage"));
+        let nodes = format!("{ROOT}/tests/nodes");
+        let head = format!(
+            "#!/usr/bin/env python3\nimport os, sys\ngiven = sys.argv[1:]\n\
+             def node(script, *arguments): os.execvp('python3', ['python3', '-B', {nodes:?} + '/' + script, *arguments])\n"
+        );
+        for (path, code) in PROGRAMS {
+            let store = if page.ends_with("quorum.md") { "quorum/quorum_ok.py" } else { "threading_ok.py" };
+            reader.write(path, &format!("{head}{}\n", code.replace("threading_ok.py", store)));
+        }
+        let read = |path: &str| fs::read_to_string(Path::new(ROOT).join(path)).unwrap();
+        reader.write("submissions/ada/store.py", &read("tests/nodes/threading_ok.py"));
+        reader.write("path/to/chat.toml", &read("tests/nodes/broadcast/chat.toml"));
+        let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        reader.write("peers", &format!("p1 127.0.0.1 {port}\n"));
+        let rubric = format!(
+            "name = 'Short'\nseed = 1\n[submission]\nnode = 'python3 {{{{ dir }}}}/node.py'\n[[item]]\n\
+             workload = '{ROOT}/workloads/concurrent.toml'\nset = {{ load = {{ duration = '2s' }}, cluster = {{ durability = 'memory' }} }}\n\
+             checks = {{ convergence = 1 }}\n"
+        );
+        ["lab2.toml", ".github/lab2.toml"].iter().for_each(|path| reader.write(path, &rubric));
+        let dir = reader.0.dir.path();
+        symlink(Path::new(ROOT).join("workloads"), dir.join("workloads")).unwrap();
+        symlink("submissions", dir.join("class")).unwrap();
+        symlink(HARNESS, dir.join("harness")).unwrap();
+        reader
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        let path = self.0.dir.path().join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, text).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    fn read(&self, path: &str) -> String {
+        fs::read_to_string(self.0.dir.path().join(path)).unwrap()
+    }
+
+    fn start(&self, arguments: &str) -> Running {
+        let (usual, mut shell) = (self.0.command(), Command::new("sh"));
+        for (name, value) in usual.get_envs() {
+            match value {
+                Some(value) => shell.env(name, value),
+                None => shell.env_remove(name),
+            };
+        }
+        let dir = self.0.dir.path();
+        shell.env("PATH", format!("{}:{}", dir.display(), std::env::var("PATH").unwrap()));
+        shell
+            .env("GATEWAY_PORT", "0")
+            .env("SLURM_ARRAY_TASK_ID", "5")
+            .env("JOB_COMPLETION_INDEX", "6")
+            .current_dir(dir);
+        shell.args(["-c", &format!("exec harness {arguments}")]).stdin(std::process::Stdio::piped());
+        self.0.start_command(shell)
+    }
+
+    /// Leaves a run of `outage`, and its history as `history.edn`. Returns a value that was written.
+    fn record(&self) -> String {
+        self.start("run workloads/outage.toml --unset fault.0 --set load.duration=1s").wait();
+        self.start("convert results/outage/latest --to edn -o history.edn").wait().expect_code(0);
+        let write = Regex::new(r#""f":"write".*?"value":(\d+)"#).unwrap();
+        write.captures(&self.read("results/outage/latest/history.jsonl")).unwrap()[1].to_owned()
+    }
+
+    /// `requests`: the `curl` commands of the page, for a lab of a workload file.
+    fn perform(&self, command: &str, requests: &[String]) {
+        let (verb, rest) = command.split_once(' ').unwrap();
+        let needs = |(folder, program): &(&str, &str)| {
+            rest.contains(&format!("workloads/{folder}/")) || rest.contains(&format!("'{program} "))
+        };
+        let can_run = SERVERS.iter().filter(|server| needs(server)).all(|(_, program)| installed(&[program]));
+        let mut command = command.to_owned();
+        if let "trace" | "check" = verb {
+            let value = self.record();
+            command = Regex::new(r" \d+$").unwrap().replace(&command, format!(" {value}")).into_owned();
+        }
+        let mut running = self.start(&command);
+        if !can_run {
+            return assert_ne!(running.wait().status.code(), Some(2), "{command}");
+        }
+        // What shows that it is under way.
+        let (file, text) = match verb {
+            "run" => ("stderr", "] main"),
+            "grade" if rest.contains("workloads/") => ("stderr", " runs"),
+            "node" => ("stdout", "READY"),
+            "lab" => ("stdout", "http://"),
+            _ => {
+                // On a busy machine a grade may be undecided.
+                let ended = running.wait();
+                ended.expect_code(if verb == "grade" && ended.status.code() == Some(3) { 3 } else { 0 });
+                return;
+            }
+        };
+        running.until(&format!("`{command}` prints `{text}`"), || self.read(file).contains(text));
+        if command.starts_with("lab workloads/") && installed(&["curl"]) {
+            self.ask(requests);
+        }
+        running.signal(Signal::SIGINT);
+        running.wait();
+        self.0.nothing_left();
+    }
+
+    /// Sends requests to the running lab, and saves its workload.
+    fn ask(&self, requests: &[String]) {
+        let printed = self.read("stdout");
+        let address = printed.split_once("http://").unwrap().1.split_whitespace().next().unwrap();
+        let save = "curl localhost:8080/workload -o pubsub-steady-saved.toml".to_owned();
+        for request in requests.iter().chain([&save]) {
+            let request =
+                format!("{} --fail-with-body --noproxy '*'", request.replace("localhost:8080", address));
+            let done = Command::new("sh").args(["-c", &request]).current_dir(&self.0.dir).output().unwrap();
+            assert!(done.status.success(), "{request}: {done:?}");
+        }
+    }
+}
+
+#[test]
+fn every_command_in_the_guides_works() {
+    let read = |page: &str| fs::read_to_string(Path::new(ROOT).join(page)).unwrap();
+    let summary = read("docs/SUMMARY.md");
+    let guides = summary.split("# Reference").next().unwrap().lines();
+    let guides =
+        guides.filter_map(|line| Some(format!("docs/{}", line.rsplit_once('(')?.1.strip_suffix(')')?)));
+    let pages: Vec<String> = guides.chain(["README.md".to_owned()]).collect();
+    let cases: Vec<(&str, &str)> = pages.iter().map(|page| (page.as_str(), page.as_str())).collect();
+    if !installed(&["python3"]) {
+        return;
+    }
+    side_by_side(2, &cases, |page| {
+        let [commands, requests] = commands(&read(page));
+        assert!(!commands.is_empty(), "no command was recognised in {page}");
+        let reader = Reader::new(page);
+        for command in commands {
+            eprintln!("{page}: harness {command}");
+            reader.perform(&command, &requests);
+        }
+    });
+}

@@ -2,7 +2,7 @@
 
 use harness::check::Verdict;
 
-use crate::causes_sent::{cause, sent};
+use crate::causes::sent::{cause, sent};
 use crate::chat::{Chat, chat};
 
 /// A, B and C deliver a; then C is killed from 100 to 1000 ms.

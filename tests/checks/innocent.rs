@@ -4,7 +4,7 @@ use harness::check::{CHECKS, CheckResult, DecodedHistory, Run, Verdict, find};
 use harness::history::{History, SentWrites};
 
 use crate::build::{Build, history};
-use crate::causes_sent::sent;
+use crate::causes::sent::sent;
 
 #[test]
 fn a_write_that_timed_out_may_take_effect_late_or_never() {

@@ -13,7 +13,7 @@ use harness::history::calls::Calls;
 use harness::history::{History, Op, Outcome, Version, reader};
 use harness::seed::Rng;
 
-use crate::{sim, sim_quorum};
+use crate::sim::{lww, quorum};
 
 /// The information that is hidden.
 pub struct Hiding {
@@ -197,17 +197,17 @@ fn less_information_contradicts_no_verdict_of_an_lww_store() {
     let mut found = BTreeMap::new();
     for seed in 0..soak(30) {
         let mut rng = Rng::new(seed, "less");
-        let durability = [sim::Durability::Disk, sim::Durability::Replicated, sim::Durability::Memory];
-        let config = sim::Config {
-            bug: rng.pick(&sim::BUGS).copied().filter(|_| rng.below(4) > 0),
+        let durability = [lww::Durability::Disk, lww::Durability::Replicated, lww::Durability::Memory];
+        let config = lww::Config {
+            bug: rng.pick(&lww::BUGS).copied().filter(|_| rng.below(4) > 0),
             durability: *rng.pick(&durability).unwrap(),
-            shown: sim::Shown::Full,
+            shown: lww::Shown::Full,
             lower_wins: rng.below(3) == 0,
             crashes: rng.below(4) > 0,
             clock_restarts: rng.below(2) == 0,
             tells_once: false,
         };
-        contradictions(seed, &parse(&sim::run(seed, &config).history), HIDINGS, &mut found);
+        contradictions(seed, &parse(&lww::run(seed, &config).history), HIDINGS, &mut found);
     }
     assert!(found.is_empty(), "{found:#?}");
 }
@@ -217,8 +217,8 @@ fn less_information_contradicts_no_verdict_of_a_quorum_store() {
     let mut found = BTreeMap::new();
     for seed in 0..soak(12) {
         let mut rng = Rng::new(seed, "less");
-        let config = sim_quorum::Config {
-            bug: rng.pick(&sim_quorum::BUGS).copied().filter(|_| rng.below(4) > 0),
+        let config = quorum::Config {
+            bug: rng.pick(&quorum::BUGS).copied().filter(|_| rng.below(4) > 0),
             nodes: 3,
             write: 2,
             read: 2,
@@ -229,7 +229,7 @@ fn less_information_contradicts_no_verdict_of_a_quorum_store() {
             faults: rng.below(5),
             long: rng.below(3) == 0,
         };
-        contradictions(seed, &parse(&sim_quorum::run(seed, &config)), HIDINGS, &mut found);
+        contradictions(seed, &parse(&quorum::run(seed, &config)), HIDINGS, &mut found);
     }
     assert!(found.is_empty(), "{found:#?}");
 }
@@ -239,17 +239,17 @@ fn no_level_that_the_ladder_calls_invalid_is_valid() {
     let (mut refuted, mut held) = (0, 0);
     for seed in 0..40 {
         let mut rng = Rng::new(seed, "ladder of a run");
-        let durability = [sim::Durability::Disk, sim::Durability::Memory];
-        let config = sim::Config {
-            bug: rng.pick(&sim::BUGS).copied().filter(|_| rng.below(2) == 0),
+        let durability = [lww::Durability::Disk, lww::Durability::Memory];
+        let config = lww::Config {
+            bug: rng.pick(&lww::BUGS).copied().filter(|_| rng.below(2) == 0),
             durability: *rng.pick(&durability).unwrap(),
-            shown: sim::Shown::Full,
+            shown: lww::Shown::Full,
             lower_wins: false,
             crashes: rng.below(2) == 0,
             clock_restarts: false,
             tells_once: false,
         };
-        let mut history = parse(&sim::run(seed, &config).history);
+        let mut history = parse(&lww::run(seed, &config).history);
         let mut calls = Calls::from_history(&history).unwrap();
         calls.follow(&history);
         let question = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };

@@ -8,7 +8,7 @@ use harness::history::{Entry, History, Op, Outcome, Phase, UnmatchedLine, Value}
 use harness::seed::Rng;
 
 use crate::less::{Hiding, contradictions, soak};
-use crate::sim_chat::{Bug, Group, Order};
+use crate::sim::chat::{Bug, Group, Order};
 use crate::topics;
 
 const SOME_OUTCOMES: Hiding = Hiding {
@@ -52,8 +52,13 @@ const THE_END: Hiding = Hiding {
         history.unsubscribed.retain(|_, ended_ns| *ended_ns <= until_ns);
         history.phases.retain(|(_, began_ns)| *began_ns <= until_ns);
         (history.converged_ms, history.settled) = (None, None);
+        // A chat that is not uniform promises less of a process that is killed, also of what it did before.
+        let is_promise = !history.contract.uniform && history.ops.iter().any(|op| &*op.f == "broadcast");
         for life in history.lives.values_mut().flatten() {
-            life.ended_ns = life.ended_ns.filter(|ended_ns| *ended_ns <= until_ns);
+            life.ended_ns = match is_promise && life.signal.is_some() {
+                true => life.ended_ns.map(|ended_ns| ended_ns.min(until_ns)),
+                false => life.ended_ns.filter(|ended_ns| *ended_ns <= until_ns),
+            };
         }
     },
 };

@@ -6,7 +6,7 @@ use harness::history::{History, SentWrites};
 
 use crate::build::Build;
 use crate::build::quorum::{Said, quorum};
-use crate::causes_sent::sent;
+use crate::causes::sent::sent;
 
 /// A takes twelve writes of j one after the other; `version` of each, by the time in ms.
 fn earlier(version: impl Fn(u64) -> u64) -> Build {

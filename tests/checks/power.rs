@@ -9,7 +9,7 @@ use harness::history::{History, reader};
 use crate::build::history;
 use crate::build::quorum::{Said, quorum};
 use crate::chat::chat;
-use crate::sim::{self, Bug, Config, Durability, Shown};
+use crate::sim::lww::{self, Bug, Config, Durability, Shown};
 
 const RUNS: u64 = 200;
 /// One of this many operations is affected.
@@ -27,7 +27,7 @@ fn simulated(seed: u64, bug: Option<Bug>) -> History {
         clock_restarts: false,
         tells_once: true,
     };
-    reader::read_from(sim::run(seed, &config).history.as_bytes(), Path::new("simulated")).unwrap()
+    reader::read_from(lww::run(seed, &config).history.as_bytes(), Path::new("simulated")).unwrap()
 }
 
 fn is_found(history: &History) -> bool {

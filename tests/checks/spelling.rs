@@ -8,7 +8,7 @@ use harness::history::{History, reader};
 use serde_json::{Map, Value as Json, json};
 
 use crate::build::of_stores;
-use crate::sim::{self, Bug, Config, Durability, Shown};
+use crate::sim::lww::{self, Bug, Config, Durability, Shown};
 
 /// Other members of an answer: the node's id, its clock, the time.
 struct Around {
@@ -151,9 +151,9 @@ fn a_verdict_does_not_depend_on_the_format_of_answers() {
     ];
     let (mut weaker, mut wrong, mut all) = (Vec::new(), Vec::new(), 0);
     for (bug, seed) in bugs.into_iter().flat_map(|bug| [(bug, 1), (bug, 2)]) {
-        let text = sim::run(seed, &config(bug, Shown::Full)).history;
+        let text = lww::run(seed, &config(bug, Shown::Full)).history;
         let expected = verdicts(&parse(&text));
-        let unseen = verdicts(&parse(&sim::run(seed, &config(bug, Shown::Nothing)).history));
+        let unseen = verdicts(&parse(&lww::run(seed, &config(bug, Shown::Nothing)).history));
         for (place, (name, spelling)) in SPELLINGS.into_iter().enumerate() {
             let by_reads = (place as u64 + seed).is_multiple_of(2);
             let told = parse(&respelled(&text, spelling, by_reads, bug == Some(Bug::NoTick)));
@@ -183,7 +183,7 @@ fn members_that_are_not_versions_cause_no_violations() {
     let mut seen = BTreeMap::new();
     for shown in [Shown::NoOrigin, Shown::OnlyAcks, Shown::OnlyReads, Shown::Nothing] {
         for seed in 0..4 {
-            let text = sim::run(seed, &config(None, shown)).history;
+            let text = lww::run(seed, &config(None, shown)).history;
             for (name, spelling) in SPELLINGS {
                 let told = parse(&respelled(&text, spelling, seed % 2 == 0, false));
                 for (check, (verdict, kinds)) in verdicts(&told) {

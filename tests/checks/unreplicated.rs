@@ -5,7 +5,7 @@ use harness::history::sent::SentWrite;
 use harness::history::{History, SentWrites};
 use proptest::prelude::*;
 
-use crate::causes_sent::{answered, sent};
+use crate::causes::sent::{answered, sent};
 use crate::topics::{Topic, topic};
 
 const NODES: [&str; 3] = ["A", "B", "C"];

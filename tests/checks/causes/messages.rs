@@ -5,7 +5,7 @@ use harness::check::logged::nearby_error;
 use harness::history::sent::SentWrite;
 use harness::history::{History, SentWrites};
 
-use crate::causes_sent::{self, sent};
+use crate::causes::sent::{self, sent};
 use crate::chat::{Chat, chat};
 use crate::topics::{Topic, topic};
 
@@ -109,7 +109,7 @@ fn a_message_that_a_subscriber_lacks() {
             topic().publish([10, 20], "A", "a").publish([30, 40], taker, "b").publish([50, 60], "A", "c");
         let topic = topic.subscribes([1, 2], "B", 90).sends(41, "B", 90, "a").sends(61, "B", 90, "c");
         let all = ["a", "b", "c"];
-        causes_sent::cause(topic.ends(&all, log, &all).history(), messages, ("log", "subscriber-gap"))
+        sent::cause(topic.ends(&all, log, &all).history(), messages, ("log", "subscriber-gap"))
     };
     let others = || (0..7).map(|write| sent("A", "B", &format!("other{write}"), 70)).collect::<Vec<_>>();
     let own = "B's own log had b at 11.001 s, so it was lost between that log and the subscriber.";

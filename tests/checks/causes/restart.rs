@@ -3,7 +3,7 @@
 use harness::history::sent::SentWrite;
 
 use crate::build::history;
-use crate::causes_sent::{answered, cause, others, sent, two_writes};
+use crate::causes::sent::{answered, cause, others, sent, two_writes};
 
 /// It has a disk, so it should still have had what it confirmed.
 #[test]

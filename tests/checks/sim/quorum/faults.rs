@@ -9,11 +9,11 @@ impl Sim {
             self.held.push((from, to, msg));
             return;
         }
-        let way = match self.rng.below(40) {
+        let way = match self.world.rng.below(40) {
             0 => self.some(20 * MS, 120 * MS),
             _ => self.some(MS / 2, 6 * MS),
         };
-        self.at(way, Event::Deliver { from, to, msg });
+        self.world.at(way, Event::Deliver { from, to, msg });
     }
 
     pub(super) fn mutates(&self, call: usize) -> bool {
@@ -25,22 +25,22 @@ impl Sim {
             return;
         }
         let key = match self.rotate {
-            true => (self.now / (500 * MS)) as usize + self.rng.below(2) as usize,
-            false => self.rng.below(4) as usize,
+            true => (self.world.now / (500 * MS)) as usize + self.world.rng.below(2) as usize,
+            false => self.world.rng.below(4) as usize,
         };
-        let f = match self.rng.below(20) {
+        let f = match self.world.rng.below(20) {
             0..=6 => "write",
             7 => "delete",
             8..=12 => "strong-read",
             13..=15 => "session-read",
             _ => "eventual-read",
         };
-        let any = self.rng.below(self.config.nodes as u64) as usize;
+        let any = self.world.rng.below(self.config.nodes as u64) as usize;
         let writes = matches!(f, "write" | "delete");
         let node = self
             .believed
             .map(|(_, leader)| leader)
-            .filter(|_| writes && self.rng.below(12) > 0)
+            .filter(|_| writes && self.world.rng.below(12) > 0)
             .unwrap_or(any);
         let value = (f == "write").then(|| {
             self.next_value += 1;
@@ -56,10 +56,10 @@ impl Sim {
         self.calls.push(call);
         self.record_invoke(id);
         // Sometimes a request is in flight for very long, as with a full backlog.
-        let far = self.calls[id].f != "status" && self.rng.below(60) == 0;
-        let way = if far { self.rng.between(20 * MS, 3_000 * MS) } else { self.some(0, 2 * MS) };
-        self.at(way, Event::Arrive(id));
-        self.at(TIMEOUT, Event::Timeout(id));
+        let far = self.calls[id].f != "status" && self.world.rng.below(60) == 0;
+        let way = if far { self.world.rng.between(20 * MS, 3_000 * MS) } else { self.some(0, 2 * MS) };
+        self.world.at(way, Event::Arrive(id));
+        self.world.at(TIMEOUT, Event::Timeout(id));
     }
 
     pub(super) fn close(&mut self, id: usize, kind: &'static str, answer: Option<super::Answer>) {
@@ -81,16 +81,19 @@ impl Sim {
         if kind == "info" {
             self.process[call.client] += CLIENTS;
         }
-        let think =
-            if kind == "ok" { self.rng.between(5 * MS, 60 * MS) } else { self.rng.between(30 * MS, 90 * MS) };
-        self.at(think, Event::Invoke(call.client));
+        let think = if kind == "ok" {
+            self.world.rng.between(5 * MS, 60 * MS)
+        } else {
+            self.world.rng.between(30 * MS, 90 * MS)
+        };
+        self.world.at(think, Event::Invoke(call.client));
     }
 
     pub(super) fn probe(&mut self, node: usize) {
         if self.phase == "done" {
             return;
         }
-        self.at(100 * MS, Event::Probe(node));
+        self.world.at(100 * MS, Event::Probe(node));
         if self.probing[node].is_some() {
             return;
         }
@@ -122,14 +125,14 @@ impl Sim {
 
     fn draw_fault(&mut self) -> Fault {
         let nodes = self.config.nodes;
-        let any = self.rng.below(nodes as u64) as usize;
+        let any = self.world.rng.below(nodes as u64) as usize;
         let leader = self.believed.map_or(any, |(_, leader)| leader);
-        let node = if self.rng.below(2) == 0 { leader } else { any };
+        let node = if self.world.rng.below(2) == 0 { leader } else { any };
         let pairs = |cut: &dyn Fn(usize, usize) -> bool| {
             let all = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));
             all.filter(|(from, to)| from != to && cut(*from, *to)).collect::<Vec<_>>()
         };
-        match self.rng.below(9) {
+        match self.world.rng.below(9) {
             0..=1 => Fault::Kill(node),
             2 => Fault::Pause(node),
             3..=5 => Fault::Cut(pairs(&|from, to| from == node || to == node)),
@@ -147,21 +150,21 @@ impl Sim {
         self.faults[fault].what = Some(what);
         self.faults[fault].began = true;
         self.record_fault(fault, false);
-        let late = if self.rng.below(10) == 0 {
-            self.rng.between(50 * MS, 450 * MS)
+        let late = if self.world.rng.below(10) == 0 {
+            self.world.rng.between(50 * MS, 450 * MS)
         } else {
-            self.rng.between(0, 3 * MS)
+            self.world.rng.between(0, 3 * MS)
         };
-        self.at(late, Event::Apply(fault));
+        self.world.at(late, Event::Apply(fault));
     }
 
     pub(super) fn apply_fault(&mut self, fault: usize) {
-        let (least, most) = match self.rng.below(2) {
+        let (least, most) = match self.world.rng.below(2) {
             _ if self.config.long => (5_000, 7_000),
             0 => (700, 2_000),
             _ => (700, 6_000),
         };
-        let length = self.rng.between(least, most) * MS;
+        let length = self.world.rng.between(least, most) * MS;
         match self.faults[fault].what.clone() {
             Some(Fault::Kill(node)) => self.kill(node),
             Some(Fault::Pause(node)) => self.nodes[node].paused += 1,
@@ -170,7 +173,7 @@ impl Sim {
             }
             None => {}
         }
-        self.at(length, Event::Lift(fault));
+        self.world.at(length, Event::Lift(fault));
     }
 
     pub(super) fn lift_fault(&mut self, fault: usize) {
@@ -189,12 +192,12 @@ impl Sim {
             Some(Fault::Cut(links)) => links.into_iter().for_each(|link| self.heal(link)),
             None => {}
         }
-        let late = if self.rng.below(10) == 0 {
-            self.rng.between(50 * MS, 450 * MS)
+        let late = if self.world.rng.below(10) == 0 {
+            self.world.rng.between(50 * MS, 450 * MS)
         } else {
-            self.rng.between(0, 3 * MS)
+            self.world.rng.between(0, 3 * MS)
         };
-        self.at(late, Event::End(fault));
+        self.world.at(late, Event::End(fault));
     }
 
     pub(super) fn end_fault(&mut self, fault: usize) {
@@ -216,8 +219,8 @@ impl Sim {
         }
         let inbox = std::mem::take(&mut self.nodes[node].inbox);
         for event in inbox {
-            let after = self.rng.between(0, MS);
-            self.at(after, event);
+            let after = self.world.rng.between(0, MS);
+            self.world.at(after, event);
         }
     }
 
@@ -233,9 +236,9 @@ impl Sim {
         self.held = held;
         let flowing: Vec<(usize, usize, Msg)> = flowing;
         for (from, to, msg) in flowing {
-            if self.rng.below(2) == 0 {
-                let way = self.rng.between(0, 5 * MS);
-                self.at(way, Event::Deliver { from, to, msg });
+            if self.world.rng.below(2) == 0 {
+                let way = self.world.rng.between(0, 5 * MS);
+                self.world.at(way, Event::Deliver { from, to, msg });
             }
         }
     }
@@ -254,13 +257,13 @@ impl Sim {
                 self.close(id, kind, None);
             }
         }
-        let found = self.rng.between(0, 40 * MS);
-        self.at(found, Event::Exited(node, life));
+        let found = self.world.rng.between(0, 40 * MS);
+        self.world.at(found, Event::Exited(node, life));
     }
 
     fn restart(&mut self, node: usize) {
-        let (disk, now) = (self.config.disk, self.now);
-        let patience = self.rng.between(300 * MS, 600 * MS);
+        let (disk, now) = (self.config.disk, self.world.now);
+        let patience = self.world.rng.between(300 * MS, 600 * MS);
         let place = &mut self.nodes[node];
         let old = std::mem::take(place);
         place.up = true;
@@ -272,19 +275,10 @@ impl Sim {
             (place.store, place.term, place.voted) = (old.store, old.term, old.voted);
         }
         let life = place.life;
-        self.at(MS, Event::Tick(node, life));
-        let late = self.rng.between(0, 60 * MS);
-        self.at(late, Event::Started(node, life));
-        self.at(late + 20 * MS, Event::Ready(node, life));
-    }
-
-    pub(super) fn started(&mut self, node: usize, life: u32) {
-        self.nemesis("start", Some(node), &format!("{{\"pid\":{}}}", super::log::pid(node, life)));
-    }
-
-    pub(super) fn exited(&mut self, node: usize, life: u32) {
-        let pid = super::log::pid(node, life);
-        self.nemesis("exit", Some(node), &format!("{{\"pid\":{pid},\"signal\":9,\"expected\":true}}"));
+        self.world.at(MS, Event::Tick(node, life));
+        let late = self.world.rng.between(0, 60 * MS);
+        self.world.at(late, Event::Started(node, life));
+        self.world.at(late + 20 * MS, Event::Ready(node, life));
     }
 
     pub(super) fn phase(&mut self, phase: &'static str) {
@@ -294,14 +288,14 @@ impl Sim {
                     self.lift_fault(fault);
                 }
             }
-            self.at(1_500 * MS, Event::Phase("settle"));
+            self.world.at(1_500 * MS, Event::Phase("settle"));
         }
         if phase == "settle" {
-            self.at(MS, Event::Poll);
-            self.at(SETTLE + 2 * MS, Event::Done);
+            self.world.at(MS, Event::Poll);
+            self.world.at(SETTLE + 2 * MS, Event::Done);
         }
         self.phase = phase;
-        self.nemesis("phase", None, &format!("{phase:?}"));
+        self.world.nemesis("phase", None, &format!("{phase:?}"));
     }
 
     pub(super) fn poll(&mut self) {
@@ -311,14 +305,14 @@ impl Sim {
             self.record_snapshot(node, store);
         }
         if all.iter().all(|store| *store == all[0])
-            && self.now > MAIN + 2_500 * MS
+            && self.world.now > MAIN + 2_500 * MS
             && !self.has(Bug::NoVersions)
         {
-            let ms = (self.now - MAIN) / MS;
-            self.nemesis("converged", None, &format!("{{\"ms\":{ms}}}"));
-            self.at(1, Event::Done);
+            let ms = (self.world.now - MAIN) / MS;
+            self.world.nemesis("converged", None, &format!("{{\"ms\":{ms}}}"));
+            self.world.at(1, Event::Done);
             return;
         }
-        self.at(150 * MS, Event::Poll);
+        self.world.at(150 * MS, Event::Poll);
     }
 }

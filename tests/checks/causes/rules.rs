@@ -6,7 +6,7 @@ use harness::history::{History, SentWrites};
 use harness::seed::Rng;
 
 use crate::build::history;
-use crate::causes_sent::{answered, cause, sent};
+use crate::causes::sent::{answered, cause, sent};
 
 const NODES: [&str; 3] = ["A", "B", "C"];
 

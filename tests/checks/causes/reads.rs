@@ -4,7 +4,7 @@ use harness::history::sent::SentWrite;
 
 use crate::build::history;
 use crate::build::quorum::{Said, quorum};
-use crate::causes_sent::{answered, cause, others, sent};
+use crate::causes::sent::{answered, cause, others, sent};
 
 #[test]
 fn keys_that_hold_the_same_in_the_end() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Bug, Durability, Event, Sim, pid};
+use super::{Bug, Durability, Event, Sim, World};
 
 impl Sim {
     pub(super) fn crash(&mut self, node: usize) {
@@ -23,27 +23,23 @@ impl Sim {
             }
         }
         // Messages in flight may be lost with it.
-        let rng = &mut self.rng;
-        let lost = |event: &Event| matches!(event, Event::Deliver { from, .. } if *from == node);
-        for event in self.events.values_mut().filter(|event| lost(event)) {
-            if rng.below(2) == 0 {
-                *event = Event::Nothing;
-            }
-        }
+        let World { rng, events, .. } = &mut self.world;
+        let is_own = |event: &Event| matches!(event, Event::Deliver { from, .. } if *from == node);
+        events.retain(|_, event| !is_own(event) || rng.below(2) == 1);
         if self.config.tells_once {
             // Messages that it has sent arrive before the next request.
-            let arrived: Vec<Event> = self.events.values().filter(|event| lost(event)).cloned().collect();
-            self.events.values_mut().filter(|event| lost(event)).for_each(|event| *event = Event::Nothing);
+            let arrived: Vec<Event> = events.values().filter(|event| is_own(event)).cloned().collect();
+            events.retain(|_, event| !is_own(event));
             arrived.into_iter().for_each(|event| self.step(event));
         }
-        let (found, back) = (self.rng.below(3), self.rng.between(4, 80));
-        self.at(found, Event::Exited(node, life));
-        self.at(back, Event::Start(node));
+        let (found, back) = (self.world.rng.below(3), self.world.rng.between(4, 80));
+        self.world.at(found, Event::Exited(node, life));
+        self.world.at(back, Event::Start(node));
     }
 
     pub(super) fn start(&mut self, node: usize) {
         let disk = self.config.durability == Durability::Disk;
-        let now = self.now as i64;
+        let now = self.world.now as i64;
         let (bug, restarts) = (self.config.bug, self.config.clock_restarts);
         let place = &mut self.nodes[node];
         place.up = true;
@@ -64,7 +60,7 @@ impl Sim {
         place.cache = place.store.clone();
         place.before = BTreeMap::new();
         let life = place.life;
-        self.nemesis("start", Some(node), &format!("{{\"pid\":{}}}", pid(node, life)));
+        self.world.started(node, life);
         if self.config.tells_once {
             let asked = (0..3).filter(|peer| *peer != node && self.nodes[*peer].up);
             let held: Vec<_> = asked.flat_map(|peer| self.nodes[peer].store.clone()).collect();

@@ -21,10 +21,10 @@ impl Sim {
     pub(super) fn tick(&mut self, node: usize) {
         let life = self.nodes[node].life;
         let next = self.some(40 * MS, 60 * MS);
-        self.at(next, Event::Tick(node, life));
-        if self.rng.below(4) == 0 {
+        self.world.at(next, Event::Tick(node, life));
+        if self.world.rng.below(4) == 0 {
             let peers = self.peers(node);
-            let peer = *self.rng.pick(&peers).unwrap();
+            let peer = *self.world.rng.pick(&peers).unwrap();
             self.send(node, peer, Msg::Pull);
         }
         if self.nodes[node].role == Role::Leader {
@@ -33,11 +33,12 @@ impl Sim {
             self.note_silence(node);
             return;
         }
-        if self.now - self.nodes[node].heard < self.nodes[node].patience || self.has(Bug::UrlSortsFirst) {
+        if self.world.now - self.nodes[node].heard < self.nodes[node].patience || self.has(Bug::UrlSortsFirst)
+        {
             return;
         }
-        let patience = self.rng.between(300 * MS, 600 * MS);
-        let now = self.now;
+        let patience = self.world.rng.between(300 * MS, 600 * MS);
+        let now = self.world.now;
         let place = &mut self.nodes[node];
         (place.heard, place.patience) = (now, patience);
         place.term += 1;
@@ -55,7 +56,7 @@ impl Sim {
 
     /// A leader that loses its majority remembers its data.
     fn note_silence(&mut self, node: usize) {
-        let now = self.now;
+        let now = self.world.now;
         let place = &self.nodes[node];
         let silent = self.peers(node).iter().filter(|peer| now - place.answered[**peer] > 400 * MS).count();
         if silent >= self.majority() && self.nodes[node].lost_touch.is_none() {
@@ -64,7 +65,7 @@ impl Sim {
     }
 
     fn win(&mut self, node: usize) {
-        let now = self.now;
+        let now = self.world.now;
         let alone = self.majority() == 1 || self.has(Bug::TwoLeaders);
         let place = &mut self.nodes[node];
         (place.role, place.leader, place.ready, place.seq) = (Role::Leader, Some(node), alone, 0);
@@ -119,7 +120,7 @@ impl Sim {
     }
 
     pub(super) fn receive(&mut self, from: usize, node: usize, msg: Msg) {
-        let now = self.now;
+        let now = self.world.now;
         self.nodes[node].answered[from] = now;
         match msg {
             Msg::Vote { term } => {
@@ -251,7 +252,7 @@ impl Sim {
     fn reply(&mut self, call: usize, answer: Answer) {
         let life = self.nodes[self.calls[call].node].life;
         let way = self.some(0, 3 * MS);
-        self.at(way, Event::Reply(call, life, answer));
+        self.world.at(way, Event::Reply(call, life, answer));
     }
 
     fn answer_local(&mut self, call: usize, node: usize, key: usize) {
@@ -267,7 +268,7 @@ impl Sim {
     }
 
     fn hears_all(&self, node: usize) -> bool {
-        self.peers(node).iter().all(|peer| self.now - self.nodes[node].answered[*peer] < 300 * MS)
+        self.peers(node).iter().all(|peer| self.world.now - self.nodes[node].answered[*peer] < 300 * MS)
     }
 
     fn write(&mut self, call: usize, node: usize, key: usize, value: Option<i64>) {
@@ -289,8 +290,8 @@ impl Sim {
             ..self.answer(node, "ok")
         };
         if self.has(Bug::AckThenReplicate) {
-            let (life, after) = (self.nodes[node].life, self.rng.between(50 * MS, 150 * MS));
-            self.at(after, Event::Late { node, life, key, entry });
+            let (life, after) = (self.nodes[node].life, self.world.rng.between(50 * MS, 150 * MS));
+            self.world.at(after, Event::Late { node, life, key, entry });
             return self.reply(call, met);
         }
         self.apply(node, key, entry);
@@ -306,7 +307,7 @@ impl Sim {
         self.next_job += 1;
         let (id, life) = (self.next_job, self.nodes[node].life);
         self.nodes[node].jobs.insert(id, job);
-        self.at(DEADLINE, Event::Deadline { node, life, job: id });
+        self.world.at(DEADLINE, Event::Deadline { node, life, job: id });
         id
     }
 

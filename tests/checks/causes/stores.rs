@@ -13,7 +13,8 @@ use regex::Regex;
 use crate::build::quorum::quorum;
 use crate::build::{Build, history, of_stores};
 use crate::events;
-use crate::sim::{self, Bug, Config, Durability, Shown};
+use crate::sim::NAMES;
+use crate::sim::lww::{self, Bug, Config, Durability, Shown};
 
 pub fn cause(build: &Build, check: &str, kind: &str) -> String {
     let result = build.judge(check);
@@ -458,7 +459,7 @@ fn verify(history: &History, violation: &Violation) {
         assert!(!record.shown(&parts[0], &value).iter().any(since), "it did: {violation:#?}");
     }
     if cause.contains("no other node ever showed it") {
-        let shown = sim::NODES
+        let shown = NAMES[..3]
             .iter()
             .filter(|node| **node != writer)
             .any(|node| !record.shown(node, &value).is_empty());
@@ -510,7 +511,7 @@ fn no_cause_contradicts_the_history_of_a_simulated_cluster() {
         let shown = if seed % 2 == 0 { Shown::Full } else { Shown::Nothing };
         let durability = if seed % 4 < 2 { Durability::Disk } else { Durability::Memory };
         let config = Config::new(Some(*bug), durability, shown);
-        let text = sim::run(seed, &config).history;
+        let text = lww::run(seed, &config).history;
         let history = reader::read_from(text.as_bytes(), Path::new("simulated")).unwrap();
         for check in of_stores() {
             for violation in check.check(&history).violations {

@@ -1,7 +1,7 @@
 //! Causes told from the terms that nodes reported.
 
 use crate::build::quorum::{Said, quorum};
-use crate::causes_sent::{answered, cause, sent};
+use crate::causes::sent::{answered, cause, sent};
 
 #[test]
 fn a_node_that_confirms_a_write_of_an_earlier_term() {

@@ -4,7 +4,7 @@ use harness::history::sent::SentWrite;
 
 use crate::build::Build;
 use crate::build::quorum::{Said, quorum};
-use crate::causes_sent::{cause as sent_cause, sent};
+use crate::causes::sent::{cause as sent_cause, sent};
 
 /// The cause of the first violation of a kind.
 fn cause(build: &Build, check: &str, kind: &str) -> String {

@@ -7,7 +7,7 @@ use harness::check::{Verdict, find};
 use harness::history::{History, reader};
 use harness::seed::Rng;
 
-use crate::sim_quorum::{self, Bug, Config};
+use super::{Bug, Config};
 
 /// The checks that apply to a quorum store. `lww` and the other session guarantees need clocks, which it does not have.
 const CHECKS: [&str; 8] = [
@@ -56,7 +56,7 @@ fn never_blamed(part: u64) {
     let mut bites: BTreeMap<&str, u64> = BTreeMap::new();
     for seed in part * runs..(part + 1) * runs {
         let config = correct(seed);
-        let text = sim_quorum::run(seed, &config);
+        let text = super::run(seed, &config);
         let history = parse(&text);
         for name in CHECKS {
             // If votes and terms are lost, replicas may differ. Linearizability is only guaranteed if the quorums
@@ -123,7 +123,7 @@ fn rejected(bug: Bug, versions: bool, seeds: u64) -> BTreeMap<String, u64> {
             faults: if bug == Bug::RefusesWithQuorum { 1 } else { 4 },
             long: bug == Bug::RefusesWithQuorum,
         };
-        let history = parse(&sim_quorum::run(seed, &config));
+        let history = parse(&super::run(seed, &config));
         for name in CHECKS.into_iter().filter(|name| *name != "linearizability") {
             let result = find(name).unwrap().check(&history);
             let mut kinds: Vec<&str> = result.violations.iter().map(|violation| violation.kind).collect();

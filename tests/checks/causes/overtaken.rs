@@ -6,7 +6,7 @@ use harness::history::sent::SentWrite;
 
 use crate::build::history;
 use crate::build::quorum::{Said, quorum};
-use crate::causes_sent::{answered, cause, cause_with, sent};
+use crate::causes::sent::{answered, cause, cause_with, sent};
 
 /// B holds 1, which A had taken before 2.
 #[test]

@@ -4,7 +4,7 @@ use harness::check::find;
 use harness::history::sent::SentWrite;
 use harness::history::{History, SentWrites};
 
-use crate::causes_sent::{cause, cause_with, others, sent, two_writes};
+use crate::causes::sent::{cause, cause_with, others, sent, two_writes};
 use crate::chat::{Chat, chat};
 
 /// The cause of the first violation of a kind, if these messages, sent at 12 ms, came when `came_ms` says.

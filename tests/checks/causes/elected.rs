@@ -1,6 +1,6 @@
 //! Causes told from who led after a message was acknowledged.
 
-use crate::causes_sent::{answered, cause, others, sent};
+use crate::causes::sent::{answered, cause, others, sent};
 use crate::topics::{Topic, topic};
 
 pub fn leads(topic: Topic, ms: u64, node: &str, term: u64) -> Topic {

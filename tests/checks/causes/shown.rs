@@ -1,8 +1,8 @@
 //! Causes that the answers of nodes prove: a history in which each applies, and a similar one in which it does not.
 
 use crate::build::history;
-use crate::causes::cause;
-use crate::causes_sent::{cause as cause_if_sent, sent, two_writes};
+use crate::causes::sent::{cause as cause_if_sent, sent, two_writes};
+use crate::causes::stores::cause;
 
 #[test]
 fn a_clock_that_stays_below_what_it_received() {

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::{Bug, CLIENTS, Entry, Event, MAIN, NODES, Shown, Sim, Snap, Version};
+use super::{Bug, CLIENTS, Entry, Event, MAIN, Shown, Sim, Snap, Version};
+use crate::sim::NAMES;
 
 impl Sim {
     pub(super) fn poll(&mut self, node: usize) {
@@ -13,7 +14,7 @@ impl Sim {
             return;
         }
         if self.settling && self.snaps.iter().any(|snap| snap.process == process && snap.left > 0) {
-            self.at(1, Event::Poll(node));
+            self.world.at(1, Event::Poll(node));
             return;
         }
         let life = self.nodes[node].life;
@@ -27,13 +28,13 @@ impl Sim {
             settling: self.settling,
             held: BTreeMap::new(),
         });
-        self.line(&format!(
+        self.world.line(&format!(
             r#""process":{process},"type":"invoke","f":"snapshot","value":null,"node":"{}""#,
-            NODES[node]
+            NAMES[node]
         ));
         for key in 0..self.keys {
-            let after = self.rng.between(0, 6);
-            self.at(after, Event::Peek(id, key));
+            let after = self.world.rng.between(0, 6);
+            self.world.at(after, Event::Peek(id, key));
         }
     }
 
@@ -52,9 +53,9 @@ impl Sim {
             return;
         }
         let (process, dead, settling, held) = (snap.process, snap.dead, snap.settling, snap.held.clone());
-        let name = NODES[node];
+        let name = NAMES[node];
         if dead {
-            self.line(&format!(
+            self.world.line(&format!(
                 r#""process":{process},"type":"fail","f":"snapshot","node":"{name}","error":"reset""#
             ));
         } else {
@@ -67,7 +68,7 @@ impl Sim {
             });
             let entries: Vec<String> = entries.collect();
             let value = entries.join(",");
-            self.line(&format!(
+            self.world.line(&format!(
                 r#""process":{process},"type":"ok","f":"snapshot","value":{{{value}}},"node":"{name}""#
             ));
         }
@@ -78,21 +79,21 @@ impl Sim {
             };
             let held: Vec<_> = self.last.iter().flatten().map(values).collect();
             if held.len() == 3 && held.iter().all(|other| *other == held[0]) {
-                let ms = self.now - MAIN;
-                self.nemesis("converged", None, &format!("{{\"ms\":{ms}}}"));
+                let ms = self.world.now - MAIN;
+                self.world.nemesis("converged", None, &format!("{{\"ms\":{ms}}}"));
                 self.judge();
             }
-            self.at(20, Event::Poll(node));
+            self.world.at(20, Event::Poll(node));
         }
     }
 
     pub(super) fn judge(&mut self) {
-        self.nemesis("phase", None, "\"done\"");
-        self.done = true;
+        self.world.nemesis("phase", None, "\"done\"");
+        self.world.done = true;
     }
 
     fn shown(&self, ack: bool, version: Version) -> Option<String> {
-        let (ts, origin) = (version.0, NODES[version.1]);
+        let (ts, origin) = (version.0, NAMES[version.1]);
         match (self.config.shown, ack) {
             (Shown::Nothing, _) | (Shown::OnlyAcks, false) | (Shown::OnlyReads, true) => None,
             (Shown::NoOrigin, _) => Some(format!(r#"{{"ts":{ts}}}"#)),
@@ -103,7 +104,7 @@ impl Sim {
     pub(super) fn event(&mut self, id: usize, kind: &str, error: Option<&str>) {
         let call = self.calls[id].clone();
         let (f, process, node, key) =
-            (if call.write.is_some() { "write" } else { "read" }, call.process, NODES[call.node], call.key);
+            (if call.write.is_some() { "write" } else { "read" }, call.process, NAMES[call.node], call.key);
         let answer = call.answer.flatten().filter(|_| kind == "ok");
         let value =
             call.write.or(answer.map(|entry| entry.0)).map_or("null".into(), |value| value.to_string());
@@ -116,18 +117,6 @@ impl Sim {
         if let Some(error) = error {
             let _ = write!(text, r#","error":"{error}""#);
         }
-        self.line(&text);
-    }
-
-    pub(super) fn nemesis(&mut self, f: &str, node: Option<usize>, value: &str) {
-        let node = node.map(|node| format!(r#","node":"{}""#, NODES[node])).unwrap_or_default();
-        self.line(&format!(r#""process":"nemesis","type":"info","f":"{f}","value":{value}{node}"#));
-    }
-
-    pub(super) fn line(&mut self, text: &str) {
-        // Events in one tick get different times, as with a real clock.
-        let time = self.now * 1_000_000 + self.index;
-        let _ = writeln!(self.out, r#"{{"index":{},"time":{time},{text}}}"#, self.index);
-        self.index += 1;
+        self.world.line(&text);
     }
 }

@@ -7,8 +7,8 @@ use harness::check::{Verdict, find};
 use harness::history::{History, reader};
 use harness::seed::Rng;
 
+use super::{Bug, Config, Durability, Shown};
 use crate::build::of_stores;
-use crate::sim::{self, Bug, Config, Durability, Shown};
 
 fn parse(text: &str) -> History {
     reader::read_from(text.as_bytes(), Path::new("simulated")).unwrap()
@@ -51,7 +51,7 @@ fn never_blamed(seeds: std::ops::Range<u64>) {
     let mut verdicts: BTreeMap<(&str, Verdict), u64> = BTreeMap::new();
     for seed in seeds {
         let config = correct(seed);
-        let run = sim::run(seed, &config);
+        let run = super::run(seed, &config);
         let history = parse(&run.history);
         for check in of_stores() {
             // If clocks restart, two writes may have the same version: then replicas may differ.
@@ -88,7 +88,7 @@ fn rejected(bug: Bug, durability: Durability, shown: Shown, seeds: u64) -> BTree
     let mut found: BTreeMap<String, u64> = BTreeMap::new();
     for seed in 0..seeds {
         let config = Config::new(Some(bug), durability, shown);
-        let history = parse(&sim::run(seed, &config).history);
+        let history = parse(&super::run(seed, &config).history);
         for check in of_stores() {
             let result = check.check(&history);
             let mut kinds: Vec<&str> = result.violations.iter().map(|violation| violation.kind).collect();
@@ -158,7 +158,7 @@ fn losses_without_a_disk_are_excused_and_counted() {
     let (mut excused, mut blamed) = (0, 0);
     for seed in 0..200 {
         let config = Config::new(None, Durability::Memory, Shown::Full);
-        let mut history = parse(&sim::run(seed, &config).history);
+        let mut history = parse(&super::run(seed, &config).history);
         let result = find("durability").unwrap().check(&history);
         assert_ne!(result.verdict, Verdict::Invalid, "seed {seed}: {:?}", result.violations);
         // With a disk, the same history is a violation.
@@ -184,7 +184,7 @@ fn a_node_killed_after_an_acknowledgement_is_judged_by_its_durability() {
                 tells_once: true,
                 ..Config::new(None, durability, if seed % 3 == 0 { Shown::Nothing } else { Shown::Full })
             };
-            let run = sim::run(seed, &config);
+            let run = super::run(seed, &config);
             let history = parse(&run.history);
             for check in of_stores() {
                 let result = check.check(&history);

@@ -2,19 +2,18 @@
 //!
 //! Discrete events with a seed, times in µs: elections with terms, versioned writes to W replicas, reads at three levels,
 //! anti-entropy; kills, pauses and cuts that are recorded and executed late; requests that arrive long after the client's
-//! timeout; periods in which the whole machine is slow. It shares no code with the checks or the bundled node.
+//! timeout; periods in which the whole machine is slow.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet};
 
 use harness::seed::Rng;
 
-#[path = "sim_quorum_log.rs"]
-mod log;
-#[path = "sim_quorum_node.rs"]
+use super::World;
+
+mod faults;
 mod node;
-#[path = "sim_quorum_world.rs"]
-mod world;
+mod record;
+mod tests;
 
 pub const MS: u64 = 1_000;
 const CLIENTS: usize = 6;
@@ -205,11 +204,7 @@ pub struct Scheduled {
 
 pub struct Sim {
     pub config: Config,
-    pub rng: Rng,
-    pub now: u64,
-    queue: BinaryHeap<Reverse<(u64, u64)>>,
-    events: BTreeMap<u64, Event>,
-    serial: u64,
+    world: World<Event>,
     pub nodes: Vec<Node>,
     pub calls: Vec<Call>,
     /// The number of cuts on each link, and the messages they hold.
@@ -227,10 +222,6 @@ pub struct Sim {
     next_value: i64,
     next_job: u64,
     phase: &'static str,
-    done: bool,
-    index: u64,
-    last_ns: u64,
-    out: String,
 }
 
 pub fn run(seed: u64, config: &Config) -> String {
@@ -240,11 +231,7 @@ pub fn run(seed: u64, config: &Config) -> String {
     let node = Node { up: true, answered: vec![0; config.nodes], ..Node::default() };
     let mut sim = Sim {
         config: config.clone(),
-        rng,
-        now: 0,
-        queue: BinaryHeap::new(),
-        events: BTreeMap::new(),
-        serial: 0,
+        world: World::new(rng, 1_000),
         nodes: vec![node; config.nodes],
         calls: Vec::new(),
         cuts: BTreeMap::new(),
@@ -259,30 +246,15 @@ pub fn run(seed: u64, config: &Config) -> String {
         next_value: 0,
         next_job: 0,
         phase: "setup",
-        done: false,
-        index: 0,
-        last_ns: 0,
-        out: String::new(),
     };
     sim.begin();
-    while let Some(Reverse((time, serial))) = sim.queue.pop() {
-        sim.now = time;
-        let event = sim.events.remove(&serial).unwrap();
+    while let Some(event) = sim.world.next() {
         sim.step(event);
-        if sim.done {
-            break;
-        }
     }
-    sim.out
+    sim.world.history
 }
 
 impl Sim {
-    pub fn at(&mut self, after: u64, event: Event) {
-        self.serial += 1;
-        self.queue.push(Reverse((self.now + after, self.serial)));
-        self.events.insert(self.serial, event);
-    }
-
     pub fn has(&self, bug: Bug) -> bool {
         self.config.bug == Some(bug)
     }
@@ -293,33 +265,33 @@ impl Sim {
 
     /// A random time up to this limit, much longer while the machine is slow.
     pub fn some(&mut self, least: u64, most: u64) -> u64 {
-        let stalled = self.stalls.iter().any(|(from, to)| (*from..*to).contains(&self.now));
-        let usual = self.rng.between(least, most);
-        if stalled { usual + self.rng.between(100 * MS, 600 * MS) } else { usual }
+        let stalled = self.stalls.iter().any(|(from, to)| (*from..*to).contains(&self.world.now));
+        let usual = self.world.rng.between(least, most);
+        if stalled { usual + self.world.rng.between(100 * MS, 600 * MS) } else { usual }
     }
 
     fn begin(&mut self) {
         self.contract();
         self.phase("setup");
         for node in 0..self.config.nodes {
-            self.nemesis("start", Some(node), &format!("{{\"pid\":{}}}", log::pid(node, 0)));
-            self.nodes[node].patience = self.rng.between(300 * MS, 600 * MS);
-            self.at(node as u64 + 1, Event::Tick(node, 0));
-            self.at(5 * MS, Event::Ready(node, 0));
-            let after = self.rng.between(6 * MS, 100 * MS);
-            self.at(after, Event::Probe(node));
+            self.world.started(node, 0);
+            self.nodes[node].patience = self.world.rng.between(300 * MS, 600 * MS);
+            self.world.at(node as u64 + 1, Event::Tick(node, 0));
+            self.world.at(5 * MS, Event::Ready(node, 0));
+            let after = self.world.rng.between(6 * MS, 100 * MS);
+            self.world.at(after, Event::Probe(node));
         }
-        self.at(3_000 * MS, Event::Phase("main"));
+        self.world.at(3_000 * MS, Event::Phase("main"));
         for client in 0..CLIENTS {
-            let after = self.rng.between(3_001 * MS, 3_100 * MS);
-            self.at(after, Event::Invoke(client));
+            let after = self.world.rng.between(3_001 * MS, 3_100 * MS);
+            self.world.at(after, Event::Invoke(client));
         }
         for fault in 0..self.config.faults {
             self.faults.push(Scheduled { what: None, began: false, over: false });
-            let after = self.rng.between(3_200 * MS, MAIN - 2_000 * MS);
-            self.at(after, Event::Begin(fault as usize));
+            let after = self.world.rng.between(3_200 * MS, MAIN - 2_000 * MS);
+            self.world.at(after, Event::Begin(fault as usize));
         }
-        self.at(MAIN, Event::Phase("heal"));
+        self.world.at(MAIN, Event::Phase("heal"));
     }
 
     fn step(&mut self, event: Event) {
@@ -367,18 +339,18 @@ impl Sim {
             Event::Apply(fault) => self.apply_fault(fault),
             Event::Lift(fault) => self.lift_fault(fault),
             Event::End(fault) => self.end_fault(fault),
-            Event::Exited(node, life) => self.exited(node, life),
-            Event::Started(node, life) => self.started(node, life),
+            Event::Exited(node, life) => self.world.killed(node, life),
+            Event::Started(node, life) => self.world.started(node, life),
             Event::Ready(node, life) => {
                 if self.nodes[node].up && self.nodes[node].life == life {
-                    self.nemesis("ready", Some(node), "{}");
+                    self.world.nemesis("ready", Some(node), "{}");
                 }
             }
             Event::Phase(phase) => self.phase(phase),
             Event::Poll => self.poll(),
             Event::Done => {
                 self.phase("done");
-                self.done = true;
+                self.world.done = true;
             }
         }
     }

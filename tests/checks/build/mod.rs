@@ -12,7 +12,6 @@ pub fn of_stores() -> impl Iterator<Item = &'static Check> {
     CHECKS.iter().copied().filter(|check| check.plain.is_none() && !check.is_of_messages())
 }
 
-#[path = "build_quorum.rs"]
 pub mod quorum;
 
 #[derive(Clone)]

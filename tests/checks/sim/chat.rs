@@ -1,17 +1,15 @@
 //! Simulated chats in which some nodes have a bug: no cause may say that one of the others was wrong.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
 use harness::check::find;
 use harness::history::sent::SentWrite;
 use harness::history::{History, SentWrites};
 use harness::seed::Rng;
 
-use crate::causes_sent::sent;
+use super::{NAMES, World};
+use crate::causes::sent::sent;
 use crate::chat::{Chat, chat};
-
-const NODES: [&str; 3] = ["A", "B", "C"];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Order {
@@ -34,21 +32,22 @@ const RARELY: u64 = 12;
 
 /// A text, if there is one, with its sender and its timestamp.
 type Packet = (u64, usize, Option<String>);
-/// When it arrives, its number, sender and receiver.
-type Sent = (u64, usize, usize, usize, Packet);
+
+enum Event {
+    Say(usize, String),
+    Arrive { from: usize, to: usize, packet: Packet },
+}
 
 pub struct Group {
     order: Order,
     bug: Bug,
     wrong: Vec<usize>,
-    rng: Rng,
+    world: World<Event>,
     chat: Chat,
-    now_ms: u64,
     clocks: [u64; 3],
     heard: [[u64; 3]; 3],
     waiting: [BTreeSet<(u64, usize, String)>; 3],
     delivered: [BTreeSet<String>; 3],
-    on_the_way: BinaryHeap<Reverse<Sent>>,
     sent: Vec<SentWrite>,
     times: String,
     last_ms: HashMap<(usize, usize), u64>,
@@ -58,11 +57,14 @@ impl Group {
     fn send(&mut self, from: usize, to: usize, packet: Packet) {
         // A connection keeps the order.
         let last = self.last_ms.entry((from, to)).or_default();
-        *last = (self.now_ms + 1 + self.rng.below(12)).max(*last);
-        let (names, now, came) = ([NODES[from], NODES[to]], self.now_ms, *last);
+        *last = (self.world.now + 1 + self.world.rng.below(12)).max(*last);
+        let (names, now, came) = ([NAMES[from], NAMES[to]], self.world.now, *last);
         self.times += &format!("{},{},tcp,9,{now}.000,{came}.000\n", names[0], names[1]);
-        self.sent.extend(packet.2.as_ref().map(|text| sent(names[0], names[1], text, now)));
-        self.on_the_way.push(Reverse((came, self.times.len(), from, to, packet)));
+        self.sent.extend(packet.2.as_ref().map(|text| SentWrite {
+            message: format!(r#"{{"clock": {}, "text": "{text}", "sent_at": {now}}}"#, packet.0),
+            ..sent(names[0], names[1], text, now)
+        }));
+        self.world.at(came - now, Event::Arrive { from, to, packet });
     }
 
     fn send_all(&mut self, from: usize, packet: &Packet) {
@@ -71,16 +73,16 @@ impl Group {
 
     fn deliver(&mut self, node: usize, text: &str) {
         if self.delivered[node].insert(text.to_owned()) {
-            self.chat = std::mem::take(&mut self.chat).got(self.now_ms, NODES[node], text);
+            self.chat = std::mem::take(&mut self.chat).got(self.world.now, NAMES[node], text);
         }
     }
 
     fn errs(&mut self, node: usize, bug: Bug) -> bool {
-        self.bug == bug && self.wrong.contains(&node) && self.rng.below(RARELY) == 0
+        self.bug == bug && self.wrong.contains(&node) && self.world.rng.below(RARELY) == 0
     }
 
     fn say(&mut self, node: usize, text: &str) {
-        self.chat = std::mem::take(&mut self.chat).sent(self.now_ms, NODES[node], text);
+        self.chat = std::mem::take(&mut self.chat).sent(self.world.now, NAMES[node], text);
         if self.errs(node, Bug::OwnFirst) {
             self.deliver(node, text);
         }
@@ -131,30 +133,26 @@ impl Group {
             order,
             bug,
             wrong: wrong.to_vec(),
-            rng: Rng::new(seed, "chat"),
+            world: World::new(Rng::new(seed, "chat"), 1_000_000),
             chat: chat(""),
-            now_ms: 0,
             clocks: [0; 3],
             heard: [[0; 3]; 3],
             waiting: Default::default(),
             delivered: Default::default(),
-            on_the_way: BinaryHeap::new(),
             sent: Vec::new(),
             times: "from,to,kind,bytes,sent_ms,received_ms\n".to_owned(),
             last_ms: HashMap::new(),
         };
-        let mut said = 0;
-        while said < 150 || !group.on_the_way.is_empty() {
-            group.now_ms += 1;
-            while let Some(Reverse(next)) = group.on_the_way.peek().filter(|next| next.0.0 <= group.now_ms) {
-                let (.., from, to, packet) = next.clone();
-                group.on_the_way.pop();
-                group.receive(to, from, packet);
-            }
-            if said < 150 && group.rng.below(4) == 0 {
-                let node = group.rng.below(3) as usize;
-                group.say(node, &format!("m{said}"));
-                said += 1;
+        let mut at_ms = 0;
+        for number in 0..150 {
+            at_ms += group.world.rng.between(1, 7);
+            let node = group.world.rng.below(3) as usize;
+            group.world.at(at_ms, Event::Say(node, format!("m{number}")));
+        }
+        while let Some(event) = group.world.next() {
+            match event {
+                Event::Say(node, text) => group.say(node, &text),
+                Event::Arrive { from, to, packet } => group.receive(to, from, packet),
             }
         }
         let sent = SentWrites::new(group.sent, true).with_times(group.times.as_bytes()).unwrap();
@@ -166,7 +164,7 @@ impl Group {
 fn blamed(cause: &str) -> Vec<usize> {
     let is_open = ["One of them", "Each of them", "Both "].iter().any(|start| cause.starts_with(start));
     let is_named = |node: &usize| {
-        ["delivered", "had delivered"].iter().any(|verb| cause.contains(&format!("{} {verb} ", NODES[*node])))
+        ["delivered", "had delivered"].iter().any(|verb| cause.contains(&format!("{} {verb} ", NAMES[*node])))
     };
     (0..3).filter(|node| !is_open && is_named(node)).collect()
 }

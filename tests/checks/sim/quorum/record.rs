@@ -3,12 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{Answer, Call, Fault, Role, SETTLE, Sim, Store};
-
-pub const NAMES: [&str; 5] = ["A", "B", "C", "D", "E"];
-
-pub fn pid(node: usize, life: u32) -> u32 {
-    node as u32 + 100 + 10 * life
-}
+use crate::sim::NAMES;
 
 impl Sim {
     pub(super) fn contract(&mut self) {
@@ -20,7 +15,7 @@ impl Sim {
             names.join(","),
             SETTLE / super::MS
         );
-        self.nemesis("run", None, &contract);
+        self.world.nemesis("run", None, &contract);
     }
 
     fn head(&self, call: &Call) -> String {
@@ -32,7 +27,7 @@ impl Sim {
         let call = self.calls[id].clone();
         let value = call.value.map_or("null".into(), |value| value.to_string());
         let head = self.head(&call);
-        self.line(&format!(r#"{head},"type":"invoke","value":{value}"#));
+        self.world.line(&format!(r#"{head},"type":"invoke","value":{value}"#));
     }
 
     pub(super) fn record_completion(&mut self, id: usize, kind: &str, answer: Option<&Answer>) {
@@ -41,7 +36,7 @@ impl Sim {
         let shown = answer.filter(|_| kind == "ok" && call.f != "delete").and_then(|answer| answer.value);
         let value = shown.or(call.value).map_or("null".into(), |value| value.to_string());
         let _ = write!(text, r#","value":{value}"#);
-        let Some(answer) = answer else { return self.line(&text) };
+        let Some(answer) = answer else { return self.world.line(&text) };
         if let Some(version) = answer.version.filter(|_| self.config.versions && kind == "ok") {
             let _ = write!(text, r#","version":{{"ts":{version}}}"#);
         }
@@ -59,12 +54,12 @@ impl Sim {
         claim.extend(answer.term.filter(|_| self.config.terms).map(|term| format!(r#""term":{term}"#)));
         claim.extend(answer.leader.map(|leader| format!(r#""leader":"{}""#, NAMES[leader])));
         let _ = write!(text, r#","claim":{{{}}}"#, claim.join(","));
-        self.line(&text);
+        self.world.line(&text);
     }
 
     pub(super) fn record_snapshot(&mut self, node: usize, store: &Store) {
         let (process, name) = (200_000 + node, NAMES[node]);
-        self.line(&format!(
+        self.world.line(&format!(
             r#""process":{process},"type":"invoke","f":"snapshot","value":null,"node":"{name}""#
         ));
         let held = store.iter().filter_map(|(key, (value, version))| Some((key, (*value)?, version)));
@@ -75,7 +70,7 @@ impl Sim {
             })
             .collect();
         let value = entries.join(",");
-        self.line(&format!(
+        self.world.line(&format!(
             r#""process":{process},"type":"ok","f":"snapshot","value":{{{value}}},"node":"{name}""#
         ));
     }
@@ -104,24 +99,10 @@ impl Sim {
             }
         };
         let edge = if ended { r#""end","took_effect":true"# } else { "\"begin\"" };
-        self.nemesis(
+        self.world.nemesis(
             f,
             None,
             &format!(r#"{{"fault":{fault},"edge":{edge},"target":[{target}],"label":"{label}","evidence":{{{evidence}}}}}"#),
         );
-    }
-
-    pub(super) fn nemesis(&mut self, f: &str, node: Option<usize>, value: &str) {
-        let node = node.map(|node| format!(r#","node":"{}""#, NAMES[node])).unwrap_or_default();
-        self.line(&format!(r#""process":"nemesis","type":"info","f":"{f}","value":{value}{node}"#));
-    }
-
-    fn line(&mut self, text: &str) {
-        // Events in one tick get different times, as with a real clock.
-        let time = self.now * 1_000 + self.index % 1_000;
-        let time = time.max(self.last_ns + 1);
-        self.last_ns = time;
-        let _ = writeln!(self.out, r#"{{"index":{},"time":{time},{text}}}"#, self.index);
-        self.index += 1;
     }
 }

@@ -2,7 +2,7 @@
 
 use harness::history::SentWrites;
 
-use crate::causes_sent::{cause_with, sent};
+use crate::causes::sent::{cause_with, sent};
 use crate::chat::{Chat, chat};
 
 /// Sender, receiver, the chat's message in it, and when it was sent and came, ms.

@@ -3,8 +3,8 @@
 use harness::history::SentWrites;
 use harness::history::sent::SentWrite;
 
-use crate::causes_elected::leads;
-use crate::causes_sent::{cause, cause_with, others, sent};
+use crate::causes::elected::leads;
+use crate::causes::sent::{cause, cause_with, others, sent};
 use crate::topics::{Topic, topic};
 
 /// A takes x and y as the leader of term 1. Then B leads in `term`, and acknowledges b, c and d.

@@ -1,19 +1,18 @@
 //! A small model of a last-writer-wins cluster, correct or with a bug, that writes histories like the harness.
 //!
 //! Discrete events with a seed: random delivery delays, partitions, crashes by durability mode, requests that arrive long
-//! after the client's timeout, snapshots composed of single reads. It shares no code with the checks.
+//! after the client's timeout, snapshots composed of single reads.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
 
 use harness::seed::Rng;
 
-#[path = "sim_crash.rs"]
-mod crash;
-#[path = "sim_log.rs"]
-mod log;
+use super::World;
 
-pub const NODES: [&str; 3] = ["A", "B", "C"];
+mod crash;
+mod record;
+mod tests;
+
 const CLIENTS: usize = 5;
 const TIMEOUT: u64 = 30;
 const MAIN: u64 = 600;
@@ -167,16 +166,11 @@ enum Event {
     Peek(usize, usize),
     Phase(&'static str),
     Judge,
-    Nothing,
 }
 
 pub struct Sim {
     config: Config,
-    rng: Rng,
-    now: u64,
-    queue: BinaryHeap<Reverse<(u64, u64)>>,
-    events: BTreeMap<u64, Event>,
-    serial: u64,
+    world: World<Event>,
     nodes: Vec<Node>,
     calls: Vec<Call>,
     snaps: Vec<Snap>,
@@ -188,11 +182,8 @@ pub struct Sim {
     rotate: bool,
     partition: Option<(usize, u64, u64)>,
     settling: bool,
-    done: bool,
     versions: BTreeMap<Version, i64>,
     version_twice: bool,
-    index: u64,
-    out: String,
 }
 
 pub fn run(seed: u64, config: &Config) -> Run {
@@ -205,11 +196,7 @@ pub fn run(seed: u64, config: &Config) -> Run {
         .then(|| (rng.below(3) as usize, from, from + rng.between(50, 250)));
     let mut sim = Sim {
         config: config.clone(),
-        rng,
-        now: 0,
-        queue: BinaryHeap::new(),
-        events: BTreeMap::new(),
-        serial: 0,
+        world: World::new(rng, 1_000_000),
         nodes: vec![Node { up: true, ..Node::default() }; 3],
         calls: Vec::new(),
         snaps: Vec::new(),
@@ -221,67 +208,54 @@ pub fn run(seed: u64, config: &Config) -> Run {
         rotate,
         partition,
         settling: false,
-        done: false,
         versions: BTreeMap::new(),
         version_twice: false,
-        index: 0,
-        out: String::new(),
     };
     sim.begin();
-    while let Some(Reverse((time, serial))) = sim.queue.pop() {
-        sim.now = time;
-        let event = sim.events.remove(&serial).unwrap();
+    while let Some(event) = sim.world.next() {
         sim.step(event);
-        if sim.done {
-            break;
-        }
     }
-    Run { history: sim.out, version_twice: sim.version_twice }
+    Run { history: sim.world.history, version_twice: sim.version_twice }
 }
 
 impl Sim {
-    fn at(&mut self, after: u64, event: Event) {
-        self.serial += 1;
-        self.queue.push(Reverse((self.now + after, self.serial)));
-        self.events.insert(self.serial, event);
-    }
-
     fn begin(&mut self) {
         let durability = format!("{:?}", self.config.durability).to_lowercase();
         let tie = if self.config.lower_wins { "lower" } else { "higher" };
         let contract = format!(
             r#"{{"contract":{{"nodes":["A","B","C"],"durability":"{durability}","tie":"{tie}","settle_within_ms":{SETTLE}}},"seed":1}}"#
         );
-        self.nemesis("run", None, &contract);
-        self.nemesis("phase", None, "\"setup\"");
+        self.world.nemesis("run", None, &contract);
+        self.world.nemesis("phase", None, "\"setup\"");
         for node in 0..3 {
-            self.nemesis("start", Some(node), &format!("{{\"pid\":{}}}", node + 100));
-            self.at(1, Event::Refresh(node));
+            self.world.started(node, 0);
+            self.world.at(1, Event::Refresh(node));
         }
-        self.at(1, Event::Phase("main"));
+        self.world.at(1, Event::Phase("main"));
         for client in 0..CLIENTS {
-            let after = self.rng.between(2, 3);
-            self.at(after, Event::Invoke(client));
+            let after = self.world.rng.between(2, 3);
+            self.world.at(after, Event::Invoke(client));
         }
-        self.at(5, Event::Gossip);
+        self.world.at(5, Event::Gossip);
         if self.config.crashes {
-            for _ in 0..self.rng.between(1, 3) {
-                let (mut node, mut at) = (self.rng.below(3) as usize, self.rng.between(20, MAIN - 100));
+            for _ in 0..self.world.rng.between(1, 3) {
+                let (mut node, mut at) =
+                    (self.world.rng.below(3) as usize, self.world.rng.between(20, MAIN - 100));
                 // A crash can lose what a node did while it was partitioned.
                 if let Some((alone, began, ended)) = self.partition
-                    && self.rng.below(2) == 0
+                    && self.world.rng.below(2) == 0
                 {
-                    (node, at) = (alone, self.rng.between(began, ended));
+                    (node, at) = (alone, self.world.rng.between(began, ended));
                 }
-                self.at(at, Event::Crash(node));
+                self.world.at(at, Event::Crash(node));
             }
         }
-        for _ in 0..self.rng.below(4) {
-            let (node, at) = (self.rng.below(3) as usize, self.rng.between(20, MAIN));
-            self.at(at, Event::Poll(node));
+        for _ in 0..self.world.rng.below(4) {
+            let (node, at) = (self.world.rng.below(3) as usize, self.world.rng.between(20, MAIN));
+            self.world.at(at, Event::Poll(node));
         }
-        self.at(MAIN, Event::Phase("heal"));
-        self.at(MAIN + 1, Event::Phase("settle"));
+        self.world.at(MAIN, Event::Phase("heal"));
+        self.world.at(MAIN + 1, Event::Phase("settle"));
     }
 
     fn step(&mut self, event: Event) {
@@ -297,7 +271,7 @@ impl Sim {
                 }
             }
             Event::Deliver { to, .. } if self.config.tells_once && !self.nodes[to].up => {
-                self.at(10, event);
+                self.world.at(10, event);
             }
             Event::Deliver { to, key, entry, .. } => self.deliver(to, key, entry),
             Event::Sync(node, life, key, entry) => {
@@ -308,53 +282,46 @@ impl Sim {
             Event::Gossip => self.gossip(),
             Event::Refresh(node) => {
                 self.nodes[node].cache = self.nodes[node].store.clone();
-                self.at(150, Event::Refresh(node));
+                self.world.at(150, Event::Refresh(node));
             }
             Event::Crash(node) => self.crash(node),
-            Event::Exited(node, life) => {
-                self.nemesis(
-                    "exit",
-                    Some(node),
-                    &format!("{{\"pid\":{},\"signal\":9,\"expected\":true}}", pid(node, life)),
-                );
-            }
+            Event::Exited(node, life) => self.world.killed(node, life),
             Event::Start(node) => self.start(node),
             Event::Poll(node) => self.poll(node),
             Event::Peek(snap, key) => self.peek(snap, key),
             Event::Phase(phase) => self.phase(phase),
             Event::Judge => self.judge(),
-            Event::Nothing => {}
         }
     }
 
     fn phase(&mut self, phase: &'static str) {
-        self.nemesis("phase", None, &format!("{phase:?}"));
+        self.world.nemesis("phase", None, &format!("{phase:?}"));
         if phase == "settle" {
             self.settling = true;
             self.partition = None;
-            (0..3).for_each(|node| self.at(1, Event::Poll(node)));
-            self.at(SETTLE, Event::Judge);
+            (0..3).for_each(|node| self.world.at(1, Event::Poll(node)));
+            self.world.at(SETTLE, Event::Judge);
         }
     }
 
     // Clients.
 
     fn invoke(&mut self, client: usize) {
-        if self.now > MAIN {
+        if self.world.now > MAIN {
             return;
         }
-        if self.now > 10 && self.rng.below(6) == 0 {
-            self.home[client] = self.rng.below(3) as usize;
+        if self.world.now > 10 && self.world.rng.below(6) == 0 {
+            self.home[client] = self.world.rng.below(3) as usize;
         }
-        let first = self.process[client] == client && self.now < 4;
+        let first = self.process[client] == client && self.world.now < 4;
         let node = self.home[client];
         let key = match self.rotate {
             // Clocks are equal only at the beginning, so that ties occur there.
             true if first => 0,
-            true => 1 + (self.now / 60) as usize + self.rng.below(2) as usize,
-            false => self.rng.below(self.keys as u64) as usize,
+            true => 1 + (self.world.now / 60) as usize + self.world.rng.below(2) as usize,
+            false => self.world.rng.below(self.keys as u64) as usize,
         };
-        let write = (first || self.rng.below(2) == 0).then(|| {
+        let write = (first || self.world.rng.below(2) == 0).then(|| {
             self.next_value += 1;
             self.next_value
         });
@@ -372,9 +339,13 @@ impl Sim {
         });
         self.event(id, "invoke", None);
         // Sometimes a request is in flight for very long, as with a paused node or a full backlog.
-        let way = if self.rng.below(25) == 0 { self.rng.between(20, 900) } else { self.rng.between(0, 4) };
-        self.at(way, Event::Arrive(id));
-        self.at(TIMEOUT, Event::Timeout(id));
+        let way = if self.world.rng.below(25) == 0 {
+            self.world.rng.between(20, 900)
+        } else {
+            self.world.rng.between(0, 4)
+        };
+        self.world.at(way, Event::Arrive(id));
+        self.world.at(TIMEOUT, Event::Timeout(id));
     }
 
     fn arrive(&mut self, id: usize) {
@@ -398,12 +369,12 @@ impl Sim {
         let default = (0, (0, node));
         let nil = self.config.bug == Some(Bug::NilDefault);
         self.calls[id].answer = Some(if nil { Some(answer.unwrap_or(default)) } else { answer });
-        let way = self.rng.between(0, 5);
-        self.at(way, Event::Reply(id));
+        let way = self.world.rng.between(0, 5);
+        self.world.at(way, Event::Reply(id));
     }
 
     fn put(&mut self, node: usize, key: usize, value: i64) -> Entry {
-        let now = self.now;
+        let now = self.world.now;
         let bug = self.config.bug;
         let place = &mut self.nodes[node];
         let racy = bug == Some(Bug::RacyTick) && place.last_put.is_some_and(|last| now - last < 4);
@@ -417,8 +388,8 @@ impl Sim {
         let entry = (value, version);
         self.version_twice |= self.versions.insert(version, value).is_some();
         if bug == Some(Bug::AckBeforeApply) {
-            let (life, after) = (self.nodes[node].life, self.rng.between(20, 120));
-            self.at(after, Event::Apply(node, life, key, entry));
+            let (life, after) = (self.nodes[node].life, self.world.rng.between(20, 120));
+            self.world.at(after, Event::Apply(node, life, key, entry));
         } else {
             self.merge(node, key, entry);
             self.keep(node, key, entry);
@@ -435,7 +406,7 @@ impl Sim {
     fn rarely(&mut self, is: impl Fn(Bug) -> bool) -> bool {
         match self.config.bug {
             Some(bug @ (Bug::Untold(one_in) | Bug::OldAnswers(one_in))) if is(bug) => {
-                self.rng.below(one_in) == 0
+                self.world.rng.below(one_in) == 0
             }
             _ => false,
         }
@@ -448,8 +419,8 @@ impl Sim {
         }
         self.calls[id].closed = true;
         self.event(id, "ok", None);
-        let think = self.rng.between(1, 12);
-        self.at(think, Event::Invoke(call.client));
+        let think = self.world.rng.between(1, 12);
+        self.world.at(think, Event::Invoke(call.client));
     }
 
     fn give_up(&mut self, id: usize, why: &str) {
@@ -467,8 +438,8 @@ impl Sim {
         if !same_process {
             self.process[client] += CLIENTS + 3;
         }
-        let think = self.rng.between(3, 20);
-        self.at(think, Event::Invoke(client));
+        let think = self.world.rng.between(3, 20);
+        self.world.at(think, Event::Invoke(client));
     }
 
     // Nodes.
@@ -506,37 +477,37 @@ impl Sim {
             let clock = self.nodes[node].clock.max(entry.1.0) + 1;
             self.nodes[node].clock = clock;
         }
-        if self.config.bug == Some(Bug::RelabelsOrigin) && self.rng.below(4) == 0 {
+        if self.config.bug == Some(Bug::RelabelsOrigin) && self.world.rng.below(4) == 0 {
             entry.1.1 = node;
         }
         self.merge(node, key, entry);
         // Received updates are synced some time later.
-        let (life, after) = (self.nodes[node].life, self.rng.between(0, 40));
-        self.at(after, Event::Sync(node, life, key, entry));
+        let (life, after) = (self.nodes[node].life, self.world.rng.between(0, 40));
+        self.world.at(after, Event::Sync(node, life, key, entry));
     }
 
     fn send(&mut self, from: usize, to: usize, key: usize, entry: Entry) {
         let lossy = matches!(self.config.bug, Some(Bug::LostReplication));
-        if lossy && self.rng.below(6) == 0 {
+        if lossy && self.world.rng.below(6) == 0 {
             return;
         }
-        let mut way = match self.rng.below(10) {
-            0 => self.rng.between(20, 200),
-            _ => self.rng.between(1, 15),
+        let mut way = match self.world.rng.below(10) {
+            0 => self.world.rng.between(20, 200),
+            _ => self.world.rng.between(1, 15),
         };
         if let Some((alone, began, ended)) = self.partition
             && (alone == from || alone == to)
-            && (began..ended).contains(&self.now)
+            && (began..ended).contains(&self.world.now)
         {
-            way += ended - self.now;
+            way += ended - self.world.now;
         }
-        self.at(way, Event::Deliver { from, to, key, entry });
+        self.world.at(way, Event::Deliver { from, to, key, entry });
     }
 
     fn gossip(&mut self) {
         let bug = self.config.bug;
         let every = if self.settling { 10 } else { 60 };
-        self.at(every, Event::Gossip);
+        self.world.at(every, Event::Gossip);
         let never = matches!(bug, Some(Bug::LostReplication | Bug::NoCatchUp | Bug::LastArrivalWins));
         if never || self.config.tells_once {
             return;
@@ -556,8 +527,4 @@ impl Sim {
             }
         }
     }
-}
-
-fn pid(node: usize, life: u32) -> u32 {
-    node as u32 + 100 + 10 * life
 }

@@ -7,7 +7,7 @@ use harness::history::sent::SentWrite;
 
 use crate::build::history;
 use crate::build::quorum::{Said, quorum};
-use crate::causes_sent::{answered, cause, cause_with, others, sent};
+use crate::causes::sent::{answered, cause, cause_with, others, sent};
 use crate::chat::chat;
 use crate::events;
 use crate::topics::{Topic, topic};

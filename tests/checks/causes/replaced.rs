@@ -4,7 +4,7 @@ use harness::history::sent::{SentAnswer, SentWrite};
 
 use crate::build::history;
 use crate::build::quorum::{Said, quorum};
-use crate::causes_sent::{cause, sent};
+use crate::causes::sent::{cause, sent};
 
 #[test]
 fn an_older_write_that_replaced_a_newer_one() {

@@ -1,0 +1,18 @@
+//! What each cause says, and when it says nothing.
+
+pub mod arrival;
+pub mod deposed;
+pub mod elected;
+pub mod lost;
+pub mod messages;
+pub mod overtaken;
+pub mod quorum;
+pub mod reads;
+pub mod repeated;
+pub mod replaced;
+pub mod restart;
+pub mod rules;
+pub mod sent;
+pub mod shown;
+pub mod stores;
+pub mod terms;

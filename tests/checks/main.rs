@@ -1,0 +1,36 @@
+//! The reader and the checks: hand-written histories, a model cluster, a brute-force oracle.
+
+mod blame;
+mod broadcast;
+mod build;
+mod causes;
+mod chat;
+mod chat_restarts;
+mod cli;
+mod convert;
+mod counted;
+mod events;
+mod foreign;
+mod innocent;
+mod ladder;
+mod leaders;
+mod less;
+mod less_messages;
+mod levels;
+mod losses;
+mod one_version;
+mod oracle;
+mod partial_logs;
+mod past_links;
+mod power;
+mod quorums;
+mod quorums_busy;
+mod reading;
+mod refusals;
+mod served;
+mod sim;
+mod spelling;
+mod topics;
+mod trace;
+mod unreplicated;
+mod versions_shown;

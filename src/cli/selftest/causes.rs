@@ -62,6 +62,7 @@ const CAUSES: &[(&str, &str, &[&str])] = &[
     ("broadcast", "duplicates-on-retry", &["sent it to"]),
     ("broadcast", "no-retransmit", &["sent it to"]),
     ("broadcast", "deliver-on-arrival", &["did not wait for the other message"]),
+    ("broadcast", "min-proposal", &["whatever the others answer"]),
     ("broadcast", "no-sender-tie-break", &["The order of arrival decides"]),
     (
         "broadcast",

@@ -16,3 +16,4 @@ pub mod sent;
 pub mod shown;
 pub mod stores;
 pub mod terms;
+pub mod timestamps;

@@ -5,6 +5,7 @@ use super::facts::{Broadcasts, MessageId, ProcessId};
 use super::repeated::{
     arrival_decides, holds_back_by_sender, neither_waited, only_in_silence, sent_out_of_order,
 };
+use super::timestamps::senders_decide;
 use super::violation::OrderViolation;
 use crate::causes::Cause;
 use crate::causes::sent::{held_up, lost_in, sent_again, sent_less, sent_to, sent_to_few};
@@ -38,6 +39,7 @@ impl OrderViolation {
                 });
                 too_early(facts, here, [first, then], there)
                     .or(|| too_early(facts, there, [then, first], here))
+                    .and(senders_decide(facts, [here, there], [first, then]))
                     .or(|| neither_waited(facts, [here, there], [first, then]))
                     .or(|| arrival_decides(facts, [here, there]))
                     .or(|| both_had_both(facts, [here, there], [first, then]))

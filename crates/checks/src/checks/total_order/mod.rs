@@ -47,6 +47,7 @@ mod judge;
 mod power;
 mod repeated;
 mod stalled;
+mod timestamps;
 mod violation;
 
 use crate::counts;

@@ -17,7 +17,7 @@ const MIN_SHARED: usize = 20;
 const APART_NS: u64 = 1_000_000;
 
 /// The pairs of messages that `here` delivered one after the other, and `there` in the opposite order.
-fn disagreements(facts: &Broadcasts, here: ProcessId, there: ProcessId) -> Vec<[MessageId; 2]> {
+pub fn disagreements(facts: &Broadcasts, here: ProcessId, there: ProcessId) -> Vec<[MessageId; 2]> {
     let place = |id| facts.sequences[there].place.get(id);
     let pairs = facts.sequences[here].items.windows(2);
     let pairs =

@@ -1,0 +1,85 @@
+//! The timestamps that senders give their messages, where the messages are JSON and the order follows a number in them.
+//!
+//! In Lamport's algorithm that is as it should be, and a process was too early. Where the receivers propose timestamps, it
+//! shows that their proposals have no effect.
+
+use super::facts::{Broadcasts, MessageId, ProcessId, Sequence};
+use super::repeated::disagreements;
+use crate::causes::Cause;
+
+/// Minimum number of own messages that senders held back for a lower number. Fewer may fit any number in a message by chance.
+const MIN_HELD_BACK: usize = 20;
+/// Minimum number of pairs for the statement that processes disagree only on equal numbers.
+const MIN_TIES: usize = 5;
+
+/// If the order follows a number that senders give their messages: how `processes` deviated from it. The first process
+/// delivered `messages` in this order, the second in the other.
+pub fn senders_decide(facts: &Broadcasts, processes: [ProcessId; 2], messages: [MessageId; 2]) -> Cause {
+    let Some((_, text)) = first_sent(facts, messages[0]) else { return Cause::none() };
+    let cause = numbers(text).find_map(|(name, _)| {
+        let number = |id| Some(numbers(first_sent(facts, id)?.1).find(|(other, _)| *other == name)?.1);
+        let held_back = facts.sequences.iter().map(|sequence| held_back(facts, sequence, &number));
+        let held_back = held_back.sum::<Option<usize>>().filter(|count| *count >= MIN_HELD_BACK)?;
+        let pairs = disagreements(facts, processes[0], processes[1]);
+        let mut all = std::iter::once(messages).chain(pairs.iter().copied());
+        let Some(pair) = all.find(|pair| number(pair[0]) != number(pair[1])) else {
+            return (pairs.len() >= MIN_TIES).then_some(format!(
+                "Both messages have `{name}` {}. The `{name}` decides the order, and the two nodes disagree only where it is equal: \
+                 on {} pairs.",
+                number(messages[0])?,
+                pairs.len()
+            ));
+        };
+        let wrong = usize::from(number(pair[0]) < number(pair[1]));
+        let other = if pair == messages { "" } else { "in another pair " };
+        let [higher, lower] = [pair[wrong], pair[1 - wrong]];
+        Some(format!(
+            "The `{name}` that a sender gives its message decides the order, whatever the others answer: senders held {held_back} of \
+             their own messages back for a lower one, and none for a higher one. But {other}{} delivered {} (`{name}` {}) before {} \
+             (`{name}` {}).",
+            facts.sequences[processes[wrong]].node,
+            facts.name(higher),
+            number(higher)?,
+            facts.name(lower),
+            number(lower)?,
+        ))
+    });
+    Cause::of(cause, |cause| cause)
+}
+
+/// How many of its own messages a process delivered right after one that was sent later and has a lower number. `None`: it
+/// delivered one after a higher number, or a number is not known.
+fn held_back(
+    facts: &Broadcasts,
+    sequence: &Sequence,
+    number: &dyn Fn(MessageId) -> Option<u64>,
+) -> Option<usize> {
+    let (mut highest, mut count) = (0, 0);
+    let mut before = None;
+    for (id, _) in &sequence.items {
+        let (sent_ns, number) = (first_sent(facts, *id)?.0, number(*id)?);
+        let is_own = facts.is_own(*id, sequence.node);
+        if is_own && number < highest {
+            return None;
+        }
+        count += usize::from(is_own && before.is_some_and(|(ns, lower)| ns > sent_ns && lower < number));
+        (highest, before) = (highest.max(number), (!is_own).then_some((sent_ns, number)));
+    }
+    Some(count)
+}
+
+/// When the sender first sent a message to another node, ns, and what it sent.
+fn first_sent<'h>(facts: &Broadcasts<'h>, message: MessageId) -> Option<(u64, &'h str)> {
+    let op = facts.messages[message].ops[0];
+    let sent = facts.history.all_sent()?.first_from(&op.value, op.node.as_deref()?)?;
+    Some((sent.time, &sent.message))
+}
+
+/// The fields of a JSON text that are whole numbers. The text may be shortened at both ends.
+fn numbers(text: &str) -> impl Iterator<Item = (&str, u64)> {
+    text.match_indices("\":").filter_map(|(at, _)| {
+        let (_, name) = text[..at].rsplit_once('"')?;
+        let (number, _) = text[at + 2..].split_once([',', '}'])?;
+        Some((name, number.trim().parse().ok()?))
+    })
+}

@@ -46,7 +46,10 @@ pub(super) fn explain(
             };
             let context = stuck.open.iter().copied().chain([stuck.call]).collect();
             let (story, states) = match last {
-                Some(last) => (story_from_proof(calls, &last), last.states),
+                Some(last) => {
+                    let late = late_delete(calls, options, order, &proof, &last).unwrap_or_default();
+                    (story_from_proof(calls, &last) + &late, last.states)
+                }
                 None => story_from_history(calls, stuck, &proof),
             };
             Failure { key: Value::Nil, proof, minimal, context, states, story }
@@ -71,6 +74,38 @@ fn story_from_proof(calls: &Calls, last: &Step) -> String {
         calls.describe(&calls.calls[last.call as usize]),
         show_states(&last.states, " or ", MAX_STATE_CHARS),
     )
+}
+
+/// If the proof has a read of nil but no delete, and a delete with an unknown outcome may explain that read. The proof does
+/// not show this delete, and the read of nil is at least as suspicious as the last operation.
+fn late_delete(
+    calls: &Calls,
+    options: &Options,
+    order: &[u32],
+    proof: &[u32],
+    last: &Step,
+) -> Option<String> {
+    let (functions, call) =
+        (register_functions(calls, options)?, |index: &u32| &calls.calls[*index as usize]);
+    let written = |index: &u32| functions.would_write(call(index));
+    let deletes = |index: &&u32| written(index) == Some(ValueId::NIL);
+    let reads_nil = |index: &&u32| {
+        let read = call(index);
+        **index != last.call
+            && read.outcome == Outcome::Ok
+            && functions.reads(read)
+            && read.output == ValueId::NIL
+    };
+    let read = call(proof.iter().find(reads_nil).filter(|_| !proof.iter().any(|index| deletes(&index)))?);
+    let is_after_write = proof.iter().any(|index| written(index).is_some() && call(index).ret < read.invoke);
+    let mut late = order.iter().filter(deletes).map(call);
+    let delete = late.rfind(|delete| delete.outcome == Outcome::Info && delete.invoke < read.ret)?;
+    is_after_write.then(|| {
+        format!(
+            "; or p{} was wrong to read nil, which needs a delete such as that of p{}, whose outcome is unknown",
+            read.process, delete.process
+        )
+    })
 }
 
 /// Describes where the whole history got stuck, and the possible states there, if the proof is too large to compute its

@@ -295,6 +295,20 @@ p3  4─5  read 17   = ✗ 18
     }
 
     #[test]
+    fn a_delete_that_the_proof_needs_but_does_not_show_is_named() {
+        let calls = read(
+            "{:process 5 :type :invoke :f :delete}{:process 5 :type :info :f :delete}
+            {:process 0 :type :invoke :f :write :value 7}{:process 0 :type :ok :f :write :value 7}
+            {:process 1 :type :invoke :f :read}{:process 1 :type :ok :f :read :value nil}
+            {:process 2 :type :invoke :f :read}{:process 2 :type :ok :f :read :value 7}",
+        );
+        let options = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };
+        let story = &LINEARIZABILITY.judge(&calls, &options).unwrap().proofs[0].story;
+        let end = "; or p1 was wrong to read nil, which needs a delete such as that of p5, whose outcome is unknown";
+        assert!(story.starts_with("p2 read 7 fits no order") && story.ends_with(end), "{story}");
+    }
+
+    #[test]
     fn histories_judged_by_search_have_states() {
         let queue =
             "{:process 0 :type :invoke :f :enqueue :value 1}{:process 1 :type :invoke :f :enqueue :value 2}

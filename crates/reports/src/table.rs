@@ -488,8 +488,7 @@ fn end(results: &Results, style: &Style, more: bool) -> String {
     let mut out = String::new();
     if let Some(folder) = &results.folder {
         let folder = style.text(folder);
-        let mut violations = results.checks.iter().flat_map(|check| &check.violations);
-        let key = violations.next().and_then(|violation| violation.key.as_deref());
+        let key = problems::group(&results.checks).first().and_then(|problem| problem.first().key.as_deref());
         let what = match (more, key) {
             (true, Some(_)) => {
                 "The whole report, and who sent what to whom (pictures: report.html there):".to_owned()

@@ -177,7 +177,8 @@ fn parts(op: &ProofRow) -> [String; 5] {
     let key = op.key.as_deref().map(|key| one_line(key, KEY_WIDTH)).unwrap_or_default();
     // An unanswered read has no value; `= nothing` would be wrong.
     let saw = op.f == "write" || op.outcome == "ok";
-    let value = if saw { format!("={}", value(&op.value)) } else { String::new() };
+    let sign = if op.key.is_some() { "=" } else { "" };
+    let value = if saw { format!("{sign}{}", value(&op.value)) } else { String::new() };
     let what = format!("{} {key}{value}", op.f);
     let tail = match (&op.version, &op.error) {
         (Some(json), _) => version(json),

@@ -7,6 +7,29 @@ use crate::build::quorum::{Said, quorum};
 use crate::causes::sent::{cause, sent};
 
 #[test]
+fn own_writes_that_were_replaced_and_came_back_were_not_shown_late() {
+    let told = |older_came_ms: u64| {
+        let (mut build, mut messages, mut end) = (history("disk"), Vec::new(), Vec::new());
+        for (round, key) in (0..).zip(["k0", "k1", "k2", "k3"]) {
+            let (old, new, at) = (1 + 2 * round as i64, 2 + 2 * round as i64, 100 + 100 * round);
+            build = build
+                .write(1, "B", (key, old), "1B", [at, at + 10])
+                .write(0, "A", (key, new), "2A", [at + 20, at + 30])
+                .read(0, "A", (key, Some(old)), "1B", [at + 40, at + 45]);
+            // Nothing is known of the first, so that only the others explain it.
+            if round > 0 {
+                build = build.read(0, "A", (key, Some(new)), "2A", [at + 70, at + 75]);
+                messages.push(sent("B", "A", &old.to_string(), at + older_came_ms));
+            }
+            end.push(if round > 0 { (key, new, "2A") } else { (key, old, "1B") });
+        }
+        cause(build.agree(&end).parse(), messages, ("read-your-writes", "read-your-writes"))
+    };
+    assert!(told(5).contains("shows its own writes late"), "{}", told(5));
+    assert!(!told(35).contains("showed it later"), "{}", told(35));
+}
+
+#[test]
 fn an_older_write_that_replaced_a_newer_one() {
     let told = |arrived_ms: u64| {
         let mut build = history("disk");
@@ -157,4 +180,46 @@ fn a_value_that_came_back_under_a_new_version() {
     assert_eq!(told(&[300], "1"), format!("{came}."));
     assert_eq!(told(&[120], "9"), "", "it came before");
     assert_eq!(told(&[120, 121, 122, 123, 124, 300], "9"), "", "others may have come, and were not recorded");
+}
+
+#[test]
+fn an_older_value_with_a_new_version_was_right_to_replace_a_write() {
+    let (mut build, mut messages) = (quorum("disk", 2, 2), Vec::new());
+    for (older, key) in [(1, "k1"), (2, "k2")] {
+        let [old, new] = [older, 10 + older].map(|ts| ts.to_string());
+        build = build.does(older, "B", Said::write(key, older as i64, &old, ""), [100, 110]);
+        build = build.does(10 + older, "A", Said::write(key, 10 + older as i64, &new, ""), [200, 210]);
+        messages.push(sent("B", "A", &old, 300));
+    }
+    let held = [("k1", 1, "21"), ("k2", 2, "22")];
+    let told = cause(build.settles(&held, &held, &held).parse(), messages, ("quorum", "lost-acknowledged"));
+    let anew = "B sent A the older 1 at 0.300 s, and A holds it in the end, under a new version (ts 21";
+    assert!(told.starts_with(anew), "{told}");
+}
+
+#[test]
+fn a_read_of_a_deleted_key_at_a_node_that_takes_no_deletes() {
+    let mut build = quorum("disk", 2, 2);
+    for (value, key, [written, deleted]) in [(1, "k1", ["1", "3"]), (2, "k2", ["2", "4"])] {
+        build = build.does(value, "A", Said::write(key, value as i64, written, ""), [100, 110]);
+        build = build.does(value, "A", Said::delete(key, deleted), [200, 210]);
+    }
+    let held = [("k1", 1, "1"), ("k2", 2, "2")];
+    let build = build.does(3, "B", Said::strong("k1", Some(1), "1"), [300, 310]).settles(&[], &held, &held);
+    assert_eq!(
+        cause(build.parse(), Vec::new(), ("quorum", "deleted-value-returned")),
+        "B still holds 2 of the 2 keys that were deleted at A and not written again."
+    );
+}
+
+#[test]
+fn a_write_that_loses_a_tie_is_not_called_its_winner() {
+    let build = history("disk")
+        .write(1, "B", ("k", 1), "9B", [100, 110])
+        .read(2, "A", ("k", Some(1)), "9B", [150, 160])
+        .write(0, "A", ("k", 2), "9A", [200, 210])
+        .read(0, "A", ("k", Some(1)), "9B", [300, 310])
+        .agree(&[("k", 1, "9B")]);
+    let told = cause(build.parse(), vec![sent("A", "B", "2", 205)], ("read-your-writes", "read-your-writes"));
+    assert_eq!(told, "A's clock did not go above ts 9, which it had received.");
 }

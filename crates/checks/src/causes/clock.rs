@@ -2,7 +2,7 @@
 
 use crate::causes::Cause;
 use crate::facts::stamp::Stamp;
-use crate::facts::{Facts, NodeId, Witness, Write, WriteId};
+use crate::facts::{Facts, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::at;
 use histories::history::Number;
 use histories::history::hash::FastMap;
@@ -11,6 +11,27 @@ use histories::history::hash::FastMap;
 const MIN_WRITES: usize = 3;
 /// Receiving a timestamp and taking the next write advance a clock by one each, and some programs count both twice.
 const MAX_TICKS: f64 = 4.0;
+
+/// Whether a version with an origin loses by the tie rule of the workload, which the nodes may not follow.
+pub fn loses(version: Stamp, other: Stamp) -> bool {
+    version.has_origin() && other.has_origin() && version < other
+}
+
+/// If `before` is a write whose version loses to that of `answer`, which its node had shown before it took the write.
+pub fn outranked(facts: &Facts, before: Witness, answer: &Observation) -> Cause {
+    let Witness::Write(id) = before else { return Cause::none() };
+    let write = facts.write(id);
+    let is_outranked = write.stamp.zip(answer.stamp).is_some_and(|(own, kept)| loses(own, kept));
+    let had_shown = |seen: &Observation| {
+        (seen.node, seen.key, seen.stamp) == (write.node, write.key, answer.stamp)
+            && seen.is_local()
+            && seen.answered_ns() < write.op.invoked_ns
+    };
+    let seen = is_outranked.then(|| facts.observations.iter().position(had_shown)).flatten();
+    seen.map_or_else(Cause::none, |seen| {
+        why_timestamp_too_low(facts, id, Witness::Observation(seen as ObservationId))
+    })
+}
 
 /// Why the timestamp of `write` is not above one that its node had shown in `seen`.
 pub fn why_timestamp_too_low(facts: &Facts, write: WriteId, seen: Witness) -> Cause {

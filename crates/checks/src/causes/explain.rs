@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::causes::Cause;
-use crate::causes::clock::{clock_never_advances, no_clock_advances, why_versions_equal};
+use crate::causes::clock::{clock_never_advances, loses, no_clock_advances, outranked, why_versions_equal};
 use crate::causes::overtaken::{answered_older, brought_back, is_older, replaced_elsewhere, sent_between};
 use crate::causes::reads::{did_not_wait, had_newer};
 use crate::causes::replaced::{never_taken, replaces_newer, shows_own_late};
@@ -334,8 +334,8 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
     let at_node = facts.node_of(before) == node;
     // A value that was written twice does not tell which of the two was shown again.
     let is_gone = before_that && at_node && !later.is_empty() && state.writer.is_some();
-    let same_ts =
-        facts.stamp(before).zip(observation.stamp).is_some_and(|(before, after)| before.ts == after.ts);
+    let stamps = facts.stamp(before).zip(observation.stamp);
+    let may_win_tie = stamps.is_some_and(|(before, after)| before.ts == after.ts && !loses(before, after));
     let restarted = restarted(facts, node, facts.op(before).invoked_ns..=observation.answered_ns());
     let restarted = restarted.filter(|_| at_node);
     let write = state.writer.filter(|id| !facts.write(*id).deletes());
@@ -374,10 +374,12 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
     let known = no_reads(facts, observation)
         .or(|| no_clock_advances(facts))
         .or(|| one_version(facts, state, observation))
+        .or(|| outranked(facts, before, observation))
         .or(|| write.map_or_else(returned, from_links))
         .or(|| Cause::of(restarted, |when| format!("{name} was restarted in between, {when}.")));
-    if state.writer.is_some_and(|writer| facts.write(writer).deletes()) {
-        return known;
+    if let Some(delete) = state.writer.map(|writer| facts.write(writer)).filter(|write| write.deletes()) {
+        let is_ignored = delete.node != node && !replicates_deletes(facts, delete.node);
+        return known.and(if is_ignored { keeps_deleted(facts, delete.node, node) } else { Cause::none() });
     }
     known
         .or(|| {
@@ -403,7 +405,7 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
         .or_when(!later.is_empty() && had_sent.is_none() && write.is_some_and(|id| never_taken(facts, id, node)), || {
             format!("{name} acknowledged it, but never showed it.")
         })
-        .or_when((before_that || is_comparable && sent_on.is_some()) && at_node && !later.is_empty() && same_ts && !observation.is_nil(), || {
+        .or_when((before_that || is_comparable && sent_on.is_some()) && at_node && !later.is_empty() && may_win_tie && !observation.is_nil(), || {
             match ignores_origins(facts, node) {
                 true => format!("{name} does not decide a tie by origin: it had the winner, and kept the loser."),
                 false => format!("The timestamps are equal: {name} had the winner of the tie, and kept the loser."),

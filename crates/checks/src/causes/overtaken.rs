@@ -42,8 +42,11 @@ fn stored_answer(facts: &Facts, id: WriteId, held: &Observation) -> Cause {
         let [had_at, came_at] = times([had.time, came_ns]);
         format!(
             "{name} had it at {had_at}, when it sent it to {}. The older {} came to it at {came_at}, in {}'s answer to `{asked}`, and \
-             {name} holds it in the end.",
-            had.to, held.value, older.from
+             {name} holds it in the end{}.",
+            had.to,
+            held.value,
+            older.from,
+            new_version(facts, held).unwrap_or_default()
         )
     })
 }
@@ -57,14 +60,15 @@ pub fn answered_older(facts: &Facts, id: WriteId, shown: &Observation) -> Cause 
             true => format!("{name} holds it in the end"),
             false => format!("{name} answered with it"),
         };
-        let older = shown.writer.and_then(|older| facts.write(older).stamp);
-        let anew = match shown.stamp.filter(|stamp| shown.explicit && older.is_some_and(|own| own != *stamp))
-        {
-            Some(stamp) => format!(", under a new version ({})", facts.origins.show(stamp)),
-            None => String::new(),
-        };
-        format!("{}, and {then}{anew}.", late.describe(facts))
+        format!("{}, and {then}{}.", late.describe(facts), new_version(facts, shown).unwrap_or_default())
     })
+}
+
+/// `, under a new version (ts 9)`: if a value is shown with another version than it was written with.
+pub fn new_version(facts: &Facts, shown: &Observation) -> Option<String> {
+    let written = facts.write(shown.writer?).stamp?;
+    let stamp = shown.stamp.filter(|stamp| shown.explicit && *stamp != written)?;
+    Some(format!(", under a new version ({})", facts.origins.show(stamp)))
 }
 
 /// ` B had sent it 1 at 0.300 s.`: the message that brought a node what it showed `later`, and not yet `before`.
@@ -164,7 +168,7 @@ pub fn is_older(older: &Write, newer: &Write) -> bool {
 }
 
 /// What `node` showed of a key when it was last asked for everything.
-fn last_held<'f, 'h>(facts: &'f Facts<'h>, node: NodeId, key: KeyId) -> Option<&'f Observation<'h>> {
+pub fn last_held<'f, 'h>(facts: &'f Facts<'h>, node: NodeId, key: KeyId) -> Option<&'f Observation<'h>> {
     let mut shown = facts.observations.iter().filter(|shown| (shown.node, shown.key) == (node, key));
     shown.rfind(|shown| shown.op.snapshot.is_some())
 }

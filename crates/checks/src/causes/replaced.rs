@@ -2,6 +2,7 @@
 
 use crate::causes::Cause;
 use crate::causes::explain::ShownState;
+use crate::causes::overtaken::{last_held, new_version};
 use crate::causes::rules::Rule;
 use crate::causes::sent::{brought_by, last_arrived, may_have_come};
 use crate::facts::{Facts, KeyId, NodeId, Observation, Witness, Write, WriteId};
@@ -55,6 +56,17 @@ pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
     let of_other_keys = newest.values().filter(|other| **other != id);
     let count = 1 + of_other_keys.filter(|other| replaced(**other).is_some()).take(MIN_KEYS).count();
     let (from, came_at, key_name) = (&came.from, at(came.time), facts.key_name(key));
+    // With that version the older value was right to replace the write.
+    let outranks =
+        |held: &&Observation| write.stamp.zip(held.stamp).is_some_and(|(own, held)| own.is_below(held));
+    if let Some(anew) = last_held(facts, node, key).filter(outranks).and_then(|held| new_version(facts, held))
+    {
+        return Cause::when(true, || {
+            format!(
+                "{from} sent {name} the older {older} at {came_at}, and {name} holds it in the end{anew}."
+            )
+        });
+    }
     if !write.deletes() {
         let is_rule = count >= MIN_KEYS && facts.choices().may_follow(node, &[Rule::LastToCome]);
         return Cause::when(is_rule, || {
@@ -96,6 +108,11 @@ pub fn shows_own_late(facts: &Facts, node: NodeId) -> Cause {
     for one in facts.observations.iter().filter(|one| one.node == node && one.is_local()) {
         shown.entry(one.key).or_default().push(one);
     }
+    // Then the older value may have replaced the write, and another node brought that back.
+    let was_sent_again = |older: &Observation, write: &Write| {
+        let meanwhile = (write.op.invoked_ns, older.answered_ns());
+        may_have_come(facts.history, older.value, facts.node_name(node), meanwhile)
+    };
     // How long after each of its own writes it was first asked, and whether it showed it only later.
     let (mut late, mut at_once) = (Vec::new(), Vec::new());
     for (id, write) in
@@ -110,6 +127,7 @@ pub fn shows_own_late(facts: &Facts, node: NodeId) -> Cause {
             at_once.push(since_ns);
         } else if let Some(shown) = after.find(|later| later.writer == Some(id as WriteId))
             && facts.same_life(node, write.op.invoked_ns, shown.answered_ns())
+            && !was_sent_again(first, write)
         {
             late.push(since_ns);
         }

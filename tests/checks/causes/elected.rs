@@ -87,3 +87,24 @@ fn a_follower_that_alone_keeps_what_the_next_leader_lacked() {
     assert!(told(None).ends_with("The next leader, C (term 2), had never been sent b, though B had."));
     assert!(!told(Some(35)).contains("leader"));
 }
+
+/// B passes b on to A and acknowledges it at once. A is cut off, so it has not voted for C.
+#[test]
+fn a_message_that_only_the_old_leader_had_says_nothing_of_votes() {
+    let log = leads(topic(), 5, "A", 1).publish([10, 20], "A", "a").publish([30, 40], "B", "b");
+    let messages = [vec![sent("B", "A", "b", 31)], others("A", "C", 9)].concat();
+    let told = cause(leads(log, 500, "C", 2).agree(&["a"]).history(), messages, ("log", "lost-acknowledged"));
+    assert!(!told.contains("next leader"), "{told}");
+}
+
+#[test]
+fn a_restart_is_not_the_only_explanation_after_an_election() {
+    let told = |restarted: &str| {
+        let log = leads(topic(), 5, "A", 1).publish([10, 20], "A", "a").publish([30, 40], "A", "b");
+        let log = log.shows([100, 110], "B", &["a", "b"]).killed(restarted, 200, 300).killed("B", 700, 800);
+        cause(leads(log, 500, "C", 2).agree(&["a"]).history(), Vec::new(), ("log", "lost-acknowledged"))
+    };
+    let both = "Perhaps C was elected without it (term 2), or B lost it in a restart.";
+    assert!(told("A").ends_with(both), "{}", told("A"));
+    assert_eq!(told("C"), "B still had it at 0.110 s, but not after it was restarted.");
+}

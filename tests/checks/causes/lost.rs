@@ -183,15 +183,16 @@ fn an_entry_that_others_took_late_was_not_lost_for_that() {
 /// A takes a, b and c, sends them to nobody, and is killed.
 #[test]
 fn an_entry_that_was_not_on_the_disk() {
-    let told = |kept: &[&str]| {
+    let told = |kept: &[&str], recognised: u64| {
         let log = topic().publish([10, 20], "A", "a").publish([30, 40], "A", "b").publish([41, 50], "A", "c");
         let log = log.killed("A", 70, 200).shows([210, 211], "A", kept).agree(kept);
-        cause(log.history(), others("A", "B", 9), ("log", "lost-acknowledged"))
+        cause(log.history(), others("A", "B", recognised), ("log", "lost-acknowledged"))
     };
     let lost = "A was ended 30 ms after it had acknowledged it, and came back without it, but with c, which it had sent to no other \
                 node either: it was not on A's disk.";
-    assert_eq!(told(&["a", "c"]), lost);
-    assert_eq!(told(&[]), "A acknowledged it without ever sending it to another node.");
+    assert_eq!(told(&["a", "c"], 9), lost);
+    assert!(!told(&["a", "c"], 0).contains("sent"), "messages may be sent in a form that is not recognised");
+    assert_eq!(told(&[], 9), "A acknowledged it without ever sending it to another node.");
 }
 
 /// A answered only after C had acknowledged the write.

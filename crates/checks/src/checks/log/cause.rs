@@ -3,7 +3,7 @@
 use super::begins_again::RestartedLog;
 use super::deposed::shows_uncommitted;
 use super::facts::{Logs, Message, Topic};
-use super::next_leader::lacked_it;
+use super::next_leader::{elected_between, lacked_it};
 use super::swapped::{any_swapped, orders_differ, swapped};
 use super::unreplicated;
 use super::violation::{LogAnomaly, LogViolation};
@@ -11,6 +11,7 @@ use crate::causes::Cause;
 use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_before, sent_to};
 use crate::findings::text::{at, duration, ended, list};
 use histories::history::hash::FastSet;
+use histories::history::sent::MIN_RECOGNISED;
 use histories::history::sent::SentWrite;
 use histories::history::{History, Life, Op, Value};
 
@@ -224,7 +225,7 @@ impl LogViolation {
             false => restarted.into_iter().min_by_key(by_time),
         };
         let last = last.or_else(|| last_shown(topic, value, |_| true));
-        last.map_or_else(Cause::none, |(node, shown_ns)| lost_later(facts, topic, node, shown_ns, "it"))
+        last.map_or_else(Cause::none, |last| lost_later(facts, topic, value, last, "it"))
     }
 }
 
@@ -266,7 +267,7 @@ fn once_until_restart(facts: &Logs, topic: &Topic, value: &Value) -> String {
 fn not_on_disk(facts: &Logs, topic: &Topic, acked: &Op) -> Cause {
     let lost = || {
         let (history, node) = (facts.history, acked.node.as_deref()?);
-        let all = history.all_sent()?;
+        let all = history.all_sent().filter(|all| all.count(|sent| &*sent.from == node) >= MIN_RECOGNISED)?;
         let life = history.life_at(node, acked.end_ns());
         let [ended, next] = history.lives.get(node)?.get(life..life + 2)? else { return None };
         let is_here = |op: &&Op| op.node.as_deref() == Some(node);
@@ -324,13 +325,28 @@ fn shown_after(topic: &Topic, node: &str, since_ns: u64) -> Option<u64> {
     later.map(|op| op.invoked_ns).min()
 }
 
-/// How `node` lost a message that it last showed at `shown_ns`. `name`: the word for it in the text.
-fn lost_later(facts: &Logs, topic: &Topic, node: &str, shown_ns: u64, name: &str) -> Cause {
+/// How a node lost a message that it last showed at `shown_ns`. `name`: the word for it in the text.
+fn lost_later(
+    facts: &Logs,
+    topic: &Topic,
+    value: &Value,
+    (node, shown_ns): (&str, u64),
+    name: &str,
+) -> Cause {
     Cause::of(shown_after(topic, node, shown_ns), |without_ns| {
         let shown = format!("{node} still had {name} at {}", at(shown_ns));
-        match facts.history.restarted_between(node, shown_ns, without_ns) {
-            true => format!("{shown}, but not after it was restarted."),
-            false => format!("{shown}, and removed it without a restart."),
+        if !facts.history.restarted_between(node, shown_ns, without_ns) {
+            return format!("{shown}, and removed it without a restart.");
+        }
+        // Then the node may have kept it on its disk, and removed it for that leader.
+        let asked_ns = topic.messages.get(value).and_then(Message::asked_ns);
+        let elected = asked_ns.and_then(|asked_ns| elected_between(facts.history, asked_ns, without_ns));
+        match elected.filter(|(leader, _)| *leader != node) {
+            Some((leader, term)) => format!(
+                "{shown}, but not at {}. Perhaps {leader} was elected without it (term {term}), or {node} lost it in a restart.",
+                at(without_ns)
+            ),
+            None => format!("{shown}, but not after it was restarted."),
         }
     })
 }
@@ -346,7 +362,7 @@ fn why_lacking(facts: &Logs, topic: &Topic, value: &Value, node: &str) -> Cause 
     let name = value.plain();
     next_leader_lacked(facts, topic, value, &name).or(|| {
         match last_shown(topic, value, |other| other == node) {
-            Some((_, shown_ns)) => lost_later(facts, topic, node, shown_ns, &name),
+            Some(last) => lost_later(facts, topic, value, last, &name),
             None => {
                 emptied_since(facts, topic, value, node).or(|| sent_to(facts.history, value, node, &name))
             }

@@ -7,7 +7,7 @@ use crate::facts::reach::answers::leads;
 use histories::history::sent::MIN_RECOGNISED;
 use histories::history::{History, Op, Value};
 
-/// If the node that led next after a message was acknowledged had never been sent it, while another one had, and kept
+/// If the node that led next after a message was acknowledged had never been sent it, while another follower had, and kept
 /// running: it should not have voted for a log that lacks the message. `name`: the word for it in the text.
 pub fn lacked_it(history: &History, acked: &Op, name: &str) -> Cause {
     Cause::of(elected_without(history, acked), |(which, node, term, holder)| {
@@ -44,16 +44,24 @@ fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str
     // A follower that passed it on may only have been told that it was published.
     let has_shown = |other: &str| {
         let mut own = history.ops.iter().filter(|op| op.node.as_deref() == Some(other));
-        other != leader && own.any(|op| op.shown_entries().iter().any(|entry| entry.value == acked.value))
+        own.any(|op| op.shown_entries().iter().any(|entry| entry.value == acked.value))
     };
     let others = history.contract.nodes.iter();
     let holder = others
         .filter(|other| acked.node.as_deref() != Some(other) || has_shown(other))
-        .filter(|other| *other != node && !(is_passed_on && *other == leader))
+        .filter(|other| *other != node && *other != leader)
         .find(has_it)
         .filter(|_| lacks_it)?;
     // Each term has one leader, but not every leader is seen.
     Some((if term == before + 1 { "next" } else { "next known" }, node, term, holder))
+}
+
+/// The first node that came to lead in an interval, ns, without a restart since its beginning; and its term.
+pub fn elected_between(history: &History, from_ns: u64, to_ns: u64) -> Option<(&str, u64)> {
+    let led = |until_ns| reported(history).filter(move |(op, ..)| leads(op) && op.end_ns() <= until_ns);
+    let before = led(from_ns).map(|(.., term)| term).max()?;
+    let (op, node, term) = led(to_ns).find(|(.., term)| *term > before)?;
+    (!history.restarted_between(node, from_ns, op.end_ns())).then_some((node, term))
 }
 
 /// Whether `value` came to `node` until `until_ns` at most in the answer to the request that passed it on to `leader`, which is

@@ -120,7 +120,8 @@ pub fn arrival_decides(facts: &Broadcasts, [here, there]: [ProcessId; 2]) -> Cau
     Cause::when(count >= MIN_SHARED && 5 * count >= 4 * all, || {
         format!(
             "The order of arrival decides between some messages: in {count} of the {all} pairs on which they disagree, each had both, \
-             and delivered first the one that had come to it first."
+             and delivered first the one that had come to it first. Perhaps ties are broken by arrival, or the agreed place of a \
+             message is earlier than a node had proposed."
         )
     })
 }

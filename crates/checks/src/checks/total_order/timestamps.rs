@@ -15,15 +15,19 @@ const MIN_TIES: usize = 5;
 /// If the order follows a number that senders give their messages: how `processes` deviated from it. The first process
 /// delivered `messages` in this order, the second in the other.
 pub fn senders_decide(facts: &Broadcasts, processes: [ProcessId; 2], messages: [MessageId; 2]) -> Cause {
-    let Some((_, text)) = first_sent(facts, messages[0]) else { return Cause::none() };
+    // The first messages may be part of those that form the group.
+    let last = (0..facts.messages.len()).rev().find_map(|id| first_sent(facts, id));
+    let Some((_, text)) = last else { return Cause::none() };
     let cause = numbers(text).find_map(|(name, _)| {
         let number = |id| Some(numbers(first_sent(facts, id)?.1).find(|(other, _)| *other == name)?.1);
         let held_back = facts.sequences.iter().map(|sequence| held_back(facts, sequence, &number));
         let held_back = held_back.sum::<Option<usize>>().filter(|count| *count >= MIN_HELD_BACK)?;
         let pairs = disagreements(facts, processes[0], processes[1]);
         let mut all = std::iter::once(messages).chain(pairs.iter().copied());
-        let Some(pair) = all.find(|pair| number(pair[0]) != number(pair[1])) else {
-            return (pairs.len() >= MIN_TIES).then_some(format!(
+        let differs = |pair: &[MessageId; 2]| Some(number(pair[0])? != number(pair[1])?);
+        let Some(pair) = all.clone().find(|pair| differs(pair) == Some(true)) else {
+            let are_ties = pairs.len() >= MIN_TIES && all.all(|pair| differs(&pair) == Some(false));
+            return are_ties.then_some(format!(
                 "Both messages have `{name}` {}. The `{name}` decides the order, and the two nodes disagree only where it is equal: \
                  on {} pairs.",
                 number(messages[0])?,
@@ -48,7 +52,7 @@ pub fn senders_decide(facts: &Broadcasts, processes: [ProcessId; 2], messages: [
 }
 
 /// How many of its own messages a process delivered right after one that was sent later and has a lower number. `None`: it
-/// delivered one after a higher number, or a number is not known.
+/// delivered one after a higher number.
 fn held_back(
     facts: &Broadcasts,
     sequence: &Sequence,
@@ -57,7 +61,7 @@ fn held_back(
     let (mut highest, mut count) = (0, 0);
     let mut before = None;
     for (id, _) in &sequence.items {
-        let (sent_ns, number) = (first_sent(facts, *id)?.0, number(*id)?);
+        let Some(((sent_ns, _), number)) = first_sent(facts, *id).zip(number(*id)) else { continue };
         let is_own = facts.is_own(*id, sequence.node);
         if is_own && number < highest {
             return None;

@@ -153,6 +153,18 @@ fn an_invalid_run() {
 }
 
 #[test]
+fn the_trace_that_is_proposed_is_of_the_key_that_is_shown() {
+    let mut results = diverged_runs();
+    let violations = &mut results.checks[0].violations;
+    // Violations with a cause are shown first.
+    let mut unexplained = violations[0].clone();
+    (unexplained.key, unexplained.cause) = (Some("k9".to_owned()), String::new());
+    violations.insert(0, unexplained);
+    let text = plain(&results);
+    assert!(text.contains("harness trace results/outage/2026-01-31T10-15-00Z-seed42 k3"), "{text}");
+}
+
+#[test]
 fn colours_do_not_change_the_text() {
     let results = diverged_runs();
     let style = Style { colour: true, ..Style::PLAIN };

@@ -11,8 +11,7 @@ use crate::causes::Cause;
 use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_before, sent_to};
 use crate::findings::text::{at, duration, ended, list};
 use histories::history::hash::FastSet;
-use histories::history::sent::MIN_RECOGNISED;
-use histories::history::sent::SentWrite;
+use histories::history::sent::{MIN_RECOGNISED, SentWrite};
 use histories::history::{History, Life, Op, Value};
 
 /// The most requests for a message that are all listed.

@@ -26,7 +26,13 @@ pub fn senders_decide(facts: &Broadcasts, processes: [ProcessId; 2], messages: [
         let mut all = std::iter::once(messages).chain(pairs.iter().copied());
         let differs = |pair: &[MessageId; 2]| Some(number(pair[0])? != number(pair[1])?);
         let Some(pair) = all.clone().find(|pair| differs(pair) == Some(true)) else {
-            let are_ties = pairs.len() >= MIN_TIES && all.all(|pair| differs(&pair) == Some(false));
+            // `pairs` has only neighbours.
+            let is_sorted = |process: &ProcessId| {
+                facts.sequences[*process].items.iter().filter_map(|(id, _)| number(*id)).is_sorted()
+            };
+            let are_ties = pairs.len() >= MIN_TIES
+                && all.all(|pair| differs(&pair) == Some(false))
+                && processes.iter().all(is_sorted);
             return are_ties.then_some(format!(
                 "Both messages have `{name}` {}. The `{name}` decides the order, and the two nodes disagree only where it is equal: \
                  on {} pairs.",

@@ -12,7 +12,8 @@
 //! time (of client and server together) still tells on a busy machine: two cores have two seconds
 //! of it a second to give.
 
-use std::collections::BTreeMap;
+mod full_load;
+
 use std::convert::Infallible;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -24,9 +25,8 @@ use std::time::{Duration, Instant};
 
 use harness::client::{Client, Protocol, Request};
 use harness::history::recorder::{Completion, RecordedRequest, Recorder};
-use harness::history::{LoadKind, Number, Outcome, Sessions, Value, Version};
-use harness::load::{self, Plan, Targets};
-use harness::workload::LoadSpec;
+use harness::history::{Number, Outcome, Value, Version};
+use harness::load::{self, Targets};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const CLIENTS: u32 = 50;
@@ -156,27 +156,11 @@ fn runtime() -> Result<tokio::runtime::Runtime, Error> {
 }
 
 fn recorded_load(server: SocketAddr, round: Duration, path: &Path) -> Result<f64, Error> {
-    let spec = LoadSpec {
-        size: 0,
-        subscribers: 0,
-        repeat: 0.0,
-        once: 0.0,
-        kind: LoadKind::REGISTER,
-        clients: CLIENTS,
-        rate: 0.0,
-        duration: round,
-        keys: 8,
-        rotate: None,
-        burst: 1,
-        mix: vec![("read".into(), 1), ("write".into(), 1)],
-        sessions: Sessions::Sticky,
-        routes: BTreeMap::new(),
-    };
     let protocol = Protocol::load("lab2", Path::new("."))?;
     let recorder = Recorder::create(path)?;
     let targets = Targets::new(protocol, recorder, &[("A".into(), server)], Duration::from_secs(1), None);
     let (_stop, stopped) = tokio::sync::watch::channel(false);
-    let plan = Arc::new(Plan::new(&spec, 1, 1));
+    let plan = full_load::plan(CLIENTS, round);
     let stats = runtime()?.block_on(load::run(plan, targets, Instant::now(), stopped));
     if stats.counts.ok != stats.counts.total() {
         return Err(format!("operations that are not ok: {stats:?}").into());

@@ -4,6 +4,8 @@
 //! a link and that of a load are compared too, with and without the search, in rounds that alternate; the median of their
 //! ratios counts. The nodes here do nothing but read and write: with real ones the search has a smaller share.
 
+mod full_load;
+
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
@@ -12,12 +14,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use harness::client::Protocol;
+use harness::history::Value;
 use harness::history::recorder::Recorder;
-use harness::history::{LoadKind, Sessions, Value};
-use harness::load::{self, Plan, Targets, WrittenValues};
+use harness::load::{self, Targets, WrittenValues};
 use harness::network::{Endpoint, Network, Options};
 use harness::traffic::{self, SearchScope, TrafficLog};
-use harness::workload::LoadSpec;
 use tokio::runtime::Builder;
 
 /// How much is sent between two searches, bytes.
@@ -74,22 +75,6 @@ fn operations(round: Duration, is_searched: bool) -> f64 {
             thread::spawn(move || serve(far, None));
         }
     });
-    let spec = LoadSpec {
-        size: 0,
-        subscribers: 0,
-        repeat: 0.0,
-        once: 0.0,
-        kind: LoadKind::REGISTER,
-        clients: CLIENTS,
-        rate: 0.0,
-        duration: round,
-        keys: 8,
-        rotate: None,
-        burst: 1,
-        mix: vec![("read".into(), 1), ("write".into(), 1)],
-        sessions: Sessions::Sticky,
-        routes: Default::default(),
-    };
     let folder = tempfile::tempdir().expect("a temporary folder");
     let recorder = Recorder::create(folder.path().join("history.jsonl")).expect("a history");
     let log = TrafficLog::create(&folder.path().join("sent.jsonl")).expect("a file");
@@ -98,12 +83,8 @@ fn operations(round: Duration, is_searched: bool) -> f64 {
     let scope = SearchScope { network: &network, written: targets.written(), epoch: Instant::now() };
     let (_stop, stopped) = tokio::sync::watch::channel(false);
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("a runtime");
-    let load = runtime.spawn(load::run(
-        Arc::new(Plan::new(&spec, 1, 1)),
-        Arc::clone(&targets),
-        scope.epoch,
-        stopped,
-    ));
+    let load =
+        runtime.spawn(load::run(full_load::plan(CLIENTS, round), Arc::clone(&targets), scope.epoch, stopped));
     let stats = runtime.block_on(async {
         if is_searched {
             let _ = tokio::time::timeout(round, log.watch(&scope)).await;

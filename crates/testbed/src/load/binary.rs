@@ -11,7 +11,7 @@ use histories::history::sent::words;
 const NEAR: usize = 48;
 
 /// Whether `bytes` has anything that texts do not have. Letters outside of ASCII count, to keep it quick.
-pub(super) fn is_binary(bytes: &[u8]) -> bool {
+pub(crate) fn is_binary(bytes: &[u8]) -> bool {
     // Without an early exit the loop is vectorised.
     bytes.iter().fold(false, |is_binary, byte| is_binary | !matches!(byte, b'\t'..=b'\r' | b' '..=b'~'))
 }

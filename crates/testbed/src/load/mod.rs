@@ -30,6 +30,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+pub(crate) use binary::is_binary;
 pub use clock::{LoadClock, LoadSpeed};
 pub use leaders::Leaders;
 pub use live::{Counts, Live, LoadStats, NodeStats, Sample, SessionState};

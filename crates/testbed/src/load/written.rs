@@ -29,23 +29,28 @@ struct WordHashes {
     keys: HashSet<u64, FixedState>,
     /// Every key that was written.
     written_keys: HashSet<u64, FixedState>,
-    value_outlines: Outlines,
-    key_outlines: Outlines,
+    value_filter: WordFilter,
+    key_filter: WordFilter,
 }
 
-/// The first letters of some words, a bit each, by length. Most words of a message are excluded by this, without a hash.
+/// A bit for the length and the first letter of each word that was added. It excludes most other words without a hash.
 #[derive(Debug, Default)]
-struct Outlines([[u64; 2]; 32]);
+struct WordFilter([[u64; 2]; 32]);
 
-impl Outlines {
+impl WordFilter {
     fn add(&mut self, word: &[u8]) {
-        let first = usize::from(word.first().copied().unwrap_or_default());
-        self.0[word.len() % 32][first / 64 % 2] |= 1 << (first % 64);
+        let (row, column, bit) = Self::place(word);
+        self.0[row][column] |= bit;
     }
 
     fn may_have(&self, word: &[u8]) -> bool {
+        let (row, column, bit) = Self::place(word);
+        self.0[row][column] & bit != 0
+    }
+
+    fn place(word: &[u8]) -> (usize, usize, u64) {
         let first = usize::from(word.first().copied().unwrap_or_default());
-        self.0[word.len() % 32][first / 64 % 2] & 1 << (first % 64) != 0
+        (word.len() % 32, first / 64 % 2, 1 << (first % 64))
     }
 }
 
@@ -74,10 +79,10 @@ impl WrittenValues {
             // A number alone is ambiguous, as it could be a port or a timestamp: it must occur together with its key.
             let key = key.filter(|_| matches!(value, Value::Number(_)));
             known.values.insert(hash(word), key.map(hash));
-            known.value_outlines.add(word);
+            known.value_filter.add(word);
             if let Some(key) = key {
                 known.keys.insert(hash(key));
-                known.key_outlines.add(key);
+                known.key_filter.add(key);
             }
         }
     }
@@ -110,12 +115,12 @@ impl WrittenValues {
         let known = self.lock();
         let (mut values, mut keys) = (Vec::new(), Vec::<u64>::new());
         for (at, word) in words(text) {
-            if known.value_outlines.may_have(word)
+            if known.value_filter.may_have(word)
                 && let Some((hash, key)) = known.values.get_key_value(&hash(word))
             {
                 values.push((*hash, *key, at..at + word.len()));
             }
-            if known.key_outlines.may_have(word) {
+            if known.key_filter.may_have(word) {
                 keys.push(hash(word));
             }
         }

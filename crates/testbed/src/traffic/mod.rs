@@ -20,7 +20,7 @@ pub use followed::FirstMessage;
 use followed::Followed;
 use stream::{FoundWrite, Stream};
 
-use crate::load::WrittenValues;
+use crate::load::{WrittenValues, is_binary};
 use crate::network::{Network, Piece};
 use histories::history::Value;
 use histories::history::hash::FastMap;
@@ -222,12 +222,10 @@ impl TrafficLog {
 /// after a binary length does not count.
 fn is_encoded(bytes: &[u8]) -> bool {
     const GZIP: &[u8] = &[0x1f, 0x8b, 0x08];
-    let is_text = |byte: &u8| (b' '..=b'~').contains(byte) | (b'\t'..=b'\r').contains(byte);
-    // Without an early exit the loop is vectorised.
-    if bytes.iter().fold(true, |is_all, byte| is_all & is_text(byte)) {
+    if !is_binary(bytes) {
         return false;
     }
-    let others = bytes.iter().filter(|byte| !is_text(byte)).count();
+    let others = bytes.chunks(1).filter(|byte| is_binary(byte)).count();
     others > MAX_FRAMING && others * 5 > bytes.len() || excerpt::find(bytes, GZIP).is_some()
 }
 

@@ -85,7 +85,6 @@ pub fn main(args: &LabArgs) -> ExitCode {
         Some(name) => format!("http://{name}:{}{token}", address.port()),
         None => format!("http://{address}{token}"),
     };
-    print(&format!("{url}   (Ctrl-C ends it)"));
     if !args.no_open && std::io::stdout().is_terminal() {
         open(&url);
     }
@@ -97,6 +96,8 @@ pub fn main(args: &LabArgs) -> ExitCode {
         Ok(interrupt) => interrupt,
         Err(error) => return broken(&format!("cannot listen for signals: {error}")),
     };
+    // Only now: until the handlers are installed, a shell's background job ignores SIGINT.
+    print(&format!("{url}   (Ctrl-C ends it)"));
     let seed = workload.seed;
     let setup = |workload: Workload, overrides: &Overrides| {
         let mut words = vec!["lab".to_owned()];

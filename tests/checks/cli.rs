@@ -143,16 +143,18 @@ fn the_modes_in_the_history_are_used() {
 fn an_anomaly_that_an_overloaded_machine_did_not_show_is_no_failure() {
     let dir = tempfile::tempdir().unwrap();
     let held = [("k", 1, "8A")];
-    let code = |waited_ms: u64| {
+    let judged = |waited_ms: u64| {
         let waited = format!(r#"{{"waited_ms":{waited_ms},"watched_ms":900}}"#);
         let text = good().event(950, "starved", None, &waited).ends(&held, &held, &held).text();
         let text =
             text.replacen("{\"contract\"", r#"{"checks":{"convergence":"expected-to-fail"},"contract""#, 1);
         let file = dir.path().join("history");
         std::fs::write(&file, text).unwrap();
-        harness(&[file.to_str().unwrap()]).code
+        let said = harness(&[file.to_str().unwrap(), "--json"]);
+        let report: serde_json::Value = serde_json::from_str(&said.out).unwrap();
+        (said.code, report["checks"][0]["verdict"].clone())
     };
-    assert_eq!([code(300), code(900)], [1, 3]);
+    assert_eq!([judged(300), judged(900)], [(1, "valid".into()), (3, "unknown".into())]);
 }
 
 #[test]

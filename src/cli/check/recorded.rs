@@ -79,6 +79,10 @@ fn on_history(
     judged.checks = checked.iter().map(check_json).collect();
     let pictures = pictures(run.history, &checked, style);
     let results = Results::build(&run, checked, beside(file.name()));
+    // The results may turn a verdict into `unknown`, as they did in the run.
+    for (check, row) in judged.checks.iter_mut().zip(&results.checks) {
+        (check["verdict"], check["reason"]) = (json!(row.verdict), json!(row.reason));
+    }
     judged.verdict = results.verdict;
     judged.text = show_text(file.name(), &history, &results, style, args.verbose) + &pictures;
     for why in beside_checks(&results) {

@@ -5,6 +5,7 @@ pub mod generate;
 pub mod ladder;
 pub mod levels;
 pub mod linearizability;
+mod machine;
 pub mod models;
 pub mod objects;
 pub mod plain;

@@ -18,11 +18,9 @@ use std::cmp::Reverse;
 
 use super::saturate::ForcedOrder;
 use crate::check::budget::Budget;
-use crate::check::models::{
-    Counter, Initial, KvAppend, Meaning, Model, MultiRegister, Mutex, Queue, RawOp, Register, Set, Spec,
-};
-use crate::history::Outcome;
-use crate::history::calls::Calls;
+use crate::check::machine::{self, Machine, NONE, SearchOp};
+use crate::check::models::{Initial, Model};
+use crate::history::calls::{Calls, OPEN};
 use crate::history::hash::{FastMap, FastSet};
 
 /// Longer histories are not searched exhaustively, only for an order that is nearly found.
@@ -49,103 +47,43 @@ pub(super) struct Hints {
 }
 
 /// Searches a history, or what remains of it after relaxing operations.
-pub(super) trait Searcher {
-    /// `kept`: the calls that are not relaxed, ascending; `None` for all.
-    fn search(&mut self, kept: Option<&[u32]>, hints: &Hints, budget: &Budget) -> SearchResult;
-}
-
-/// Creates a searcher for the model.
-///
-/// # Errors
-/// If the model does not know the history's operations or the initial value does not fit it.
-pub(super) fn searcher<'a>(
+pub(super) struct Searcher<'a> {
     calls: &'a Calls,
-    model: Model,
-    initial: &Initial,
-) -> Result<Box<dyn Searcher + 'a>, String> {
-    let by_key = model.by_key();
-    Ok(match model {
-        Model::Register | Model::CasRegister | Model::EtcdCasRegister => {
-            Box::new(DecodedCalls::new(calls, Register::new(model, initial)?, by_key)?)
-        }
-        Model::MultiRegister => Box::new(DecodedCalls::new(calls, MultiRegister::new(initial)?, by_key)?),
-        Model::KvAppend => Box::new(DecodedCalls::new(calls, KvAppend::new(initial)?, by_key)?),
-        Model::Counter => Box::new(DecodedCalls::new(calls, Counter::new(initial)?, by_key)?),
-        Model::Set => Box::new(DecodedCalls::new(calls, Set::new(initial)?, by_key)?),
-        Model::Queue => Box::new(DecodedCalls::new(calls, Queue::new(initial)?, by_key)?),
-        Model::Mutex => Box::new(DecodedCalls::new(calls, Mutex::new(initial)?, by_key)?),
-    })
-}
-
-/// The calls of a history, decoded by a specification.
-struct DecodedCalls<'a, S: Spec> {
-    calls: &'a Calls,
-    spec: S,
+    machine: Box<dyn Machine>,
     by_key: bool,
-    meanings: Vec<Meaning<S::Op>>,
+    /// By call; `None` if it is irrelevant.
+    decoded: Vec<Option<SearchOp>>,
 }
 
-impl<'a, S: Spec> DecodedCalls<'a, S> {
-    fn new(calls: &'a Calls, spec: S, by_key: bool) -> Result<Self, String> {
-        let mut decoded =
-            DecodedCalls { calls, spec, by_key, meanings: Vec::with_capacity(calls.calls.len()) };
-        for index in 0..calls.calls.len() as u32 {
-            let meaning = decoded.meaning(index, false)?;
-            decoded.meanings.push(meaning);
-        }
-        Ok(decoded)
+impl<'a> Searcher<'a> {
+    /// # Errors
+    /// If the model does not know the history's operations or the initial value does not fit it.
+    pub(super) fn new(calls: &'a Calls, model: Model, initial: &Initial) -> Result<Self, String> {
+        let mut machine = machine::of_model(model, initial)?;
+        let decoded = (0..calls.calls.len() as u32).map(|call| machine.item(calls, call, false));
+        let decoded = decoded.collect::<Result<_, _>>()?;
+        Ok(Searcher { calls, machine, by_key: model.by_key(), decoded })
     }
 
-    fn meaning(&self, index: u32, relaxed: bool) -> Result<Meaning<S::Op>, String> {
-        let call = &self.calls.calls[index as usize];
-        let f = self.calls.name(call);
-        if f == "snapshot" {
-            // Snapshots are taken outside the clients' order.
-            return Ok(Meaning::Nothing);
-        }
-        let outcome = if relaxed { Outcome::Info } else { call.outcome };
-        let input = self.calls.values.get(call.input);
-        let output = match outcome {
-            Outcome::Ok => self.calls.values.get(call.output),
-            _ => crate::history::Value::Nil,
-        };
-        self.spec.decode(RawOp { f, input: &input, output: &output, outcome })
-    }
-}
-
-impl<S: Spec> Searcher for DecodedCalls<'_, S> {
-    fn search(&mut self, kept: Option<&[u32]>, hints: &Hints, budget: &Budget) -> SearchResult {
-        let mut search = OrderSearch::new(&self.spec);
+    /// `kept`: the calls that are not relaxed, ascending; `None` for all.
+    pub(super) fn search(&mut self, kept: Option<&[u32]>, hints: &Hints, budget: &Budget) -> SearchResult {
+        // The states of earlier searches must not count against this one's memory.
+        self.machine.keep_only(&mut std::iter::empty());
+        let mut search = OrderSearch::new(&mut *self.machine);
         let mut processes: FastMap<u32, u32> = FastMap::default();
         let mut objects: FastMap<u32, u32> = FastMap::default();
-        for index in 0..self.calls.calls.len() as u32 {
-            let call = &self.calls.calls[index as usize];
-            let relaxed = kept.is_some_and(|kept| kept.binary_search(&index).is_err());
-            let meaning = match relaxed {
-                false => self.meanings[index as usize].clone(),
+        for (index, call) in (0_u32..).zip(&self.calls.calls) {
+            let op = match kept.is_some_and(|kept| kept.binary_search(&index).is_err()) {
+                false => self.decoded[index as usize],
                 // The request was valid when its result was decoded.
-                true => self.meaning(index, true).unwrap_or(Meaning::Nothing),
+                true => search.machine.item(self.calls, index, true).unwrap_or(None),
             };
-            let (op, must) = match meaning {
-                Meaning::Must(op) => (op, true),
-                Meaning::May(op) => (op, false),
-                Meaning::Nothing => continue,
-            };
+            let Some(op) = op else { continue };
             let next = processes.len() as u32;
             let process = *processes.entry(call.process).or_insert(next);
             let next = objects.len() as u32;
             let object = *objects.entry(if self.by_key { call.key } else { 0 }).or_insert(next);
-            search.add(
-                SearchCall {
-                    reads: self.spec.is_read_only(&op),
-                    op,
-                    call: index,
-                    invoke: call.invoke,
-                    object,
-                    process,
-                },
-                must,
-            );
+            search.add(SearchCall { op, reads: search.machine.is_read_only(op.kind), object, process });
         }
         search.objects = objects.len();
         search.remove_unobserved();
@@ -154,11 +92,9 @@ impl<S: Spec> Searcher for DecodedCalls<'_, S> {
     }
 }
 
-struct SearchCall<O> {
-    op: O,
+struct SearchCall {
+    op: SearchOp,
     reads: bool,
-    call: u32,
-    invoke: u32,
     object: u32,
     process: u32,
 }
@@ -178,11 +114,9 @@ struct Branch {
     untried: Vec<u32>,
 }
 
-const NONE: u32 = u32::MAX;
-
-struct OrderSearch<'s, S: Spec> {
-    spec: &'s S,
-    items: Vec<SearchCall<S::Op>>,
+struct OrderSearch<'m> {
+    machine: &'m mut dyn Machine,
+    items: Vec<SearchCall>,
     /// For each process: items that certainly took effect.
     required: Vec<Vec<u32>>,
     /// Items of unknown outcome, and the progress of their process that they require.
@@ -192,9 +126,6 @@ struct OrderSearch<'s, S: Spec> {
     progress: Vec<u32>,
     placed: Vec<bool>,
     state_of: Vec<u32>,
-    states: Vec<S::State>,
-    state_ids: FastMap<S::State, u32>,
-    memo: FastMap<(u32, u32), u32>,
     steps: Vec<Placement>,
     /// By item: number of items that must still be placed before it, and the items that wait for it.
     waits_for: Vec<u32>,
@@ -209,10 +140,10 @@ struct OrderSearch<'s, S: Spec> {
     writer: Vec<u32>,
 }
 
-impl<'s, S: Spec> OrderSearch<'s, S> {
-    fn new(spec: &'s S) -> Self {
+impl<'m> OrderSearch<'m> {
+    fn new(machine: &'m mut dyn Machine) -> Self {
         OrderSearch {
-            spec,
+            machine,
             items: Vec::new(),
             required: Vec::new(),
             optional: Vec::new(),
@@ -220,9 +151,6 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
             progress: Vec::new(),
             placed: Vec::new(),
             state_of: Vec::new(),
-            states: Vec::new(),
-            state_ids: FastMap::default(),
-            memo: FastMap::default(),
             steps: Vec::new(),
             waits_for: Vec::new(),
             waiting: Vec::new(),
@@ -233,13 +161,13 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
         }
     }
 
-    fn add(&mut self, item: SearchCall<S::Op>, must: bool) {
+    fn add(&mut self, item: SearchCall) {
         let process = item.process as usize;
         if self.required.len() <= process {
             self.required.resize(process + 1, Vec::new());
         }
         let at = self.items.len() as u32;
-        match must {
+        match item.op.ret != OPEN {
             true => self.required[process].push(at),
             false => self.optional.push((at, self.required[process].len() as u32)),
         }
@@ -250,24 +178,12 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
         if self.optional.is_empty() {
             return;
         }
-        let mut ops: Vec<Vec<&S::Op>> = vec![Vec::new(); self.objects];
-        let mut seen: FastSet<(u32, &S::Op)> = FastSet::default();
-        for item in &self.items {
-            if seen.insert((item.object, &item.op)) {
-                ops[item.object as usize].push(&item.op);
-            }
-        }
-        let mut needless: FastSet<(u32, S::Op)> = FastSet::default();
-        for (object, ops) in (0_u32..).zip(ops) {
-            let ops: Vec<S::Op> = ops.into_iter().cloned().collect();
-            let unobserved = self.spec.unobserved(&ops);
-            let of_object = ops.into_iter().zip(unobserved).filter(|(_, needless)| *needless);
-            needless.extend(of_object.map(|(op, _)| (object, op)));
-        }
-        let items = &self.items;
+        let mut by_object = vec![Vec::new(); self.objects];
+        self.items.iter().for_each(|item| by_object[item.object as usize].push(item.op));
+        by_object.iter_mut().for_each(|ops| self.machine.prune(ops));
         self.optional.retain(|(item, _)| {
-            let item = &items[*item as usize];
-            !needless.contains(&(item.object, item.op.clone()))
+            let SearchCall { op, object, .. } = &self.items[*item as usize];
+            by_object[*object as usize].binary_search_by_key(&op.call, |op| op.call).is_ok()
         });
     }
 
@@ -277,16 +193,16 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
         self.waiting = vec![Vec::new(); count];
         self.source = vec![NONE; count];
         self.unread = vec![0; count];
-        let item_of = |call: u32| self.items.binary_search_by_key(&call, |item| item.call).ok();
+        let item_of = |call: u32| self.items.binary_search_by_key(&call, |item| item.op.call).ok();
         for (before, after) in &hints.forced.pairs {
             if let (Some(before), Some(after)) = (item_of(*before), item_of(*after)) {
                 self.waits_for[after] += 1;
                 self.waiting[before].push(after as u32);
             }
         }
-        self.deadline = self.items.iter().map(|item| item.invoke).collect();
+        self.deadline = self.items.iter().map(|item| item.op.invoke).collect();
         for (call, deadline) in &hints.forced.deadlines {
-            if let Ok(item) = self.items.binary_search_by_key(call, |item| item.call) {
+            if let Ok(item) = self.items.binary_search_by_key(call, |item| item.op.call) {
                 self.deadline[item] = *deadline;
             }
         }
@@ -298,16 +214,6 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
         }
     }
 
-    fn intern(&mut self, state: S::State) -> u32 {
-        if let Some(id) = self.state_ids.get(&state) {
-            return *id;
-        }
-        let id = self.states.len() as u32;
-        self.states.push(state.clone());
-        self.state_ids.insert(state, id);
-        id
-    }
-
     /// The state after an item; [`NONE`] if the item is impossible now.
     fn after(&mut self, item: u32) -> u32 {
         if self.waits_for[item as usize] > 0 {
@@ -315,15 +221,7 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
         }
         let object = self.items[item as usize].object as usize;
         let state = self.state_of[object];
-        let next = match self.memo.get(&(state, item)) {
-            Some(next) => *next,
-            None => {
-                let next = self.spec.step(&self.states[state as usize], &self.items[item as usize].op);
-                let next = next.map_or(NONE, |next| self.intern(next));
-                self.memo.insert((state, item), next);
-                next
-            }
-        };
+        let next = self.machine.step(state, self.items[item as usize].op.kind);
         // A value that is written once must not be replaced before all its reads.
         let writer = self.writer[object];
         let own = u32::from(writer != NONE && self.source[item as usize] == writer);
@@ -426,7 +324,7 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
     }
 
     fn run(mut self, budget: &Budget) -> SearchResult {
-        let start = self.intern(self.spec.initial());
+        let start = self.machine.initial();
         self.state_of = vec![start; self.objects];
         self.writer = vec![NONE; self.objects];
         self.progress = vec![0; self.required.len()];
@@ -459,7 +357,7 @@ impl<'s, S: Spec> OrderSearch<'s, S> {
             if required_count > LONG_HISTORY && visited.len() - visited_then > MAX_WITHOUT_PROGRESS {
                 return given_up("the search for an order comes no farther");
             }
-            if visited.len() * each + self.memo.len() * 24 > budget.memory_bytes {
+            if visited.len() * each + self.machine.bytes() > budget.memory_bytes {
                 return given_up("the search for an order needs too much memory");
             }
             // Check the time rarely, so that small histories are searched completely even on a busy machine.

@@ -31,7 +31,7 @@ use super::minimal::{Prover, minimise};
 use super::patterns::{Criterion, Pattern, find_patterns};
 use super::registers::{Accesses, INITIAL, MODELS, OpNode, Sessions, arrange};
 use super::saturate::{SaturationResult, saturate};
-use super::search::{Hints, SearchResult, Searcher, searcher};
+use super::search::{Hints, SearchResult, Searcher};
 use crate::check::Verdict;
 use crate::check::budget::Budget;
 use crate::check::counts;
@@ -73,11 +73,11 @@ fn judge(calls: &Calls, question: &CheckOptions) -> Result<PlainResult, String> 
         }
         return Ok(answer);
     }
-    let mut searcher = searcher(calls, model, &question.initial)?;
+    let mut searcher = Searcher::new(calls, model, &question.initial)?;
     let mut hints = Hints::default();
     if MODELS.contains(&model) {
         let accesses = Accesses::new(calls, question)?;
-        match necessary_conditions(calls, question, &accesses, &mut *searcher) {
+        match necessary_conditions(calls, question, &accesses, &mut searcher) {
             Ok(None) => return Ok(answer),
             Ok(Some(known)) => hints = known,
             Err(proof) => return Ok(invalid(answer, *proof)),
@@ -90,7 +90,7 @@ fn judge(calls: &Calls, question: &CheckOptions) -> Result<PlainResult, String> 
             let proof = minimal_proof(
                 calls,
                 all,
-                &mut *searcher,
+                &mut searcher,
                 &budget,
                 "no order of the operations agrees with all their results",
             );
@@ -121,7 +121,7 @@ fn necessary_conditions(
     calls: &Calls,
     question: &CheckOptions,
     accesses: &Accesses,
-    searcher: &mut dyn Searcher,
+    searcher: &mut Searcher<'_>,
 ) -> Result<Option<Hints>, Box<PlainViolation>> {
     let sessions = arrange(&accesses.list, accesses.initial, &[]);
     let keys = calls.keys.len();
@@ -170,7 +170,7 @@ fn necessary_conditions(
 fn minimal_proof(
     calls: &Calls,
     set: Vec<u32>,
-    searcher: &mut dyn Searcher,
+    searcher: &mut Searcher<'_>,
     budget: &Budget,
     story: &str,
 ) -> PlainViolation {

@@ -10,8 +10,8 @@
 //! unknown outcome, none invoked before the completion of the operation with the need, and all open ones have already
 //! taken effect.
 
-use super::machine::{Machine, SearchOp};
 use super::search::{Slot, has, is_subset, set};
+use crate::check::machine::{Machine, SearchOp};
 use crate::history::calls::OPEN;
 
 /// Maximum number of future operations with needs to consider.

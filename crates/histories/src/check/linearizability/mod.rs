@@ -7,7 +7,6 @@
 
 mod check;
 mod lookahead;
-mod machine;
 mod proof;
 mod prover;
 mod relax;
@@ -27,12 +26,12 @@ pub use check::LINEARIZABILITY;
 pub(super) use check::observations;
 pub use timeline::{picture, timeline};
 
-use self::machine::{Interned, Machine, SearchOp};
 use self::search::{DeadEnd, Limits, SearchResult};
 use self::zones::{RegisterFunctions, Role, Scratch, Zones};
 use super::Verdict;
 use super::budget::Budget;
-use super::models::{Counter, Initial, KvAppend, Model, MultiRegister, Mutex, Queue, Register, Set, Spec};
+use super::machine::{self, Interned, Machine, SearchOp};
+use super::models::{Initial, Model, Register, Spec};
 use crate::history::Value;
 use crate::history::calls::{Calls, ValueId};
 
@@ -353,19 +352,8 @@ fn register_functions(calls: &Calls, options: &Options) -> Option<RegisterFuncti
 }
 
 fn machine(options: &Options) -> Result<Box<dyn Machine>, String> {
-    let (model, initial) = match &options.object {
-        Object::Model(model, initial) => (*model, initial),
-        Object::Spec { machine, .. } => return Ok(machine()),
-    };
-    Ok(match model {
-        Model::Register | Model::CasRegister | Model::EtcdCasRegister => {
-            Box::new(Interned::new(Register::new(model, initial)?))
-        }
-        Model::MultiRegister => Box::new(Interned::new(MultiRegister::new(initial)?)),
-        Model::KvAppend => Box::new(Interned::new(KvAppend::new(initial)?)),
-        Model::Counter => Box::new(Interned::new(Counter::new(initial)?)),
-        Model::Set => Box::new(Interned::new(Set::new(initial)?)),
-        Model::Queue => Box::new(Interned::new(Queue::new(initial)?)),
-        Model::Mutex => Box::new(Interned::new(Mutex::new(initial)?)),
-    })
+    match &options.object {
+        Object::Model(model, initial) => machine::of_model(*model, initial),
+        Object::Spec { machine, .. } => Ok(machine()),
+    }
 }

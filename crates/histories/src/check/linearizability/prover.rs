@@ -19,12 +19,12 @@ use std::cell::Cell;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
-use super::machine::{Machine, SearchOp};
 use super::relax::{Candidate, RelaxResult, relax};
 use super::search::{Limits, SearchResult, search, search_with};
 use super::supply::Supply;
 use super::{Options, machine};
 use crate::check::budget::Budget;
+use crate::check::machine::{Machine, SearchOp};
 use crate::history::calls::{Calls, OPEN};
 
 const MEMORY_BYTES: usize = 512 << 20;

@@ -22,8 +22,8 @@
 
 use std::time::Instant;
 
-use super::machine::{Machine, NONE, SearchOp};
 use super::search::{Slot, has, is_subset, set, step_and_read, unset};
+use crate::check::machine::{Machine, NONE, SearchOp};
 use crate::history::calls::OPEN;
 use crate::history::hash::FastMap;
 

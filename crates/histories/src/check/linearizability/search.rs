@@ -34,10 +34,10 @@ use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::lookahead::Lookahead;
-use super::machine::{Machine, NONE, SearchOp};
 use super::supply::Supply;
 use super::table::{Config, ConfigSet, Counts};
 use crate::check::budget::Budget;
+use crate::check::machine::{Machine, NONE, SearchOp};
 use crate::history::calls::OPEN;
 use crate::history::hash::FastMap;
 

@@ -11,8 +11,8 @@
 use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
 
-use super::machine::{Machine, NONE, SearchOp};
 use super::{Options, machine};
+use crate::check::machine::{Machine, NONE, SearchOp};
 use crate::history::calls::{Calls, OPEN};
 use crate::history::hash::FastMap;
 

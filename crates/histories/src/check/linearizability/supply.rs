@@ -8,7 +8,7 @@
 //! been invoked, and in total at most as often as there are demanding operations. Once at least that many `k` have been
 //! invoked at every later moment, one is always left.
 
-use super::machine::{Machine, SearchOp};
+use crate::check::machine::{Machine, SearchOp};
 use crate::history::calls::OPEN;
 use crate::history::hash::FastMap;
 

@@ -1,10 +1,12 @@
-//! Prepares a specification for the search: states, operations and transitions are interned as numbers, and each step
+//! Prepares a specification for the searches: states, operations and transitions are interned as numbers, and each step
 //! is computed once.
 
 use std::collections::hash_map::Entry;
 use std::rc::Rc;
 
-use crate::check::models::{Meaning, RawOp, Spec};
+use crate::check::models::{
+    Counter, Initial, KvAppend, Meaning, Model, MultiRegister, Mutex, Queue, RawOp, Register, Set, Spec,
+};
 use crate::history::Outcome;
 use crate::history::calls::{Call, Calls};
 use crate::history::hash::FastMap;
@@ -61,6 +63,24 @@ pub(super) trait Machine {
     fn item(&mut self, calls: &Calls, call: u32, relaxed: bool) -> Result<Option<SearchOp>, String>;
     /// Removes operations of unknown outcome that no other operation could have observed.
     fn prune(&self, items: &mut Vec<SearchOp>);
+}
+
+/// The machine of a built-in model.
+///
+/// # Errors
+/// The initial value does not fit the model.
+pub(super) fn of_model(model: Model, initial: &Initial) -> Result<Box<dyn Machine>, String> {
+    Ok(match model {
+        Model::Register | Model::CasRegister | Model::EtcdCasRegister => {
+            Box::new(Interned::new(Register::new(model, initial)?))
+        }
+        Model::MultiRegister => Box::new(Interned::new(MultiRegister::new(initial)?)),
+        Model::KvAppend => Box::new(Interned::new(KvAppend::new(initial)?)),
+        Model::Counter => Box::new(Interned::new(Counter::new(initial)?)),
+        Model::Set => Box::new(Interned::new(Set::new(initial)?)),
+        Model::Queue => Box::new(Interned::new(Queue::new(initial)?)),
+        Model::Mutex => Box::new(Interned::new(Mutex::new(initial)?)),
+    })
 }
 
 /// Implements [`Machine`] for a [`Spec`].

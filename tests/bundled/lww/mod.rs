@@ -1,14 +1,7 @@
 //! `harness node lww` and `harness client` as processes, over real sockets.
 
 mod bugs;
-/// `harness node pubsub`, and
-#[path = "../node_pubsub/mod.rs"]
-mod pubsub;
 mod python;
-/// `harness node quorum`: in this binary, since each one links the whole crate.
-#[path = "../node_quorum/mod.rs"]
-mod quorum;
-mod support;
 
 use std::fs;
 use std::net::TcpListener;
@@ -18,7 +11,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
-use support::{HARNESS, Node, eventually, free_port, three};
+use crate::support::{HARNESS, Node, eventually, free_port, three};
 
 const LWW: [&str; 3] = [HARNESS, "node", "lww"];
 
@@ -174,7 +167,7 @@ fn a_killed_node_keeps_what_it_acknowledged_and_its_clock() {
                             "POST /put HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
                             body.len()
                         );
-                        let Ok((200, answer)) = support::request(port, &text) else { return };
+                        let Ok((200, answer)) = crate::support::request(port, &text) else { return };
                         let answer: Json = serde_json::from_str(&answer).unwrap();
                         acked.lock().unwrap().push((key, n, answer["ts"].as_u64().unwrap()));
                     }

@@ -8,7 +8,8 @@ use std::process::{Command, Stdio};
 
 use nix::sys::signal::Signal;
 
-use support::{Chat, HARNESS, eventually};
+use crate::support::{HARNESS, eventually};
+use support::Chat;
 
 #[test]
 fn lines_in_deliveries_out_over_udp_and_tcp() {

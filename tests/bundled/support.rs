@@ -1,7 +1,7 @@
 //! Real node processes on free ports, and a plain HTTP client to talk to them.
 
 use std::io::{self, Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -12,16 +12,16 @@ use serde_json::{Value as Json, json};
 pub const HARNESS: &str = env!("CARGO_BIN_EXE_harness");
 
 /// Long enough for a machine that compiles beside the tests.
-const PATIENCE: Duration = Duration::from_secs(30);
+const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A port that is free on every address and outside the range from which the kernel draws for outgoing connections,
-/// so that it stays free while a node is down.
+/// A port that is free for TCP and UDP on every address, and outside the range from which the kernel draws for outgoing
+/// connections, so that it stays free while a node is down.
 pub fn free_port() -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     loop {
         let draw = std::process::id().wrapping_mul(151) + NEXT.fetch_add(1, Ordering::Relaxed);
         let port = (12_000 + draw % 18_000) as u16;
-        if TcpListener::bind(("0.0.0.0", port)).is_ok() {
+        if TcpListener::bind(("0.0.0.0", port)).is_ok() && UdpSocket::bind(("0.0.0.0", port)).is_ok() {
             return port;
         }
     }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use nix::sys::signal::Signal;
 
-use super::support::{Chat, eventually};
+use super::support::Chat;
+use crate::support::eventually;
 
 /// Three processes that each say `rounds` lines, while `meanwhile` happens and p3 misses some of what is sent to it. What
 /// each delivered.

@@ -2,7 +2,8 @@
 
 use nix::sys::signal::Signal;
 
-use super::support::{Chat, Process, eventually};
+use super::support::{Chat, Process};
+use crate::support::eventually;
 
 #[test]
 fn a_killed_process_is_removed_by_a_majority_and_its_next_life_let_in() {

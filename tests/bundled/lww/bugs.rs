@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
-use crate::LWW;
+use super::LWW;
 use crate::support::{Node, eventually, free_port, three};
 
 fn with_bug(bug: &str) -> Vec<&str> {

@@ -1,43 +1,15 @@
 //! Chats of real processes: told lines, listened to, and reached by each other over ways that lose and cut.
 
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::{TcpListener, UdpSocket};
+use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-pub const HARNESS: &str = env!("CARGO_BIN_EXE_harness");
-
-/// Long enough for a machine that compiles beside the tests.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// A port that is free for UDP and TCP, outside the range from which the kernel draws.
-pub fn free_port() -> u16 {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    loop {
-        let draw = std::process::id().wrapping_mul(173) + NEXT.fetch_add(1, Ordering::Relaxed);
-        let port = (12_000 + draw % 18_000) as u16;
-        if TcpListener::bind(("0.0.0.0", port)).is_ok() && UdpSocket::bind(("0.0.0.0", port)).is_ok() {
-            return port;
-        }
-    }
-}
-
-/// Polls until `condition` gives something; panics with what it last said when that takes too long.
-pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Result<T, String>) -> T {
-    let began = Instant::now();
-    loop {
-        match condition() {
-            Ok(value) => return value,
-            Err(last) => assert!(began.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}: {last}"),
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
+use crate::support::{HARNESS, eventually, free_port};
 
 /// One process of a chat. Killed when dropped.
 pub struct Process {

@@ -109,20 +109,10 @@ impl Reader {
     }
 
     fn start(&self, arguments: &str) -> Running {
-        let (usual, mut shell) = (self.0.command(), Command::new("sh"));
-        for (name, value) in usual.get_envs() {
-            match value {
-                Some(value) => shell.env(name, value),
-                None => shell.env_remove(name),
-            };
-        }
+        let mut shell = self.0.command_for("sh");
         let dir = self.0.dir.path();
         shell.env("PATH", format!("{}:{}", dir.display(), std::env::var("PATH").unwrap()));
-        shell
-            .env("GATEWAY_PORT", "0")
-            .env("SLURM_ARRAY_TASK_ID", "5")
-            .env("JOB_COMPLETION_INDEX", "6")
-            .current_dir(dir);
+        shell.env("GATEWAY_PORT", "0").env("SLURM_ARRAY_TASK_ID", "5").env("JOB_COMPLETION_INDEX", "6");
         shell.args(["-c", &format!("exec harness {arguments}")]).stdin(std::process::Stdio::piped());
         self.0.start_command(shell)
     }

@@ -181,7 +181,12 @@ impl Lab {
 
     /// A command for the binary, with this lab's mark.
     pub fn command(&self) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_harness"));
+        self.command_for(env!("CARGO_BIN_EXE_harness"))
+    }
+
+    /// The same for another program.
+    pub fn command_for(&self, program: &str) -> Command {
+        let mut command = Command::new(program);
         command.env(MARK, &self.mark).env("TERM", "xterm-256color").env_remove("NO_COLOR");
         // Otherwise the runs would write to the CI job's summary.
         command.env_remove("GITHUB_ACTIONS");

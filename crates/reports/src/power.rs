@@ -17,16 +17,18 @@ pub fn row(run: &Run, checks: &[CheckRow]) -> Option<PowerRow> {
     Some(PowerRow { writes, one_write_in_100: rounded(writes), reads, one_read_in_100: rounded(reads) })
 }
 
-/// `A fault that hits 1 write in 100 would have been seen with 97%, one that hits 1 read in 100 with 95%.`
+/// `A fault that hits 1 write in 100 would have been seen with probability 97%, one that hits 1 read in 100 with 95%.`
 /// Only for valid runs.
 pub fn line(results: &Results) -> Option<String> {
     let power = results.power.as_ref().filter(|_| results.verdict == Verdict::Valid)?;
     if results.checks.iter().any(CheckRow::is_of_messages) {
         let seen = percent(power.one_write_in_100);
-        return Some(format!("A fault that hits 1 message in 100 would have been seen with {seen}."));
+        return Some(format!(
+            "A fault that hits 1 message in 100 would have been seen with probability {seen}."
+        ));
     }
     Some(format!(
-        "A fault that hits 1 write in 100 would have been seen with {}, one that hits 1 read in 100 with {}.",
+        "A fault that hits 1 write in 100 would have been seen with probability {}, one that hits 1 read in 100 with {}.",
         percent(power.one_write_in_100),
         percent(power.one_read_in_100)
     ))

@@ -31,13 +31,15 @@ const KEPT: f64 = 0.95;
 /// Formats the summary, with a final newline: complete if `verbose`, otherwise shortened to fit on a screen.
 /// The last line is the command that repeats the run.
 pub fn render(results: &Results, style: &Style, verbose: bool) -> String {
+    let problems = problems::group(&results.checks);
+    let key = problems.first().and_then(|problem| problem.first().key.as_deref());
     let around = |more: bool| {
         let mut parts = vec![head(results, style)];
-        parts.extend(of_checks(results, style));
+        parts.extend(of_checks(results, &problems, style));
         parts.push(part(1, [SHOWN_LOG_LINES, 3, 0].map(|most| exits(results, style, most))));
         parts.push(part(1, [SHOWN_LOG_LINES, 2, 0].map(|most| not_understood(results, style, most))));
         parts.push(part(3, [SHOWN_LOG_LINES, 3, 0].map(|most| troubles(results, style, most))));
-        parts.push(tail(results, style, more));
+        parts.push(tail(results, key, style, more));
         parts
     };
     fitted(around, verbose)
@@ -46,7 +48,7 @@ pub fn render(results: &Results, style: &Style, verbose: bool) -> String {
 /// Formats the checks' results for an existing history, without information that is only available for runs.
 pub fn render_checks(results: &Results, style: &Style, verbose: bool) -> String {
     let parts = |more: bool| {
-        let mut parts = of_checks(results, style);
+        let mut parts = of_checks(results, &problems::group(&results.checks), style);
         let hint = if more { "\nMore with --verbose.\n" } else { "" };
         parts.push(ReportPart::fixed(hint.to_owned()));
         parts
@@ -67,7 +69,7 @@ fn part<const N: usize>(rank: u8, forms: [String; N]) -> ReportPart {
     ReportPart { forms: forms.into(), rank }
 }
 
-fn of_checks(results: &Results, style: &Style) -> Vec<ReportPart> {
+fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<ReportPart> {
     let mut parts = vec![
         part(
             2,
@@ -76,7 +78,6 @@ fn of_checks(results: &Results, style: &Style) -> Vec<ReportPart> {
         part(9, [figures::section(results, style), String::new()]),
         part(4, [faults(results, style), faults_in_a_line(results, style)]),
     ];
-    let problems = problems::group(&results.checks);
     for (at, problem) in problems.iter().take(SHOWN_PROBLEMS).enumerate() {
         let rank = if at == 0 { 1 } else { 3 };
         parts.push(ReportPart { forms: violations::of_problem(problem, style), rank });
@@ -440,8 +441,8 @@ fn troubles(results: &Results, style: &Style, log_lines: usize) -> String {
     out
 }
 
-fn tail(results: &Results, style: &Style, more: bool) -> ReportPart {
-    let end = end(results, style, more);
+fn tail(results: &Results, key: Option<&str>, style: &Style, more: bool) -> ReportPart {
+    let end = end(results, key, style, more);
     part(0, [results.why.len(), 3].map(|most| format!("{}{end}", verdict(results, style, most))))
 }
 
@@ -483,12 +484,11 @@ fn verdict(results: &Results, style: &Style, most: usize) -> String {
     out
 }
 
-/// Where to find more, and how to repeat the run.
-fn end(results: &Results, style: &Style, more: bool) -> String {
+/// Where to find more, and how to repeat the run. `key`: that of the first problem.
+fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> String {
     let mut out = String::new();
     if let Some(folder) = &results.folder {
         let folder = style.text(folder);
-        let key = problems::group(&results.checks).first().and_then(|problem| problem.first().key.as_deref());
         let what = match (more, key) {
             (true, Some(_)) => {
                 "The whole report, and who sent what to whom (pictures: report.html there):".to_owned()

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::bug::Bug;
 use super::change::Change;
 use super::channel::Channel;
-use super::found::Founding;
+use super::first_view::Founding;
 use super::message::{Frame, Member, Message, Rank, Status};
 use super::order::{Delivery, Order};
 use crate::log::crc32;

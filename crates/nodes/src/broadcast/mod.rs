@@ -65,7 +65,7 @@ mod change;
 mod channel;
 mod console;
 mod core;
-mod found;
+mod first_view;
 mod life;
 mod message;
 mod order;

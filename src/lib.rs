@@ -20,7 +20,9 @@ pub mod lab;
 pub mod run;
 
 pub use checks as check;
+pub use dataplane::{client, load, machine, network, traffic};
+pub use document;
 pub use histories::{history, seed};
 pub use nodes as node;
 pub use reports as report;
-pub use testbed::{client, cluster, document, fault, load, machine, network, sandbox, traffic, workload};
+pub use testbed::{cluster, fault, sandbox, workload};

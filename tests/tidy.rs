@@ -13,18 +13,20 @@ use regex::Regex;
 /// Longest source file, in lines.
 const MAX_LINES: usize = 600;
 
-/// What each module of `crates/testbed` may import besides itself. Data flows one way, and so do imports.
+/// The crates whose modules are layers.
+const LAYERED: [&str; 3] = ["src/", "crates/testbed/src/", "crates/dataplane/src/"];
+/// What each module of `dataplane` and `testbed` may import from its crate. Data flows one way, and so do imports.
 const MAY_IMPORT: &[(&str, &[&str])] = &[
-    ("document", &[]),
     ("machine", &[]),
-    ("sandbox", &["machine"]),
-    ("fault", &["document"]),
-    ("client", &["document", "machine"]),
-    ("workload", &["client", "document", "fault", "sandbox"]),
-    ("cluster", &["document", "machine", "sandbox", "workload"]),
-    ("network", &["fault", "machine", "workload"]),
-    ("load", &["client", "workload"]),
+    ("log", &[]),
+    ("client", &["machine"]),
+    ("network", &["machine"]),
+    ("load", &["client"]),
     ("traffic", &["load", "network"]),
+    ("sandbox", &[]),
+    ("fault", &[]),
+    ("workload", &["fault", "sandbox"]),
+    ("cluster", &["sandbox"]),
 ];
 /// Modules of the harness itself: each may import those before it.
 const ON_TOP: [&str; 5] = ["grade", "run", "attach", "lab", "cli"];
@@ -240,7 +242,7 @@ fn report(rule: &str, problems: Vec<String>) {
 
 /// The module a source file belongs to; `None` for the roots, and for crates without layers of their own.
 fn module(path: &str) -> Option<&str> {
-    let inside = path.strip_prefix("src/").or_else(|| path.strip_prefix("crates/testbed/src/"))?;
+    let inside = LAYERED.iter().find_map(|folder| path.strip_prefix(folder))?;
     let name = inside.split_once('/').map_or_else(|| inside.trim_end_matches(".rs"), |(folder, _)| folder);
     (!["lib", "main"].contains(&name)).then_some(name)
 }
@@ -265,11 +267,8 @@ fn imports(path: &str, code: &str) -> Vec<(usize, String)> {
             depth += part.matches('{').count() as i64 - part.matches('}').count() as i64;
         }
     }
-    let inside = path
-        .trim_start_matches("crates/testbed/")
-        .trim_start_matches("src/")
-        .trim_end_matches(".rs")
-        .trim_end_matches("/mod");
+    let inside = path.split_once("src/").map_or(path, |(_, inside)| inside);
+    let inside = inside.trim_end_matches(".rs").trim_end_matches("/mod");
     let depth = inside.split('/').count();
     for hit in supers.captures_iter(code) {
         if hit[1].matches("super").count() >= depth {

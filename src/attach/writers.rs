@@ -12,7 +12,8 @@ use crate::check::{self, Need};
 use crate::client::protocol::BUILT_IN;
 use crate::client::{Answer, Exchange, Protocol};
 use crate::history::Outcome;
-use crate::workload::{Route, Workload};
+use crate::load::Route;
+use crate::workload::Workload;
 
 /// Where writes have to go, if only one node takes them.
 #[derive(Clone, Debug, PartialEq, Eq)]

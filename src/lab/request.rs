@@ -10,9 +10,10 @@ use super::Refusal;
 use super::session::Session;
 use crate::history::Value;
 use crate::load::ManualClient;
+use crate::load::{RequestRefusal, SingleRequest};
 use crate::run::world::RunContext;
 use crate::traffic::FirstMessage;
-use crate::workload::{RequestRefusal, ScheduledRequest, SingleRequest};
+use crate::workload::ScheduledRequest;
 
 /// How long after the answer the links are watched for the messages that the request caused.
 const WATCH: Duration = Duration::from_millis(400);

@@ -14,12 +14,13 @@ use super::request::ManualRequest;
 use super::{Refusal, lock};
 use crate::fault::world::Message;
 use crate::history::{Impact, LoadKind};
+use crate::load::SingleRequest;
 use crate::load::{LoadSpeed, ManualClient, Plan};
 use crate::network::LinkPolicy;
 use crate::report::progress::RunEvent;
 use crate::run::stage::Stage;
 use crate::run::world::RunContext;
-use crate::workload::{LEADER, ScheduledRequest, SingleRequest};
+use crate::workload::{LEADER, ScheduledRequest};
 
 /// The most faults of a session.
 const MAX_FAULTS: usize = 10_000;

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use harness::client::Protocol;
 use harness::history::recorder::Recorder;
-use harness::history::{LoadKind, Outcome, Sessions, Value};
+use harness::history::{Outcome, Value};
+use harness::load::LoadSpec;
 use harness::load::{self, LoadStats, Plan, Prober, Targets};
-use harness::workload::LoadSpec;
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -23,22 +23,7 @@ use crate::serve::{HASTY, PATIENT, answering, http, lab2, nobody, request, serve
 const OK: &str = r#"{"ok":true,"value":17,"ts":9,"origin":"B"}"#;
 
 pub fn spec(clients: u32, rate: f64, duration_ms: u64) -> LoadSpec {
-    LoadSpec {
-        size: 0,
-        subscribers: 0,
-        repeat: 0.0,
-        once: 0.0,
-        kind: LoadKind::REGISTER,
-        clients,
-        rate,
-        duration: Duration::from_millis(duration_ms),
-        keys: 4,
-        rotate: None,
-        burst: 1,
-        mix: vec![("read".into(), 1), ("write".into(), 1)],
-        sessions: Sessions::Sticky,
-        routes: BTreeMap::new(),
-    }
+    LoadSpec { keys: 4, ..LoadSpec::of_registers(clients, rate, Duration::from_millis(duration_ms)) }
 }
 
 /// A load's surroundings.

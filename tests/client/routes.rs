@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use harness::client::Protocol;
 use harness::history::Sessions;
+use harness::load::{LoadSpec, Route};
 use harness::load::{Prober, StatusWatch};
-use harness::workload::{LoadSpec, Route};
 use serde_json::{Value as Json, json};
 
 use crate::load::{Stage, spec};

@@ -1,17 +1,11 @@
-//! A system under test: node processes, the links between them, clients, load and faults, as a [`workload`] describes them.
+//! A system under test as a [`workload`] describes it: its processes, their isolation, and faults.
 //!
-//! Records a [history](histories::history), and judges nothing.
+//! Records a [history](histories::history), and judges nothing. Clients and links are in [`dataplane`].
 
 // `println!` panics if the reader has closed the pipe.
 #![cfg_attr(not(test), deny(clippy::print_stdout))]
 
-pub mod client;
 pub mod cluster;
-pub mod document;
 pub mod fault;
-pub mod load;
-pub mod machine;
-pub mod network;
 pub mod sandbox;
-pub mod traffic;
 pub mod workload;

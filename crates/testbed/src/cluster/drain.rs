@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use super::console::Console;
-use super::log::{Lines, Log, Mark};
+use dataplane::log::{Lines, Log, Mark};
 
 /// Drains the output of one life of a node. Dropping it stops the draining immediately.
 #[derive(Debug)]

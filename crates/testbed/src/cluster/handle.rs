@@ -20,7 +20,6 @@ use super::drain::Drain;
 use super::error::ClusterError;
 use super::files;
 use super::life::{ClusterState, Life, NodeProcess, Stage};
-use super::log::Log;
 use super::process::{self, NODE_VARIABLE, Pid, RUN_VARIABLE};
 use super::sleepers;
 use super::terminal;
@@ -29,6 +28,7 @@ use super::{
     ExitStatus, Launch, LogStats, NodeEvent, NodeSpec, NodeState, Signal, SignalEvidence, StopEvidence,
     stray, warden, watch,
 };
+use dataplane::log::Log;
 
 /// How long the warden may take to start, and to answer a start request. Far longer than a healthy machine needs.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
@@ -515,7 +515,10 @@ fn prepare(
         };
         std::fs::create_dir_all(&spec.cwd).map_err(failed(&spec.cwd))?;
         let log = Log::create(&spec.log_path, spec.log_limit_bytes, epoch).map_err(failed(&spec.log_path))?;
-        let log = log.with_listener(id.clone(), events.clone());
+        let (node, events) = (id.clone(), events.clone());
+        // Sending fails only if there is no receiver any more.
+        let log = log
+            .with_listener(move |error| drop(events.send(NodeEvent::Logged { node: node.clone(), error })));
         if nodes.insert(id.clone(), NodeProcess::new(spec, log)).is_some() {
             return Err(ClusterError::DuplicateNode(id));
         }

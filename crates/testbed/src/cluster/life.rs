@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use super::drain::Drain;
 use super::error::ClusterError;
-use super::log::Log;
 use super::process::{self, Pid, Process};
 use super::wire::{self, Request};
 use super::{ExitStatus, NodeEvent, NodeSpec};
+use dataplane::log::Log;
 
 /// State shared by the cluster's handle and its watch threads.
 #[derive(Debug)]

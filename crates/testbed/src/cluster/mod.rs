@@ -28,13 +28,11 @@ mod error;
 pub mod files;
 mod handle;
 mod life;
-mod log;
 pub mod ports;
 mod process;
 mod sleepers;
 mod stray;
 mod terminal;
-mod traces;
 pub mod warden;
 mod watch;
 mod wire;
@@ -46,13 +44,12 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 pub use cpu_waits::CpuWaits;
+pub use dataplane::log::{LogLine, LogStats, LoggedError, MAX_LINE_BYTES, Mark, RING_LINES};
 pub use error::{ClusterError, PortError};
 pub use handle::Cluster;
-pub use log::{LogLine, LogStats, MAX_LINE_BYTES, Mark, RING_LINES};
 pub use nix::sys::signal::Signal;
 pub use process::Process;
 pub use stray::list_descendants;
-pub use traces::LoggedError;
 
 /// Number of last log lines in [`NodeEvent::Exited`].
 pub const EXIT_LOG_LINES: usize = 20;

@@ -281,7 +281,7 @@ mod tests {
         let mut command = std::process::Command::new(std::env::current_exe().unwrap());
         command.args([&test, "--exact"]).env(PORT, held.first().to_string());
         // SAFETY: only system calls are made between fork and exec.
-        unsafe { command.pre_exec(crate::machine::leave) };
+        unsafe { command.pre_exec(dataplane::machine::leave) };
         match command.output() {
             Ok(output) => {
                 let said = String::from_utf8_lossy(&output.stdout);

@@ -11,8 +11,8 @@ use super::roles::{Occurrence, Role, When};
 use super::schedule::{MAX_SCHEDULED, number};
 use super::target::{self, Target, minority};
 use super::{Demand, ScheduledFault};
-use crate::document::units::show_duration;
-use crate::document::{Field, Key, Val, key, list};
+use document::units::show_duration;
+use document::{Field, Key, Val, key, list};
 use histories::seed::Rng;
 
 /// A decoded `[chaos]` section.

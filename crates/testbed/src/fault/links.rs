@@ -4,7 +4,7 @@ use super::kinds::{Draw, Effect, Fault};
 use super::roles::Role;
 use super::target::Target;
 use super::{Demand, Impairment};
-use crate::document::{Field, Key, Section, Val, key};
+use document::{Field, Key, Section, Val, key};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Links {

@@ -18,6 +18,8 @@ pub mod world;
 
 use std::time::Duration;
 
+pub use dataplane::network::Impairment;
+
 /// One fault of the expanded schedule. All times are relative to the start of the main phase.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScheduledFault {
@@ -73,38 +75,4 @@ pub enum HowDown {
     Kill,
     /// SIGTERM, followed by SIGKILL if it has not ended after the grace period (2 s).
     Stop,
-}
-
-/// One impairment of a directed link. Impairments of overlapping faults compose: delays and jitters add up, the
-/// lowest rate wins, any cut cuts, and shares apply independently. Shares are of datagrams, from 0 to 1.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Impairment {
-    /// Bytes are silently held, datagrams are lost.
-    Cut,
-    /// Open connections are reset when it begins, new ones while it is in force.
-    Reset,
-    /// Each chunk or datagram arrives `by` later, plus up to `jitter`. Chunks stay in order; datagrams may not.
-    Delay {
-        /// Fixed role.
-        by: Duration,
-        /// Random role, uniform from 0.
-        jitter: Duration,
-    },
-    /// Limits the bytes per second.
-    Throttle {
-        /// Bytes per second, at least 1.
-        rate: u64,
-    },
-    /// This share of the datagrams is lost.
-    Drop { share: f64 },
-    /// This share of the datagrams is delivered twice.
-    Duplicate { share: f64 },
-    /// This share of the datagrams is held back until some later ones have overtaken it, for at most `within`.
-    Reorder {
-        share: f64,
-        /// Maximum time a datagram waits to be overtaken.
-        within: Duration,
-    },
-    /// This share of the datagrams is delivered with flipped bits.
-    Corrupt { share: f64 },
 }

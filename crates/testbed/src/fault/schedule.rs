@@ -9,8 +9,8 @@ use serde_json::{Value as Json, json};
 use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema};
 use super::roles::{Occurrence, When};
 use super::{Demand, ScheduledFault};
-use crate::document::units::show_duration;
-use crate::document::{Field, Key, Section, key, list};
+use document::units::show_duration;
+use document::{Field, Key, Section, key, list};
 use histories::seed::Rng;
 
 /// Maximum number of faults in a schedule.
@@ -53,7 +53,7 @@ pub fn keys() -> Vec<Key> {
 
 /// JSON Schema of `fault`.
 pub fn schema() -> Json {
-    let mut table = crate::document::table_schema(&keys(), &["at"]);
+    let mut table = document::table_schema(&keys(), &["at"]);
     table["oneOf"] = FAULTS.iter().map(|kind| json!({ "required": [kind.name] })).collect();
     json!({ "type": "array", "items": table })
 }
@@ -61,7 +61,7 @@ pub fn schema() -> Json {
 /// Decodes `fault`, an array of tables. `load` is the duration of the load and `nodes` the nodes, if known:
 /// errors elsewhere do not hide errors here.
 pub fn decode(field: &Field<'_>, nodes: Option<&[String]>, load: Option<Duration>) -> Vec<PlannedFault> {
-    let crate::document::Val::List(_) = field.node.val else {
+    let document::Val::List(_) = field.node.val else {
         let _: Option<()> = field.wrong_type("[[fault]]: a table in double brackets");
         return Vec::new();
     };

@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::kinds::Draw;
 use super::roles::{ResolvedRole, Role};
-use crate::document::{Field, Val, list, nearest};
+use document::{Field, Val, list, nearest};
 
 /// Reserved words for targets; nodes cannot have these names.
 pub const WORDS: &[&str] =

@@ -8,7 +8,7 @@ use nix::sched::CloneFlags;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 use super::Jail;
-use crate::machine::{enter_entirely, enter_user_namespace};
+use dataplane::machine::{enter_entirely, enter_user_namespace};
 
 /// Helper processes in a node's pid namespace: init and keeper.
 pub(super) const HELPERS: u64 = 2;

@@ -371,7 +371,7 @@ pub fn enter(jail: &Jail, group: Option<&Group>, cwd: &Path) -> io::Result<()> {
     if jail.writable.is_some() || jail.room.is_some() {
         keys::forbid().map_err(|error| namespaces::log_error("cannot keep it from keys", error))?;
     }
-    crate::machine::give_up_rights();
+    dataplane::machine::give_up_rights();
     // Descriptors that the harness inherited must not be passed to programs under test.
     // SAFETY: descriptors are closed only when this process calls exec.
     unsafe { libc::syscall(libc::SYS_close_range, 3, u32::MAX, libc::CLOSE_RANGE_CLOEXEC) };

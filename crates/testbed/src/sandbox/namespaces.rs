@@ -118,7 +118,8 @@ fn run_init(
     mapped.read_exact(&mut [0])?;
     if room.is_some_and(|room| room.offline) {
         // Build tools such as Gradle talk to their own processes over it.
-        crate::machine::loopback_up().map_err(|error| log_error("cannot have a loopback device", error))?;
+        dataplane::machine::loopback_up()
+            .map_err(|error| log_error("cannot have a loopback device", error))?;
     }
     match room {
         Some(room) => view::build(room, &limits)?,
@@ -206,7 +207,7 @@ fn drop_rights() -> io::Result<()> {
         // SAFETY: these prctls take only integers.
         unsafe { libc::prctl(libc::PR_CAPBSET_DROP, capability, 0, 0, 0) };
     }
-    crate::machine::give_up_rights();
+    dataplane::machine::give_up_rights();
     // Version 3 of the header, for this process; then two words each of effective, permitted and inheritable
     // capabilities.
     let (header, none) = ([0x2008_0522_u32, 0], [0_u32; 6]);

@@ -12,7 +12,7 @@ pub fn enter() -> std::io::Result<bool> {
     if super::linux::only_loopback() {
         return Ok(false);
     }
-    crate::machine::leave().map(|()| true)
+    dataplane::machine::leave().map(|()| true)
 }
 
 /// Not supported on this system.

@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Component, Path, PathBuf};
 
-use crate::document::nearest;
+use document::nearest;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommandError {

@@ -8,13 +8,14 @@ use serde_json::json;
 
 use super::render::{bases, check_command, example_facts, harness_word, render_with};
 use super::sections::{client, cluster, load};
-use super::{ClusterSpec, LoadSpec, Overrides, Route, Workload, WorkloadErrors, resolved, sections, vars};
-use crate::document::{
-    self, Entry, Field, Key, Node, Origin, Problem, Section, Sink, Source, Table, Val, key, table_schema,
-};
+use super::{ClusterSpec, Overrides, Workload, WorkloadErrors, resolved, sections, vars};
 use crate::fault::roles::Role;
 use crate::fault::{chaos, schedule};
 use checks::{CHECKS, Need};
+use dataplane::load::{LoadSpec, Route};
+use document::{
+    self, Entry, Field, Key, Node, Origin, Problem, Section, Sink, Source, Table, Val, key, table_schema,
+};
 
 /// The keys of the document.
 pub(super) const KEYS: &[Key] = &[

@@ -1,33 +1,18 @@
-//! Single requests beside the load: `[[request]]` in a workload, and what somebody types in `harness lab`.
+//! `[[request]]`: single requests beside the load.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
 use super::sections::{self, text_schema};
-use crate::client::{Protocol, Transport};
-use crate::document::units::show_duration;
-use crate::document::{Field, Key, Val, did_you_mean, key, list, table_schema};
 use crate::fault::kinds::duration_schema;
-use histories::history::{LoadKind, Number, Value};
-
-/// The longest key and value, in bytes.
-const MAX_BYTES: usize = 1000;
+use dataplane::client::Protocol;
+use dataplane::load::SingleRequest;
+use document::units::show_duration;
+use document::{Field, Key, Val, key, table_schema};
 
 /// The word for whichever node leads when the request is due.
 pub const LEADER: &str = "leader";
-
-/// An operation with its arguments.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SingleRequest {
-    /// One of [`Protocol::operations`].
-    pub f: &'static str,
-    /// Empty for a broadcast.
-    pub key: Arc<str>,
-    /// [`Value::Nil`] for operations that write none.
-    pub value: Value,
-}
 
 /// `[[request]]`
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,93 +22,6 @@ pub struct ScheduledRequest {
     /// The id of a node, or [`LEADER`].
     pub node: String,
     pub request: SingleRequest,
-}
-
-/// Why a request cannot be sent.
-#[derive(Debug, thiserror::Error)]
-pub enum RequestRefusal {
-    /// What was expected instead.
-    #[error("{0}")]
-    Invalid(String),
-    /// The value, and why it may be written twice.
-    #[error("{0:?} {1}: each value is written once, so that a read shows which write it saw")]
-    NotUnique(String, &'static str),
-}
-
-impl SingleRequest {
-    /// A request as a person writes it.
-    ///
-    /// # Errors
-    /// There is no such operation, or the protocol could change or misread the arguments: then a correct node would seem to lose
-    /// the value.
-    pub fn new(protocol: &Protocol, f: &str, key: &str, value: &str) -> Result<Self, RequestRefusal> {
-        let invalid = |expected: String| Err(RequestRefusal::Invalid(expected));
-        let Some(f) = protocol.operations().find(|known| *known == f) else {
-            let known: Vec<&str> = protocol.operations().collect();
-            let expected =
-                did_you_mean(f, known.iter().copied(), &format!("expected {}", list(&known, "or")));
-            return invalid(format!("there is no operation {f:?}: {expected}"));
-        };
-        let has_key = LoadKind::has_key(f);
-        let (key, text) = (if has_key { key.trim() } else { "" }, value.trim());
-        let is_name = |letter: char| letter.is_alphanumeric() || matches!(letter, '-' | '_' | '.');
-        if has_key && (key.is_empty() || key.len() > MAX_BYTES || !key.chars().all(is_name)) {
-            return invalid("expected a `key` of letters, digits, `-`, `_` and `.`".to_owned());
-        }
-        if !protocol.carries_value(f) {
-            return Ok(Self { f, key: key.into(), value: Value::Nil });
-        }
-        let is_plain = |letter: char| is_name(letter) || matches!(letter, ',' | ':' | '!' | '?');
-        // In a line, blanks separate the words of a request, unless the message is all of it.
-        let may_have_blanks = !has_key || protocol.transport() == Transport::Http;
-        let fits = |letter: char| is_plain(letter) || letter == ' ' && may_have_blanks;
-        if text.is_empty() || text.len() > MAX_BYTES || !text.chars().all(fits) {
-            let blanks = if may_have_blanks { "blanks" } else { "no blanks" };
-            return invalid(format!("expected a `value` of letters, digits, `-_.,:!?` and {blanks}"));
-        }
-        let value = match text.parse::<i64>() {
-            // In most stores both look the same.
-            Ok(number) if f == "write" => Value::int(number),
-            // In an answer it would be a number or nothing, not this text.
-            _ if text.parse::<f64>().is_ok() || matches!(text, "true" | "false" | "null") => {
-                return invalid(format!("{text:?} could be taken for something else: expected a word"));
-            }
-            _ => Value::Text(text.into()),
-        };
-        match is_of_the_load(f, &value) {
-            true => Err(RequestRefusal::NotUnique(
-                text.to_owned(),
-                "is of the form that the load writes, unlike \"apple\"",
-            )),
-            false => Ok(Self { f, key: key.into(), value }),
-        }
-    }
-
-    /// # Errors
-    /// One of `earlier` writes the same.
-    pub fn must_be_new<'r>(&self, mut earlier: impl Iterator<Item = &'r Self>) -> Result<(), RequestRefusal> {
-        match !self.value.is_nil()
-            && earlier.any(|other| (&other.key, &other.value) == (&self.key, &self.value))
-        {
-            true => Err(RequestRefusal::NotUnique(self.value.plain(), "was written before")),
-            false => Ok(()),
-        }
-    }
-}
-
-/// Whether a load may write `value` by the operation `f`.
-pub(crate) fn is_of_the_load(f: &str, value: &Value) -> bool {
-    match value {
-        Value::Number(Number::Int(number)) => *number > 0,
-        // Programs that print other text right after a message are told apart by this form too.
-        Value::Text(text) => {
-            LoadKind::is_send(f)
-                && text
-                    .strip_prefix('m')
-                    .is_some_and(|rest| rest.starts_with(|digit: char| digit.is_ascii_digit()))
-        }
-        _ => false,
-    }
 }
 
 const KEYS: &[Key] = &[
@@ -189,25 +87,5 @@ fn one<'r>(
             section.fail("this [[request]] cannot be sent", why.to_string(), None);
             None
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn values_that_a_protocol_would_change_are_refused() {
-        let fits = |protocol: &str, f: &str, text: &str| {
-            let protocol = Protocol::load(protocol, std::path::Path::new(".")).unwrap();
-            SingleRequest::new(&protocol, f, "x", text).is_ok()
-        };
-        assert!(fits("broadcast", "broadcast", "hello everybody!") && fits("lab2", "write", "two words"));
-        // The first word would be the id, the others another message.
-        assert!(!fits("pubsub", "publish", "17") && !fits("lab2", "write", "null"));
-        assert!(fits("pubsub", "publish", "hello") && !fits("pubsub", "publish", "two words"));
-        assert!(
-            !fits("lab2", "write", "a\nb") && !fits("lab2", "write", "") && !fits("redis", "write", "\"a")
-        );
     }
 }

@@ -5,9 +5,9 @@ use std::path::Path;
 use toml::{Table as Toml, Value};
 
 use super::Workload;
-use crate::client::Protocol;
-use crate::document::Table;
-use crate::document::units::show_duration;
+use dataplane::client::Protocol;
+use document::Table;
+use document::units::show_duration;
 use histories::history::Keys;
 
 /// `workload` as TOML that loads as the same workload with the same schedule, from any folder: `root`, the document with

@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 use super::decode::{KEYS, REQUIRED};
-use crate::document::document_schema;
+use document::document_schema;
 
 /// The JSON Schema (draft 2020-12) of a workload file, for editors.
 ///

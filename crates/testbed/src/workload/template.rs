@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use minijinja::value::ValueKind;
 use minijinja::{Environment, ErrorKind, Template, UndefinedBehavior, Value};
 
-use crate::document::{did_you_mean, list};
+use document::{did_you_mean, list};
 
 /// The longest result of a template, in bytes.
 const MAX_RENDERED: usize = 64 << 10;

@@ -8,9 +8,7 @@ use minijinja::Value;
 use super::Overrides;
 use super::command::absolute_words;
 use super::template::{self, NODE_NAMES};
-use crate::document::{
-    Entry, Field, Node, Origin, Problem, Sink, Table, Val, did_you_mean, split_assignment,
-};
+use document::{Entry, Field, Node, Origin, Problem, Sink, Table, Val, did_you_mean, split_assignment};
 
 /// Applies `--var` and `--node` to the document.
 pub fn override_vars(root: &mut Table, overrides: &Overrides, problems: &mut Vec<Problem>) {

@@ -3,10 +3,10 @@
 use serde_json::{Value as Json, json};
 
 use super::{Draw, Fault};
-use crate::document::{Field, Key, Section, key, table_schema};
 use crate::fault::Impairment;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
 use crate::fault::target::Target;
+use document::{Field, Key, Section, key, table_schema};
 
 /// The key for the share, besides `from` and `to`.
 pub(super) const SHARE: Key = key("share", "which share of the datagrams, 0 to 1", share_schema);

@@ -5,10 +5,10 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::{Fault, FaultKind, delay::LONGEST, duration_schema};
-use crate::document::units::show_duration;
-use crate::document::{Field, Key, key, table_schema};
 use crate::fault::Impairment;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
+use document::units::show_duration;
+use document::{Field, Key, key, table_schema};
 
 pub(super) static JITTER: FaultKind = FaultKind {
     name: "jitter",

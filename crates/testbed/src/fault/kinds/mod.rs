@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use super::Demand;
 use super::roles::{ResolvedRole, Roles};
 use super::target::Target;
-use crate::document::Field;
+use document::Field;
 use histories::history::Impact;
 use histories::seed::Rng;
 
@@ -151,7 +151,7 @@ mod tests {
             assert!(Impact::of(kind.name).is_some(), "{}: `Impact::of` must say what it does", kind.name);
             assert!(kind.about.ends_with('.'), "{}: a sentence", kind.name);
             assert!(kind.about.len() <= 120, "{}: one line", kind.name);
-            assert!(!crate::document::PLANNED.contains(&kind.name), "{} is supported now", kind.name);
+            assert!(!document::PLANNED.contains(&kind.name), "{} is supported now", kind.name);
             assert!(std::ptr::eq(find(kind.name).unwrap(), *kind));
         }
     }

@@ -3,12 +3,12 @@
 use serde_json::{Value as Json, json};
 
 use super::{Draw, Effect, Fault, FaultKind};
-use crate::document::{Field, Key, Val, key, table_schema};
 use crate::fault::links::{Links, some_links};
 use crate::fault::roles::Role;
 use crate::fault::shapes::{Pairs, between, random_split, ring, show, split};
 use crate::fault::target::{self, Target, minority};
 use crate::fault::{Demand, Impairment};
+use document::{Field, Key, Val, key, table_schema};
 
 pub(super) static PARTITION: FaultKind = FaultKind {
     name: "partition",

@@ -5,9 +5,9 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use super::{Fault, FaultKind, datagram_fault, duration_schema};
-use crate::document::{Field, Key, key};
 use crate::fault::Impairment;
 use crate::fault::links::{FROM, TO};
+use document::{Field, Key, key};
 
 pub(super) static REORDER: FaultKind = FaultKind {
     name: "reorder",

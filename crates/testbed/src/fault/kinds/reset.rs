@@ -3,10 +3,10 @@
 use serde_json::{Value as Json, json};
 
 use super::{Draw, Effect, Fault, FaultKind};
-use crate::document::{Field, Key, Val, table_schema};
 use crate::fault::links::{FROM, Links, TO, some_links};
 use crate::fault::target::Target;
 use crate::fault::{Demand, Impairment};
+use document::{Field, Key, Val, table_schema};
 
 pub(super) static RESET: FaultKind = FaultKind {
     name: "reset",

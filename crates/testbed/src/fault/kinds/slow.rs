@@ -5,9 +5,9 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::{Draw, Effect, Fault, FaultKind, duration_schema};
-use crate::document::{Field, Key, Val, key, table_schema};
 use crate::fault::Demand;
 use crate::fault::target::Target;
+use document::{Field, Key, Val, key, table_schema};
 
 pub(super) static SLOW: FaultKind = FaultKind {
     name: "slow",

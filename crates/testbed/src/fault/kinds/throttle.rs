@@ -3,10 +3,10 @@
 use serde_json::{Value as Json, json};
 
 use super::{Fault, FaultKind};
-use crate::document::units::{rate, show_size};
-use crate::document::{Field, Key, key, table_schema};
 use crate::fault::Impairment;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
+use document::units::{rate, show_size};
+use document::{Field, Key, key, table_schema};
 
 pub(super) static THROTTLE: FaultKind = FaultKind {
     name: "throttle",

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{text_schema, whole_schema};
-use crate::client::{Protocol, protocol::BUILT_IN};
-use crate::document::{Field, Key, Section, key, nearest};
 use crate::fault::kinds::duration_schema;
 use crate::workload::ClientSpec;
+use dataplane::client::{Protocol, protocol::BUILT_IN};
+use document::{Field, Key, Section, key, nearest};
 
 pub(in crate::workload) const KEYS: &[Key] = &[
     key(

@@ -7,13 +7,13 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{is_plain_name, plain_name_schema, provision, size_schema, text_schema, truth_schema};
-use crate::document::units::size;
-use crate::document::{Field, Key, Section, Val, key, list, table_schema};
 use crate::fault::kinds::duration_schema;
 use crate::fault::target;
 use crate::sandbox::Limits;
 use crate::workload::vars::text_of;
 use crate::workload::{ClusterSpec, template};
+use document::units::size;
+use document::{Field, Key, Section, Val, key, list, table_schema};
 use histories::history::{Durability, Tie};
 
 /// The most nodes of a cluster: each ordered pair has a proxy.

@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::{or_default, size_schema, whole_schema};
-use crate::client::Protocol;
-use crate::document::{Field, Key, Section, Val, did_you_mean, key, list, nearest};
 use crate::fault::kinds::duration_schema;
-use crate::workload::{LoadSpec, Route};
+use dataplane::client::Protocol;
+use dataplane::load::{LoadSpec, Route};
+use document::{Field, Key, Section, Val, did_you_mean, key, list, nearest};
 use histories::history::{Keys, LoadKind, Sessions};
 
 pub(in crate::workload) const KEYS: &[Key] = &[
@@ -139,7 +139,7 @@ pub(in crate::workload) fn load(
     };
     let sessions = section.field("sessions")?.word(&Sessions::NAMES).and_then(Sessions::from_name);
     let size = or_default(section.field("size"), 0, |field| {
-        let bytes = field.unit(crate::document::units::size, "64KiB")?;
+        let bytes = field.unit(document::units::size, "64KiB")?;
         if bytes > MAX_SIZE_BYTES {
             field.fail(format!("is {bytes} bytes"), format!("expected at most {MAX_SIZE_BYTES}"));
             return None;

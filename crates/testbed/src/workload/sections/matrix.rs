@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 
-use crate::document::{Field, Node, Table, Val, did_you_mean, list};
 use crate::workload::vars::text_of;
 use crate::workload::{Axis, Overrides};
+use document::{Field, Node, Table, Val, did_you_mean, list};
 
 /// The most combinations.
 pub(in crate::workload) const MAX_CELLS: usize = 64;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::{CheckMode, Settle};
-use crate::document::{Field, Key, Section, key, list};
 use crate::fault::kinds::duration_schema;
 use checks::Check;
+use document::{Field, Key, Section, key, list};
 use histories::history::LoadKind;
 
 pub(super) mod client;

@@ -4,8 +4,8 @@ use std::path::{Component, Path, PathBuf};
 
 use serde_json::{Value as Json, json};
 
-use crate::document::{Field, Key, Section, Val, key};
 use crate::workload::NodeFile;
+use document::{Field, Key, Section, Val, key};
 
 /// The largest offset of a port from the node's first.
 const MAX_OFFSET: u64 = 50_000;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value as Json, json};
 
 use super::text_schema;
-use crate::document::{Field, Key, Val, did_you_mean, key, list, table_schema};
 use crate::workload::render::{bases, example_facts, render_step};
 use crate::workload::{Action, ClusterSpec, SetupStep, command};
+use document::{Field, Key, Val, did_you_mean, key, list, table_schema};
 
 const KEYS: &[Key] = &[
     key("run", "a command: a template, split into words as in a shell", text_schema),

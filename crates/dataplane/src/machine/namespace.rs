@@ -135,7 +135,7 @@ pub(super) fn leave() -> io::Result<()> {
 /// way back. Ubuntu 24.04 creates a user namespace for everybody and then refuses its ids. Must be called in a single-threaded
 /// process.
 #[cfg(target_os = "linux")]
-pub(crate) fn enter_entirely(enter: impl Fn() -> io::Result<()>) -> io::Result<()> {
+pub fn enter_entirely(enter: impl Fn() -> io::Result<()>) -> io::Result<()> {
     // SAFETY: the process is single-threaded, and the child never returns.
     match unsafe { fork() }? {
         ForkResult::Child => {
@@ -176,14 +176,14 @@ fn raise_ambient_capabilities() -> io::Result<()> {
 
 /// Drops the ambient capabilities that [`leave`] raised.
 #[cfg(target_os = "linux")]
-pub(crate) fn give_up_rights() {
+pub fn give_up_rights() {
     // SAFETY: prctl(2) takes integers alone here.
     unsafe { libc::prctl(libc::PR_CAP_AMBIENT, libc::PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0) };
 }
 
 /// Enters a new user namespace and `more` namespaces. Its user and group stay the same.
 #[cfg(target_os = "linux")]
-pub(crate) fn enter_user_namespace(more: CloneFlags) -> io::Result<()> {
+pub fn enter_user_namespace(more: CloneFlags) -> io::Result<()> {
     let (uid, gid) = (nix::unistd::geteuid(), nix::unistd::getegid());
     unshare(CloneFlags::CLONE_NEWUSER | more)?;
     // user_namespaces(7): an unprivileged process must disable setgroups(2) before it maps groups.

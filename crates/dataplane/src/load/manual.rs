@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::{Operation, Plan, Targets};
+use super::{Operation, Plan, SingleRequest, Targets};
 use crate::client::{Answer, Client, Exchange, Request};
-use crate::workload::SingleRequest;
 use histories::history::Outcome;
 use histories::history::recorder::RecordedRequest;
 

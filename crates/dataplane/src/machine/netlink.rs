@@ -69,7 +69,7 @@ pub(super) fn connect(
 }
 
 /// Brings up the loopback device, which is down in a new namespace.
-pub(crate) fn loopback_up() -> io::Result<()> {
+pub fn loopback_up() -> io::Result<()> {
     Netlink::open()?.up(c"lo").map(drop)
 }
 

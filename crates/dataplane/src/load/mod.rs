@@ -19,6 +19,8 @@ mod plan;
 mod probe;
 mod read_back;
 mod repeats;
+mod single;
+mod spec;
 mod status;
 mod subscriber;
 mod targets;
@@ -39,13 +41,14 @@ pub use plan::{Plan, Planned, Stream};
 pub use probe::Prober;
 pub use read_back::read_back;
 pub use repeats::Repeats;
+pub use single::{RequestRefusal, SingleRequest};
+pub use spec::{LoadSpec, Route};
 pub use status::StatusWatch;
 pub use subscriber::{Numbers, Subscribers};
 pub use targets::Targets;
 pub use written::{BinaryWrite, WrittenValues};
 
 use crate::client::{Answer, Client, Protocol, Request};
-use crate::workload::Route;
 use histories::history::recorder::RecordedRequest;
 use histories::history::{LoadKind, Outcome, Value};
 

@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use super::{METADATA_KEYS, compiled, fail, message_pattern, regex};
 use crate::client::answer::{AnswerFormat, Condition, Meaning, Place, Pointer, Purpose, Rule};
 use crate::client::metadata::Metadata;
-use crate::document::{Field, Section, Val};
+use document::{Field, Section, Val};
 
 const RULE_KEYS: [&str; 8] = ["status", "at", "equals", "matches", "exists", "null", "body", "outcome"];
 const CONDITIONS: [&str; 4] = ["equals", "matches", "exists", "null"];

@@ -24,7 +24,7 @@ use super::answer::{AnswerFormat, Purpose, ValueKind};
 use super::decode;
 use super::lines::{LineCleaner, LineFormat, MessagePattern, ParsedMessage};
 use super::template::{Template, suggest};
-use crate::document::{self, Problems};
+use document::Problems;
 use histories::history::Entry;
 
 /// The built-in protocols: name and content of the file.

@@ -10,16 +10,17 @@
 //! Times are seconds since the start of the run, taken when the last byte of the line arrived: it may begin with a
 //! prompt that was printed long before. `out+` and `err+` continue a line that was split because of its length.
 
+mod traces;
+
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
-use std::sync::mpsc::Sender;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use super::NodeEvent;
-use super::traces::TraceParser;
+pub use traces::LoggedError;
+use traces::TraceParser;
 
 /// Longer lines are split, to bound the memory used.
 pub const MAX_LINE_BYTES: usize = 8 * 1024;
@@ -71,12 +72,17 @@ pub struct LogStats {
 }
 
 /// A node's log over all its lives.
-#[derive(Debug)]
-pub(crate) struct Log {
+pub struct Log {
     epoch: Instant,
-    /// The node's id, and the receiver of errors found in its output.
-    listener: Option<(String, Sender<NodeEvent>)>,
+    /// Receives the errors found in the output.
+    listener: Option<Box<dyn Fn(LoggedError) + Send + Sync>>,
     inner: Mutex<LogState>,
+}
+
+impl std::fmt::Debug for Log {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.stats().fmt(f)
+    }
 }
 
 #[derive(Debug)]
@@ -97,7 +103,7 @@ struct LogState {
 
 impl Log {
     /// Creates or truncates the file, and creates its directory.
-    pub(crate) fn create(path: &Path, limit_bytes: u64, epoch: Instant) -> io::Result<Self> {
+    pub fn create(path: &Path, limit_bytes: u64, epoch: Instant) -> io::Result<Self> {
         if let Some(directory) = path.parent() {
             std::fs::create_dir_all(directory)?;
         }
@@ -115,9 +121,9 @@ impl Log {
         Ok(Self { epoch, listener: None, inner: Mutex::new(inner) })
     }
 
-    /// Reports recognised errors in the output as events of `node`.
-    pub(crate) fn with_listener(self, node: String, events: Sender<NodeEvent>) -> Self {
-        Self { listener: Some((node, events)), ..self }
+    /// Reports recognised errors in the output to `listener`.
+    pub fn with_listener(self, listener: impl Fn(LoggedError) + Send + Sync + 'static) -> Self {
+        Self { listener: Some(Box::new(listener)), ..self }
     }
 
     fn lock(&self) -> MutexGuard<'_, LogState> {
@@ -125,7 +131,7 @@ impl Log {
     }
 
     /// Writes a remark of the harness. Remarks do not count towards the limit.
-    pub(crate) fn remark(&self, text: &str) {
+    pub fn remark(&self, text: &str) {
         let mut inner = self.lock();
         let at = self.epoch.elapsed().as_secs_f64();
         inner.format(at, Mark::Harness, false, text);
@@ -134,7 +140,7 @@ impl Log {
     }
 
     /// If lines were dropped, appends their number and the last lines of output.
-    pub(crate) fn close_off(&self) {
+    pub fn close_off(&self) {
         let mut inner = self.lock();
         if !std::mem::take(&mut inner.has_new_drops) {
             return;
@@ -154,18 +160,18 @@ impl Log {
     }
 
     /// The last `count` lines of output, oldest first, without control characters.
-    pub(crate) fn tail(&self, count: usize) -> Vec<String> {
+    pub fn tail(&self, count: usize) -> Vec<String> {
         self.lock().tail(count)
     }
 
     /// The recent lines whose number is at least `number`.
-    pub(crate) fn since(&self, number: u64) -> Vec<LogLine> {
+    pub fn since(&self, number: u64) -> Vec<LogLine> {
         let inner = self.lock();
         let from = inner.ring.partition_point(|line| line.number < number);
         inner.ring.range(from..).cloned().collect()
     }
 
-    pub(crate) fn stats(&self) -> LogStats {
+    pub fn stats(&self) -> LogStats {
         self.lock().stats
     }
 }
@@ -234,7 +240,7 @@ impl LogState {
 
 /// Splits one output stream of one life of a node into lines.
 #[derive(Debug)]
-pub(crate) struct Lines {
+pub struct Lines {
     mark: Mark,
     partial: Vec<u8>,
     /// When bytes last arrived.
@@ -244,22 +250,21 @@ pub(crate) struct Lines {
 }
 
 impl Lines {
-    pub(crate) fn new(mark: Mark) -> Self {
+    pub fn new(mark: Mark) -> Self {
         Self { mark, partial: Vec::new(), last_at_s: 0.0, continued: false, traces: TraceParser::default() }
     }
 
     /// Searches a line for errors; of a split line only the first part.
     fn find_errors(&mut self, log: &Log, at_s: f64, line: &[u8]) {
-        let Some((node, events)) = log.listener.as_ref().filter(|_| !self.continued) else { return };
+        let Some(listener) = log.listener.as_ref().filter(|_| !self.continued) else { return };
         let line = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(line));
         if let Some(error) = self.traces.line(at_s, &line) {
-            // Fails only if there is no receiver any more.
-            let _ = events.send(NodeEvent::Logged { node: node.clone(), error });
+            listener(error);
         }
     }
 
     /// Processes bytes that have just arrived.
-    pub(crate) fn push(&mut self, log: &Log, mut bytes: &[u8]) {
+    pub fn push(&mut self, log: &Log, mut bytes: &[u8]) {
         let at_s = log.epoch.elapsed().as_secs_f64();
         let mut inner = log.lock();
         self.last_at_s = at_s;
@@ -288,7 +293,7 @@ impl Lines {
     }
 
     /// Handles the end of the stream: an unterminated last line counts as a line.
-    pub(crate) fn finish(&mut self, log: &Log) {
+    pub fn finish(&mut self, log: &Log) {
         if !self.partial.is_empty() {
             let line = std::mem::take(&mut self.partial);
             let mut inner = log.lock();

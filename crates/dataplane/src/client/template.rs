@@ -5,7 +5,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 use super::Request;
-use crate::document::did_you_mean;
+use document::did_you_mean;
 use histories::history::Value;
 use histories::history::recorder::{string_json, value_json};
 

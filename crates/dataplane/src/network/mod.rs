@@ -45,7 +45,7 @@ pub use self::address::Addressing;
 pub use self::bypass::{AddressMap, Bypass, BypassReport};
 pub use self::error::{LinkProblem, NetworkError};
 pub use self::link::counters::LinkCounters;
-pub use self::link::policy::{DatagramFaults, LinkPolicy};
+pub use self::link::policy::{DatagramFaults, Impairment, LinkPolicy};
 pub use self::link::tap::Piece;
 pub use self::link::transfers::Transfer;
 

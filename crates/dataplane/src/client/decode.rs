@@ -10,7 +10,7 @@ use super::answer::{AnswerFormat, Purpose, ValueKind};
 use super::lines::{LineCleaner, LineFormat, MessagePattern};
 use super::protocol::{OPERATIONS, Operation, Protocol, Transport};
 use super::template::{Encoding, Template};
-use crate::document::{Entry, Field, Origin, Problems, Section, Sink, Source, Table, list};
+use document::{Entry, Field, Origin, Problems, Section, Sink, Source, Table, list};
 use histories::history::Value;
 
 mod answer;

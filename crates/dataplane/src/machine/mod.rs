@@ -20,9 +20,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 pub use namespace::Namespace;
 #[cfg(target_os = "linux")]
-pub(crate) use namespace::{enter_entirely, enter_user_namespace, give_up_rights};
+pub use namespace::{enter_entirely, enter_user_namespace, give_up_rights};
 #[cfg(target_os = "linux")]
-pub(crate) use netlink::loopback_up;
+pub use netlink::loopback_up;
 
 /// An address in a certain network.
 #[derive(Clone, Debug)]

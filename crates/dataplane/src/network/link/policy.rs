@@ -2,10 +2,42 @@
 
 use std::time::{Duration, Instant};
 
-use crate::fault::Impairment;
-
 /// Upper limit of delays, to avoid overflowing `Instant`.
 const FOR_EVER: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// One impairment of a directed link. Impairments of overlapping faults compose: delays and jitters add up, the
+/// lowest rate wins, any cut cuts, and shares apply independently. Shares are of datagrams, from 0 to 1.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Impairment {
+    /// Bytes are silently held, datagrams are lost.
+    Cut,
+    /// Open connections are reset when it begins, new ones while it is in force.
+    Reset,
+    /// Each chunk or datagram arrives `by` later, plus up to `jitter`. Chunks stay in order; datagrams may not.
+    Delay {
+        /// Fixed role.
+        by: Duration,
+        /// Random role, uniform from 0.
+        jitter: Duration,
+    },
+    /// Limits the bytes per second.
+    Throttle {
+        /// Bytes per second, at least 1.
+        rate: u64,
+    },
+    /// This share of the datagrams is lost.
+    Drop { share: f64 },
+    /// This share of the datagrams is delivered twice.
+    Duplicate { share: f64 },
+    /// This share of the datagrams is held back until some later ones have overtaken it, for at most `within`.
+    Reorder {
+        share: f64,
+        /// Maximum time a datagram waits to be overtaken.
+        within: Duration,
+    },
+    /// This share of the datagrams is delivered with flipped bits.
+    Corrupt { share: f64 },
+}
 
 /// The complete policy of one directed link: the fold of all [`Impairment`]s in force on it.
 ///

@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::{LoadSpec, Route};
 use super::{Numbers, Repeats};
-use crate::workload::{LoadSpec, Route};
 use histories::history::model::single_copy_name;
 use histories::history::{Keys, Value};
 use histories::seed::Rng;
@@ -358,22 +358,8 @@ mod tests {
     use histories::history::Sessions;
 
     fn spec() -> LoadSpec {
-        LoadSpec {
-            kind: LoadKind::REGISTER,
-            clients: 6,
-            rate: 200.0,
-            duration: Duration::from_secs(12),
-            keys: 8,
-            rotate: None,
-            burst: 1,
-            mix: vec![("read".into(), 1), ("write".into(), 3)],
-            sessions: Sessions::Sticky,
-            size: 0,
-            subscribers: 0,
-            once: 0.0,
-            repeat: 0.0,
-            routes: BTreeMap::new(),
-        }
+        let mix = vec![("read".into(), 1), ("write".into(), 3)];
+        LoadSpec { mix, ..LoadSpec::of_registers(6, 200.0, Duration::from_secs(12)) }
     }
 
     fn operations(spec: &LoadSpec, seed: u64, each: usize) -> Vec<(u32, Planned)> {
@@ -484,7 +470,7 @@ mod tests {
     fn planned_values_are_recognised() {
         for &kind in LoadKind::ALL {
             let spec = LoadSpec { kind, size: 9, ..spec() };
-            let may_write = |value: &Value| crate::workload::request::is_of_the_load(kind.write, value);
+            let may_write = |value: &Value| crate::load::single::is_of_the_load(kind.write, value);
             assert!(operations(&spec, 5, 20).iter().all(|(_, planned)| may_write(&planned.value)));
             for other in [Value::Text("me".into()), Value::Text("hello".into()), Value::int(-3)] {
                 assert!(!may_write(&other), "{other}");

@@ -190,6 +190,14 @@ impl Upstream {
     }
 }
 
+/// The result of the last check of a node's ports.
+#[derive(Clone)]
+struct PortsSeen {
+    /// For each port, whether it was open for TCP and for UDP.
+    open: Vec<[bool; 2]>,
+    since: Instant,
+}
+
 pub(super) enum Entrance {
     Open {
         listener: Arc<Mutex<Option<TcpListener>>>,
@@ -256,7 +264,7 @@ impl Core {
     /// task would move connections between workers each time.
     pub fn watch(self: &Arc<Self>, stop: &Receiver<()>) {
         let mut swept = Instant::now();
-        let mut last_changes = vec![(Vec::new(), swept); self.nodes.len()];
+        let mut last_changes = vec![PortsSeen { open: Vec::new(), since: swept }; self.nodes.len()];
         loop {
             if swept.elapsed() > SWEPT_EVERY {
                 self.sweep_flows();
@@ -269,24 +277,24 @@ impl Core {
         }
     }
 
-    /// Checks the ports of a node, and returns the time until the next check. `last`: whether each port was open for TCP
-    /// and for UDP, and since when.
-    fn poll(self: &Arc<Self>, node: usize, last: &mut (Vec<[bool; 2]>, Instant)) -> Duration {
+    /// Checks the ports of a node, and returns the time until the next check.
+    fn poll(self: &Arc<Self>, node: usize, last: &mut PortsSeen) -> Duration {
         let LinkedNode { down, ports, .. } = &self.nodes[node];
         if down.load(Ordering::Acquire) {
-            last.0.clear();
+            last.open.clear();
             return POLL_SLOW;
         }
         self.check_ports(node);
         let open = ports.iter().map(|port| [&port.state, &port.datagrams].map(|it| lock(it).now.is_some()));
         let open: Vec<[bool; 2]> = open.collect();
-        if open != last.0 {
-            *last = (open, Instant::now());
+        if open != last.open {
+            *last = PortsSeen { open, since: Instant::now() };
         }
-        if last.1.elapsed() > SETTLED_AFTER && !last.0.contains(&[false; 2]) {
+        if last.since.elapsed() > SETTLED_AFTER && !last.open.contains(&[false; 2]) {
             return POLL_SETTLED;
         }
-        let is_awaited = last.0.iter().any(|[tcp, _]| !tcp) && Instant::now() < *lock(&self.poll_fast_until);
+        let is_awaited =
+            last.open.iter().any(|[tcp, _]| !tcp) && Instant::now() < *lock(&self.poll_fast_until);
         if is_awaited { POLL_FAST } else { POLL_SLOW }
     }
 

@@ -1,0 +1,90 @@
+//! The settings of a load.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use histories::history::{LoadKind, Sessions};
+
+/// `[load]` of a workload.
+#[derive(Clone, Debug)]
+pub struct LoadSpec {
+    /// `kind`
+    pub kind: LoadKind,
+    /// `clients`: at least 1.
+    pub clients: u32,
+    /// `rate`: operations per second of all clients together; 0: unlimited.
+    pub rate: f64,
+    /// `duration`
+    pub duration: Duration,
+    /// `keys`: the number of keys in use at a time.
+    pub keys: u32,
+    /// `rotate`: the time after which a key is replaced by a new one, so that at any time some keys get their last write;
+    /// `None` ("never"): keys are not replaced.
+    pub rotate: Option<Duration>,
+    /// `burst`: the number of operations that start at the same time, on the same key.
+    pub burst: u32,
+    /// `mix`: operation name to weight, in the file's order.
+    pub mix: Vec<(String, u32)>,
+    /// `sessions`
+    pub sessions: Sessions,
+    /// `route`, by operation; see [`LoadSpec::route`].
+    pub routes: BTreeMap<String, Route>,
+    /// `size`: the minimum length of messages in bytes; 0: as short as possible.
+    pub size: u32,
+    /// `subscribers`: the number per topic and node.
+    pub subscribers: u32,
+    /// `once`: the share of writes, 0 to 1, to keys that are written only once.
+    pub once: f64,
+    /// `repeat`: the share of publications, 0 to 1, that repeat an earlier one of the same client.
+    pub repeat: f64,
+}
+
+/// How the node for an operation is chosen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Route {
+    /// `sticky`: the client's own node.
+    Sticky,
+    /// `roaming`: a random node for each operation.
+    Roaming,
+    /// `any`: the client's own node, or the next one if the connection is refused.
+    Any,
+    /// `leader`: the leader according to the nodes.
+    Leader,
+}
+
+histories::named!(Route { Leader = "leader", Any = "any", Sticky = "sticky", Roaming = "roaming" });
+
+impl LoadSpec {
+    /// As many reads as writes of 8 keys, each client at its own node.
+    pub fn of_registers(clients: u32, rate: f64, duration: Duration) -> Self {
+        LoadSpec {
+            kind: LoadKind::REGISTER,
+            clients,
+            rate,
+            duration,
+            keys: 8,
+            rotate: None,
+            burst: 1,
+            mix: vec![("read".into(), 1), ("write".into(), 1)],
+            sessions: Sessions::Sticky,
+            routes: BTreeMap::new(),
+            size: 0,
+            subscribers: 0,
+            once: 0.0,
+            repeat: 0.0,
+        }
+    }
+
+    /// The minimum length of messages in bytes. `None`: values are numbers.
+    pub fn message_bytes(&self) -> Option<usize> {
+        self.kind.has_messages().then_some(self.size as usize)
+    }
+
+    /// The route of the operation `f`; the default depends on `sessions`.
+    pub fn route(&self, f: &str) -> Route {
+        self.routes.get(f).copied().unwrap_or(match self.sessions {
+            Sessions::Sticky => Route::Sticky,
+            Sessions::Roaming => Route::Roaming,
+        })
+    }
+}

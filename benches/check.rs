@@ -1,7 +1,7 @@
-//! How fast the checkers are, each figure beside something else measured in the same run: `cargo bench --bench check`.
+//! Checker speed, each figure relative to a baseline from the same run: `cargo bench --bench check`.
 //!
-//! `-- --huge` adds ten million operations; `-- --registers`, `--recorded`, `--reading` and `--general` choose parts. The recorded histories are measured where they are found (see
-//! `tests/histories.rs`). Times are medians of processor time; the peak is what the check allocated beyond the history itself.
+//! `-- --huge` adds ten million operations; `--registers`, `--recorded`, `--reading`, `--general` select parts. Recorded
+//! histories are used if present (see `tests/histories.rs`). Times are median CPU time; peak memory excludes the history.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::path::Path;
@@ -39,7 +39,7 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// The processor time this process has used. Unlike the time on the clock it says the same on a busy machine.
+/// This process's CPU time, which unlike wall time is stable under load.
 fn used() -> Duration {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `now` is a valid place for the answer.
@@ -48,7 +48,7 @@ fn used() -> Duration {
     Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
 }
 
-/// The median processor time and the median time on the clock.
+/// The median CPU time and wall time.
 fn medians(mut run: impl FnMut(), runs: usize) -> (Duration, Duration) {
     let (mut processor, mut clock) = (Vec::new(), Vec::new());
     for _ in 0..runs {
@@ -70,7 +70,7 @@ fn ms(duration: Duration) -> f64 {
     duration.as_secs_f64() * 1e3
 }
 
-/// Sorting the operations by time, from a random order: the yardstick.
+/// The baseline: sorting the shuffled operations by time.
 fn sorting(calls: &Calls) -> Duration {
     let mut shuffled = calls.calls.clone();
     Rng::new(1, "shuffle").shuffle(&mut shuffled);
@@ -162,7 +162,7 @@ fn general() {
     }
 }
 
-/// A file, how long its check took, how long sorting it took.
+/// File, check time, sort time.
 type Timed = (String, Duration, Duration);
 
 fn recorded() {

@@ -1,9 +1,8 @@
-//! What it costs to record what nodes say on their own: deliveries a second into the history, as ratios within one run.
+//! The cost of recording unsolicited node output: deliveries per second, as ratios within one run.
 //!
-//! `cargo bench --bench deliveries`. A process prints numbered lines as fast as it can. The binary runs it as a node of a
-//! broadcast workload and records each line as a `deliver` event; its rate is that between the first and the last event by
-//! their own times. A bare reader of the same process, which only counts lines, is measured in turns with it. The best of the
-//! rounds counts: other work on the machine only takes away.
+//! `cargo bench --bench deliveries`. A process prints numbered lines at full speed. The binary runs it as a broadcast node
+//! and records each line as a `deliver` event; the rate comes from the first and last event's timestamps. The baseline,
+//! measured alternately, only counts the lines. The best round counts, as other load only lowers the rate.
 
 use std::error::Error;
 use std::io::{BufRead, BufReader, Write};
@@ -11,13 +10,13 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-/// What has to be kept up with, deliveries a second.
+/// The target, in deliveries per second.
 const WANTED_RATE: f64 = 10_000.0;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    // `cargo test --benches` passes no `--bench`: then once through, quickly, to see that it works.
+    // `cargo test --benches` passes no `--bench`: run once as a smoke test.
     let measuring = std::env::args().any(|arg| arg == "--bench");
-    // A node that delivers over 400,000 messages which nobody sent ends the run.
+    // A run aborts if a node delivers over 400,000 messages that were never sent.
     let (rounds, count) = if measuring { (3, 300_000) } else { (1, 10_000) };
     let folder = std::env::temp_dir().join(format!("harness-bench-deliveries-{}", std::process::id()));
     std::fs::create_dir_all(&folder)?;
@@ -46,7 +45,7 @@ fn measure(folder: &Path, rounds: usize, count: usize) -> Result<(), Box<dyn Err
     Ok(())
 }
 
-/// Deliveries a second by the history of a run; an error when one is missing or out of order.
+/// Deliveries per second in a run's history; an error if one is missing or out of order.
 fn recorded_rate(folder: &Path, script: &Path, count: usize) -> Result<f64, Box<dyn Error>> {
     let protocol = "name = \"flood\"\nabout = \"deliveries\"\ntransport = \"stdio\"\ndeliver = '^(?P<value>d\\d+)$'\n\
                     [ready]\nmatch = '^ready'\n[broadcast]\nline = \"{{ value }}\"\n";
@@ -84,7 +83,7 @@ fn recorded_rate(folder: &Path, script: &Path, count: usize) -> Result<f64, Box<
     Ok(count as f64 / ((last_ns - first_ns) as f64 / 1e9))
 }
 
-/// Lines a second of the same process, read and counted.
+/// Lines per second when the output is only counted.
 fn bare_rate(script: &Path, count: usize) -> Result<f64, Box<dyn Error>> {
     let mut process = Command::new("sh").arg(script).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let (Some(mut input), Some(output)) = (process.stdin.take(), process.stdout.take()) else {

@@ -1,7 +1,7 @@
-//! How late a signal leaves: the nemesis's own schedule against a real process that is stopped and continued.
+//! Signal lateness: the nemesis's schedule against a real process that is stopped and continued.
 //!
-//! `cargo bench --bench faults`. To reach: within 2 ms of its time. Printed beside it, from the same run: how late a
-//! bare sleep to the same moments wakes, which is what the machine allows.
+//! `cargo bench --bench faults`. Target: within 2 ms of schedule. The baseline, from the same run, is the lateness of a
+//! bare sleep until the same instants.
 
 use std::process::{Child, Command};
 use std::sync::{Arc, Mutex, mpsc};
@@ -17,7 +17,7 @@ use nix::unistd::Pid;
 const PAUSES: u64 = 200;
 const GAP: Duration = Duration::from_millis(20);
 
-/// A world of one real process that notes when each signal has left.
+/// A world of one real process; records when each signal was sent.
 struct OneProcess {
     pid: Pid,
     left: Arc<Mutex<Vec<Instant>>>,

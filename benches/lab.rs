@@ -31,7 +31,7 @@ const WATCH: &str = "window.seen = { operations: 0, frames: 0, slow: 0, longest_
 
 fn main() {
     let Some(mut browser) = Browser::start() else { return };
-    // `cargo test --benches` passes no `--bench`: then once through, quickly, to see that it works.
+    // `cargo test --benches` passes no `--bench`: run once as a smoke test.
     let is_full = std::env::args().any(|argument| argument == "--bench");
     let minutes = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(1);
     for tour in ["lww", "quorum", "broadcast", "pubsub"] {
@@ -56,7 +56,7 @@ fn start(browser: &mut Browser, tour: &str) -> f64 {
 /// Prints a row after each of `rows` periods.
 fn session(browser: &mut Browser, rows: u32, period_ms: u32) {
     let workload = concat!(env!("CARGO_MANIFEST_DIR"), "/workloads/partition.toml");
-    // Few keys: the page compares all that the replicas hold, which takes memory for each key.
+    // Few keys: the page compares all replica contents, which takes memory per key.
     let few_keys = ["--set", "load.once=0", "--set", "load.rotate=1m"];
     let lab = Lab::start(&[&[workload, "--set", "load.clients=12"][..], &few_keys].concat());
     browser.open_url(&lab.url, 1440, 900, false);

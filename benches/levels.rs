@@ -1,5 +1,5 @@
-//! How fast the checks of the consistency levels and of objects are, beside sorting the same operations by time:
-//! `cargo bench --bench levels`; `-- --objects` leaves out the levels. Medians of processor time.
+//! Speed of the consistency level and object checks, relative to sorting the same operations by time:
+//! `cargo bench --bench levels`; `-- --objects` skips the levels. Medians of CPU time.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ const CHECKS: [&str; 10] = [
     "sequential",
 ];
 
-/// The processor time this process has used. Unlike the time on the clock it says the same on a busy machine.
+/// This process's CPU time, which unlike wall time is stable under load.
 fn used() -> Duration {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `now` is a valid place for the answer.
@@ -44,7 +44,7 @@ fn median(mut run: impl FnMut(), runs: usize) -> Duration {
     times[runs / 2]
 }
 
-/// Sorting the operations by time, from a random order: the yardstick.
+/// The baseline: sorting the shuffled operations by time.
 fn sorting(calls: &Calls) -> Duration {
     let mut shuffled = calls.calls.clone();
     Rng::new(1, "shuffle").shuffle(&mut shuffled);
@@ -89,8 +89,7 @@ fn measure(title: &str, calls: &Calls, checks: &[&str], runs: usize) {
     }
 }
 
-/// A history of one object: `CLIENTS` at once, each operation open while as many others begin. `ask` says what the
-/// n-th asks for and is answered.
+/// A history of one object with `CLIENTS` concurrent operations. `ask` gives the n-th one's function, input and output.
 fn object(operations: u32, ask: impl Fn(u32) -> (&'static str, Value, Value)) -> Calls {
     const CLIENTS: u32 = 50;
     let mut calls = Calls::new();
@@ -121,7 +120,7 @@ fn objects() {
         false => ("add", int(n), int(n)),
     });
     measure("a set, read once at the end", &set, &["set"], 5);
-    // What had been added for certain: whatever is open is counted or not.
+    // Reads return the sum of completed adds; concurrent adds are optional.
     let counter = object(OPERATIONS, |n| match n % 2 {
         0 => ("add", int(1), int(1)),
         _ => ("read", Value::Nil, int(n.saturating_sub(49).div_ceil(2))),

@@ -1,12 +1,11 @@
 //! What links cost, as ratios to a bare copy in the same run: `cargo bench --bench links -- [--quick] [NAME…]`.
 //!
 //! The bare copy is an accept loop and `copy_bidirectional_with_sizes` with 64 KiB buffers, on a runtime of the same
-//! kind. Rounds alternate between the two, as the machine's mood changes; the median of the rounds' ratios counts. For
-//! datagrams it is a loop of `recv_from` and `send_to` each way.
+//! kind; for datagrams, a loop of `recv_from` and `send_to` each way. Rounds alternate between the two, as machine load
+//! varies; the median ratio counts.
 //!
-//! `guard` is what it costs a node that each of its datagrams with an address is looked at before it leaves: this program
-//! sends to itself, once as a node of a run and once as any process, in turns. A datagram of a connected socket has no
-//! address, and should cost nothing.
+//! `guard` measures the cost of intercepting each addressed datagram that a node sends: this program sends to itself,
+//! alternately as a node and as a plain process. Datagrams of a connected socket have no address and should cost nothing.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -88,7 +87,7 @@ fn main() {
     }
 }
 
-/// Ways to the same server.
+/// Routes to the same server.
 struct Ways {
     direct: SocketAddr,
     bare: SocketAddr,
@@ -142,7 +141,7 @@ fn bare_copy(listener: TcpListener, upstream: SocketAddr) -> SocketAddr {
     address
 }
 
-/// A first byte of 0 asks for all that follows to be swallowed, 1 for requests to be echoed.
+/// The first byte selects the mode: 0 discards the rest, 1 echoes requests.
 fn serve(listener: TcpListener) -> SocketAddr {
     let address = listener.local_addr().expect("its address");
     tokio::spawn(async move {
@@ -158,7 +157,7 @@ async fn answer(mut stream: TcpStream) -> std::io::Result<()> {
     if stream.read_u8().await? == 0 {
         let mut buffer = vec![0; 4 * BUFFER];
         while stream.read(&mut buffer).await? > 0 {}
-        // Only now is all of it through.
+        // Acknowledge that all data has arrived.
         return stream.write_all(b".").await;
     }
     let mut request = [0; REQUEST];
@@ -168,7 +167,7 @@ async fn answer(mut stream: TcpStream) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Sends every datagram back to where it came from.
+/// Echoes every datagram to its sender.
 async fn echo(at: SocketAddr) {
     let socket = UdpSocket::bind(at).await.expect("the port of the listener, for datagrams");
     tokio::spawn(async move {
@@ -179,7 +178,7 @@ async fn echo(at: SocketAddr) {
     });
 }
 
-/// What a link does for one client, and nothing else.
+/// A minimal datagram proxy for one client.
 async fn bare_forward(upstream: SocketAddr) -> SocketAddr {
     let bind = || UdpSocket::bind((Ipv4Addr::LOCALHOST, 0));
     let near = Arc::new(bind().await.expect("a free port"));
@@ -205,7 +204,7 @@ async fn bare_forward(upstream: SocketAddr) -> SocketAddr {
     address
 }
 
-/// Measures how much is done, in the unit of the table, and in how many seconds.
+/// Measures the amount of work, in the table's unit, and its duration.
 type Measure = fn(SocketAddr, &Plan) -> Done;
 
 struct Done {
@@ -348,12 +347,12 @@ fn connections(to: SocketAddr, plan: &Plan) -> Done {
 fn talk(to: SocketAddr) -> std::net::UdpSocket {
     let socket = std::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
     socket.connect(to).expect("a peer");
-    // A lost one is made up for after so long.
+    // A lost datagram is resent after this timeout.
     socket.set_read_timeout(Some(Duration::from_millis(50))).expect("a timeout");
     socket
 }
 
-/// There and back, so many on their way at a time.
+/// Round trips, with `window` datagrams in flight.
 fn datagrams(to: SocketAddr, window: usize, plan: &Plan) -> Done {
     let socket = talk(to);
     let begun = Instant::now();
@@ -373,10 +372,10 @@ fn datagrams(to: SocketAddr, window: usize, plan: &Plan) -> Done {
     Done { amount: done as f64 / 1e3, seconds: begun.elapsed().as_secs_f64() }
 }
 
-/// The argument that makes this program a node of its own.
+/// The argument that runs this program as a node.
 const SENDER: &str = "--send-to-itself";
 
-/// Prints how long a datagram takes, there and read again, and then waits to be ended.
+/// Prints the time to send and receive a datagram, then waits to be stopped.
 fn send_to_itself() {
     let socket = std::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
     let own = socket.local_addr().expect("its address");
@@ -399,11 +398,11 @@ fn send_to_itself() {
     let guarded = status.lines().any(|line| line.split_whitespace().eq(["Seccomp:", "2"]));
     println!("MEASURED {guarded} {addressed} {connected}");
     println!("READY");
-    // Its end is the end of the run, or at once where nobody types.
+    // Stdin closes when the run ends, or at once if there is no input.
     std::io::stdin().read_to_end(&mut Vec::new()).expect("stdin");
 }
 
-/// Microseconds a datagram, as a node of a run and as any process.
+/// Microseconds per datagram, as a node and as a plain process.
 fn guard(rounds: usize) {
     let folder = std::env::temp_dir().join(format!("harness-bench-guard-{}", std::process::id()));
     std::fs::create_dir_all(&folder).expect("a folder");
@@ -419,7 +418,7 @@ fn guard(rounds: usize) {
     }
     println!("\n{:26} {:>9} {:>9} {:>9}", "a datagram to itself, µs", "free", "guarded", "at most");
     for (at, name) in ["with an address", "of a connected socket"].into_iter().enumerate() {
-        // The best of the rounds, as other work only adds; and the worst, as much hangs on where the kernel lets the two run.
+        // The best round, as other load only adds time; and the worst, as CPU placement matters a lot.
         let least = |rounds: &[Measured]| rounds.iter().map(|of| of.1[at]).fold(f64::MAX, f64::min);
         let most = guarded.iter().map(|of| of.1[at]).fold(0.0, f64::max);
         println!("{name:26} {:9.2} {:9.2} {most:9.2}", least(&free), least(&guarded));
@@ -490,7 +489,7 @@ fn delays(title: &str, ways: &Ways, mut one_way: impl FnMut() -> Vec<f64>) {
     ways.network.set("A", "B", LinkPolicy::default()).expect("a link");
 }
 
-/// Milliseconds there and, undelayed, back.
+/// Round-trip times in ms; the return path has no delay.
 fn one_way(to: SocketAddr, samples: u32) -> Vec<f64> {
     let mut stream = connect(to);
     let mut answers = stream.try_clone().expect("another handle");
@@ -515,7 +514,7 @@ fn one_way(to: SocketAddr, samples: u32) -> Vec<f64> {
     receiver.join().expect("the receiver")
 }
 
-/// The same by datagrams.
+/// The same for datagrams.
 fn one_way_datagrams(to: SocketAddr, samples: u32) -> Vec<f64> {
     let socket = talk(to);
     let answers = socket.try_clone().expect("another handle");
@@ -539,7 +538,7 @@ fn one_way_datagrams(to: SocketAddr, samples: u32) -> Vec<f64> {
     receiver.join().expect("the receiver")
 }
 
-/// What this process's threads of that name have used: the ratio that another's load disturbs least. 0 where unknown.
+/// CPU time of this process's threads of that name, which other load affects least. 0 if unknown.
 fn cpu_seconds(thread_name: &str) -> f64 {
     let Ok(tasks) = std::fs::read_dir("/proc/self/task") else { return 0.0 };
     let used = tasks.filter_map(|task| {
@@ -551,7 +550,7 @@ fn cpu_seconds(thread_name: &str) -> f64 {
     used.sum::<u64>() as f64 / 1e9
 }
 
-/// Eleven nodes have 110 links; each carries a request and then falls idle, its connection open.
+/// Eleven nodes have 110 links; each carries one request, then stays open and idle.
 fn memory() {
     let listeners: Vec<_> = (0..11)
         .map(|_| std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port"))

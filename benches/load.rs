@@ -1,16 +1,15 @@
-//! What the load costs: recorded operations a second with `rate = 0`, as ratios within one run.
+//! The cost of the load: recorded operations per second with `rate = 0`, as ratios within one run.
 //!
-//! `cargo bench --bench load`. Client and server share the machine, as nodes and harness do. Beside the recorded load
-//! the same server is asked by
+//! `cargo bench --bench load`. Client and server share the machine, as nodes and harness do. The recorded load is
+//! compared with these clients:
 //!
-//! - `raw`: connections that write fixed bytes and read until the answer is whole, which is what `wrk` does;
+//! - `raw`: connections that write fixed bytes and read the full response, like `wrk`;
 //! - `unrecorded`: the harness's client without the history;
 //! - `hyper`: hyper's client connections, unrecorded, for comparison;
 //! - `wrk` itself, where it is installed.
 //!
-//! Each is measured in turns, several times, and the best counts: other work on the machine only takes away. Processor
-//! time (of client and server together) still tells on a busy machine: two cores have two seconds
-//! of it a second to give.
+//! They are measured alternately, and the best round counts, as other load only lowers the rate. CPU time (client plus
+//! server) stays meaningful on a busy machine: two cores provide two CPU seconds per second.
 
 mod full_load;
 
@@ -32,7 +31,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 const CLIENTS: u32 = 50;
 const ROUNDS: usize = 3;
 const ROUND: Duration = Duration::from_secs(2);
-/// What issue 2 asks for.
+/// The targets of issue 2.
 const WANTED_RATE: f64 = 60_000.0;
 const WANTED_RATIO: f64 = 0.5;
 
@@ -42,7 +41,7 @@ const GET: &str = "GET /get?key=k1 HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
 type Error = Box<dyn std::error::Error>;
 
 fn main() -> Result<(), Error> {
-    // `cargo test --benches` passes no `--bench`: then once through, quickly, to see that it works.
+    // `cargo test --benches` passes no `--bench`: run once as a smoke test.
     let measuring = std::env::args().any(|arg| arg == "--bench");
     let (rounds, round) = if measuring { (ROUNDS, ROUND) } else { (1, Duration::from_millis(100)) };
     let folder = std::env::temp_dir().join(format!("harness-bench-load-{}", std::process::id()));
@@ -52,7 +51,7 @@ fn main() -> Result<(), Error> {
     measured
 }
 
-/// A way to ask the server: requests a second.
+/// A client variant; returns requests per second.
 type Way = fn(SocketAddr, Duration, &Path) -> Result<f64, Error>;
 
 const WAYS: [(&str, Way); 4] = [
@@ -62,7 +61,7 @@ const WAYS: [(&str, Way); 4] = [
     ("recorded", recorded_load),
 ];
 
-/// The best of a way's rounds.
+/// A variant's best round.
 #[derive(Clone, Copy, Default)]
 struct Best {
     rate: f64,
@@ -109,7 +108,7 @@ fn measure(folder: &Path, rounds: usize, round: Duration, measuring: bool) -> Re
     recorder(&folder.join("recorder.jsonl"), if measuring { 1_000_000 } else { 1000 })
 }
 
-/// Processor time of client and server so far. Other work on the machine hardly touches it.
+/// CPU time of client and server so far; barely affected by other load.
 fn cpu_us() -> Result<f64, Error> {
     use nix::sys::resource::{UsageWho, getrusage};
     let usage = getrusage(UsageWho::RUSAGE_SELF)?;
@@ -230,7 +229,7 @@ where
     let done = Arc::new(AtomicU64::new(0));
     let (begun, client) = (Instant::now(), Arc::new(client));
     let end = begun + round;
-    // Two single-threaded runtimes: the errors need not be Send, and it is what wrk does.
+    // Two single-threaded runtimes, like wrk; the errors need not be Send.
     let threads: Vec<_> = (0..2)
         .map(|_| {
             let (done, client) = (Arc::clone(&done), Arc::clone(&client));
@@ -277,8 +276,7 @@ fn answer_bytes() -> &'static [u8] {
     })
 }
 
-/// The trivial server: answers every request the same, without reading it further than its end. It has a runtime of its
-/// own.
+/// A trivial server on its own runtime: finds the end of each request and sends a fixed response.
 fn serve() -> Result<SocketAddr, Error> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let address = listener.local_addr()?;
@@ -323,7 +321,7 @@ async fn answer(mut stream: tokio::net::TcpStream) -> std::io::Result<()> {
     }
 }
 
-/// hyper's view of a tokio stream.
+/// Adapts a tokio stream to hyper.
 struct Io(tokio::net::TcpStream);
 
 impl hyper::rt::Read for Io {

@@ -1,8 +1,8 @@
-//! What it costs to search messages between nodes for what clients wrote: `cargo bench --bench traffic`.
+//! The cost of searching inter-node messages for written values: `cargo bench --bench traffic`.
 //!
-//! A run searches at most [`traffic::MAX_RATE`] on average, so the cost of one byte bounds that of a run. The throughput of
-//! a link and that of a load are compared too, with and without the search, in rounds that alternate; the median of their
-//! ratios counts. The nodes here do nothing but read and write: with real ones the search has a smaller share.
+//! A run searches at most [`traffic::MAX_RATE`] on average, so the cost per byte bounds the total. Link and load
+//! throughput are also compared with and without the search, as the median ratio of alternating rounds. These nodes only
+//! read and write; with real ones the search has a smaller share.
 
 mod full_load;
 
@@ -21,13 +21,13 @@ use harness::network::{Endpoint, Network, Options};
 use harness::traffic::{self, SearchScope, TrafficLog};
 use tokio::runtime::Builder;
 
-/// How much is sent between two searches, bytes.
+/// Bytes sent between two searches.
 const PART: usize = 1 << 16;
 const CLIENTS: u32 = 16;
 const ANSWER: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 24\r\n\r\n{\"ok\":true,\"value\":null}";
 
 fn main() {
-    // `cargo test --benches` passes no `--bench`: then once through, quickly, to see that it works.
+    // `cargo test --benches` passes no `--bench`: run once as a smoke test.
     let is_full = std::env::args().any(|argument| argument == "--bench");
     let bytes = if is_full { 8 << 20 } else { 1 << 18 };
     cost_per_byte(bytes);
@@ -62,7 +62,7 @@ fn serve(mut client: TcpStream, mut peer: Option<TcpStream>) {
     }
 }
 
-/// Recorded operations a second of a load without a limit, at a node that replicates each write over a link.
+/// Recorded operations per second of an unthrottled load, at a node that replicates each write over a link.
 fn operations(round: Duration, is_searched: bool) -> f64 {
     let [a, b] = [(); 2].map(|()| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port"));
     let (network, to_b) = link_to(b.local_addr().expect("its address").port());
@@ -139,7 +139,7 @@ fn requests(connections: usize, pause: Duration, round: Duration, is_searched: b
         }
         if is_searched {
             let scope = SearchScope { network: &network, written: &written, epoch: began };
-            // The search goes on until it is dropped.
+            // The search runs until it is dropped.
             let _ = runtime.block_on(async { tokio::time::timeout(round, log.watch(&scope)).await });
         }
     });

@@ -1,6 +1,6 @@
 //! `harness`: a Jepsen-style fault-injection test harness.
 //!
-//! Data flows one way, and so do imports (crates, and a test in `tests/tidy.rs`, hold us to it):
+//! Data flows one way, and imports have no cycles (`tests/tidy.rs` checks this within crates):
 //!
 //! ```text
 //! workload ─► cluster ─► network ─► load ─┐

@@ -1,8 +1,7 @@
-//! What this project promises itself, held to by a test: import directions, file sizes, no hidden panics, nothing
-//! unfinished, no path of one machine, no waiting by sleeping, and documentation that names what is shipped.
+//! Enforces project rules: import directions, file sizes, no unexplained panics, no unfinished code, no machine-specific
+//! paths, no waiting by sleeping, and documentation of everything shipped.
 //!
-//! It reads the source as text. A small lexer keeps code, comments and strings apart, so that words in the one are not
-//! taken for the other.
+//! Sources are read as text. A small lexer separates code, comments and strings to avoid false matches.
 
 use std::collections::HashSet;
 use std::fs;
@@ -15,7 +14,7 @@ const MAX_LINES: usize = 600;
 
 /// The crates whose modules are layers.
 const LAYERED: [&str; 3] = ["src/", "crates/testbed/src/", "crates/dataplane/src/"];
-/// What each module of `dataplane` and `testbed` may import from its crate. Data flows one way, and so do imports.
+/// What each module of `dataplane` and `testbed` may import from its crate. Imports are one-way, like the data flow.
 const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("machine", &[]),
     ("log", &[]),
@@ -35,7 +34,7 @@ fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Files below `folder` with one of `extensions`, sorted; none where there is no such folder.
+/// Files below `folder` with one of `extensions`, sorted; empty if the folder is missing.
 fn files(folder: &Path, extensions: &[&str]) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let Ok(entries) = fs::read_dir(folder) else { return found };
@@ -54,15 +53,14 @@ fn files(folder: &Path, extensions: &[&str]) -> Vec<PathBuf> {
     found
 }
 
-/// A source file with code and comments apart, both with the lines of the original.
+/// A source file split into code and comments, both keeping the original line numbers.
 struct Source {
     /// Relative to the package.
     path: String,
-    /// Code; strings are empty, comments are gone.
+    /// Code, with strings emptied and comments removed.
     code: Vec<String>,
-    /// Comments.
     comments: Vec<String>,
-    /// Lines that are tests: files of tests and whatever is behind `#[cfg(test)]`.
+    /// Whether each line is test code: in a test file or under `#[cfg(test)]`.
     test: Vec<bool>,
 }
 
@@ -79,7 +77,7 @@ impl Source {
         Source { path: path.to_owned(), code, comments, test }
     }
 
-    /// (line number, code) of the lines that are tests, or that are not.
+    /// (line number, code) of the test or non-test lines.
     fn lines(&self, test: bool) -> impl Iterator<Item = (usize, &str)> {
         let wanted = move |at: &usize| self.test.get(*at).copied().unwrap_or(false) == test;
         (0..self.code.len()).filter(wanted).map(|at| (at + 1, self.code[at].as_str()))
@@ -116,7 +114,7 @@ fn sources() -> Vec<Source> {
         .collect()
 }
 
-/// Code and comments of Rust source, each with the other replaced by nothing; line feeds stay in both.
+/// Splits Rust source into code and comments; both keep all newlines.
 fn split(text: &str) -> (String, String) {
     let letters: Vec<char> = text.chars().collect();
     let (mut code, mut comments) = (String::new(), String::new());
@@ -175,7 +173,7 @@ fn split(text: &str) -> (String, String) {
             }
             at += 1;
         } else if letter == '\'' && (peek(at + 1) == '\\' || peek(at + 2) == '\'') {
-            // A character; a lifetime has neither a backslash nor a quote there.
+            // A char literal; a lifetime has no backslash or quote there.
             code.push_str("' '");
             at += 2;
             while at < letters.len() && letters[at] != '\'' {
@@ -200,7 +198,7 @@ fn keep_line(letter: char, code: &mut String, comments: &mut String) {
     }
 }
 
-/// Where the content of a raw string begins that begins at `at`, and how many hashes it has.
+/// For a raw string at `at`: the start of its content and its number of hashes.
 fn raw_string(letters: &[char], at: usize) -> Option<(usize, usize)> {
     let peek = |at: usize| letters.get(at).copied().unwrap_or('\0');
     let from = match (peek(at), peek(at + 1)) {
@@ -325,7 +323,7 @@ fn files_are_short() {
     report(&format!("no source file has more than {MAX_LINES} lines:"), problems);
 }
 
-/// A file that no other one names as its module is not compiled, and its tests never run.
+/// A file that is not declared as a module is not compiled, and its tests never run.
 #[test]
 fn every_source_file_belongs_to_a_target() {
     let named = Regex::new(r#"\bmod (\w+);|"(?:[^"\n]*?/)?(\w+)(?:/mod)?\.rs""#).unwrap();
@@ -388,7 +386,7 @@ fn tests_wait_for_conditions() {
             if source.path.starts_with("benches/") || excused || !sleep.is_match(code) {
                 continue;
             }
-            // Between two looks at a condition a poll may sleep; the loop must be there to see.
+            // A polling loop may sleep; the loop must start shortly above.
             let polls = source.code[..line].iter().rev().take(12);
             if !polls.into_iter().any(|code| code.contains("while ") || code.contains("loop {")) {
                 problems.push(format!("{}:{line}: {}", source.path, code.trim()));
@@ -400,7 +398,7 @@ fn tests_wait_for_conditions() {
 
 #[test]
 fn no_path_of_one_machine() {
-    // Put together here, so that this file does not find itself.
+    // Assembled at run time so that this file does not match.
     let machine = Regex::new(&format!(r"(^|[^\w.\-/}}])/({}|{})/", "work", "root")).unwrap();
     let root = root();
     let mut problems = Vec::new();
@@ -465,7 +463,7 @@ fn the_folder_of_results_says_what_a_run_leaves() {
     assert!(readme.contains(files), "results/README.md has another list than docs/report.md:\n{files}");
 }
 
-/// Links between pages lead to a file that is there.
+/// Links between pages point to existing files.
 #[test]
 fn no_link_of_the_documentation_leads_nowhere() {
     let link = Regex::new(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)").unwrap();
@@ -505,7 +503,7 @@ fn a_table_says_where_every_bug_is_looked_for() {
         }
         shown.push((hit[1].to_owned(), bug, format!("{}.toml", &hit[3]), explained.is_some()));
     }
-    // Those that take long are in the table only when they were asked for.
+    // Long cases are in the table only if requested.
     let long = |row: &(String, Option<String>, String, bool)| {
         CASES
             .iter()
@@ -527,7 +525,7 @@ fn a_table_says_where_every_bug_is_looked_for() {
     report("every bug is found and explained in every run, and no correct node is blamed:", wrong);
 }
 
-/// A rule that finds nothing proves little unless it finds what it is there for.
+/// Each rule must detect a known violation.
 #[test]
 fn the_rules_have_teeth() {
     let text = r####"

@@ -6,7 +6,7 @@ use std::time::Duration;
 use harness::load::LoadSpec;
 use harness::load::Plan;
 
-/// As many reads as writes of a few keys at one node, without a limit on their rate.
+/// Equal reads and writes of a few keys at one node, without a rate limit.
 pub fn plan(clients: u32, duration: Duration) -> Arc<Plan> {
     let spec = LoadSpec::of_registers(clients, 0.0, duration);
     Arc::new(Plan::new(&spec, 1, 1))

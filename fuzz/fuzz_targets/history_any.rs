@@ -1,5 +1,5 @@
-//! No bytes make the reader of histories whose format is told by their content
-//! panic, hang or take memory without end, and every refusal says where and why.
+//! Fuzzes history parsing with format detection:
+//! no panic, hang or unbounded memory; errors have a location and a reason.
 
 #![no_main]
 

@@ -1,5 +1,5 @@
-//! No bytes make the reader of EDN histories, of Jepsen and of Porcupine's key-value tests
-//! panic, hang or take memory without end, and every refusal says where and why.
+//! Fuzzes the EDN history parser (Jepsen, Porcupine's key-value tests):
+//! no panic, hang or unbounded memory; errors have a location and a reason.
 
 #![no_main]
 

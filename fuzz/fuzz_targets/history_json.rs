@@ -1,5 +1,5 @@
-//! No bytes make the reader of JSON histories, an array or one event after another
-//! panic, hang or take memory without end, and every refusal says where and why.
+//! Fuzzes the JSON history parser (array or event stream):
+//! no panic, hang or unbounded memory; errors have a location and a reason.
 
 #![no_main]
 

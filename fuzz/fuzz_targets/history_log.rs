@@ -1,5 +1,4 @@
-//! No bytes make the reader of log lines with operations in them
-//! panic, hang or take memory without end, and every refusal says where and why.
+//! Fuzzes the operation log parser: no panic, hang or unbounded memory; errors have a location and a reason.
 
 #![no_main]
 

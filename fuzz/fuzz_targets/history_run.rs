@@ -1,4 +1,4 @@
-//! No bytes make the reader of a run's `history.jsonl` panic, hang or take memory without end.
+//! Fuzzes the `history.jsonl` parser: no panic, hang or unbounded memory.
 
 #![no_main]
 

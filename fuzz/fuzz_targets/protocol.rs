@@ -1,4 +1,4 @@
-//! No bytes in a protocol file make the parser panic or hang, and every refusal says where and why.
+//! Fuzzes the protocol parser: no panic or hang; errors have a location and a reason.
 
 #![no_main]
 

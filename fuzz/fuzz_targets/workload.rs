@@ -1,4 +1,4 @@
-//! No bytes in a workload file make the parser panic or hang, and every refusal says why.
+//! Fuzzes the workload parser: no panic or hang; errors have a reason.
 
 #![no_main]
 

@@ -1,5 +1,4 @@
-//! What the answers of a store mean that are no JSON: patterns for the places of values and versions, for acknowledgements
-//! and for "no such key".
+//! Infers patterns for non-JSON responses: value and version locations, acknowledgements and "no such key".
 
 use std::time::Duration;
 
@@ -15,14 +14,14 @@ use crate::history::Value;
 
 /// How long a read may fail because no leader is elected yet.
 const ELECTION_LIMIT: Duration = Duration::from_secs(5);
-/// By how much a key's second value is smaller than its first.
+/// A key's first value minus its second.
 const LESS: i64 = 100_000;
-/// How long a write at another node may take to be shown.
+/// Timeout for a write at another node to become visible.
 const COPY_LIMIT: Duration = Duration::from_secs(3);
 
 impl ProtocolSearch<'_> {
-    /// Writes an unused key at the node with this index. Returns the key, the answer, and that of the searched node to a
-    /// read, if it shows the value in time.
+    /// Writes an unused key at `node`. Returns the key, the write response and the probed node's read response, if the
+    /// value becomes visible in time.
     fn written(
         &mut self,
         node: usize,
@@ -38,8 +37,8 @@ impl ProtocolSearch<'_> {
         Some((key, taken, shown))
     }
 
-    /// Words that other answers to `read` may have in the place of those in `answer`: the names of nodes, and what an answer
-    /// about a write elsewhere does not have.
+    /// Words that may vary between responses to `read`: node names, and words of `answer` that are absent from the
+    /// response for a key written at another node.
     pub(super) fn varying(
         &mut self,
         write: &OperationTable,
@@ -59,8 +58,8 @@ impl ProtocolSearch<'_> {
         words
     }
 
-    /// Both requests with the places of a version, if their answers have one: a number that grows with writes of the key, but
-    /// not with writes of other keys, and the name of the node that took the write.
+    /// Adds version locations to both requests, if the responses have a version: a number that grows only with writes of
+    /// this key, and the name of the node that accepted the write.
     pub(super) fn with_version(
         &mut self,
         write: &OperationTable,
@@ -81,7 +80,7 @@ impl ProtocolSearch<'_> {
         let once = shown(value)?;
         written(&other, value)?;
         let still = shown(value)?;
-        // A smaller value, so that no number that depends on it seems to grow as a version does.
+        // A smaller value, so that numbers derived from it are not mistaken for a version.
         let taken = written(&key, value - LESS)?;
         let again = shown(value - LESS)?;
         let numbers = [&once, &still, &again].map(|answer| place::numbers(answer));
@@ -108,7 +107,7 @@ impl ProtocolSearch<'_> {
                 Some(("origin", place(answer, at, r"\w+")))
             };
             in_read.extend(origin(&again, by));
-            // Half a version compares wrongly with whole ones.
+            // A version without its origin compares incorrectly with full versions.
             match origin(&taken, 0) {
                 Some(origin) if !in_write.is_empty() => in_write.push(origin),
                 _ => in_write.clear(),
@@ -117,7 +116,7 @@ impl ProtocolSearch<'_> {
         Some((in_write, in_read))
     }
 
-    /// Which of the node's names in an answer to a read is that of the node that took the write.
+    /// Which occurrence of the node's name in a read response is the origin of the write.
     fn origin(&mut self, write: &OperationTable, read: &OperationTable) -> Option<usize> {
         let (own, nodes) = (self.node, self.system.nodes.clone());
         let (_, _, mine) = self.written(own, write, read)?;
@@ -139,7 +138,7 @@ impl ProtocolSearch<'_> {
         for _ in 0..MAX_REFUSED {
             let (key, value) = self.fresh();
             let names: Vec<&str> = names.iter().map(String::as_str).chain([key.as_str()]).collect();
-            // The answers to the first and the second write of a key may differ.
+            // Responses to a key's first and second write may differ.
             for value in [value, value + 1] {
                 let answer = self.ask("write", write, &key, value).answered.unwrap_or_default();
                 let pattern = format!("^{}$", place::pattern(&answer, &names));
@@ -159,7 +158,7 @@ impl ProtocolSearch<'_> {
         )
     }
 
-    /// The answer to a read once it has the value, which may take until `limit`. If it never has, the write was refused.
+    /// Reads until the response has the value, for up to `limit`. `None` counts as a rejected write.
     fn shown(&self, read: &OperationTable, key: &str, value: i64, limit: Duration) -> Option<String> {
         let patience = self.system.allow(limit);
         loop {
@@ -172,9 +171,9 @@ impl ProtocolSearch<'_> {
         }
     }
 
-    /// The rule for the answer about a key that does not exist.
+    /// The rule that matches the response for a missing key.
     pub(super) fn missing_key_rule(&mut self, write: &OperationTable, read: &OperationTable) -> String {
-        // A leader may still be elected, perhaps for a part of the keys.
+        // An election may be in progress, possibly for only some keys.
         let (key, _) = self.fresh();
         let patience = self.system.allow(ELECTION_LIMIT);
         let mut answer = self.ask("read", read, &key, 0);
@@ -190,7 +189,7 @@ impl ProtocolSearch<'_> {
             Some(500..) if !is_missing => return String::new(),
             _ => {
                 let general = format!("^{}\\s*$", place::pattern(body.trim_end(), &[&key]));
-                // `0` for a key that does not exist is no pattern for other numbers.
+                // A response of `0` for a missing key must not match other numbers.
                 let own = self.node;
                 let of_value = self.written(own, write, read).is_some_and(|(_, _, shown)| {
                     Regex::new(&general).is_ok_and(|general| general.is_match(&shown))
@@ -203,11 +202,11 @@ impl ProtocolSearch<'_> {
     }
 }
 
-/// Whether an error says that there is no such key.
+/// Whether the error reports a missing key.
 fn is_missing(answer: &Exchange) -> bool {
     let said = answer.answered.as_deref().unwrap_or_default().to_lowercase();
     ["not found", "no such key", "does not exist"].iter().any(|words| said.contains(words))
 }
 
-/// Places in answers, each with its name in protocol files.
+/// Locations in responses, by protocol file key.
 type Places = Vec<(&'static str, String)>;

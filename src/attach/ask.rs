@@ -1,4 +1,4 @@
-//! Performs one of each operation of a key-value store and interprets the answers.
+//! Runs each key-value operation once and interprets the responses.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -18,13 +18,13 @@ use crate::workload::Workload;
 const REPLICATION_LIMIT: Duration = Duration::from_secs(5);
 /// How long a refused write is retried if the workload has no `elect-within`.
 pub(super) const WRITE_LIMIT: Duration = Duration::from_secs(1);
-/// How long after its start a node may refuse all writes as if it did not know them.
+/// How long after startup a node may reject writes as unsupported.
 pub(super) const START_LIMIT: Duration = Duration::from_secs(1);
-/// Written values are larger than this, so that they differ from other numbers in the answers.
+/// Written values exceed this, to distinguish them from other numbers in responses.
 pub(super) const FIRST_VALUE: i64 = 730_100;
-/// A key that is in no message between nodes, unless one is asked for it.
+/// A key that appears in peer traffic only if a client requests it.
 const UNWRITTEN: &str = "nobody-wrote-this";
-/// How long after a broken connection the exit of the process may be reported.
+/// How long after a broken connection to wait for a process exit.
 const EXIT_LIMIT: Duration = Duration::from_millis(500);
 
 /// Tries a store with the workload's protocol or, if that does not fit, with one that a search finds.
@@ -118,12 +118,12 @@ pub(super) fn store(workload: &Workload, system: &Running, attempt: &mut TryOutc
 pub(super) enum Stop {
     /// The program does not work.
     Trouble(Obstacle),
-    /// The protocol may be the wrong one.
+    /// The protocol may be wrong.
     Misfit(Obstacle),
 }
 
 impl Stop {
-    /// A protocol may only seem to be the wrong one as the nodes do not reach each other.
+    /// Unreachable peers can look like a protocol mismatch.
     pub(super) fn unless_unlinked(self, workload: &Workload, system: &Running) -> Self {
         match self {
             Self::Misfit(obstacle) => {
@@ -140,7 +140,7 @@ impl Stop {
     }
 }
 
-/// Whether a refusal is about the state of the system, which may change, and not about the request.
+/// Whether a rejection is due to transient system state rather than the request.
 pub(super) fn is_temporary(exchange: &Exchange) -> bool {
     const STATES: [&str; 7] =
         ["leader", "quorum", "majority", "healthy", "unavailable", "not ready", "try again"];
@@ -148,8 +148,8 @@ pub(super) fn is_temporary(exchange: &Exchange) -> bool {
     exchange.status.is_some_and(|status| status >= 400) && STATES.iter().any(|state| said.contains(state))
 }
 
-/// Whether the request will never be accepted, in contrast to one that waits for the election of a leader or, while the
-/// node is `starting`, for its first contact with the others.
+/// Whether the rejection is permanent, rather than due to a pending election or, while `starting`, to peers not yet
+/// contacted.
 pub(super) fn is_unsupported(answer: &Answer, exchange: &Exchange, starting: &AttemptTimeout<'_>) -> bool {
     match exchange.status {
         Some(400 | 422) if is_temporary(exchange) => false,
@@ -159,7 +159,7 @@ pub(super) fn is_unsupported(answer: &Answer, exchange: &Exchange, starting: &At
     }
 }
 
-/// Repeats a write until it is accepted, will never be, or `patience` is over. Returns the last answer.
+/// Retries a write until it is accepted, permanently rejected, or `patience` expires. Returns the last response.
 pub(super) fn until_decided(
     mut write: impl FnMut() -> (Answer, Exchange),
     starting: &AttemptTimeout<'_>,
@@ -181,27 +181,27 @@ pub(super) struct OperationRunner<'a> {
     pub(super) system: &'a Running,
     pub(super) protocol: Arc<Protocol>,
     pub(super) answers: RefCell<Answers>,
-    /// Until it is over, nodes may refuse all writes as if they did not know them.
+    /// Until this expires, nodes may reject writes as unsupported.
     pub(super) starting: AttemptTimeout<'a>,
     rows: Vec<Row>,
     notes: Vec<String>,
-    /// The names of versions in answers, as in `client.version`, if the protocol does not define them.
+    /// The version fields, as in `client.version`, if the protocol does not define them.
     version: Option<String>,
-    /// A member of answers that may be the version.
+    /// A response field that may be the version.
     possible_version: Option<String>,
     /// The number of keys used.
     keys: u32,
     /// Whether a run would detect versions in the answers.
     shows_versions: bool,
-    /// Whether an answer told who leads.
+    /// Whether a response identified the leader.
     pub(super) has_roles: bool,
-    /// Whether the node asked others when it was read.
+    /// Whether a read made the node contact its peers.
     asks_others: bool,
     /// Whether writes are acknowledged before they are done.
     writes_later: bool,
-    /// How another node than the leader refused a read.
+    /// How a follower rejected a read.
     refused_read: Option<(usize, Refusal)>,
-    /// Where writes have to go, if the others refuse them.
+    /// The only node that accepts writes, if any.
     only_writer: Option<Writer>,
 }
 
@@ -227,7 +227,7 @@ impl<'a> OperationRunner<'a> {
         }
     }
 
-    /// Whether answers tell which of two writes is newer.
+    /// Whether responses carry a version.
     fn is_versioned(&self) -> bool {
         self.shows_versions || self.answers.borrow().has_version()
     }
@@ -287,7 +287,7 @@ impl<'a> OperationRunner<'a> {
                 }
             }
         }
-        // Once it is known whether answers tell who leads.
+        // Needs `has_roles` to be known.
         self.only_writer = self.only_writer(writer);
         if self.asks_others {
             self.notes.push(format!(
@@ -318,7 +318,7 @@ impl<'a> OperationRunner<'a> {
         let known = [key.as_str(), value.as_str(), self.node(place)];
         let body = exchange.answered.as_deref().filter(|_| f != "snapshot").unwrap_or_default();
         let unused = self.protocol.unused(f, body, &known);
-        // Where versions are detected, what does not behave like one is none.
+        // With version detection, a field that does not behave like a version is not one.
         let has_version = self.protocol.finds_versions() || self.is_versioned();
         let usable = logs::usable(body, &unused, has_version);
         let what = format!("{f} at {}", self.node(place));
@@ -384,8 +384,8 @@ impl<'a> OperationRunner<'a> {
         }
     }
 
-    /// Reports that every node names the address of a leader, but none leads: stores that compare their id with the
-    /// addresses of their peers need their own address as id.
+    /// Reports that every node names a leader address but none is leader. Stores that compare their id with peer
+    /// addresses need their own address as id.
     fn nobody_leads(&self, named: &[String]) -> Option<Obstacle> {
         let ids = self.workload.cluster.env.iter().filter(|(_, value)| value.trim() == "{{ id }}");
         let sets: Vec<String> =
@@ -422,7 +422,7 @@ impl<'a> OperationRunner<'a> {
         Ok(())
     }
 
-    /// Checks that the answer for a key that does not exist is not taken for a failed read, nor for the `value` of another.
+    /// Checks that reading a missing key neither counts as a failure nor returns another key's `value`.
     fn read_unwritten(&mut self, place: usize, value: &Value) -> Result<(), Stop> {
         let Some(f) = self.protocol.local_read() else { return Ok(()) };
         let shared = &self.system.shared;
@@ -511,7 +511,7 @@ impl<'a> OperationRunner<'a> {
         None
     }
 
-    /// Describes an answer that was not understood, or a missing one.
+    /// Describes an unrecognised or missing response.
     fn misfit(&mut self, place: usize, f: &str, answer: &Answer, exchange: &Exchange) -> Stop {
         self.note(place, f, exchange, meaning(f, answer));
         let node = self.node(place);

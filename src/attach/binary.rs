@@ -1,14 +1,14 @@
-//! Finds the paths that a compiled program serves. Go and Rust store the texts of a program one after another, without an
-//! end: how long one is is said only by the code, which passes the address and then the length.
+//! Finds the paths that a compiled program serves. Go and Rust store strings back to back without terminators, so
+//! lengths come from the code, which loads the address and then the length.
 
-/// The first parts of paths that are files of the operating system.
+/// Top-level directories of the operating system.
 const SYSTEM: [&str; 9] = ["etc", "proc", "dev", "sys", "lib", "usr", "var", "tmp", "run"];
-/// How far behind the address the length is passed, in bytes.
+/// Maximum distance from the address load to the length load, in bytes.
 const PASSED_WITHIN: usize = 24;
-/// The length of the instruction that passes the address of a text.
+/// Size of the instruction that loads a string's address.
 const LEA_BYTES: usize = 7;
 
-/// The texts like `/kv` to which the code of this executable refers (64-bit ELF for x86), in the order of the code.
+/// Strings like `/kv` referenced by the code of an x86-64 ELF executable, in code order.
 pub(super) fn paths(program: &[u8]) -> Vec<String> {
     let mut paths: Vec<String> = Vec::new();
     let segments = segments(program).unwrap_or_default();
@@ -31,7 +31,7 @@ pub(super) fn paths(program: &[u8]) -> Vec<String> {
     paths
 }
 
-/// The path in `program` at `at`. It stands between zeros, as texts of C do, or has the length that `code` passes.
+/// The path at `at` in `program`: NUL-delimited as in C, or with the length that `code` loads.
 fn path<'p>(program: &'p [u8], at: usize, code: &[u8]) -> Option<&'p str> {
     let text = program.get(at..)?;
     if !matches!(text, [b'/', first, ..] if first.is_ascii_alphabetic()) {
@@ -51,7 +51,7 @@ fn path<'p>(program: &'p [u8], at: usize, code: &[u8]) -> Option<&'p str> {
         true => longest,
         false => passed.find(|length| (1..=longest).contains(length))?,
     };
-    // A single `/`, with another text behind it.
+    // A lone `/` followed by another string.
     if length == 1 {
         return None;
     }
@@ -60,7 +60,7 @@ fn path<'p>(program: &'p [u8], at: usize, code: &[u8]) -> Option<&'p str> {
     (!SYSTEM.contains(&first) && !path.ends_with([':', '.'])).then_some(path)
 }
 
-/// A part of the file that is loaded.
+/// A loadable segment.
 struct Segment {
     is_code: bool,
     offset: usize,
@@ -81,7 +81,7 @@ fn segments(program: &[u8]) -> Option<Vec<Segment>> {
     const EXECUTABLE: usize = 1;
     let number = |at: usize, bytes: usize| {
         let found = program.get(at..at.checked_add(bytes)?)?;
-        // What does not fit is nonsense, as is what is behind the end.
+        // Overflows and out-of-bounds reads give `None`.
         found.iter().rev().try_fold(0_usize, |sum, byte| Some(sum.checked_mul(256)? + usize::from(*byte)))
     };
     if !program.starts_with(b"\x7fELF\x02\x01") || program.get(18..20)? != FOR_X86_64 {

@@ -1,4 +1,4 @@
-//! Finds out what has to be typed at a chat before a message: a command that it names, or the number of a menu's entry.
+//! Detects the input a chat needs before a message: a command or menu number from its output.
 
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -9,16 +9,16 @@ use super::{OUTPUT_LINES, RETRY_INTERVAL, Running, deliveries, search};
 use crate::client::Request;
 use crate::history::Value;
 
-/// Words for sending a message to all.
+/// Common names of a broadcast command.
 const SENDS: &str =
     "send|say|msg|message|broadcast|bcast|multicast|mcast|chat|post|publish|enviar|envoyer|senden|diffuser";
 /// How many commands are tried.
 const MAX_TRIED: usize = 8;
-/// How long a message may take until another node shows it.
+/// Timeout for another node to print a message.
 const SHOWN_LIMIT: Duration = Duration::from_secs(2);
 
-/// What to type at the first node so that others show a message, as in a protocol file; `None`: nothing that its output names,
-/// also after `help`.
+/// The input line, in protocol file syntax, that makes the first node broadcast. `None`: no command in its output
+/// works, even after `help`.
 pub(super) fn find(system: &Running) -> Option<String> {
     let output = |node: &String| system.readable(&system.shared.cluster.log_tail(node, OUTPUT_LINES));
     let (first, others) = system.nodes.split_first()?;
@@ -56,7 +56,7 @@ pub(super) fn find(system: &Running) -> Option<String> {
     })
 }
 
-/// The commands that these lines name, those with an argument first: `send <text>`.
+/// The commands mentioned in `output`, those with an argument first: `send <text>`.
 fn named(output: &[String]) -> Vec<String> {
     static COMMAND: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(&format!(r"(?i)(?:^|[^\w/])([/:!]?(?:{SENDS}))\b(\s*[<\[{{(])?")).ok());

@@ -1,5 +1,5 @@
-//! Finds out how a chat prints the messages that it delivers, among other lines that have them: what is typed is often shown
-//! to the sender at once, and some programs print all they have received after each message.
+//! Infers a chat's delivery line format. Other lines may contain messages too: input is often echoed, and some programs
+//! reprint their whole history after each message.
 
 use std::collections::HashSet;
 
@@ -9,20 +9,19 @@ use crate::history::Value;
 
 /// A prompt that ends in `>`, possibly with a name, as in the built-in protocol `broadcast`.
 const PROMPT: &str = r"prompt = '^(\w*> ?)+'";
-/// How many patterns are compared at most, for chats that print much.
+/// Caps the patterns compared, for verbose chats.
 const MAX_PATTERNS: usize = 100;
 
-/// What is typed for a message, as in a protocol file, unless the program needs a command.
+/// The input line, in protocol file syntax, if no command is needed.
 const PLAIN: &str = "{{ value }}";
-/// Fits no line.
+/// Matches no line.
 const NOTHING: &str = r"(?P<value>\b\B)";
 
-/// How well a pattern fits, best first: the messages of others that are delivered, and without the deliveries that are too
-/// many or have more than the message.
+/// A pattern's score: other nodes' messages delivered, then a penalty for surplus deliveries or ones with extra text.
 type Fit = (usize, isize);
 
-/// The text of a protocol file for the chat whose nodes printed `outputs` after each of them had been told one of `messages`;
-/// `None`: no line has the messages of others.
+/// Infers a protocol file from the nodes' `outputs` after each was given one of `messages`. `None`: no line has
+/// another node's message.
 pub(super) fn protocol(outputs: &[Vec<String>], messages: &[String], ids: &[String]) -> Option<String> {
     let readers = ["", PROMPT].map(|prompt| search::parse(&file(prompt, "^(?P<value>.*)$")).ok());
     let [Some(plain), Some(prompted)] = readers else { return None };
@@ -46,7 +45,7 @@ pub(super) fn protocol(outputs: &[Vec<String>], messages: &[String], ids: &[Stri
     best.map(|(_, found)| found)
 }
 
-/// Protocols that read `text` in this line, the most general first.
+/// Protocols that parse `text` from this line, most general first.
 fn candidates(
     line: &str,
     text: &str,
@@ -62,7 +61,7 @@ fn candidates(
     vec![file("", &general), file("", &named), file("", &only_names), file(PROMPT, &general)]
 }
 
-/// The pattern of lines that are like this one but for the message `text`.
+/// A pattern for this line with any message in place of `text`.
 fn pattern(line: &str, text: &str, ids: &[String]) -> String {
     let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
     let (before, after) = line.split_once(text).unwrap_or((line, ""));
@@ -91,12 +90,12 @@ fn names(ids: &[String]) -> String {
     format!(r"\b(?:{})", forms.join("|"))
 }
 
-/// A protocol file for a chat at which `line` has to be typed, as long as it is not known how it shows messages.
+/// A protocol file with input `line`, for use until the delivery format is known.
 pub(super) fn unknown(line: &str) -> String {
     with_line(&file("", NOTHING), line)
 }
 
-/// A protocol file that was found here, for a chat at which `line` has to be typed.
+/// Sets the input line of an inferred protocol file.
 pub(super) fn with_line(text: &str, line: &str) -> String {
     text.replace(&place::quoted(PLAIN), &place::quoted(line))
 }
@@ -110,8 +109,7 @@ fn file(prompt: &str, deliver: &str) -> String {
     )
 }
 
-/// Counts deliveries. A message that only its sender is shown in this form may have been shown at once, before it had its
-/// place among the others.
+/// Counts deliveries. A message that only its sender prints in this format may be an echo, printed before ordering.
 fn fit(protocol: &Protocol, outputs: &[Vec<String>], messages: &[String], ids: &[String]) -> Fit {
     let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
     let deliveries = |lines: &Vec<String>| -> Vec<(String, String)> {
@@ -142,7 +140,7 @@ fn fit(protocol: &Protocol, outputs: &[Vec<String>], messages: &[String], ids: &
 mod tests {
     use super::*;
 
-    /// The pattern for a chat of A, B and C, of which A and B were told m1 and m2, with what each has printed.
+    /// The pattern inferred from the outputs of A, B and C after A sent m1 and B sent m2.
     fn deliver(outputs: [&[&str]; 3]) -> String {
         let outputs = outputs.map(|lines| lines.iter().map(|line| (*line).to_owned()).collect());
         let found = protocol(&outputs, &["m1", "m2"].map(str::to_owned), &["A", "B", "C"].map(str::to_owned));

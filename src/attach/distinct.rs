@@ -1,5 +1,5 @@
-//! Checks that requests found by a search distinguish keys. Many programs accept requests that they were not made for: one
-//! that keeps whatever is sent to a path has a single key for `POST /key`, whatever the body says.
+//! Checks that discovered requests distinguish keys. Many programs accept unintended requests: one that stores any body
+//! under its path has a single key for `POST /key`.
 
 use std::sync::Arc;
 
@@ -9,11 +9,11 @@ use super::{RETRY_INTERVAL, Running};
 use crate::client::{Protocol, Request};
 use crate::history::{Outcome, Value};
 
-/// How many keys may be refused, as by a node that is responsible only for others, until one is accepted.
+/// How many keys to try, as a sharded node may reject some.
 pub(super) const MAX_REFUSED: u32 = 10;
 
-/// Whether the node distinguishes keys: `read` returns the value of `known` and that of another key, and for a key that was
-/// never written neither. `None`: it does not return the values. `fresh`: an unused key and value.
+/// Whether `read` returns the right values for `known` and a second key, and neither for an unwritten key.
+/// `None`: it does not return the values. `fresh` yields an unused key and value.
 pub(super) fn are_keys_distinct(
     (system, node): (&Running, usize),
     (protocol, read): (&Arc<Protocol>, &str),
@@ -47,7 +47,7 @@ pub(super) fn are_keys_distinct(
 }
 
 impl ProtocolSearch<'_> {
-    /// Whether these requests distinguish keys, of which `key` has `value`.
+    /// Whether these requests distinguish keys. `key` already holds `value`.
     pub(super) fn are_distinct(
         &mut self,
         write: &OperationTable,

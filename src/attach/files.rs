@@ -1,8 +1,8 @@
-//! Finds the folder of a program that expects its own files where it is started.
+//! Finds the working directory of a program that uses relative paths.
 
 use std::path::{Path, PathBuf};
 
-/// The folder of the program `argv` that has a file whose absence `log` reports.
+/// The folder near the program `argv` that has a file `log` reports missing.
 pub(super) fn folder_of_missing(argv: &[String], log: &[String]) -> Option<PathBuf> {
     let is_separator = |c: char| c.is_whitespace() || "'\"`:,()[]".contains(c);
     let complains = |line: &&String| {

@@ -29,14 +29,14 @@ pub(super) struct SupportedProtocol {
 
 /// How long after its acknowledgement a write may take effect.
 pub(super) const EFFECT_LIMIT: Duration = Duration::from_millis(300);
-/// After this many accepted writes that no read returned, only the path of the write is read, and those that the node has. After as many refusals alike
-/// at different paths, the others are taken for paths that do not exist.
+/// After this many accepted but unreadable writes, only the write path and known paths are read. After this many
+/// similar rejections at different paths, further ones count as nonexistent paths.
 const MAX_ALIKE: u32 = 3;
-/// The most paths that are read after that because the node has answered there.
+/// Maximum number of known paths read after that.
 const MAX_READABLE: usize = 4;
-/// For programs that wait for this line end, as Telnet sends it.
+/// For programs that require Telnet line endings.
 const CRLF: &str = "request-end = \"\\r\\n\"\n";
-/// For programs that send what they have to say without a line end, perhaps only once.
+/// For programs that respond without a line ending, possibly only once.
 const UNFRAMED: &str = "line-end = false        # an answer ends with its connection\n";
 
 /// The built-in protocol that the store supports, if any.
@@ -127,7 +127,7 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedPro
         }
         tries = search.tries;
         nearest = nearest.or(search.nearest);
-        // The other nodes want the same.
+        // The other nodes expect the same format.
         let is_misfit = search.misfit.is_some() && !search.others_may_take;
         advice = advice.or(search.misfit.as_ref().map(OperationTable::description));
         if !search.answers.get() || search.hangs.get() || is_misfit {
@@ -142,7 +142,7 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedPro
     ))
 }
 
-/// Adds the places of a version, such as `rev of by`, to the text of a protocol file.
+/// Adds version locations, such as `rev of by`, to a protocol file's text.
 pub(super) fn with_version(text: &str, version: &str) -> String {
     let (ts, origin) = version.split_once(" of ").unwrap_or((version, ""));
     let mut places = format!("ts = \"/{ts}\"\n");
@@ -157,10 +157,10 @@ pub(super) fn with_version(text: &str, version: &str) -> String {
     text.replace("[write]\n", &format!("[write]\n{places}")).replace("[read]\n", &format!("[read]\n{places}"))
 }
 
-/// Where answers over HTTP have the reason for a refusal: a line of an operation's table.
+/// The line of an operation table that locates the error in HTTP responses.
 pub(super) const HTTP_ERRORS: &str = "error = [\"/error\", \"/err\"]\n";
 
-/// Whether a refusal may end with the election of a leader.
+/// Whether a rejection may be due to a pending election.
 pub(super) fn is_temporary(status: u16) -> bool {
     !matches!(status, 200..=299 | 400 | 404 | 405 | 406 | 415 | 422 | 501)
 }
@@ -189,7 +189,7 @@ impl<'a> ProtocolSearch<'a> {
                 }
                 let mut usual = if has_key { VALUES.as_slice() } else { &PAIRS };
                 if misleading >= MAX_ALIKE {
-                    // It accepts anything anywhere, so another body says nothing new.
+                    // It accepts anything at any path, so more bodies add no information.
                     usual = &usual[..1];
                 }
                 let unseen = self.unseen.get();
@@ -204,7 +204,7 @@ impl<'a> ProtocolSearch<'a> {
                 }
                 misleading += u32::from(self.unseen.get() > unseen);
             }
-            // Then with key and value in the address, where the program is known to have a path.
+            // Then with key and value in the URL, at known paths.
             let is_common = (method, has_key) == ("POST", false);
             let served = if is_common { self.roots[..self.served].to_vec() } else { Vec::new() };
             let in_query = |root| OperationTable::http(method, format!("{root}{IN_QUERY}"), None);
@@ -216,7 +216,7 @@ impl<'a> ProtocolSearch<'a> {
             }
         }
         if self.misfit.is_some() && self.served > 0 {
-            // It has said where it takes writes, so only paths that it is known to have are left.
+            // The write path is identified, so try only known paths.
             self.roots.truncate(self.served);
         }
         let mut in_path = self.roots.clone().into_iter().flat_map(|root| {
@@ -257,7 +257,7 @@ impl<'a> ProtocolSearch<'a> {
         Some((write, read))
     }
 
-    /// Tries the usual bodies at one path, then bodies with names from an error message: it may name a missing member.
+    /// Tries common bodies at one path, then bodies with words from the error, which may name a missing field.
     fn try_bodies(
         &mut self,
         root: &'a str,
@@ -295,8 +295,8 @@ impl<'a> ProtocolSearch<'a> {
                 Some(404 | 405 | 501) => return None,
                 Some(_) if !is_refused => {
                     is_refused = true;
-                    // Stores in typed languages may accept only text. This is tried next, as they may ignore unknown members
-                    // and accept a write without a value.
+                    // Statically typed stores may accept only strings. Try that next, as they may ignore unknown fields and
+                    // accept a write without a value.
                     let as_text = |body: &str| body.replace("{{ value }}", "\"{{ value | raw }}\"");
                     let alike = self.refusals.entry(place::pattern(&said, &[])).or_default();
                     *alike += 1;
@@ -318,8 +318,8 @@ impl<'a> ProtocolSearch<'a> {
         None
     }
 
-    /// The read that returns what `write` has written: at the path of the write or, for the first writes, at any other. `body`:
-    /// that of the read.
+    /// Finds a read that returns the written value: at the write path or, for the first writes, at any path.
+    /// `body`: the read's body.
     fn read(
         &mut self,
         write: &OperationTable,
@@ -327,7 +327,7 @@ impl<'a> ProtocolSearch<'a> {
         body: Option<String>,
         written: (&str, i64),
     ) -> Option<OperationTable> {
-        // Before the path of the write, as `GET /set?key=k1` may write nothing under the key.
+        // Before the write path, as `GET /set?key=k1` may overwrite the key with an empty value.
         let mut known = self.readable.clone().into_iter().take(MAX_READABLE).filter(|other| *other != own);
         let read = known.find_map(|root| self.read_at(root, write, body.as_deref(), written));
         if read.is_some() {
@@ -368,7 +368,7 @@ impl<'a> ProtocolSearch<'a> {
         None
     }
 
-    /// The first of the accepted writes that took effect only after it had been read.
+    /// The first accepted write that took effect only after its first read.
     fn late(&mut self) -> Option<(OperationTable, OperationTable)> {
         let unread = std::mem::take(&mut self.unread);
         if !unread.is_empty() {
@@ -398,7 +398,7 @@ impl<'a> ProtocolSearch<'a> {
         one.or_else(|| self.shows_all(write, (path, body), written))
     }
 
-    /// A read of everything, with the places of keys and values, if it has the value.
+    /// A read of all keys, with key and value locations, if it returns the value.
     fn shows_all(
         &mut self,
         write: &OperationTable,
@@ -413,7 +413,7 @@ impl<'a> ProtocolSearch<'a> {
         self.are_distinct(write, &read, (key, value)).then_some(read)
     }
 
-    /// `read` with the place of the value, if the answer contains what `write` has written under this key, and not under all.
+    /// `read` with the value's location, if it returns the written value for this key but not for every key.
     fn shows(
         &mut self,
         write: &OperationTable,
@@ -440,7 +440,7 @@ impl<'a> ProtocolSearch<'a> {
         self.search_commands(&[&plain[..], &json_commands()].concat(), OperationTable::line)
     }
 
-    /// Tries commands, each a write and a read with `NAME` in the place of its name, of which `ask` makes a request.
+    /// Tries write/read command pairs, with `NAME` as the command name placeholder. `ask` builds the request.
     fn search_commands(
         &mut self,
         commands: &[[String; 2]],
@@ -493,7 +493,7 @@ impl<'a> ProtocolSearch<'a> {
         text.push_str(&self.acknowledgement_rules(write, read));
         text.push_str(&read.table("read"));
         match read.0.iter().any(|(name, _)| *name == "entries") {
-            // The same request shows all that a node holds.
+            // The same request returns a full snapshot.
             true => text.push_str(&read.table("snapshot")),
             false => text.push_str(&self.missing_key_rule(write, read)),
         }

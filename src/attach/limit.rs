@@ -1,4 +1,4 @@
-//! How long an attempt may ask the nodes, whether the user has ended it, and what it does meanwhile.
+//! Time limit, interruption and progress reporting of an attempt.
 
 use std::cell::Cell;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,7 +10,7 @@ use super::{Obstacle, RETRY_INTERVAL, Running};
 use crate::run::interrupt::Interrupt;
 use crate::run::time_limit::CpuAwareTimeout;
 
-/// What an attempt does at the moment, for those who wait for it.
+/// The attempt's current activity, for display.
 #[derive(Clone, Debug, Default)]
 pub struct Progress(Arc<Mutex<String>>);
 
@@ -24,7 +24,7 @@ impl Progress {
     }
 }
 
-/// The time for all requests of an attempt, from when the nodes are up.
+/// The time budget for an attempt's requests, from when the nodes are up.
 pub(super) struct Limit {
     within: Duration,
     interrupt: Interrupt,
@@ -32,7 +32,7 @@ pub(super) struct Limit {
     /// How many requests were sent.
     asked: Cell<u32>,
     began: Option<Instant>,
-    /// Whether something was left out because the time was over.
+    /// Whether something was skipped because time ran out.
     is_over: Cell<bool>,
 }
 
@@ -42,7 +42,7 @@ impl Limit {
     }
 }
 
-/// A timeout for an action of the nodes, which ends at the latest with the attempt.
+/// A timeout for a node action, capped by the attempt's limit.
 pub(super) struct AttemptTimeout<'a> {
     own: CpuAwareTimeout<'a>,
     system: &'a Running,
@@ -55,22 +55,22 @@ impl AttemptTimeout<'_> {
 }
 
 impl Running {
-    /// A timeout for an action of the nodes, starting now.
+    /// Starts a timeout for a node action.
     pub(super) fn allow(&self, within: Duration) -> AttemptTimeout<'_> {
         AttemptTimeout { own: CpuAwareTimeout::new(within, &self.shared, &self.nodes), system: self }
     }
 
-    /// Begins the time for requests: the nodes are up.
+    /// Starts the clock, once the nodes are up.
     pub(super) fn begin(&mut self) {
         self.limit.began = Some(Instant::now());
     }
 
-    /// How much of the time was used.
+    /// Time used so far.
     pub(super) fn used(&self) -> Duration {
         self.limit.began.map_or(Duration::ZERO, |began| began.elapsed())
     }
 
-    /// Whether nothing is asked any more, as the time is over or the user has ended the attempt.
+    /// Whether time ran out or the user interrupted the attempt.
     pub(super) fn is_over(&self) -> bool {
         let limit = &self.limit;
         if !limit.is_over.get() && (limit.interrupt.asked() || self.used() >= limit.within) {
@@ -79,7 +79,7 @@ impl Running {
         limit.is_over.get()
     }
 
-    /// Whether no other requests are searched for any more: what was found has to be tried in the rest of the time.
+    /// Whether to stop searching, leaving time to test what was found.
     pub(super) fn is_search_over(&self) -> bool {
         self.is_over() || self.used() >= self.limit.within * 3 / 4
     }
@@ -98,7 +98,7 @@ impl Running {
         self.limit.progress.tell(format!("{count} requests so far, the last one to {node}: {asked}"));
     }
 
-    /// `tried`, unless the time was over: what was not asked says nothing of the program.
+    /// `tried`, unless time ran out: skipped requests prove nothing.
     pub(super) fn if_in_time<T>(&self, tried: Result<T, Stop>) -> Result<T, Stop> {
         match self.limit.is_over.get() {
             true => Err(Stop::Trouble(Obstacle::new(ENDED).help(LONGER))),
@@ -106,8 +106,7 @@ impl Running {
         }
     }
 
-    /// The `obstacle` for which other requests were searched for, of which `found` is known. Says first if the search was not
-    /// complete.
+    /// Adds the search result `found` to `obstacle`. An incomplete search is reported first.
     pub(super) fn after_search(&self, obstacle: Obstacle, found: String) -> Obstacle {
         if !self.is_search_over() {
             return obstacle.help(found);
@@ -116,7 +115,7 @@ impl Running {
         Obstacle { what: ENDED.to_owned(), help, ..obstacle }
     }
 
-    /// What a search had found when the time was over; `None`: it was not.
+    /// The partial search result; `None`: time did not run out.
     pub(super) fn found_so_far(&self, write: &OperationTable, read: &OperationTable) -> Option<String> {
         let found =
             || format!("`{}` writes and `{}` reads, as far as was tried.", write.request(), read.request());

@@ -15,7 +15,7 @@ use crate::workload::Workload;
 
 /// How long after its acknowledgement a message may be committed.
 const COMMIT_LIMIT: Duration = Duration::from_secs(2);
-/// How many more messages are published to see that none replaces another, and in which order they are shown.
+/// Extra messages published to detect overwrites and the listing order.
 pub(super) const FURTHER_MESSAGES: usize = 2;
 /// Common paths.
 const ROOTS: [&str; 34] = [
@@ -68,27 +68,27 @@ const READS: [&str; 11] = [
     "/status",
     "/state",
 ];
-/// Paths that may show who leads.
+/// Paths that may report the leader.
 const STATUS: [&str; 7] = ["/status", "/state", "/role", "/info", "/health", "/raft/status", "/"];
-/// Names for the member with the last committed entry.
+/// Field names for the last committed entry.
 const COMMITS: [&str; 5] = ["commit_index", "commitIndex", "commit-index", "committed", "last_committed"];
-/// The roles of a Raft node, and names for the members with term and leader.
+/// Raft roles.
 const ROLES: [&str; 3] = ["leader", "follower", "candidate"];
-/// Names for the member that says whether the node leads.
+/// Field names for a leader flag.
 const LEADS: [&str; 7] =
     ["leader", "is_leader", "isLeader", "is-leader", "is_primary", "isPrimary", "is_master"];
 const TERMS: [&str; 4] = ["term", "current_term", "currentTerm", "current-term"];
-/// Names for the member that tells which of two writes is newer.
+/// Field names for a version.
 const VERSIONS: [&str; 8] = ["ts", "timestamp", "lamport", "clock", "version", "ver", "revision", "rev"];
 const LEADERS: [&str; 6] =
     ["leader", "leader_id", "leaderId", "leader-id", "current_leader", "currentLeader"];
-/// Names for the member with the message.
+/// Field names for the message.
 const MEMBERS: [&str; 10] =
     ["message", "msg", "text", "value", "data", "command", "content", "entry", "body", "item"];
-/// Names for the number of replicas that have to have a message before it is acknowledged.
+/// Field names for the number of replicas required for an acknowledgement.
 const COUNTS: [&str; 4] = ["w", "write_concern", "writeConcern", "write-concern"];
 
-/// A protocol by which the running log takes and shows messages.
+/// Finds a protocol to publish to and read the running log.
 pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedProtocol, String> {
     let served = OnceCell::new();
     let (mut nearest, mut unshown) = (None, None);
@@ -145,7 +145,7 @@ fn publish(search: &mut ProtocolSearch<'_>) -> Option<(OperationTable, Operation
             let text = format!("m{number}");
             let message = Value::Text(text.as_str().into());
             let mut answer = search.ask_with("publish", &publish, &key, &message);
-            // A follower may refuse with any status, but says why. A node that lacks its peers may say nothing.
+            // A follower may reject with any status, but gives a reason. A node without peers may not respond.
             let is_early =
                 |answer: &Exchange| answer.status.is_none_or(is_temporary) || ask::is_temporary(answer);
             while is_early(&answer) && !search.election.is_over() {
@@ -158,7 +158,7 @@ fn publish(search: &mut ProtocolSearch<'_>) -> Option<(OperationTable, Operation
                         return Some((publish, history));
                     }
                     search.unshown.get_or_insert(answer.asked);
-                    // Where messages are stored by their ids, one without an id replaces the last.
+                    // If messages are keyed by id, one without an id overwrites the previous one.
                     if !has_id
                         && let Some(members) = body.strip_suffix('}').filter(|_| body.starts_with("{\""))
                     {
@@ -171,7 +171,7 @@ fn publish(search: &mut ProtocolSearch<'_>) -> Option<(OperationTable, Operation
                 _ if !is_refused => {
                     is_refused = true;
                     search.note_nearest(&answer);
-                    // Some want to be told how many replicas have to have the message.
+                    // Some require a replica count.
                     let majority = search.system.nodes.len() / 2 + 1;
                     let with_count = |member: &'static str| {
                         COUNTS.iter().rev().map(move |count| {
@@ -189,9 +189,8 @@ fn publish(search: &mut ProtocolSearch<'_>) -> Option<(OperationTable, Operation
     None
 }
 
-/// Where the answer says how much of the log is committed, if it does: the rest may still change. The message published
-/// last is committed, so the number is either that of all entries or the index of the last one.
-/// `list`: the place of its entries.
+/// Locates the commit position in the response, if any; later entries may still change. The last published message is
+/// committed, so the number is the entry count or the last index. `list`: the location of the entries.
 fn committed(
     search: &ProtocolSearch<'_>,
     ask: &OperationTable,
@@ -214,7 +213,7 @@ fn committed(
     }
 }
 
-/// The key of a protocol file for this member of an answer, if its name and value suggest one.
+/// The protocol file key suggested by a response field's name and value.
 fn key_for(name: &str, json: &Json) -> Option<&'static str> {
     match json {
         Json::String(word) if ROLES.contains(&word.to_lowercase().as_str()) => Some("role"),
@@ -226,8 +225,8 @@ fn key_for(name: &str, json: &Json) -> Option<&'static str> {
     }
 }
 
-/// Lines of a protocol file that use those of these members of `answer` that may be a version, a role, a term or the leader.
-/// `has_version`: the version is known.
+/// Protocol file lines for those `members` of `answer` that may be a version, role, term or leader.
+/// `has_version`: the version is already known.
 pub(super) fn usable(answer: &str, members: &[String], has_version: bool) -> Vec<String> {
     let Ok(answer) = serde_json::from_str::<Json>(answer) else { return Vec::new() };
     let line = |member: &String| {
@@ -251,7 +250,7 @@ pub(super) fn status(search: &ProtocolSearch<'_>) -> Option<OperationTable> {
     })
 }
 
-/// The request that shows the message `text` and others. Tries the path of the publication first.
+/// Finds the request that lists `text` and other messages. Tries the publish path first.
 fn history(
     search: &mut ProtocolSearch<'_>,
     root: &str,
@@ -274,7 +273,7 @@ fn history(
     None
 }
 
-/// `history` with the places of messages, if the answer contains this one.
+/// `history` with message locations, if the response contains `text`.
 fn shows(
     search: &ProtocolSearch<'_>,
     history: &OperationTable,
@@ -299,8 +298,7 @@ fn shows(
     })
 }
 
-/// The order in which `history` shows messages that were published one after another, of which `first` is one. `None`: not
-/// all are shown.
+/// The order in which `history` lists sequentially published messages, including `first`. `None`: some are missing.
 fn order(
     search: &mut ProtocolSearch<'_>,
     publish: &OperationTable,
@@ -336,8 +334,8 @@ pub(super) enum ListingOrder {
 }
 
 impl ListingOrder {
-    /// The order of `messages`, which were published one after another, in a history. `None`: not all are there. Any but the
-    /// opposite one counts as the oldest first: whether the log is in order is for the checks to say.
+    /// The order of the sequentially published `messages` in `history`. `None`: some are missing. Anything but exact
+    /// reverse order counts as oldest first; the checkers judge ordering.
     pub(super) fn of(messages: &[Value], history: &Answer) -> Option<Self> {
         let entries = history.entries.as_deref()?;
         let place = |message: &Value| entries.iter().position(|entry| entry.value == *message);

@@ -19,15 +19,15 @@ use crate::workload::Workload;
 
 /// How long a message may take to be delivered by all nodes.
 const DELIVERY_LIMIT: Duration = Duration::from_secs(5);
-/// The same for a node that is late, while others have shown it.
+/// The same for a slow node, once others have delivered it.
 const LATE_DELIVERY_LIMIT: Duration = Duration::from_secs(15);
-/// How long a log may refuse messages for a reason that may pass. Some programs look only every 5 s whether the others are there.
+/// How long to retry transient rejections. Some programs poll their peers only every 5 s.
 const REFUSAL_LIMIT: Duration = Duration::from_secs(10);
 /// How long a node may take to show its own message if all others show it.
 const OWN_DELIVERY_LIMIT: Duration = Duration::from_secs(1);
-/// How long after its last change the output is taken for complete, if it shows a message but no delivery.
+/// Idle time after which output with a message but no delivery counts as complete.
 const OUTPUT_SETTLED: Duration = Duration::from_secs(1);
-/// How many nodes there have to be if none shows its own messages, so that two of them show those of two others.
+/// Nodes needed if none prints its own messages: two senders and two receivers.
 const COMPARABLE_NODES: usize = 4;
 
 fn ask(
@@ -39,15 +39,14 @@ fn ask(
     system.ask(place, protocol, request, workload.client.timeout)
 }
 
-/// The last of these lines that delivers `text`, or else the last one that has it, without what was erased on it: programs
-/// may also print that they have sent a message.
+/// The last line that delivers `text`, else the last that contains it (programs may also log sends), without erased text.
 fn line_with(lines: &[String], protocol: &Protocol, text: &str) -> Option<String> {
     let written = |line: &String| protocol.written(&with_controls(line)).into_iter().rev();
     let naming = || lines.iter().rev().flat_map(written).filter(|line| line.contains(text));
     naming().find(|line| delivers(protocol, Some(line), text)).or_else(|| naming().next())
 }
 
-/// The lines of `output` that were not there `before`. Both may lack their beginnings.
+/// The lines of `output` added since `before`. Both may be truncated at the start.
 fn printed_since(before: &[String], mut output: Vec<String>) -> Vec<String> {
     let known = (0..=output.len()).rev().find(|known| before.ends_with(&output[..*known]));
     output.split_off(known.unwrap_or_default())
@@ -59,7 +58,7 @@ fn delivers(protocol: &Protocol, line: Option<&String>, text: &str) -> bool {
     seen.is_some_and(|(_, entry)| matches!(&entry.value, Value::Text(said) if said.starts_with(text)))
 }
 
-/// Sends a message at each node of a chat. If nobody shows it, a command may have to be typed before it.
+/// Sends a message at each chat node. If none prints it, looks for a send command.
 pub(super) fn chat(workload: &Workload, system: &Running, attempt: &mut TryOutcome) -> Result<(), Obstacle> {
     let protocol = Arc::clone(system.shared.targets.protocol());
     let said = system.if_in_time(say(workload, system, attempt, (protocol, None)));
@@ -72,8 +71,8 @@ pub(super) fn chat(workload: &Workload, system: &Running, attempt: &mut TryOutco
     said.map_err(Stop::into_obstacle)
 }
 
-/// Sends a message at each node. If the others show it in another form than the protocol expects, the protocol is changed.
-/// `line`: what has to be typed, if that is not the message alone.
+/// Sends a message at each node, and adapts the protocol if deliveries have another format.
+/// `line`: the input line, if not just the message.
 fn say(
     workload: &Workload,
     system: &Running,
@@ -124,7 +123,7 @@ fn say(
                 misread.and_then(|place| Some((&nodes[*place], lines[*place].as_ref()?)))
                 && unchanged.is_over()
             {
-                // Another line may fit the messages so far, if that of the first does not fit this one.
+                // If the first message's format does not match this one, another may match all so far.
                 let outputs: Vec<Vec<String>> = nodes.iter().map(output).collect();
                 let found = deliveries::protocol(&outputs, &messages, nodes);
                 let found = found.map(|found| match line {
@@ -137,13 +136,13 @@ fn say(
                     Some((found, parsed))
                 }) else {
                     if is_delivered {
-                        // It may only have been received so far.
+                        // It may be received but not yet delivered.
                         unchanged = system.allow(OUTPUT_SETTLED);
                         continue;
                     }
                     break missing;
                 };
-                // With what the protocol so far took for a prompt.
+                // Including what the previous protocol stripped as a prompt.
                 let shown = line_with(&output(other), &parsed, &text).unwrap_or_else(|| shown.clone());
                 attempt.notes = vec![format!(
                     "{other} printed `{shown}`, which is not a delivery in the protocol {known}."
@@ -192,7 +191,7 @@ fn say(
         }
         let traffic = peers::describe_traffic(system, &Value::Text(text.as_str().into()), node, other);
         let obstacle = Obstacle { log, ..obstacle.help(traffic) };
-        // Where another node has shown what was typed, it needs no command.
+        // If another node printed the input, no command is needed.
         let is_understood =
             sender > 0 || (0..nodes.len()).filter(is_of_other).any(|place| lines[place].is_some());
         return Err(if is_understood { Stop::Trouble(obstacle) } else { Stop::Misfit(obstacle) });
@@ -204,7 +203,7 @@ fn say(
     };
     let late = system.allow(LATE_DELIVERY_LIMIT);
     let is_last = |place: &usize| *place + 1 == nodes.len();
-    // The last message has none after it that would show that the node goes on; but it may be like all others.
+    // No later message shows that the last node makes progress, so wait, unless all nodes hide their own.
     while hiding_own.len() < nodes.len()
         && hiding_own.last().is_some_and(|place| is_last(place) && !shows_own(place))
         && !late.is_over()
@@ -287,7 +286,7 @@ fn only_publisher(
     let nodes = &workload.cluster.nodes;
     let leads = |text: &str| system.shared.targets.place_of(text) == Some(publisher);
     let others = (0..nodes.len()).filter(|place| *place != publisher);
-    // Each has a message of its own, as the same one may be refused for being there already.
+    // Use distinct messages, as duplicates may be rejected.
     let refusals = others.map(|place| {
         let value = Value::Text(format!("m{}", 91_100 + place).as_str().into());
         let request = Request::new("publish", "try", &value);
@@ -359,7 +358,7 @@ fn publish_and_read(
             }
             break shown;
         };
-        // One message does not show whether the next replaces it, nor in which order the log is shown.
+        // One message reveals neither overwrites nor the listing order.
         let mut messages = vec![value.clone()];
         for number in (91_001..).take(logs::FURTHER_MESSAGES) {
             let value = Value::Text(format!("m{number}").as_str().into());

@@ -45,7 +45,7 @@ pub use limit::Progress;
 
 #[derive(Debug, Default)]
 pub struct TryOutcome {
-    /// How much of the time for requests it has used.
+    /// Time spent on requests.
     pub used: Duration,
     /// What prevents a run; `None`: nothing.
     pub obstacle: Option<Obstacle>,
@@ -73,8 +73,8 @@ pub struct Obstacle {
 }
 
 impl TryOutcome {
-    /// Makes required checks with one of `needs` optional, as they may never be able to decide, and would make every run
-    /// inconclusive. `why`: the first half of a sentence.
+    /// Makes required checks with one of `needs` optional, as they could make every run inconclusive.
+    /// `why`: the first half of a sentence.
     fn make_optional(&mut self, workload: &Workload, needs: &[Need], why: &str) {
         let is_set = |name: &str| self.sets.iter().any(|set| set.starts_with(&format!("checks.{name}=")));
         let names = required(workload, needs).into_iter().filter(|name| !is_set(name));
@@ -86,8 +86,8 @@ impl TryOutcome {
         }
     }
 
-    /// Lets checks with this `need` only report, as the program does not promise what they check. Those that this workload
-    /// does not require are set, too: the same flags are used with others, which do.
+    /// Makes checks with this `need` report-only, as the program lacks the guarantee. Includes checks this workload does
+    /// not require, since the flags are reused with other workloads.
     fn only_report(&mut self, workload: &Workload, need: Need, why: &str) {
         let names = workload.checks.iter().map(|(name, _)| &**name).filter(|name| check::needs(name, need));
         let names: Vec<&str> = names.collect();
@@ -133,7 +133,7 @@ pub struct Row {
     pub answered: String,
     /// How the harness interprets the answer.
     pub understood: String,
-    /// Members of the answer that the protocol does not use.
+    /// Response fields the protocol does not use.
     pub unused: Vec<String>,
     /// Lines of the protocol file that would use some of them.
     pub usable: Vec<String>,
@@ -144,7 +144,7 @@ struct Running {
     nodes: Vec<String>,
     /// The errors that nodes have logged, in order, by node.
     logged: RefCell<Vec<(String, LoggedError)>>,
-    /// When requests were sent that are not those of the program's interface; what nodes logged then says nothing of it.
+    /// Periods of probing with guessed requests; errors logged in them are ignored.
     guessed: RefCell<Vec<Range<Duration>>>,
     /// Whether any request was answered over HTTP.
     speaks_http: Cell<bool>,
@@ -152,12 +152,12 @@ struct Running {
 }
 
 impl Running {
-    /// Ignores the errors that nodes have logged since `from`, a time of the recorder's.
+    /// Ignores errors logged since `from`, in recorder time.
     fn ignore_errors_since(&self, from: Duration) {
         self.guessed.borrow_mut().push(from..self.shared.recorder.elapsed());
     }
 
-    /// The last error that each node has logged in answer to requests of its own interface.
+    /// Each node's last logged error, excluding those caused by probing.
     fn errors(&self) -> BTreeMap<String, String> {
         let guessed = self.guessed.borrow();
         let is_provoked = |error: &LoggedError| {
@@ -170,7 +170,7 @@ impl Running {
         own.map(|(node, error)| (node.clone(), start::with_place(error))).collect()
     }
 
-    /// The last lines of a node's log that say something different, without colours and prompts.
+    /// The last distinct lines of a node's log, without colours and prompts.
     fn last_lines(&self, node: &str) -> Vec<String> {
         last_different(self.readable(&self.shared.cluster.log_tail(node, OUTPUT_LINES)))
     }
@@ -209,7 +209,7 @@ impl Running {
             let Some((answer, exchange)) = answered else { return unasked("the time is over") };
             self.note_request(place, &exchange.asked);
             self.speaks_http.set(self.speaks_http.get() || exchange.status.is_some());
-            // A node that was waiting for a CPU may answer next time.
+            // A CPU-starved node may respond to a retry.
             if exchange.answered.is_some() || asked.elapsed() < timeout || time_limit.is_over() {
                 return (answer, exchange);
             }
@@ -217,8 +217,7 @@ impl Running {
     }
 }
 
-/// The last lines, and of those that differ only in numbers only the last one: many programs print one for each request,
-/// and there were many requests.
+/// The last lines, keeping only the last of those that differ only in numbers: many programs log every request.
 fn last_different(mut lines: Vec<String>) -> Vec<String> {
     let mut forms = HashSet::new();
     lines.reverse();
@@ -228,7 +227,7 @@ fn last_different(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// A line of a log as the node printed it. Logs have another character in the place of escapes and carriage returns.
+/// Restores the escapes and carriage returns that were replaced in a log line.
 fn with_controls(line: &str) -> String {
     let mut letters = line.chars().peekable();
     let mut out = String::with_capacity(line.len());
@@ -258,14 +257,13 @@ const LOG_LINES: usize = 10;
 /// The time between two attempts, or two checks of a condition.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Overrides that replace reads with a promise by plain ones, for a protocol without the others. `None`: the workload has no
-/// such reads.
+/// Overrides that replace reads with a consistency guarantee by plain reads, for protocols that lack the former.
+/// `None`: the workload has no such reads.
 pub fn plain_reads(workload: &Workload) -> Option<Vec<String>> {
     writers::with_plain_reads(workload).map(|plain| plain.sets)
 }
 
-/// Starts the workload's nodes without faults and load, performs one of each operation, and stops them. `within`: how long
-/// it may ask them.
+/// Starts the nodes without faults or load, runs each operation once, and stops them. `within`: time limit for requests.
 pub fn attempt(
     workload: &Workload,
     options: &Options,

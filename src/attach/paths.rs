@@ -1,5 +1,4 @@
-//! Finds the paths that a program serves: in its own description, as frameworks offer one (OpenAPI), and in its source or
-//! its compiled code.
+//! Finds the paths that a program serves, from its OpenAPI description and its source or binary.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
@@ -12,9 +11,9 @@ use super::{Running, binary};
 use crate::client::Request;
 use crate::history::Value;
 
-/// Where frameworks describe what a program serves.
+/// Where frameworks serve API descriptions.
 const DESCRIPTIONS: [&str; 3] = ["/openapi.json", "/v3/api-docs", "/swagger.json"];
-/// Parts of paths that are for other nodes, or that may harm the program.
+/// Substrings of peer-only or destructive paths.
 const AVOIDED: [&str; 27] = [
     "replic",
     "intern",
@@ -44,13 +43,13 @@ const AVOIDED: [&str; 27] = [
     "remove",
     "partition",
 ];
-/// The most files of a program's source that are read, and the longest one, in bytes.
+/// Limits on source files read: count, and size in bytes.
 const MAX_FILES: usize = 100;
 const MAX_FILE_BYTES: u64 = 1 << 20;
 /// The most paths that are tried.
 const MAX_PATHS: usize = 30;
 
-/// The paths for clients, with `{{ key }}` in the place of their variable parts.
+/// Client paths, with `{{ key }}` for variable segments.
 pub(super) fn served(system: &Running) -> Vec<String> {
     let argv = system.shared.cluster.argv(&system.nodes[0]);
     // The last file is usually the script, after its interpreter.
@@ -99,7 +98,7 @@ fn described(system: &Running) -> Vec<String> {
     DESCRIPTIONS.iter().find_map(paths).unwrap_or_default()
 }
 
-/// The texts in the source of `script`, and in the files of its language beside and below it, that look like paths.
+/// Path-like strings in `script` and in same-language files in or below its folder.
 fn in_source(script: &Path) -> Vec<String> {
     static PATH: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r#"["'`](/[A-Za-z][\w.<>:{}/-]*)["'`]"#).ok());
@@ -128,7 +127,7 @@ fn in_source(script: &Path) -> Vec<String> {
         .collect()
 }
 
-/// The paths that `script` appends to an address: its nodes ask each other for them.
+/// Paths that `script` appends to an address, i.e. peer endpoints.
 fn asked_of_others(script: &Path) -> Vec<String> {
     static ASKED: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r#"(?:\+\s*["'`]|\}|:\d+)(/[A-Za-z][\w./-]*)"#).ok());
@@ -137,7 +136,7 @@ fn asked_of_others(script: &Path) -> Vec<String> {
     asked.map(|found| found[1].to_owned()).collect()
 }
 
-/// Whether a folder has the source of other programs.
+/// Whether a folder holds unrelated code.
 fn is_foreign(folder: &Path) -> bool {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     name.starts_with('.') || name.contains("test") || ["node_modules", "venv", "env", "lib"].contains(&&*name)

@@ -6,7 +6,7 @@ use crate::history::Value;
 /// How many messages are quoted.
 const MAX_QUOTED: usize = 3;
 
-/// The first messages of each kind with `value` that nodes sent each other; `None`: there are none.
+/// The first distinct peer messages that contain `value`, if any.
 pub(super) fn describe_all(system: &Running, value: &Value) -> Option<String> {
     let shared = &system.shared;
     let sent = shared.traffic.so_far(&shared.search_scope()).unwrap_or_default();

@@ -1,11 +1,11 @@
-//! Finds the place of a value in an answer, in the notation of protocol files.
+//! Locates a value in a response, in protocol file notation.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use regex::Regex;
 use serde_json::Value as Json;
 
-/// The place of `value` in `body`, an answer about `key`: a JSON pointer, or `re:` and a regular expression that does not
-/// depend on the words that `varying` returns.
+/// The location of `value` in `body`, a response for `key`: a JSON pointer, or `re:` and a regex independent of the
+/// words from `varying`.
 pub(super) fn find(
     body: &str,
     key: &str,
@@ -15,7 +15,7 @@ pub(super) fn find(
     match serde_json::from_str::<Json>(body) {
         Ok(json) => match pointer(&json, value).or_else(|| in_base64(&json, value))? {
             place if !place.split('/').any(|name| name == escaped(key)) => Some(place),
-            // The key itself names the value: `{"k1": 17}`. Among other keys, as in a list of everything, it cannot be found.
+            // The key is the field name: `{"k1": 17}`. Supported only if it is the sole field.
             place => {
                 let is_alone = json.as_object().is_some_and(|members| members.len() == 1);
                 let only = r#"re:^\s*\{\s*"[^"]*"\s*:\s*"?(.*?)"?\s*\}\s*$"#;
@@ -36,12 +36,12 @@ fn around<'t>(text: &'t str, value: &str) -> Option<(&'t str, &'t str)> {
     text.lines().find(|line| words(line).any(|(_, word)| word == value))?.split_once(value)
 }
 
-/// The place of a value between two texts, which differ in the words of `others`.
+/// The location of a value between two strings, in which the words `others` may vary.
 fn in_line((before, after): (&str, &str), others: &[&str]) -> String {
     format!("re:(?m)^{}(.+?){}$", pattern(before, others), pattern(after, others))
 }
 
-/// The place of the first member that `is_it`, by its name and value.
+/// The location of the first field whose name and value satisfy `is_it`.
 pub(super) fn member(json: &Json, is_it: &dyn Fn(&str, &Json) -> bool) -> Option<String> {
     json.as_object()?.iter().find_map(|(name, value)| {
         let below = if is_it(name, value) { String::new() } else { member(value, is_it)? };
@@ -49,8 +49,7 @@ pub(super) fn member(json: &Json, is_it: &dyn Fn(&str, &Json) -> bool) -> Option
     })
 }
 
-/// In an answer with all keys: the place of the map or list of them, and those of key and value in an entry, each with its
-/// name in protocol files.
+/// For a response with all keys: the locations of the map or list, and of key and value in an entry, by protocol file key.
 pub(super) fn among_all(body: &str, key: &str, value: &str) -> Option<Vec<(&'static str, String)>> {
     fn search(json: &Json, key: &str, value: &str) -> Option<Vec<(&'static str, String)>> {
         let below = |(name, json): (String, &Json)| {
@@ -73,12 +72,12 @@ pub(super) fn among_all(body: &str, key: &str, value: &str) -> Option<Vec<(&'sta
     search(&serde_json::from_str(body).ok()?, key, value)
 }
 
-/// The places of the list that has `value` in one of its entries, and of the value within the entry.
+/// The locations of the list with an entry containing `value`, and of the value in that entry.
 pub(super) fn in_list(body: &str, value: &str) -> Option<(String, String)> {
     fn search(json: &Json, value: &str) -> Option<(String, String)> {
         match json {
             Json::Array(items) => {
-                // An entry may be a text with more than the value, even one in JSON.
+                // An entry may be a string that embeds the value, even a JSON string.
                 let place = |item: &Json| {
                     pointer(item, value).or_else(|| Some(in_line(around(item.as_str()?, value)?, &[])))
                 };
@@ -94,7 +93,7 @@ pub(super) fn in_list(body: &str, value: &str) -> Option<(String, String)> {
     search(&serde_json::from_str(body).ok()?, value)
 }
 
-/// A regular expression for the lines of `body` that show a message of the load, such as `message`; `None` if it is JSON.
+/// A regex for lines of `body` with a load message such as `message`; `None` if `body` is JSON.
 pub(super) fn in_text(body: &str, message: &str) -> Option<String> {
     if serde_json::from_str::<Json>(body).is_ok() {
         return None;
@@ -120,7 +119,7 @@ pub(super) fn is_missing(body: &str, list: &str, value: &str) -> bool {
     })
 }
 
-/// The place of a text that is `value` in base64.
+/// The location of `value` encoded as base64.
 fn in_base64(json: &Json, value: &str) -> Option<String> {
     Some(format!("base64:{}", pointer(json, &BASE64_STANDARD.encode(value))?))
 }

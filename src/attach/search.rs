@@ -1,4 +1,4 @@
-//! Requests of a search: asks a running node in forms that it may support.
+//! Probes a running node with candidate request formats.
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -13,17 +13,17 @@ use crate::client::{Exchange, Protocol, Request};
 use crate::document::Problems;
 use crate::history::Value;
 
-/// The search ends after this many requests whose answers did not come in time, without another answer in between.
+/// The search ends after this many timeouts with no response in between.
 const MAX_UNANSWERED: u32 = 6;
-/// The longest quotation of an answer, in characters. It may say what the request lacks.
+/// Maximum characters quoted from a response, which may say what the request lacks.
 const QUOTED: usize = 300;
-/// How long one answer may take.
+/// Timeout for one response.
 pub(super) const ANSWER_LIMIT: Duration = Duration::from_millis(500);
 /// How long after the start of the search a leader may be elected.
 const ELECTION_LIMIT: Duration = Duration::from_secs(3);
-/// How long the answer to a write may take if the node has answered other requests: the write may wait for replicas.
+/// Write timeout once the node has responded to other requests: the write may wait for replicas.
 pub(super) const SLOW_LIMIT: Duration = Duration::from_secs(3);
-/// The keys of `[history]` that are true or false.
+/// The boolean keys of `[history]`.
 pub(super) const NO_OPS: &str = "no-ops";
 pub(super) const NEWEST_FIRST: &str = "newest-first";
 /// How many words of an error message are tried as member names.
@@ -58,7 +58,7 @@ impl OperationTable {
         parts.map(|(_, text)| text.as_str()).collect::<Vec<_>>().join(" ")
     }
 
-    /// With places that fit any answer.
+    /// With locations that match any response.
     pub(super) fn with_any_answer(&self) -> Self {
         self.with("entries", String::new()).with("value", String::new())
     }
@@ -92,13 +92,13 @@ pub(super) struct ProtocolSearch<'a> {
     /// Further keys of the protocol file.
     pub(super) framing: &'static str,
     pub(super) tries: i64,
-    /// Requests whose answers did not come in time, since the last answer.
+    /// Timeouts since the last response.
     pub(super) unanswered: Cell<u32>,
     /// Whether the node has answered any request.
     pub(super) answers: Cell<bool>,
-    /// Whether a request that was not answered in time is sent again with a longer limit: until one is not answered then either.
+    /// Whether to retry a timed-out request with a longer timeout. Cleared once a retry also times out.
     is_patient: Cell<bool>,
-    /// Whether the node did not answer a write, although it answers others: another form would not help.
+    /// Whether a write timed out on an otherwise responsive node; other formats would not help.
     pub(super) hangs: Cell<bool>,
     /// The number of accepted writes that no read has returned.
     pub(super) unseen: Cell<u32>,
@@ -106,23 +106,23 @@ pub(super) struct ProtocolSearch<'a> {
     pub(super) roots: Vec<&'a str>,
     /// How many of them the program is known to have.
     pub(super) served: usize,
-    /// What the node answers at a path that it does not have.
+    /// The node's response for an unknown path.
     pub(super) no_path: Option<String>,
-    /// Whether it has answered otherwise since this was reset.
+    /// Whether a response differed from `no_path` since the last reset.
     pub(super) has_path: bool,
-    /// The paths at which it has answered a read otherwise.
+    /// Paths whose read response differed from `no_path`.
     pub(super) readable: Vec<&'a str>,
     /// Accepted writes that were read only once: the write, its path, the body of the read, key and value.
     pub(super) unread: Vec<(OperationTable, &'a str, Option<String>, String, i64)>,
-    /// How many paths have refused writes with an answer of this pattern.
+    /// Number of paths that rejected writes, by response pattern.
     pub(super) refusals: HashMap<String, u32>,
     /// Whether a write was shown under another key: only paths may distinguish keys.
     pub(super) has_one_key: bool,
     /// The first request that was probably refused only because of its body, with the answer.
     pub(super) nearest: Option<String>,
-    /// The first write whose body was taken for one in another form: by its error it was decoded, but does not fit.
+    /// The first write whose body was decoded but had the wrong schema.
     pub(super) misfit: Option<OperationTable>,
-    /// Whether a write was refused for a reason that another node may not have.
+    /// Whether a write was rejected for a possibly node-specific reason.
     pub(super) others_may_take: bool,
     /// The first message that was accepted, but that no request showed.
     pub(super) unshown: Option<String>,
@@ -162,7 +162,7 @@ impl<'a> ProtocolSearch<'a> {
 
     pub(super) fn speaks_http(&self) -> bool {
         let hello = OperationTable::http("GET", "/{{ key }}".into(), None).with("value", String::new());
-        // A program may answer nothing to a path that it does not know.
+        // A program may not respond at an unknown path.
         self.ask("read", &hello, "", 0).status.is_some() || self.system.speaks_http.get()
     }
 
@@ -213,14 +213,14 @@ impl<'a> ProtocolSearch<'a> {
         let is_http_write = is_http && ["write", "publish"].contains(&f);
         let may_answer = if is_slow { is_http_write || self.is_patient.get() } else { is_http };
         if exchange.answered.is_none() && self.answers.get() && may_answer {
-            // The node answers other requests. Without a second try, one late answer, or one copy to another node that failed,
-            // would hide the right request.
+            // The node is responsive. Without a retry, one slow response or failed replication would hide the right
+            // request.
             (exchange, is_slow) = ask(SLOW_LIMIT);
             self.is_patient.set(!is_slow);
             self.hangs.set(is_slow && is_http_write);
         }
         self.answers.set(self.answers.get() || exchange.answered.is_some());
-        // A connection that was closed at once takes no time, and says nothing about other forms.
+        // An immediately closed connection costs no time and says nothing about other formats.
         match exchange.answered {
             Some(_) => self.unanswered.set(0),
             None if is_slow => self.unanswered.set(self.unanswered.get() + 1),
@@ -231,7 +231,7 @@ impl<'a> ProtocolSearch<'a> {
 
     /// Remembers the first request that was refused only because of its body, or not answered in time.
     pub(super) fn note_nearest(&mut self, exchange: &Exchange) {
-        // A path for reads refuses all writes.
+        // Read-only paths reject all writes.
         if ["/get", "/read"].iter().any(|path| exchange.asked.contains(path)) {
             return;
         }
@@ -260,7 +260,7 @@ pub(super) fn wants_other_form(exchange: &Exchange) -> bool {
     matches!(exchange.status, Some(400 | 422)) && SAID.iter().any(|words| said.contains(words))
 }
 
-/// Words of an error message that may be names of members.
+/// Words of an error message that may be field names.
 pub(super) fn words(answer: &str) -> Vec<String> {
     let mut words: Vec<String> = Vec::new();
     for word in
@@ -274,10 +274,10 @@ pub(super) fn words(answer: &str) -> Vec<String> {
     words
 }
 
-/// Names for the member with the command, in JSON.
+/// JSON field names for the command.
 const COMMANDS: [&str; 6] = ["op", "cmd", "command", "type", "action", "method"];
 
-/// Commands in JSON, each a write and a read with `NAME` in the place of its name. The last two are those of JSON-RPC.
+/// JSON write/read command pairs, with `NAME` as the command name placeholder. The last two are JSON-RPC.
 pub(super) fn json_commands() -> Vec<[String; 2]> {
     const RPC: &str = r#""jsonrpc": "2.0", "id": 1, "method": "NAME", "params": "#;
     const PAIR: &str = r#""key": {{ key | json }}, "value": {{ value | json }}"#;

@@ -18,11 +18,11 @@ use crate::workload::Workload;
 /// How often a starting node is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// How long after it has opened a port a program may take to print that it is ready, or to listen on the port that it was
-/// given. Not every program does.
+/// How long after opening a port a program may take to print that it is ready or listen on its assigned port. Some
+/// never do.
 const SETTLE_LIMIT: Duration = Duration::from_secs(2);
 
-/// Starts every node as [`bring_up`], and explains what a program may miss: its own files, or other arguments.
+/// Like [`bring_up`], but also diagnoses missing files and wrong arguments.
 pub(super) fn all(workload: &Workload, system: &Running, options: &Options) -> Result<(), Obstacle> {
     bring_up(workload, system, options).map_err(|obstacle| {
         let complains = |line: &String| {
@@ -59,8 +59,8 @@ pub(super) fn all(workload: &Workload, system: &Running, options: &Options) -> R
     })
 }
 
-/// Overrides for a program that always uses the same port, if a further node finds that port occupied: the links to the first
-/// one listen there. Empty: it is another problem.
+/// Overrides for a program with a fixed port, if a later node finds it occupied by the links to the first node.
+/// Empty: a different problem.
 fn occupied_port(workload: &Workload, system: &Running, log: &[String]) -> Vec<String> {
     let is_occupied = log.iter().any(|line| {
         let line = line.to_lowercase();
@@ -78,7 +78,7 @@ fn occupied_port(workload: &Workload, system: &Running, log: &[String]) -> Vec<S
     }
 }
 
-/// The ids that a program knows, if it complains in `line` that one of `nodes` is not among them: `'A' not in ['p1', 'p2']`.
+/// The ids a program accepts, if `line` reports one of `nodes` as unknown: `'A' not in ['p1', 'p2']`.
 fn other_ids(line: &str, nodes: &[String]) -> Option<Vec<String>> {
     let (before, list) = line.split_once('[')?;
     let (list, _) = list.split_once(']')?;
@@ -95,7 +95,7 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
     let mut order = StartOrder::new(workload, shared);
     // Nodes that have exited and may be started again.
     let exited: RefCell<Vec<(String, Obstacle)>> = RefCell::default();
-    // How nodes ended that were started again.
+    // Earlier exits of restarted nodes.
     let restarted: RefCell<BTreeMap<String, Obstacle>> = RefCell::default();
     let check_exits = |order: &mut StartOrder<'_>| {
         let mut exited = exited.borrow_mut();
@@ -113,7 +113,7 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
                 }
             }
         }
-        // The first that ended is probably why others did.
+        // The first exit probably caused the others.
         if is_hopeless && !exited.is_empty() {
             return Err(exited.swap_remove(0).1);
         }
@@ -141,21 +141,21 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
             let end =
                 || exited.borrow().iter().find(|(own, _)| own == node).map(|(_, obstacle)| obstacle.clone());
             let is_settling = match end() {
-                // It may be started again, but only for others that listen where they should.
+                // It may be restarted, but only if the others listen on their ports.
                 Some(_) => nodes.iter().filter(|other| *other != node).all(has_opened),
                 None => has_opened(node),
             };
-            // Not of a node that runs again.
+            // Reset if the node was restarted.
             settling = settling.filter(|_| is_settling);
             if is_settling {
                 settling.get_or_insert_with(|| system.allow(SETTLE_LIMIT));
             }
-            // What is typed at may be waiting for that. Others have as long as in a run.
+            // A console program may be waiting for input. Others get as long as in a run.
             let patience = workload.cluster.ready_within * if has_console { 1 } else { MAX_EXTENSION };
             let settled = idleness.lasts(shared, node, patience)
                 || settling.as_ref().is_some_and(AttemptTimeout::is_over);
             let given_up = settled || time_limit.is_over();
-            // It has opened its port only now.
+            // The port has just opened.
             if given_up && !has_console && listeners(system, node).contains(&first) {
                 break;
             }
@@ -237,7 +237,7 @@ fn next_end(system: &Running, when: &str) -> Option<(String, Obstacle)> {
     None
 }
 
-/// An error as it was logged, with its place in the source.
+/// A logged error with its source location.
 pub(super) fn with_place(error: &LoggedError) -> String {
     let place = error.place.as_ref().map_or_else(String::new, |place| format!(" ({place})"));
     format!("{}{place}", error.text)
@@ -251,7 +251,7 @@ fn likely_reason(log: &[String]) -> Option<String> {
             .iter()
             .any(|word| line.contains(word))
     };
-    // Frames of a stack, as JavaScript and Java print them, name functions such as `emitError`.
+    // JavaScript and Java stack frames name functions such as `emitError`.
     let is_frame = |line: &str| line.trim_start().starts_with("at ");
     let lines = || log.iter().rev().filter(|line| !line.trim().is_empty() && !is_frame(line));
     lines().find(is_error).or_else(|| lines().next()).map(|line| line.trim().to_owned())
@@ -274,16 +274,16 @@ pub(super) fn own_ports(workload: &Workload, system: &Running) -> Vec<String> {
     sets.next().unwrap_or_default()
 }
 
-/// Whether the first node has this port open, and each further one that which is `step` higher.
+/// Whether node `i` has port `first + i * step` open, for all nodes.
 fn all_have(open: &[Vec<u16>], first: u16, step: u16) -> bool {
     let port = |place: u16| first.checked_add(place * step);
     (0..).zip(open).all(|(place, open)| port(place).is_some_and(|port| open.contains(&port)))
 }
 
-/// Reports that all nodes have successive further ports, which are refused to each other as the workload does not name them,
-/// with overrides that name them.
+/// Reports extra consecutive ports that peers cannot reach because the workload does not declare them, with overrides
+/// that do.
 pub(super) fn unlinked(workload: &Workload, system: &Running) -> Option<Obstacle> {
-    /// The distance of the further ports if the others can be chosen.
+    /// Offset of the extra ports if the main ports are configurable.
     const DISTANCE: u16 = 1000;
     let cluster = &workload.cluster;
     if !cluster.ports.is_empty() || !cluster.own_ports.is_empty() {
@@ -322,7 +322,7 @@ fn listeners(system: &Running, node: &str) -> Vec<u16> {
     reached_ports(&listeners)
 }
 
-/// Why a node that runs cannot be asked, after it was waited for.
+/// Why a running node is still unreachable after `waited`.
 fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), waited: Duration) -> Obstacle {
     let port = system.ports.ports().nth(place).unwrap_or_default();
     let log = system.last_lines(node);
@@ -335,7 +335,7 @@ fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), w
         ))
     };
     let Some([listeners_of_it, datagrams]) = system.shared.network.listeners(node) else {
-        // It shares its network with others, so its other ports are not known.
+        // It shares its network namespace, so its other ports are unknown.
         let obstacle =
             has_to_listen(Obstacle::new(format!("{node} runs, but does not listen on port {port}")));
         return Obstacle { log, ..obstacle };
@@ -362,7 +362,7 @@ fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), w
             let mut obstacle = Obstacle::new(format!(
                 "{node} listens on {addresses}, not on port {port}, which it was given"
             ));
-            // With a network namespace for each node, all can use the same port, or each any other.
+            // With a network namespace per node, any ports work, even identical ones.
             if workload.cluster.same_port || !workload.cluster.own_ports.is_empty() {
                 let others = workload.cluster.nodes.iter().enumerate().map(|(at, other)| match at < place {
                     true => system.ports.ports().nth(at).unwrap_or_default(),

@@ -1,9 +1,9 @@
-//! The arguments that a program wants, as far as its usage text or its failure shows them.
+//! Infers a program's arguments from its usage text or error output.
 
 /// The ports of a node's peers, for programs that look for them at `localhost`.
 const PEER_PORTS: &str = "{{ peers | map(attribute='port') | join(' ') }}";
 
-/// The arguments that a program wants, as in `Usage: python3 app.py <process_id> <port>`, if their meaning is clear.
+/// The arguments in a line like `Usage: python3 app.py <process_id> <port>`, if unambiguous.
 pub(super) fn wanted_arguments(line: &str) -> Option<String> {
     let usage = line.trim().to_lowercase();
     let rest = usage.strip_prefix("usage").or_else(|| usage.strip_prefix("use:"))?;
@@ -12,7 +12,7 @@ pub(super) fn wanted_arguments(line: &str) -> Option<String> {
         let names = closed.map(|name| name.strip_suffix('>'));
         return arguments(names).filter(|_| !before.contains(" -"));
     }
-    // Without such brackets any word may be a part of the command, so only one form is clear: the program, its port, others.
+    // Without angle brackets any word may be part of the command, so accept only: program, port, peer ports.
     let words = rest.split(|c: char| c.is_whitespace() || "[]:".contains(c));
     let words: Vec<&str> = words.filter(|word| !word.trim_matches('.').is_empty() && *word != "-h").collect();
     let (program, names) = words.split_at(words.iter().position(|word| *word == "port")?);
@@ -20,7 +20,7 @@ pub(super) fn wanted_arguments(line: &str) -> Option<String> {
     arguments(names.iter().map(|word| Some(*word))).filter(|wanted| is_whole && wanted.contains(PEER_PORTS))
 }
 
-/// The templates for arguments with these names; those of several peers are one.
+/// Templates for arguments with these names; multiple peers share one.
 fn arguments<'n>(names: impl Iterator<Item = Option<&'n str>>) -> Option<String> {
     let argument = |name: Option<&str>| {
         let name = name?.trim_end_matches(|c: char| c == '.' || c.is_ascii_digit());
@@ -37,9 +37,9 @@ fn arguments<'n>(names: impl Iterator<Item = Option<&'n str>>) -> Option<String>
     Some(wanted.join(" "))
 }
 
-/// Ports alone, if a program took the first one of the arguments `added`, such as `--id`, for a number, as `line` says.
+/// Port-only arguments, if `line` shows that the first of `added`, such as `--id`, was parsed as a number.
 pub(super) fn ports_alone(line: &str, added: &str) -> Option<String> {
-    // Python, Java and Go. JavaScript does not say what was no number.
+    // Python, Java and Go. JavaScript does not report the invalid input.
     const COMPLAINTS: [&str; 3] = ["invalid literal for int()", "NumberFormatException", "strconv."];
     let first = added.split_whitespace().next().filter(|first| first.starts_with('-'))?;
     let is_quoted = ['\'', '"'].iter().any(|quote| line.contains(&format!("{quote}{first}{quote}")));

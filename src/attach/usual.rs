@@ -1,4 +1,4 @@
-//! The paths, bodies and commands that stores usually have, and that `harness try` therefore tries.
+//! Common paths, bodies and commands that `harness try` probes.
 
 /// Common paths.
 pub(super) const ROOTS: [&str; 41] = [
@@ -67,9 +67,9 @@ pub(super) const PAIRS: [&str; 8] = [
     r#"{"{{ key | raw }}": {{ value }}}"#,
     "key={{ key }}&value={{ value }}",
 ];
-/// Key and value in the address.
+/// Key and value in the query string.
 pub(super) const IN_QUERY: &str = "?key={{ key }}&value={{ value | url }}";
-/// Names for the member with the key, if an error message names the member with the value.
+/// Field names for the key, if an error message names the value field.
 pub(super) const KEYS: [&str; 4] = ["key", "k", "name", "id"];
 /// Commands for a write.
 pub(super) const SETS: [&str; 7] = ["SET", "PUT", "WRITE", "STORE", "ADD", "INSERT", "SAVE"];

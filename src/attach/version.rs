@@ -1,5 +1,4 @@
-//! Detects versions in answers: with the function that detects them in a run and, if it finds none, whatever their
-//! members are called, by how the members change with writes.
+//! Detects versions in responses: first as a run does, then by how fields of any name change with writes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +18,7 @@ pub(super) struct Answers {
     history: History,
     fields: Vec<(usize, Json)>,
     began: Instant,
-    /// Whether an answer had a version where the protocol says.
+    /// Whether a response had a version at the protocol's location.
     has_version: bool,
 }
 
@@ -60,32 +59,32 @@ impl Answers {
         });
     }
 
-    /// Whether an answer had a version where the protocol says.
+    /// Whether a response had a version at the protocol's location.
     pub fn has_version(&self) -> bool {
         self.has_version
     }
 
-    /// The versions that a run would detect. Takes the answers.
+    /// The versions a run would detect. Consumes the responses.
     fn detect(&mut self) -> Spelling {
         detect_versions(&mut self.history, std::mem::take(&mut self.fields));
         self.history.spelling.take().unwrap_or_default()
     }
 }
 
-/// What shows which of two writes is newer.
+/// The fields that order writes.
 pub(super) enum VersionSource {
-    /// Members that a run detects by itself.
+    /// Fields that a run detects automatically.
     Usual(Vec<String>),
-    /// A number with a usual name, without the name of a node: a run uses it, but blames nobody because of it.
+    /// A number with a common name but no node id: a run uses it, but bases no violation on it.
     Possible(String),
-    /// Members that a run has to be told, as in `client.version`: `clock of node`.
+    /// Fields that must be set in `client.version`: `clock of node`.
     Other(String),
-    /// Members that a run would detect, and others that behave like versions, too.
+    /// Fields a run would detect, and others that also behave like versions.
     Either(String, String),
 }
 
 impl OperationRunner<'_> {
-    /// Finds the members of answers that are versions. `None`: no member behaves like one.
+    /// Finds the version fields of responses. `None`: no field behaves like one.
     pub(super) fn find_version(&mut self, writer: usize) -> Option<VersionSource> {
         let other = (0..self.nodes()).find(|place| *place != writer)?;
         let (mine, value) = self.fresh();
@@ -96,7 +95,7 @@ impl OperationRunner<'_> {
         let elsewhere = self.written(other, writer, &theirs, &value);
         let beside = self.written(writer, writer, &third, &Value::int(FIRST_VALUE - 1))?;
         let still = self.shown(writer, &mine, &value)?;
-        // A smaller value, so that no member that repeats it seems to grow as a version does.
+        // A smaller value, so that a field echoing it is not mistaken for a version.
         let again = self.written(writer, writer, &mine, &Value::int(FIRST_VALUE - 2))?;
         let usual = self.answers.borrow_mut().detect();
         if usual.sure && !usual.taken.is_empty() {
@@ -121,9 +120,9 @@ impl OperationRunner<'_> {
                 && text(&once) != text(elsewhere)
                 && text(elsewhere).is_some()
         };
-        // The clocks of a vector are named after the nodes; none of them alone is a version.
+        // Vector clock entries are named after nodes; none is a version by itself.
         let names = || once.keys().filter(|name| !self.is_node(name.rsplit('/').next().unwrap_or(name)));
-        // A number of each key's writes may be beside the version.
+        // There may be a per-key write count besides the version.
         let counts = |name: &&String| number(&once, name) == number(elsewhere, name);
         let timestamp = names().filter(is_timestamp).min_by_key(counts);
         let other = match (timestamp, names().find(is_origin)) {
@@ -141,8 +140,7 @@ impl OperationRunner<'_> {
         }
     }
 
-    /// Writes at one node and reads at another until the value is there; returns the members of the answer. `None`: the
-    /// write was refused.
+    /// Writes at one node and polls another for the value; returns the response fields. `None`: the write was rejected.
     fn written(&mut self, at: usize, seen_at: usize, key: &str, value: &Value) -> Option<Members> {
         let (answer, _) = self.ask(at, "write", key, value);
         (answer.outcome == Outcome::Ok).then(|| self.shown(seen_at, key, value)).flatten()

@@ -1,4 +1,4 @@
-//! Fits a workload to a store with a leader: where writes have to go, and which reads there are.
+//! Adapts a workload to a leader-based store: write routing and available reads.
 
 use std::sync::LazyLock;
 
@@ -18,9 +18,9 @@ use crate::workload::Workload;
 /// Where writes have to go, if only one node takes them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Writer {
-    /// To a node that is always the same, as far as answers tell.
+    /// To a fixed node, judging by the responses.
     Fixed(String),
-    /// To the leader: the others say that they are none, or who is.
+    /// To the leader: the others respond "not leader" or name it.
     Elected { node: String, refusal: Refusal },
 }
 
@@ -32,16 +32,16 @@ pub(super) fn places(workload: &Workload) -> Vec<usize> {
     (0..cluster.nodes.len()).filter(may_lead).collect()
 }
 
-/// What a node's refusal says about it, and about the node that takes writes.
+/// What a rejection reveals about the node and the writer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Refusal {
-    /// Whether the node has no path for writes, as the replicas of a fixed primary.
+    /// Whether the node has no write path, like replicas of a fixed primary.
     lacks_path: bool,
-    /// Whether the node leaves the request to the leader: it names the leader, or says that it is none.
+    /// Whether the node names the leader or responds "not leader".
     pub is_for_leader: bool,
-    /// The place of the leader's name, if the protocol does not define one: `/leader`.
+    /// The location of the leader's name, if the protocol defines none: `/leader`.
     hint: Option<String>,
-    /// The condition of a rule that tells such refusals from others, if a run would not know that nothing was done.
+    /// A rule condition that matches such rejections, if a run would not treat them as definite failures.
     rule: Option<String>,
 }
 
@@ -78,7 +78,7 @@ impl Refusal {
 }
 
 impl Writer {
-    /// `refusals` of all nodes but `node`, at least one. `has_roles`: whether answers tell who leads.
+    /// `refusals`: from all nodes but `node`, at least one. `has_roles`: whether responses identify the leader.
     pub(super) fn new(node: &str, refusals: &[Refusal], has_roles: impl FnOnce() -> bool) -> Self {
         let lack_path = refusals.iter().all(|refusal| refusal.lacks_path);
         let is_elected = refusals.iter().any(|refusal| refusal.is_for_leader) || !lack_path && has_roles();
@@ -93,7 +93,7 @@ impl Writer {
 }
 
 impl TryOutcome {
-    /// Lets a run send writes to the only node that takes them.
+    /// Routes writes to the only node that accepts them.
     pub(super) fn send_writes_to(&mut self, workload: &Workload, protocol: &Protocol, writer: Writer) {
         if workload.cluster.leader.is_some() {
             return;
@@ -111,7 +111,7 @@ impl TryOutcome {
         self.send_to_leader(workload, protocol, (&what, refusal), |f| protocol.mutates(f));
     }
 
-    /// Lets a run send reads to the leader, as the others refuse them. `node`: the one that leads.
+    /// Routes reads to the leader `node`, as the others reject them.
     pub(super) fn send_reads_to_leader(
         &mut self,
         workload: &Workload,
@@ -123,7 +123,7 @@ impl TryOutcome {
         self.make_optional(workload, &[Need::EveryNode], "The others do not show what they hold");
     }
 
-    /// `refusal`: how the others refuse the operations that are meant.
+    /// `refusal`: how followers reject the selected operations.
     fn send_to_leader(
         &mut self,
         workload: &Workload,
@@ -157,7 +157,7 @@ impl TryOutcome {
         }
     }
 
-    /// Lets answers that fit the condition `rule` count as refusals of the operations `meant`.
+    /// Treats responses matching `rule` as rejections of the operations `meant`.
     fn take_for_refusal(&mut self, protocol: &Protocol, meant: &[&String], rule: &str) {
         let built_in = BUILT_IN.iter().find(|(name, _)| *name == protocol.name());
         if let (None, Some((_, text))) = (&self.protocol, built_in) {
@@ -178,7 +178,7 @@ impl TryOutcome {
             let rule = format!(
                 "{table}         # left to the leader: nothing was done\n{rule}\noutcome = \"fail\"\n"
             );
-            // Before the others, as the first that applies decides.
+            // Insert first, as the first matching rule wins.
             let at = text.find(&table).unwrap_or(text.len());
             text.insert_str(at, &rule);
         }
@@ -186,8 +186,8 @@ impl TryOutcome {
 }
 
 impl OperationRunner<'_> {
-    /// The node that accepted a write, if all others refuse them: with an error, without a path for them, or with another
-    /// answer after which the value is nowhere.
+    /// The node that accepted a write, if all others reject writes: with an error, a missing path, or a different response
+    /// after which the value is not stored.
     pub(super) fn only_writer(&mut self, writer: usize) -> Option<Writer> {
         let (key, value) = self.fresh();
         let accepted = form(self.ask(writer, "write", &key, &value).1.answered.as_deref());
@@ -205,13 +205,13 @@ impl OperationRunner<'_> {
                 Outcome::Info => exchange.answered.is_some() && is_lost(),
                 Outcome::Ok => !self.has_roles && form(exchange.answered.as_deref()) != accepted && is_lost(),
             };
-            // Where each node has keys of its own, the other refuses this one, too.
+            // In a sharded store, `writer` may reject this key too.
             if !refuses || self.ask(writer, "write", &key, &value).0.outcome != Outcome::Ok {
                 return None;
             }
             let leads = |text: &str| self.system.shared.targets.place_of(text) == Some(writer);
             let refusal = Refusal::of(&answer, &exchange, leads);
-            // As a run understands it with the rule.
+            // The outcome a run would record with the rule.
             let outcome = if refusal.rule.is_some() { Outcome::Fail } else { answer.outcome };
             self.note(place, "write", &exchange, meaning("write", &Answer { outcome, ..answer }));
             refusals.push(refusal);
@@ -220,14 +220,14 @@ impl OperationRunner<'_> {
     }
 }
 
-/// What a refusal says if only the leader does what was asked. That there is no leader is another matter.
+/// Matches "not the leader" rejections, but not "no leader".
 static FOLLOWS: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let leader = r"(?:current[\s_-]*)?(?:leader|primary|master)(?:error|exception)?\b";
     let not = r"\b(?:not|only)[\s_-]*(?:the|a)?[\s_-]*";
     Regex::new(&format!(r"(?i)^(?:moved|redirect)\b|{not}{leader}")).ok()
 });
 
-/// Where texts name the leader, the simplest form first.
+/// Patterns that capture the leader's name, simplest first.
 const NAMED: [&str; 3] = [
     r"(?i)(?:leader|primary|master|moved|redirect)\W+(\S+)\s*$",
     r"(?i).*(?:leader|primary|master|moved|redirect)\w*\W+(?:(?:is|at|to|try|ask|use|node)\W+)*([\w.:/-]*\w)",
@@ -254,8 +254,8 @@ pub(super) struct PlainReads {
     pub note: String,
 }
 
-/// A workload whose reads promise something that cannot be detected, with plain reads and writes instead, as any store has
-/// them. `None`: it has only such.
+/// The workload with plain reads and writes, which any store has, instead of reads whose guarantee cannot be detected.
+/// `None`: it has no such reads.
 pub(super) fn with_plain_reads(workload: &Workload) -> Option<PlainReads> {
     let read = workload.load.mix.iter().map(|(f, _)| f).find(|f| f.ends_with("-read"))?;
     let note = format!("What `{read}` promises cannot be detected, so the load has plain reads and writes.");
@@ -266,8 +266,8 @@ pub(super) fn with_plain_reads(workload: &Workload) -> Option<PlainReads> {
     if plain.load.route("write") == Route::Leader {
         sets.push("load.route={ write = \"leader\" }".to_owned());
     }
-    // Any replica may answer plain reads, so they may be stale. Said also where this workload does not require the check:
-    // the same flags are used with others, which do.
+    // Any replica may serve plain reads, so they may be stale. Set even if this workload does not require the check,
+    // since the flags are reused with other workloads.
     for (need, mode) in [(Need::LastWrites, "reported"), (Need::OwnWrites, "optional")] {
         let lacking = workload.checks.iter().filter(|(name, _)| check::needs(name, need));
         sets.extend(lacking.map(|(name, _)| format!("checks.{name}={mode}")));
@@ -275,8 +275,7 @@ pub(super) fn with_plain_reads(workload: &Workload) -> Option<PlainReads> {
     Some(PlainReads { workload: plain, sets, note })
 }
 
-/// An answer without what differs between two of the same meaning: numbers, and texts in quotes that are no names of
-/// members.
+/// Normalises a response by removing numbers and quoted strings other than field names.
 fn form(answer: Option<&str>) -> Option<Json> {
     fn strip(json: Json) -> Json {
         match json {
@@ -353,7 +352,7 @@ mod tests {
         let nested = r#"{"error": {"code": 7, "leader": "A"}}"#;
         let at = "/error/leader".to_owned();
         assert_eq!(found(Some(503), nested), (at, "status = 503\nat = \"/error/leader\"".to_owned()));
-        // A run knows by itself what a status of 4xx means.
+        // A run already handles 4xx statuses.
         assert_eq!(refusal(Some(409), "not the leader", Outcome::Fail).rule, None);
     }
 }

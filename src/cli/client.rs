@@ -105,7 +105,7 @@ pub fn main(args: ClientArgs) -> ExitCode {
             let answer = send(&args.node, method.clone(), &path, body.clone());
             tokio::time::timeout(args.timeout, answer).await.unwrap_or(Err(HttpError::TimedOut))
         });
-        // Not where the node does not know the request, nor where it may have been carried out.
+        // Do not retry unsupported requests, or ones that may have been executed.
         let is_refused = answer.as_ref().is_ok_and(|(status, body)| {
             !matches!(status.as_u16(), 404 | 405 | 501) && !succeeds(*status, body)
         });

@@ -131,7 +131,7 @@ pub fn main(args: &LabArgs) -> ExitCode {
     }
 }
 
-/// Opens a page where there is a desktop. Its output would disturb ours.
+/// Opens a page if there is a desktop, discarding the opener's output.
 fn open(url: &str) {
     let program = match () {
         () if cfg!(target_os = "macos") => "open",
@@ -140,7 +140,7 @@ fn open(url: &str) {
         }
         () => return,
     };
-    // Without the program the address is there to be opened by hand.
+    // If this fails, the user can open the printed URL.
     let _ = Command::new(program)
         .arg(url)
         .stdin(Stdio::null())

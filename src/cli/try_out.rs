@@ -37,10 +37,10 @@ pub struct TryArgs {
     pub within: Duration,
 }
 
-/// How often standard error says what is tried.
+/// Interval of progress reports on stderr.
 const REPORT_INTERVAL: Duration = Duration::from_secs(4);
 
-/// How often the workload is changed as suggested by an attempt.
+/// Maximum number of suggested workload changes applied.
 const MAX_CHANGES: usize = 5;
 /// The longest line shown of a request or an answer, in characters.
 const MAX_CHARS: usize = 160;
@@ -120,7 +120,7 @@ pub fn main(args: &TryArgs) -> ExitCode {
         match attempt.obstacle.take_if(can_change) {
             Some(obstacle) => {
                 previous = (!attempt.rows.is_empty()).then(|| (attempt, overrides.clone()));
-                // What was proposed before may not fit the new settings.
+                // Earlier suggestions may not fit the new settings.
                 let key = |set: &String| set.split('=').next().unwrap_or_default().to_owned();
                 let keys: Vec<String> = obstacle.sets.iter().map(key).collect();
                 let is_replaced = |set: &String| {
@@ -138,7 +138,7 @@ pub fn main(args: &TryArgs) -> ExitCode {
     }
 }
 
-/// Says on standard error now and then what is tried, until the sender is dropped.
+/// Reports progress on stderr periodically until the sender is dropped.
 fn report(progress: Progress) -> mpsc::Sender<()> {
     let (reports, ended) = mpsc::channel();
     let began = Instant::now();
@@ -147,7 +147,7 @@ fn report(progress: Progress) -> mpsc::Sender<()> {
             eprintln!("{:.0} s: {}", began.elapsed().as_secs_f64(), one_line(&progress.now(), MAX_CHARS));
         }
     };
-    // Without it, there are only no reports.
+    // A failure only loses progress reports.
     drop(std::thread::Builder::new().name("progress".into()).spawn(tell));
     reports
 }
@@ -201,7 +201,7 @@ fn show(args: &TryArgs, overrides: &Overrides, changed: &[Obstacle], attempt: Tr
     let mut saving = String::new();
     let mut words = vec!["run".to_owned(), args.file.display().to_string()];
     let mut sets = [overrides.sets.as_slice(), &attempt.sets].concat();
-    // The protocol that was found takes the place of the one that was named.
+    // The discovered protocol replaces the configured one.
     sets.retain(|set| attempt.protocol.is_none() || !set.starts_with("client.protocol="));
     let overrides = Overrides { sets, ..overrides.clone() };
     words.extend(flags(&overrides));

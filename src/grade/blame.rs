@@ -11,8 +11,8 @@
 //! | the harness failed, was killed, or took too long | undecided |
 //! | a fault did not take effect, or there was nothing to judge | undecided |
 //!
-//! Only what the machine is to blame for is run again. A submission that could have other runs repeated, by not answering
-//! or by ending itself, would choose which of its runs count.
+//! Only failures caused by the machine are rerun. If a submission could force a rerun, by not responding or by exiting, it
+//! could choose which of its runs count.
 //!
 //! Some checks compare only values of the run itself, so their violations are proofs on any machine
 //! ([`timeless`](check::Check::timeless)): no delay makes a session read an older value. Convergence in time, by

@@ -35,9 +35,8 @@ pub fn leave_terminal(command: &mut Command) {
     }
 }
 
-/// Kills a child and all that it has left in its process group, and waits until nothing of it is alive: what it wrote is
-/// looked at next, and must not change meanwhile. The init of its namespace ([`crate::sandbox`]) is in the group, and outlives
-/// all processes of the namespace.
+/// Kills a child and its process group, and waits until all have exited: their files are inspected next and must not
+/// change. The init of its namespace ([`crate::sandbox`]) is in the group, and outlives all processes of the namespace.
 pub fn end(child: &mut Child) {
     let group = Pid::from_raw(child.id().cast_signed());
     // Fails if the group has already ended.
@@ -47,7 +46,7 @@ pub fn end(child: &mut Child) {
     while !matches!(waitpid(Pid::from_raw(-group.as_raw()), None), Err(error) if error != Errno::EINTR) {}
 }
 
-/// Makes this process the parent of what its children leave behind when they end, so that it can wait for that.
+/// Makes this process a subreaper, so that it can wait for orphans of its children.
 pub fn adopt_orphans() {
     #[cfg(target_os = "linux")]
     let _ = nix::sys::prctl::set_child_subreaper(true);
@@ -96,7 +95,7 @@ pub fn jail(command: &mut Command, jail: Jail, folder: &Path) {
     let folder = folder.to_owned();
     let enter = move || {
         crate::sandbox::enter(&jail, group.as_ref(), &folder).inspect_err(|error| {
-            // Tells the caller that it was not the program that could not be started.
+            // Lets the caller tell an isolation failure from an exec failure.
             // SAFETY: the descriptor is open, and only borrowed.
             let log = unsafe { std::os::fd::BorrowedFd::borrow_raw(libc::STDERR_FILENO) };
             let _ = nix::unistd::write(log, format!("isolation: {error}\n").as_bytes());

@@ -25,9 +25,9 @@ use crate::sandbox;
 
 /// Maximum number of runs of a unit before it is undecided.
 pub const ATTEMPTS: u32 = 3;
-/// How long the disk may be full before the grading ends: longer than limits and ends of runs take.
+/// How long the disk may be full before grading aborts: longer than it takes to stop a run at its limit.
 const FULL_FOR: Duration = Duration::from_secs(60);
-/// How often it is then tried again.
+/// Retry interval while it is full.
 const POLL: Duration = Duration::from_millis(500);
 
 pub struct Grading<'a> {
@@ -331,7 +331,7 @@ fn work(
     });
 }
 
-/// Repeats a step that failed because the disk is full: a run beside it may have taken all of it, until its limit ends it.
+/// Retries a step that failed on a full disk: a concurrent run may fill the disk until its limit stops it.
 ///
 /// # Errors
 /// Those of the step; the disk remains full.
@@ -386,7 +386,7 @@ fn run_pending(
     if attempt.end == RunEnd::Interrupted {
         return Ok(());
     }
-    // Before anything is written: they may have filled the disk.
+    // Before any write: the copies may have filled the disk.
     let left = run_unit::run_folder(&folder).unwrap_or(folder);
     run_unit::remove_copies(&left)
         .map_err(|source| GradeError::Io { what: format!("cannot tidy up {}", left.display()), source })?;
@@ -420,7 +420,7 @@ fn run_pending(
     write_down(grading, state, name, &JournalLine::Unit(record))
 }
 
-/// Names of the active kinds of isolation; empty if the run has not told them.
+/// Names of the active kinds of isolation; empty if not reported.
 fn isolation(attempt: &RunOutcome, own_network: bool) -> String {
     let Some(results) = &attempt.results else { return String::new() };
     let row = results.isolation.clone().unwrap_or_default();

@@ -57,7 +57,7 @@ pub fn discover(path: &Path) -> Result<Vec<Submission>, DiscoverError> {
     let mut found: BTreeMap<String, PathBuf> = BTreeMap::new();
     for path in if path.is_file() { listed(path)? } else { inside(path).map_err(io)? } {
         let Some(mut name) = name(&path) else { continue };
-        // Those that differ only in unsafe characters must not end the grading of all others.
+        // Names that differ only in unsafe characters must not abort the grading.
         if found.get(&name).is_some_and(|other| bare(other) != bare(&path)) {
             name = format!("{name}-{}", Fingerprint::of([format!("{:?}", bare(&path))]));
         }
@@ -77,7 +77,7 @@ fn inside(folder: &Path) -> io::Result<Vec<PathBuf>> {
         let entry = entry?;
         let path = entry.path();
         let name = entry.file_name().to_string_lossy().into_owned();
-        // macOS adds files such as `._bob.zip`. Other archives are somebody's, whatever they are called.
+        // macOS adds files such as `._bob.zip`. Any other archive is a submission.
         let is_submission = match path.is_dir() {
             true => !name.starts_with('.'),
             false => !name.starts_with("._") && ending(&path).is_some(),
@@ -129,7 +129,7 @@ fn name(path: &Path) -> Option<String> {
     let name: String = bare.chars().map(plain).collect();
     let mut name = name.trim().trim_start_matches('.').to_owned();
     if name.len() > LONGEST {
-        // The beginning may be the same for several.
+        // Several names may share the prefix.
         let whole = Fingerprint::of([bare]);
         let mut cut = LONGEST - whole.len() - 1;
         while !name.is_char_boundary(cut) {

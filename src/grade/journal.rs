@@ -195,7 +195,7 @@ mod tests {
         let (mut journal, known) = Journal::open(dir.path()).unwrap();
         assert_eq!(known.units.values().map(|unit| unit.attempts).collect::<Vec<_>>(), [3, 1]);
         journal.write(&unit("bob", 1, 1)).unwrap();
-        // As a full disk leaves it, while the same grading goes on.
+        // Simulates a full disk during a grading.
         file.write_all(b"{\"record\":\"unit\",\"subm").unwrap();
         journal.write(&unit("bob", 1, 1)).unwrap();
         assert_eq!(KnownResults::read(&path).unwrap().units.len(), 3);

@@ -18,8 +18,8 @@ use keys::{ITEM, SUBMISSION, TOP};
 const MAX_REPEATS: u64 = 1000;
 const MAX_POINTS: f64 = 1e6;
 const DAY: Duration = Duration::from_secs(86_400);
-/// Limits of a node where neither the rubric nor the workload has one. Otherwise a single submission could take what the grading of
-/// all others needs. Many nodes start a thread for each message, and during a partition these wait.
+/// Default limits of a node, if neither rubric nor workload sets them, so that one submission cannot starve the others.
+/// Many nodes start a thread per message, and these block during a partition.
 const USUAL_LIMITS: [(&str, &str); 3] = [("memory", "4GiB"), ("processes", "1000"), ("disk", "1GiB")];
 
 /// Whether a document is a rubric rather than a workload, which has no items.

@@ -29,7 +29,7 @@ const LOG_BYTES: u64 = 1 << 20;
 /// Maximum disk space used by a build, including temporary files, bytes.
 const DISK_BYTES: u64 = 8 << 30;
 const POLL: Duration = Duration::from_millis(20);
-/// An archive may have this many times the size that it may unpack to: small files take more room in it than they have.
+/// Maximum ratio of an archive's size to the unpacked limit: small files have overhead in an archive.
 const ARCHIVE_FACTOR: u64 = 4;
 /// An archive of at most this size is always read, bytes.
 const SMALL_ARCHIVE_BYTES: u64 = 1 << 20;
@@ -85,8 +85,8 @@ enum SubmissionFormat {
 /// What was handed in.
 ///
 /// # Errors
-/// Neither a folder nor a file. Whoever may put links there could otherwise hand in what only the grader can read.
-/// Or an archive that is much larger than what it may unpack to: a sparse file of terabytes takes hours to read.
+/// Neither a folder nor a file: a link could be used to submit files that only the grader can read.
+/// Or an archive far above the unpacked limit: a sparse file of terabytes takes hours to read.
 fn kind(submission: &Submission, rules: &SubmissionRules) -> Result<SubmissionFormat, String> {
     let about = fs::symlink_metadata(&submission.path).map_err(|error| error.to_string())?;
     let most_bytes = rules.max_size.saturating_mul(ARCHIVE_FACTOR).max(SMALL_ARCHIVE_BYTES);
@@ -160,7 +160,7 @@ pub fn prepare(
         let built = start(command, (&dir, rules), jail, &log)?
             .and_then(|child| wait(child, command, (&dir, &temporary), rules, &log, stop))
             .and_then(|()| check_build(&dir));
-        // Whoever leaves what cannot be removed must not end the grading of the others.
+        // Files that cannot be removed must not abort the grading of others.
         let remove = |path| {
             tree::remove(path).map_err(|error| format!("what the build has left cannot be removed: {error}"))
         };
@@ -321,7 +321,7 @@ fn wait(
     ended
 }
 
-/// What a build takes of the disk, also in files that it has removed and still holds open.
+/// A build's disk usage, including deleted files that are still open.
 fn disk_use(build: &Child, folders: &[PathBuf]) -> io::Result<u64> {
     let mut pids: Vec<u32> =
         list_descendants(build.id().cast_signed()).into_iter().map(i32::cast_unsigned).collect();
@@ -381,7 +381,7 @@ pub fn cannot_start(rubric: &Rubric, dir: &Path) -> Result<Option<String>, Strin
             label => format!("{}; {label}", problem.title),
         });
         let what = what.unwrap_or_default();
-        // Which setting of the workload it is says nothing to the author of the submission.
+        // The workload's key is irrelevant to the author of the submission.
         let what =
             what.split_once("cannot be run: ").map_or(what.as_str(), |(_, why)| why).replace(OWN_FILE, "./");
         // Files of the submission are relative to its folder; programs are looked up in PATH.
@@ -423,7 +423,7 @@ mod tests {
         std::os::unix::fs::symlink("solution", path("folder")).unwrap();
         std::os::unix::fs::symlink("solution.zip", path("archive.zip")).unwrap();
         nix::unistd::mkfifo(&path("pipe.zip"), nix::sys::stat::Mode::S_IRWXU).unwrap();
-        // Sparse: it takes no room, and a day to read.
+        // Sparse: uses no space, but takes a day to read.
         File::create(path("endless.zip")).unwrap().set_len(1 << 40).unwrap();
         let isolation = BuildIsolation { isolation: &Isolation::default(), hidden: &[], own_network: false };
         for (name, why) in [
@@ -455,7 +455,7 @@ mod tests {
         assert!(made.dir.to_str().is_some() && made.dir.join("node.sh").is_file(), "{made:?}");
     }
 
-    /// Not as root, the init of a build's namespace has its user. The build sees to it that it takes long to end.
+    /// Without root, the namespace's init has the build's user, so the build can delay its exit.
     #[test]
     fn nothing_of_a_build_is_alive_after_it() {
         const SLOWS: &str = "taskset -p 1 $$; for i in 1 2 3 4; do setsid sh -c 'while :; do :; done' & done; \

@@ -141,7 +141,7 @@ pub struct Prepared {
     /// The last lines of the build's output, if it failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log: Vec<String>,
-    /// What the build was kept from: `files signals`, or `none`; empty if there was no build.
+    /// The build's isolation: `files signals`, or `none`; empty if there was no build.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub isolation: String,
 }

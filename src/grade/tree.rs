@@ -42,7 +42,7 @@ pub enum TreeEntry {
     /// The end of the last folder that has not ended.
     End,
     File(File, Metadata),
-    /// With what it leads to.
+    /// With its target.
     Link(PathBuf),
     /// Sockets, devices and the like.
     Other,
@@ -120,7 +120,7 @@ pub fn copy(from: &Path, to: &Path, most_bytes: u64) -> Result<(), TreeError> {
     })
 }
 
-/// Opens a file that may be replaced by a link or a pipe at any time: does neither follow it nor wait.
+/// Opens a file that may be replaced by a link or a pipe at any time: never follows or blocks.
 ///
 /// # Errors
 /// Those of the file system; it is a link.
@@ -248,7 +248,7 @@ mod tests {
         assert_eq!(error.to_string(), "it holds more than 9B (the rubric's `max-size`)");
     }
 
-    /// Whoever owns a submission could otherwise hand in what only the grader can read.
+    /// Otherwise a submission could include files that only the grader can read.
     #[test]
     fn a_folder_that_is_swapped_for_a_link_leads_nowhere() {
         let root = tempfile::tempdir().unwrap();

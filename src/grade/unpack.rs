@@ -138,7 +138,7 @@ struct Unpacker<'a> {
     bytes: u64,
     entries: u64,
     folder_bytes: u64,
-    /// With what each leads to.
+    /// With their targets.
     links: BTreeMap<PathBuf, Rc<OsStr>>,
 }
 
@@ -183,7 +183,7 @@ impl<'a> Unpacker<'a> {
         move |error| UnpackError::Io { path: path.clone(), error }
     }
 
-    /// Creates a folder and its parents. An entry can have many, so each counts as one, and as what it takes on the disk.
+    /// Creates a folder and its parents. An entry can have many, so each counts towards the entry and size limits.
     fn folder(&mut self, path: &Path) -> Result<(), UnpackError> {
         let mut here = self.root.to_owned();
         for part in path {

@@ -19,7 +19,7 @@ impl Access {
     /// The rules for a server that listens on `address`.
     ///
     /// # Errors
-    /// When the system has no random numbers for a token.
+    /// The OS provides no randomness for a token.
     pub fn new(address: IpAddr) -> io::Result<Self> {
         if address.is_loopback() {
             return Ok(Self { token: None });
@@ -43,11 +43,11 @@ impl Access {
     /// Checks a request. `entry`: it opens the page, which other sites may link to.
     ///
     /// # Errors
-    /// A sentence.
+    /// The reason for rejection.
     pub(super) fn check(&self, headers: &HeaderMap, entry: bool) -> Result<(), &'static str> {
         let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
         let host = text(header::HOST).unwrap_or_default();
-        // Another name could be that of a foreign site which now resolves to this address.
+        // Other host names could be DNS rebinding.
         if self.token.is_none() && !is_loopback(host) {
             return Err("expected the name localhost or 127.0.0.1 in the address");
         }
@@ -77,7 +77,7 @@ fn is_loopback(authority: &str) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-/// Compares in a time that does not depend on the content.
+/// Constant-time comparison.
 fn equal(one: &str, other: &str) -> bool {
     let differences = one.bytes().zip(other.bytes()).fold(0, |sum, (one, other)| sum | (one ^ other));
     one.len() == other.len() && differences == 0

@@ -1,4 +1,4 @@
-//! Checking a session while it goes on.
+//! Checks a running session.
 
 use std::fs::File;
 use std::io::{BufReader, Read as _};
@@ -15,13 +15,12 @@ use crate::report::RunFacts;
 use crate::report::page::{self, RunFiles};
 use crate::report::results::{Results, Versions};
 
-/// The lower priority of the check's threads (setpriority(2)), so that it does not slow down the nodes.
+/// Niceness of the check's threads (setpriority(2)), so that they do not slow the nodes.
 const NICE: libc::c_int = 10;
 /// The most violations in a summary. The report has more.
 const SHOWN: usize = 10;
 
-/// Checks what has happened so far. `settle`: first lifts all faults and waits until the replicas agree, without which
-/// nothing can be said about their final state.
+/// Checks the history so far. `settle`: first lifts all faults and waits for convergence, which final-state checks need.
 ///
 /// # Errors
 /// Another check is in progress, or the history cannot be read.
@@ -74,7 +73,7 @@ fn free_memory() {
     };
 }
 
-/// Judges the first `length` bytes of the history.
+/// Checks the first `length` bytes of the history.
 fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String), String> {
     let sent = session.shared().ok().and_then(|shared| shared.traffic.so_far(&shared.search_scope()).ok());
     let path = session.folder.join("history.jsonl");

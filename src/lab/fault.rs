@@ -1,4 +1,4 @@
-//! Faults that somebody asks for, in the syntax of a workload's `[[fault]]`, as JSON: `{"kill": "n2", "for": "4s"}`.
+//! Manual faults, as JSON in the syntax of a workload's `[[fault]]`: `{"kill": "n2", "for": "4s"}`.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use crate::document::{self, Field, Sink, Val};
 use crate::fault::{ScheduledFault, schedule};
 
-/// The start of a fault in the document that is decoded.
+/// The fault's start time in the decoded document.
 const NOW: &str = "0s";
 
 /// A fault of this session.
@@ -17,9 +17,9 @@ pub(super) struct ManualFault {
     pub id: u64,
     /// Its kind.
     pub f: &'static str,
-    /// When it was asked for, since the start of the main phase.
+    /// Request time, since the start of the main phase.
     pub at: Duration,
-    /// When it ended; `None`: it is in force.
+    /// When it ended; `None`: still active.
     pub ended: Option<Duration>,
     /// Such as "kill n2".
     pub label: String,
@@ -27,16 +27,16 @@ pub(super) struct ManualFault {
     pub target: Vec<String>,
     /// Its value, as in a workload.
     pub value: toml::Value,
-    /// The leader when it was asked for.
+    /// The leader at request time.
     pub leader: Option<String>,
-    /// The number of the experiment. An experiment ends when all replicas were given the time to agree.
+    /// The experiment number. An experiment ends when the cluster settles.
     pub experiment: u32,
 }
 
 /// Decodes a request that arrived at `at`.
 ///
 /// # Errors
-/// The mistakes as sentences.
+/// Validation errors.
 pub(super) fn decode(
     body: &Json,
     nodes: &[String],

@@ -1,11 +1,11 @@
 //! `harness lab`: a running cluster that is controlled over HTTP, from its own page or by scripts.
 //!
-//! A session is a run whose faults, load and requests are asked for while it goes on. Everything else is that of
-//! [`engine`]: how the system starts, what is recorded, how it is checked, and that nothing is left behind.
+//! A session is a run whose faults, load and requests are controlled interactively. Startup, recording, checking and
+//! cleanup are those of [`engine`].
 //!
-//! Requests reach the nemesis, the load and the clients from the server's threads, by way of [`Session`]. Only settling
-//! and ending need the thread of the run, which looks for such a [`RunCommand`] every few milliseconds. [`View`] looks at the
-//! counters, logs and links, and sends what has changed to all open pages.
+//! Server threads reach the nemesis, load and clients through [`Session`]. Only settling and ending need the run's
+//! thread, which polls for a [`RunCommand`] every few milliseconds. [`View`] samples counters, logs and links, and sends
+//! changes to all open pages.
 
 mod access;
 mod check;
@@ -40,11 +40,11 @@ use crate::run::engine::{self, Finished, Options};
 use crate::run::stage::Stage;
 use crate::workload::Workload;
 
-/// A session lasts until somebody ends it, at most this long.
+/// Maximum duration of a session.
 const MAX_DURATION: Duration = Duration::from_secs(7 * 86_400);
 /// The rate, in operations per second, if the workload does not limit it.
 const DEFAULT_RATE: f64 = 100.0;
-/// How often a change of the session is looked for.
+/// Polling interval for session changes.
 const POLL: Duration = Duration::from_millis(20);
 
 /// A way to run the cluster.
@@ -57,7 +57,7 @@ pub struct Setup {
 
 /// The state that the server and the session share.
 pub(crate) struct Lab {
-    /// Their workloads have no faults, and a load that does not end.
+    /// Their workloads have no faults and an endless load.
     setups: Vec<Setup>,
     /// The index of the one in use.
     chosen: AtomicUsize,
@@ -71,7 +71,7 @@ pub(crate) struct Lab {
     report: Mutex<Option<String>>,
 }
 
-/// What the thread of the run has to do.
+/// A command for the run's thread.
 enum RunCommand {
     /// Lift all faults, wait until the replicas agree, and go on.
     Settle(oneshot::Sender<Result<u64, String>>),
@@ -148,7 +148,7 @@ impl Lab {
         &self.setup().workload
     }
 
-    /// Chooses the setup of the next run by its variables. They are part of the nodes' command, so a request cannot set them freely.
+    /// Selects the next run's setup by its variables. They go into the node command, so requests cannot set them freely.
     ///
     /// # Errors
     /// There is no such setup, or the run has not ended.
@@ -167,7 +167,7 @@ impl Lab {
     /// The running system.
     ///
     /// # Errors
-    /// A sentence, if it is being started, or has ended.
+    /// It is starting or has ended.
     fn session(&self) -> Result<Arc<Session>, Refusal> {
         let session = lock(&self.session).clone();
         session.ok_or_else(|| {
@@ -221,7 +221,7 @@ impl Lab {
         *lock(&self.order) = Some(order);
     }
 
-    /// Whether another run was asked for, after the end of one. All other orders are void.
+    /// Whether a new run was requested after the last ended. Discards other commands.
     fn is_asked_to_start(&self) -> bool {
         let mut order = lock(&self.order);
         order.take_if(|order| !matches!(order, RunCommand::Start));
@@ -241,7 +241,7 @@ fn wait_for_answers(session: &Session, stage: &Stage<'_>) {
     }
 }
 
-/// Why a request was not carried out.
+/// Why a request was rejected.
 #[derive(Debug)]
 struct Refusal {
     /// The HTTP status.
@@ -256,17 +256,17 @@ impl Refusal {
         Self { status: 400, detail: detail.into() }
     }
 
-    /// There is no such thing.
+    /// Not found.
     fn unknown(detail: impl Into<String>) -> Self {
         Self { status: 404, detail: detail.into() }
     }
 
-    /// Not in this state.
+    /// Not allowed in the current state.
     fn conflict(detail: impl Into<String>) -> Self {
         Self { status: 409, detail: detail.into() }
     }
 
-    /// It took too long.
+    /// Timed out.
     fn late(detail: impl Into<String>) -> Self {
         Self { status: 504, detail: detail.into() }
     }

@@ -14,7 +14,7 @@ const POLL: Duration = Duration::from_millis(5);
 /// How long a process may take to end or to stop, beyond the grace period of a stop.
 const END_WITHIN: Duration = Duration::from_secs(15);
 
-/// What can be done to a node, with the word for what was done.
+/// Node actions and their past participles.
 pub(super) const ACTIONS: [(&str, &str); 6] = [
     ("start", "started"),
     ("kill", "killed"),
@@ -24,10 +24,10 @@ pub(super) const ACTIONS: [(&str, &str); 6] = [
     ("resume", "resumed"),
 ];
 
-/// Does `action` to `node`, and returns when it is done: a node that was started answers.
+/// Applies `action` to `node` and waits for completion: for a start, until the node responds.
 ///
 /// # Errors
-/// There is no such node or action, it is not possible in this state, or it took too long.
+/// Unknown node or action, invalid state, or timeout.
 pub(super) async fn act(session: &Session, node: &str, action: &str) -> Result<Json, Refusal> {
     session.place(node)?;
     let Some((_, mut done)) = ACTIONS.into_iter().find(|(name, _)| *name == action) else {

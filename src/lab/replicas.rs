@@ -13,11 +13,11 @@ use crate::history::{Entry, ReplicaState};
 use crate::load::Prober;
 use crate::run::world::RunContext;
 
-/// The most rows that are shown.
+/// Maximum rows shown.
 const ROWS: usize = 40;
-/// The most keys that are read one by one, from nodes that cannot tell all at once.
+/// Maximum keys read individually from nodes without snapshots.
 const KEYS: usize = 20;
-/// The most messages of a chat that are remembered.
+/// Maximum chat messages kept.
 const MESSAGES: usize = 1000;
 
 /// Reads the nodes' state for display. Nothing of it is recorded.
@@ -41,7 +41,7 @@ impl ReplicaReader {
         }
     }
 
-    /// The rows in which nodes differ first.
+    /// The rows, with those where nodes differ first.
     ///
     /// # Errors
     /// The run has ended.
@@ -103,7 +103,7 @@ impl ReplicaReader {
         (rows, answered)
     }
 
-    /// What the nodes have printed. Positions are those that they print, or else counted.
+    /// The nodes' deliveries, by printed position or else by count.
     fn chats(&mut self, session: &Session, shared: &RunContext) -> Vec<Row> {
         let protocol = shared.targets.protocol();
         for (place, node) in session.nodes.iter().enumerate() {

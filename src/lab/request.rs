@@ -1,4 +1,4 @@
-//! Requests to a node that somebody types: recorded like those of the load.
+//! Manual requests to a node, recorded like those of the load.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,9 +22,9 @@ const POLL: Duration = Duration::from_millis(20);
 /// A request of this session.
 #[derive(Clone, Debug)]
 pub(super) struct ManualRequest {
-    /// With the time since the start of the main phase, and its node by role if that led.
+    /// Timed from the start of the main phase; the node is given by role if it was leader.
     pub scheduled: ScheduledRequest,
-    /// As of a [`ManualFault`](super::fault::ManualFault).
+    /// As in [`ManualFault`](super::fault::ManualFault).
     pub experiment: u32,
 }
 
@@ -48,11 +48,11 @@ pub(super) struct TypedRequest {
     value: String,
 }
 
-/// Sends a request and returns the answer, as text and as the harness understands it, with the links that carried the
-/// written value, or the key of a read while it lasted.
+/// Sends a request. Returns the raw and parsed response, and the links that carried the written value or, during a read,
+/// its key.
 ///
 /// # Errors
-/// The request is not possible. An answer of the node is no error.
+/// The request is invalid. An error response from the node is `Ok`.
 pub(super) async fn perform(session: &Session, asked: TypedRequest) -> Result<Json, Refusal> {
     let place = session.place(&asked.node)?;
     session.must_not_settle()?;
@@ -62,7 +62,7 @@ pub(super) async fn perform(session: &Session, asked: TypedRequest) -> Result<Js
     let (f, value) = (request.f, &request.value);
     let writes = !value.is_nil();
     let key = Value::Text(Arc::clone(&request.key));
-    // Copying starts with the first search.
+    // Traffic capture starts with the first search.
     shared.traffic.search(&shared.search_scope(), |_, _, _| {});
     match writes {
         true => shared.traffic.follow(value),
@@ -77,7 +77,7 @@ pub(super) async fn perform(session: &Session, asked: TypedRequest) -> Result<Js
     let (answer, exchange) = client.perform(&request).await;
     let took = began.elapsed();
     drop(slot);
-    // What a read causes is sent before its answer.
+    // A read's peer messages precede its response.
     let (followed, watch) = if writes { (value, WATCH) } else { (&key, Duration::ZERO) };
     let messages = messages(session, &shared, followed, began, watch).await;
     let read = answer.entries.as_ref().map_or_else(

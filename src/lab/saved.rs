@@ -1,4 +1,4 @@
-//! What was done by hand as a workload: its faults and requests at the times at which they were asked for.
+//! Saves a session's manual faults and requests, with their times, as a workload.
 
 use std::time::Duration;
 
@@ -16,11 +16,11 @@ const MARGIN: Duration = Duration::from_secs(1);
 
 /// The workload that repeats a session: `all` of it, or the last experiment in which something was changed.
 ///
-/// The times between faults and requests stay the same. The load runs all the time, at the last rate. Whoever was the
-/// leader when something was aimed at it is called `leader`, as another node may lead in the next run.
+/// Intervals between faults and requests are kept. The load runs throughout, at the last rate. A target that was
+/// leader is saved as `leader`, as another node may lead in the next run.
 pub(super) fn workload(workload: &Workload, session: &Session, all: bool) -> String {
     let (mut faults, mut requests, now) = (session.faults(), session.requests(), session.elapsed());
-    // Reads after a check only look at what the experiment before it has left.
+    // Reads after a check only observe the previous experiment's state.
     let writes = requests.iter().filter(|typed| !typed.scheduled.request.value.is_nil());
     let last = faults.iter().map(|fault| fault.experiment).chain(writes.map(|typed| typed.experiment)).max();
     faults.retain(|fault| all || Some(fault.experiment) == last);
@@ -44,7 +44,7 @@ pub(super) fn workload(workload: &Workload, session: &Session, all: bool) -> Str
     )
 }
 
-/// The workload's own text without its faults and requests: a session has only those that are made by hand.
+/// The workload without its faults and requests: a session has only manual ones.
 pub(super) fn without_schedule(workload: &Workload) -> Table {
     // It was written by `toml`.
     let mut document: Table = workload.resolved.parse().unwrap_or_default();
@@ -133,7 +133,7 @@ mod tests {
             saved("[['n2', 'n1'], ['n3', 'n4', 'n5']]"),
             "{ isolate = \"leader\", with = \"minority\" }"
         );
-        // Neither can be said with roles.
+        // Neither is expressible with roles.
         for groups in ["[[\"n1\", \"n2\", \"n3\"], [\"n4\", \"n5\"]]", "[[\"n1\"], [\"n2\"]]"] {
             assert_eq!(saved(groups), groups);
         }

@@ -27,13 +27,13 @@ use crate::report::page::{DRAWING, STYLE};
 type Answer = Result<Body<Json>, Refusal>;
 type App = State<Arc<Lab>>;
 
-/// Nothing but the page's own files, and no page around it.
+/// Allows only the page's own files, and forbids framing.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; \
                       frame-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 
 const PAGE: &str = include_str!("page/index.html");
 const OWN_STYLE: &str = include_str!("page/style.css");
-/// One scope, as in the report, whose drawing they use.
+/// Concatenated into one scope, as in the report, whose drawing code they use.
 const SCRIPT: [&str; 10] = [
     include_str!("page/common.js"),
     DRAWING,
@@ -107,7 +107,7 @@ async fn guard(
 ) -> Response {
     let entry = request.uri().path() == "/";
     let given = Query::<TokenQuery>::try_from_uri(request.uri()).ok().and_then(|Query(entry)| entry.token);
-    // Keeps the token out of the address that the browser shows and remembers.
+    // Keeps the token out of the address bar and browser history.
     if let Some(cookie) = access.cookie(given.as_deref()).filter(|_| entry) {
         return ([(header::SET_COOKIE, cookie)], Redirect::to("/")).into_response();
     }
@@ -139,7 +139,7 @@ async fn events(State(lab): App) -> Sse<impl Stream<Item = Result<Event, Infalli
         }
         match receiver.recv().await {
             Ok(message) => Some((event(message), (lab, None, receiver))),
-            // The page is too slow: it gets everything anew.
+            // The page lagged: send a new snapshot.
             Err(RecvError::Lagged(_)) => {
                 let (first, receiver) = watch(&lab);
                 Some((event(first), (lab, None, receiver)))
@@ -276,7 +276,7 @@ async fn finish(State(lab): App) -> Answer {
     let session = Arc::downgrade(&lab.session()?);
     let is_same = || lab.session().is_ok_and(|now| Arc::as_ptr(&now) == session.as_ptr());
     while is_same() || lab.view.phase_name() == "ending" {
-        // Again and again, as a check may have replaced it. Not later, when it could replace a start.
+        // Resend, as a check may replace the command. Only while running, or it could replace a start.
         if lab.view.phase_name() == "running" {
             lab.give(RunCommand::End);
         }

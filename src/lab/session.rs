@@ -24,11 +24,11 @@ use crate::workload::{LEADER, ScheduledRequest};
 
 /// The most faults of a session.
 const MAX_FAULTS: usize = 10_000;
-/// The most requests of a session that are typed.
+/// Maximum manual requests per session.
 const MAX_REQUESTS: usize = 10_000;
 /// The most ended faults that are shown.
 const PAST_FAULTS: usize = 50;
-/// The highest rate that can be asked for, operations per second.
+/// Maximum rate, in operations per second.
 const MAX_RATE: f64 = 100_000.0;
 
 /// Whether `fault` has one of `impacts` on `node`.
@@ -37,7 +37,7 @@ fn affects(fault: &ManualFault, impacts: &[Impact], node: &str) -> bool {
         && fault.target.iter().any(|target| target == node)
 }
 
-/// The running system. Does not keep it alive: the run ends whether or not somebody still looks at it.
+/// A weak handle to the running system: it does not keep the run alive.
 pub(super) struct Session {
     /// The ids of the nodes.
     pub nodes: Vec<String>,
@@ -57,14 +57,14 @@ pub(super) struct Session {
     experiment: AtomicU32,
     /// Increases with each change of the faults or requests.
     changes: AtomicU64,
-    /// Whether all faults are being lifted, so that there must be no new ones.
+    /// Whether all faults are being lifted; new ones are rejected.
     settling: AtomicBool,
     /// By node: the client for manual requests.
     pub clients: Vec<tokio::sync::Mutex<Option<ManualClient>>>,
     requests: Mutex<Vec<ManualRequest>>,
 }
 
-/// The load that somebody asked for.
+/// The requested load.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize)]
 pub(super) struct Load {
     pub running: bool,
@@ -130,7 +130,7 @@ impl Session {
     /// Begins a fault; returns its number.
     ///
     /// # Errors
-    /// A mistake in the request, or the cluster is settling.
+    /// The request is invalid, or the cluster is settling.
     pub fn begin(&self, body: &Json) -> Result<u64, Refusal> {
         self.must_not_settle()?;
         let shared = self.shared()?;
@@ -161,7 +161,7 @@ impl Session {
     /// Ends a fault.
     ///
     /// # Errors
-    /// There is no such fault in force.
+    /// There is no such active fault.
     pub fn lift(&self, id: u64) -> Result<(), Refusal> {
         if !self.in_force().iter().any(|fault| fault.id == id) {
             return Err(Refusal::unknown(format!("there is no fault {id} in force")));
@@ -179,7 +179,7 @@ impl Session {
         ids
     }
 
-    /// Ends everything that keeps `node` down, and starts it if it has ended by itself.
+    /// Lifts all faults that keep `node` down, and restarts it if it crashed.
     pub fn start(&self, node: &str) {
         self.lift_all(Some((&[Impact::EndsProcess], node)));
         self.tell(Message::Start(node.to_owned()));
@@ -218,7 +218,7 @@ impl Session {
         self.changes.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// All replicas were given the time to agree.
+    /// Called after the cluster has settled.
     pub fn experiment_ended(&self) {
         self.experiment.fetch_add(1, Ordering::Relaxed);
     }
@@ -228,7 +228,7 @@ impl Session {
     /// Notes a request that is sent to `node` now.
     ///
     /// # Errors
-    /// It writes what an earlier one has written, or there are too many.
+    /// It repeats an earlier write, or there are too many requests.
     pub fn note_request(
         &self,
         shared: &RunContext,
@@ -260,7 +260,7 @@ impl Session {
     /// Changes the load.
     ///
     /// # Errors
-    /// The rate is not possible.
+    /// The rate is out of range.
     pub fn set_load(&self, running: Option<bool>, rate: Option<f64>) -> Result<Load, Refusal> {
         if rate.is_some_and(|rate| !(0.1..=MAX_RATE).contains(&rate)) {
             return Err(Refusal::invalid(format!(
@@ -277,7 +277,7 @@ impl Session {
         *lock(&self.load)
     }
 
-    /// While the replicas are given the time to agree, the load stands still, and faults and requests are refused.
+    /// While settling, the load is paused, and faults and requests are rejected.
     pub fn set_settling(&self, settling: bool) {
         self.settling.store(settling, Ordering::Release);
         self.apply(self.load());
@@ -295,7 +295,7 @@ impl Session {
     }
 
     /// # Errors
-    /// The replicas are being given the time to agree.
+    /// The cluster is settling.
     pub fn must_not_settle(&self) -> Result<(), Refusal> {
         match self.settling.load(Ordering::Acquire) {
             true => Err(Refusal::conflict(
@@ -362,7 +362,7 @@ impl Session {
         links
     }
 
-    /// Whether the nodes have sent each other datagrams; faults on these have no effect on connections.
+    /// Whether nodes have exchanged datagrams; datagram faults do not affect connections.
     pub fn has_datagrams(&self, shared: &RunContext) -> bool {
         let mut counters = self.links().filter_map(|(from, to)| shared.network.counters(from, to).ok());
         counters.any(|counters| counters.datagrams > 0)
@@ -374,7 +374,7 @@ impl Session {
         pairs.filter(|(from, to)| from != to).map(|(from, to)| (from.as_str(), to.as_str()))
     }
 
-    /// The faults in force as JSON.
+    /// The active faults as JSON.
     pub fn describe_faults(&self) -> Vec<Json> {
         self.in_force().iter().map(|fault| self.describe_fault(fault)).collect()
     }
@@ -400,7 +400,7 @@ impl Session {
     }
 }
 
-/// What is wrong with a link, in words: `cut`, `delay 2s, 64 KiB/s`.
+/// Describes a link's faults: `cut`, `delay 2s, 64 KiB/s`.
 fn label(policy: &LinkPolicy) -> String {
     use crate::document::units::{show_duration, show_size};
     let mut parts = Vec::new();

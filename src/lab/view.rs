@@ -1,4 +1,4 @@
-//! What is shown of a session: its state, what happened, and figures over time. Limited in size, however long it lasts.
+//! A session's displayed state, events and time series, bounded in size.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -16,17 +16,17 @@ use crate::run::stage::Stage;
 use crate::run::world::RunContext;
 use crate::workload::Workload;
 
-/// How often the system is looked at.
+/// Sampling interval.
 const PERIOD: Duration = Duration::from_millis(250);
-/// The most figures that are kept: those of 10 minutes.
+/// Maximum samples kept: 10 minutes.
 const FIGURES: usize = 2400;
 /// The most events that are kept.
 const EVENTS: usize = 300;
-/// The most answers to requests by hand that are kept.
+/// Maximum responses to manual requests kept.
 const ANSWERS: usize = 20;
 /// The most clients of the load that are shown.
 const SESSIONS: usize = 100;
-/// The most messages that wait for a slow page. Then it gets a new snapshot.
+/// Maximum messages queued for a slow page before it gets a new snapshot.
 const WAITING: usize = 256;
 
 /// An event of the stream.
@@ -103,7 +103,7 @@ impl View {
         lock(&self.seen).phase
     }
 
-    /// Changes the phase. A new run begins with nothing to show.
+    /// Changes the phase. A new run clears the view.
     pub fn phase(&self, phase: &'static str) {
         let mut seen = lock(&self.seen);
         seen.phase = phase;
@@ -132,14 +132,14 @@ impl View {
         seen.failures.first().filter(|_| seen.phase == "ended")?["what"].as_str().map(str::to_owned)
     }
 
-    /// There is the result of a check.
+    /// Publishes a check result.
     pub fn checked(&self, summary: Json) {
         let mut seen = lock(&self.seen);
         self.tell("check", &summary);
         seen.check = summary;
     }
 
-    /// Something happened. `kind`, for its colour: `fault`, `lifted`, `node`, `load` or `bad`.
+    /// Publishes an event. `kind` sets its colour: `fault`, `lifted`, `node`, `load` or `bad`.
     pub fn event(&self, at: Duration, kind: &str, text: &str) {
         let event = json!({"at_s": at.as_secs_f64(), "kind": kind, "text": text});
         let mut seen = lock(&self.seen);
@@ -147,7 +147,7 @@ impl View {
         push(&mut seen.events, event, EVENTS);
     }
 
-    /// A request by hand was answered.
+    /// Publishes a manual request's response.
     pub fn answered(&self, answer: &Json) {
         let mut seen = lock(&self.seen);
         self.tell("answer", answer);
@@ -244,7 +244,7 @@ fn describe(event: &RunEvent, session: &Session) -> Option<(&'static str, String
     })
 }
 
-/// What is compared with the previous look.
+/// The previous sample, for computing changes.
 struct PreviousSample {
     /// Operations by node and outcome.
     counts: Vec<[u64; 3]>,
@@ -254,7 +254,7 @@ struct PreviousSample {
     lines: Vec<u64>,
     /// Changes of the faults.
     changes: u64,
-    /// Operations that were left out, as their clients still waited for an answer.
+    /// Operations skipped because their clients were awaiting a response.
     skipped: u64,
 }
 
@@ -285,12 +285,12 @@ async fn look(lab: Arc<Lab>, session: Arc<Session>) {
         }));
         look_at_figures(&lab, &session, &shared, &mut before);
         look_at_logs(&lab, &session, &shared, &mut before);
-        // The workload of the results folder repeats what was done so far.
+        // Keep the saved workload in step with the session.
         let changes = session.changes();
         if changes != before.changes {
             before.changes = changes;
             let text = saved::workload(lab.workload(), &session, true);
-            // A full disk is noticed by the history.
+            // The history writer detects a full disk.
             let _ = std::fs::write(session.folder.join("workload.toml"), text);
         }
     }
@@ -364,7 +364,7 @@ async fn look_at_replicas(lab: Arc<Lab>, session: Arc<Session>) {
                 Err(_) => return,
             }
         }
-        // Nodes with much to tell are asked less often.
+        // Poll less often if reading the state is slow.
         tokio::time::sleep((began.elapsed() * 10).max(Duration::from_secs(1))).await;
         if session.shared().is_err() {
             return;

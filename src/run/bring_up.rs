@@ -18,8 +18,7 @@ use crate::workload::Workload;
 /// How often the nodes' ports and processes are checked.
 const POLL: Duration = Duration::from_millis(2);
 
-/// How long after a process has exited its event may arrive: first its remaining children are killed and its log is
-/// read to the end.
+/// Maximum delay of an exit event: remaining children are killed and the log is drained first.
 const EXIT_EVENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A process that ended before every node was ready.
@@ -211,7 +210,7 @@ fn start_again(
             }
         }
     }
-    // The first that ended is probably why others did.
+    // The first exit probably caused the others.
     match nodes.iter_mut().find_map(|node| node.end.take_if(|_| is_hopeless)) {
         Some(end) => Err(SetupError::System(end.failure(shared))),
         None => Ok(()),

@@ -63,7 +63,7 @@ pub fn watch(shared: &Arc<RunContext>, nodes: &[String]) -> Result<(), NetworkEr
         return Ok(());
     }
     let mut bypass = shared.network.bypass()?;
-    // The first look is made here, so that an unsupported system is reported to the caller.
+    // Poll once here, so that the caller learns of an unsupported system.
     bypass.look(|| processes(shared, nodes))?;
     let (shared, nodes) = (Arc::clone(shared), nodes.to_vec());
     let look = move || {

@@ -51,7 +51,7 @@ pub(super) fn watch(workload: &Workload, options: &Options, system: &mut System)
     Ok(())
 }
 
-/// The end of a wait in which no node said that it leads.
+/// The outcome when no node claimed to be leader.
 #[derive(Debug, PartialEq, Eq)]
 enum NoLeader {
     /// There may be a leader: a note.

@@ -75,7 +75,7 @@ pub fn run(workload: &Workload, options: &Options) -> io::Result<Finished> {
 /// Called every few milliseconds in the main phase.
 pub type Control<'a> = &'a mut dyn FnMut(&Stage<'_>);
 
-/// Like [`run`]. With `control`, the load stands still until its speed is set.
+/// Like [`run`]. With `control`, the load is paused until its speed is set.
 pub fn run_controlled(
     workload: &Workload,
     options: &Options,
@@ -105,7 +105,7 @@ pub fn run_controlled(
     limits::add_file_size_failures(&mut history, &workload.cluster.limits, &mut outcome.exceeded);
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
-    // No check applies to a system that never started. Without a leader only those do that ask who leads.
+    // No check applies to a system that never started. Without a leader, only leadership checks do.
     let leaderless = outcome.leaderless.take();
     let promised = |name: &str| match leaderless {
         Some(_) => check::needs(name, Need::Roles),
@@ -235,7 +235,7 @@ fn drive(
     }
     outcome.load_took = epoch.elapsed().min(workload.load.duration);
     match runtime.block_on(load) {
-        // Under control the rate changes, so that there is none to compare with.
+        // Under control the rate varies, so there is no target rate.
         Ok(stats) if control.is_some() => outcome.load = Some(LoadStats { asked_rate: 0.0, ..stats }),
         Ok(stats) => outcome.load = Some(stats),
         Err(error) => outcome.fail(format!("the load generator failed: {error}")),
@@ -252,7 +252,7 @@ fn drive(
         });
     let traffic = stage.traffic.into_inner();
     if let Some(load) = &mut outcome.load {
-        // Answers to the final reads may not have been understood either.
+        // Responses to the final reads may also have failed to parse.
         load.nodes = shared.targets.live().stats(workload.load.rate, outcome.load_took).nodes;
     }
     if !cut_short {

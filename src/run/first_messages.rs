@@ -1,7 +1,7 @@
-//! Waiting, before any fault begins, until the nodes of a chat have found each other.
+//! Waits for a chat's nodes to connect before any fault begins.
 //!
-//! A chat takes what is typed as soon as its process reads, perhaps long before its nodes are connected. A fault that is
-//! over by then has hit nothing. So the load stands still after the first messages until every node has shown them.
+//! A chat may accept input long before its nodes are connected, and a fault that ends by then has no effect. So the
+//! load pauses after the first messages until every node has delivered them.
 
 use std::time::{Duration, Instant};
 
@@ -13,13 +13,13 @@ use crate::workload::Workload;
 
 /// How often deliveries are counted.
 const POLL: Duration = Duration::from_millis(5);
-/// How long the first messages are typed.
+/// Time for sending the first messages.
 const TYPED_WITHIN: Duration = Duration::from_millis(500);
-/// How long their delivery may take. Some correct programs deliver nothing before the next message comes.
+/// Delivery timeout. Some correct programs deliver nothing until the next message arrives.
 const SHOWN_WITHIN: Duration = Duration::from_secs(5);
 
-/// Returns when the nodes have shown the first messages, or after [`SHOWN_WITHIN`]. The load must have started at `epoch`.
-/// Returns the time that the load stood still.
+/// Waits for delivery of the first messages, up to [`SHOWN_WITHIN`]. The load must have started at `epoch`.
+/// Returns how long the load was paused.
 pub(super) fn wait(
     workload: &Workload,
     shared: &RunContext,

@@ -125,7 +125,7 @@ impl Hosts {
             home.needed = node.near(workload);
             home.own = self.own(node, &home.needed);
             home.hidden = hidden(workload, folder, &dir)?;
-            // Has sockets of the user's desktop services.
+            // Holds the user's desktop service sockets.
             home.hidden.push(format!("/run/user/{}", nix::unistd::geteuid()).into());
             let real = [&dir].into_iter().chain(&workload.cluster.shared);
             home.places.extend(real.map(|dir| (dir.clone(), dir.clone())));

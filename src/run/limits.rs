@@ -19,8 +19,8 @@ use crate::sandbox::{Limits, Refusals};
 use crate::workload::Workload;
 
 const POLL: Duration = Duration::from_millis(50);
-/// Checking processes, and scanning files, may each take at most 1 / this of the time: where many processes run,
-/// finding those of a node takes milliseconds.
+/// Process checks and file scans may each take at most 1 / this of the time: on a busy machine, finding a node's
+/// processes takes milliseconds.
 const SHARE: u32 = 20;
 /// But processes are checked at least this often,
 const MAX_PAUSE: Duration = Duration::from_millis(250);
@@ -171,7 +171,7 @@ fn exceeded(shared: &RunContext, node: &str, limits: &Limits, watched: &mut Node
             (used > most).then(|| format!("disk {} exceeded ({})", about(most), about(used)))
         }
         (most, Err(why)) => {
-            // Other errors are the machine's, such as too many open files.
+            // Other errors are host problems, such as too many open files.
             let is_own = why.raw_os_error().is_none_or(|errno| errno == libc::EACCES);
             is_own.then(|| format!("disk {} exceeded ({why})", about(most)))
         }

@@ -1,13 +1,12 @@
 //! The order in which nodes are started.
 //!
-//! They are started one after another, each once the previous one listens, as by a person with several terminals: many
-//! programs register only once, at their start, with those that are there. The leader that the workload names comes
-//! first.
+//! Nodes start one at a time, each once the previous one listens: many programs register only once, at startup, with
+//! the peers that are up. The workload's declared leader starts first.
 //!
-//! A node that exited during its start, as it may need a later one, is restarted when another node has begun to listen
-//! since. Each such restart needs one more listening node than the previous one. If nobody else is still to listen, but the node
-//! had connected to others or was refused by them, they may not be ready for it: it is restarted again and again until
-//! `ready-within` is over. A node that exits for reasons of its own is not.
+//! A node that exits during startup may need a later one, so it is restarted once another node listens. Each such
+//! restart needs one more listening node than the last. If no other node is pending, but the node had connected to
+//! peers or was refused, they may not be ready: it is retried until `ready-within` expires. A node that exits for
+//! other reasons is not restarted.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -18,7 +17,7 @@ use super::world::RunContext;
 use crate::cluster::NodeState;
 use crate::workload::Workload;
 
-/// The least time between two starts of a node that others are not ready for.
+/// Minimum time between restarts of a node whose peers are not ready.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts nodes, and remembers which others were listening at that time.
@@ -39,9 +38,9 @@ struct Start<'a> {
     at: Instant,
     /// The nodes that were listening.
     listening: BTreeSet<String>,
-    /// What [`StartOrder::sent`] was.
+    /// [`StartOrder::sent`] at that time.
     sent: u64,
-    /// How long others may not be ready for it, since its first start.
+    /// Timeout for its peers to be ready, from its first start.
     patience: CpuAwareTimeout<'a>,
 }
 
@@ -52,7 +51,7 @@ pub enum RestartPolicy {
     Now(String),
     /// Not yet.
     Later,
-    /// No: it does not exit because of others.
+    /// No: its exit is unrelated to peers.
     Never,
 }
 

@@ -58,7 +58,7 @@ pub fn copy(source: &Path, target: &Path, excluded: &[&PathBuf]) -> Result<(), P
                 continue;
             }
             if kind.is_dir() {
-                // A link is no mark: whether the node gets the folder must not depend on the file that it leads to.
+                // Ignore symlinks: whether the folder is copied must not depend on a link's target.
                 let mark = path.join("CACHEDIR.TAG").symlink_metadata();
                 if !mark.is_ok_and(|mark| mark.is_file()) {
                     folders.push((path, copy));
@@ -73,9 +73,8 @@ pub fn copy(source: &Path, target: &Path, excluded: &[&PathBuf]) -> Result<(), P
     Ok(())
 }
 
-/// Copies a symbolic link. A relative one with a target inside `root` stays as it is and so points to the copy; any
-/// other points to the original target. The target itself is not looked at: the node may not be allowed to know whether
-/// there is one, or where another link leads.
+/// Copies a symlink. A relative link within `root` is kept and so points into the copy; any other points to the
+/// original target. The target is not accessed, to avoid leaking its existence or further links to the node.
 fn link(root: &Path, path: &Path, copy: &Path) -> io::Result<()> {
     let written = fs::read_link(path)?;
     let folder = path.parent().unwrap_or(root);

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use crate::load::{ManualClient, Plan, Targets};
 use crate::workload::{ScheduledRequest, Workload};
 
-/// Starts a task for each. Requests to one node are those of one client, which sends the next when it has an answer.
+/// Spawns a task per request. Requests to one node share a client and are sent sequentially.
 pub(super) fn start(
     workload: &Workload,
     (targets, plan): (&Arc<Targets>, &Plan),
@@ -26,7 +26,7 @@ pub(super) fn start(
         let named = nodes.iter().position(|id| *id == node);
         let send = async move {
             tokio::time::sleep_until((epoch + at).into()).await;
-            // As clients of the load do where nobody is known to lead.
+            // Same fallback as load clients when no leader is known.
             let place = named.or_else(|| targets.leaders().believed()).unwrap_or(0);
             clients[place].lock().await.perform(&request).await;
         };

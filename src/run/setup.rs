@@ -456,8 +456,7 @@ impl Listen for ConsoleAdapter {
     fn closed(&self, _life: u64) {}
 }
 
-/// A standard input that stays open and silent, as that of a program in a terminal where nobody types. At the end of
-/// its input, a server that also reads commands would exit or try again without a pause.
+/// A standard input that stays open without data. On EOF, a server that also reads commands would exit or spin.
 #[derive(Debug, Default)]
 struct SilentInput(Mutex<Option<io::PipeWriter>>);
 

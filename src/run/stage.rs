@@ -40,7 +40,7 @@ pub struct Stage<'a> {
     pub shared: &'a Arc<RunContext>,
     /// The operations of the clients.
     pub plan: &'a Arc<Plan>,
-    /// Takes faults.
+    /// Receives faults.
     pub nemesis: &'a Sender<Message>,
     /// The start of the main phase, to which the times of faults are relative.
     pub epoch: Instant,
@@ -115,7 +115,7 @@ impl Stage<'_> {
         let settling = settle(self.workload, shared, self.plan, self.subscribers, &cut_short);
         let Some(settled) = self.runtime.block_on(settling) else { return Ok(false) };
         if settled.how == Agreement::Agreed {
-            // Once they agreed, it was looked at whether their answers show their own copies.
+            // Excludes the local-read detection that follows convergence.
             let ms = u64::try_from(began.as_millis()).unwrap_or(u64::MAX).saturating_add(settled.took_ms);
             shared.recorder.nemesis(None, &Event::Converged { ms });
         }
@@ -137,8 +137,8 @@ impl Stage<'_> {
         }
     }
 
-    /// Settles as at the end of a run, then returns to the main phase. The load must have been stopped. Returns the
-    /// length of the history in bytes at the end of the settle phase: until there, it is that of a complete run.
+    /// Settles as at the end of a run, then returns to the main phase. The load must be stopped. Returns the history's
+    /// length in bytes after settling; that prefix is a complete run.
     pub fn settle_meanwhile(&self) -> Result<u64, String> {
         let settled = self.heal_and_settle();
         if settled == Ok(true) {

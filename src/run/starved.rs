@@ -1,4 +1,4 @@
-//! Recording how long nodes wait for a CPU, so that this is not mistaken for slowness of their own.
+//! Records CPU starvation, so that it is not mistaken for slow nodes.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -36,7 +36,7 @@ impl Readiness {
         self.lock().insert(node.to_owned(), (pid, false));
     }
 
-    /// `node` has answered. Returns false if it is another process by now.
+    /// `node` has answered. Returns false if `pid` is outdated.
     pub fn answered(&self, node: &str, pid: u32) -> bool {
         match self.lock().get_mut(node) {
             Some((current, ready)) if *current == pid => {
@@ -110,7 +110,7 @@ impl RunContext {
         all.map(|who| self.cluster.cpu_waits(who)).collect()
     }
 
-    /// Whether `node` can be reached: at the port of clients or, if it is typed at, by its peers.
+    /// Whether `node` is reachable: at its client port or, for a console node, by its peers.
     pub fn is_listening(&self, node: &str) -> bool {
         let has_console =
             self.targets.place_of(node).is_some_and(|place| self.targets.console(place).is_some());
@@ -151,7 +151,7 @@ impl RunContext {
             if open || !typed_at {
                 return open;
             }
-            // It may be one that never is idle. But too early, and what it should have sent or heard is held against it.
+            // It may never be idle. But if declared ready too early, it is blamed for missed messages.
             until_open.is_over() || idleness.lasts(&self, &nodes[0], self.ready_within)
         };
         let may_lack_a_port = typed_at && prober.lacks_readiness();

@@ -1,4 +1,4 @@
-//! A headless Chromium, spoken to over two pipes in its DevTools protocol: JSON texts that end in a zero byte.
+//! A headless Chromium, driven over two pipes by the DevTools protocol: NUL-terminated JSON.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -11,14 +11,14 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 
-/// How long an answer may take on a machine that is busy with something else.
+/// Response timeout, allowing for a busy machine.
 const DEADLINE: Duration = Duration::from_secs(120);
 
-/// One browser at a time: each wants all of a small machine, and two would measure each other.
+/// One browser at a time: on a small machine, two would distort each other's timings.
 static TURN: Mutex<()> = Mutex::new(());
 
-/// The browser's program, where there is one that runs: that of `$CHROMIUM`, where it is set (to nothing: none), or one in PATH. Some
-/// distributions put a program there that only says how to get it.
+/// A working browser executable: `$CHROMIUM` if set (empty: none), else one in PATH. Some distributions install a stub
+/// that only prints installation instructions.
 pub fn program() -> Option<PathBuf> {
     let works = |program: &PathBuf| {
         let mut command = Command::new(program);
@@ -49,10 +49,10 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Starts one with an empty page. `None`, and a line that says so, where there is no browser.
+    /// Starts a browser with an empty page. Prints a message and returns `None` if there is none.
     pub fn start() -> Option<Browser> {
         let Some(program) = program() else {
-            // Past the test runner, which keeps what passing tests print to itself.
+            // Bypasses the test runner's output capture.
             let _ = writeln!(
                 std::io::stderr(),
                 "skipped: no chromium, chromium-browser or google-chrome in PATH; the page was not tried in a browser"
@@ -67,7 +67,7 @@ impl Browser {
             path
         };
         let (to, from) = (pipe("to"), pipe("from"));
-        // Opened for both, neither end waits for the other.
+        // Opened read-write, so that opening does not block.
         let open = |path: &Path| File::options().read(true).write(true).open(path).unwrap();
         let (to_file, from_file) = (open(&to), open(&from));
         let process = Command::new("sh")
@@ -110,7 +110,7 @@ impl Browser {
         Some(browser)
     }
 
-    /// Turns to a new window, which shares neither cookies nor storage with the others, as if it were of another browser.
+    /// Switches to a new window with separate cookies and storage.
     pub fn open_window(&mut self) {
         self.session = None;
         let context = self.call("Target.createBrowserContext", json!({}));
@@ -124,7 +124,7 @@ impl Browser {
         }
     }
 
-    /// The window that everything is done in.
+    /// The current window.
     pub fn window(&self) -> Option<String> {
         self.session.clone()
     }
@@ -133,7 +133,7 @@ impl Browser {
         self.session.clone_from(window);
     }
 
-    /// Asks for something and waits for the answer; events that come before it are kept.
+    /// Sends a request and waits for the response; earlier events are kept.
     #[track_caller]
     pub fn call(&mut self, method: &str, params: Json) -> Json {
         self.last_id += 1;
@@ -161,13 +161,13 @@ impl Browser {
         self.from.recv_timeout(left).unwrap_or_else(|_| panic!("the browser does not answer: {what}"))
     }
 
-    /// Opens a file in a window of that size; `phone`: with a phone's screen.
+    /// Opens a file in a window of that size.
     #[track_caller]
     pub fn open(&mut self, file: &Path, width: u32, height: u32, dark: bool) {
         self.open_url(&format!("file://{}", file.display()), width, height, dark);
     }
 
-    /// Opens an address in a window of that size.
+    /// Opens a URL in a window of that size; below 600 px it emulates a phone.
     #[track_caller]
     pub fn open_url(&mut self, url: &str, width: u32, height: u32, dark: bool) {
         let phone = width < 600;
@@ -188,7 +188,7 @@ impl Browser {
         }
     }
 
-    /// The value of an expression; a promise is waited for.
+    /// Evaluates an expression, awaiting a promise.
     #[track_caller]
     pub fn eval(&mut self, expression: &str) -> Json {
         let asked = json!({"expression": expression, "awaitPromise": true, "returnByValue": true});
@@ -197,7 +197,7 @@ impl Browser {
         answer["result"]["value"].clone()
     }
 
-    /// Does something in the page and waits until it is drawn; ms.
+    /// Runs a statement and waits for rendering; returns the time in ms.
     #[track_caller]
     pub fn timed(&mut self, statement: &str) -> f64 {
         let drawn = "await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))";
@@ -207,7 +207,7 @@ impl Browser {
         self.eval(&timed).as_f64().unwrap()
     }
 
-    /// A figure of the page's performance. Its domain must be enabled.
+    /// A performance metric. Its domain must be enabled.
     #[track_caller]
     pub fn metric(&mut self, name: &str) -> f64 {
         let metrics = self.call("Performance.getMetrics", json!({}));
@@ -215,7 +215,6 @@ impl Browser {
         metric.unwrap()["value"].as_f64().unwrap()
     }
 
-    /// Presses a key, as a person would.
     #[track_caller]
     pub fn press(&mut self, key: &str) {
         let letter = key.chars().count() == 1;
@@ -228,7 +227,7 @@ impl Browser {
         self.timed("0");
     }
 
-    /// Does something with the mouse at a place of the window; `wheel`: how far it turns.
+    /// Sends a mouse event at window coordinates; `wheel` is the scroll delta.
     #[track_caller]
     pub fn mouse(&mut self, what: &str, (x, y): (f64, f64), wheel: i32) {
         let mut event = json!({"type": what, "x": x, "y": y, "deltaX": 0, "deltaY": wheel});
@@ -237,7 +236,7 @@ impl Browser {
             event["clickCount"] = json!(1);
         }
         if what == "mouseMoved" {
-            // Otherwise the page loses the pointer that it has captured.
+            // Otherwise the page loses pointer capture.
             event["button"] = json!(if self.is_pressed { "left" } else { "none" });
             event["buttons"] = json!(u8::from(self.is_pressed));
         }
@@ -245,7 +244,7 @@ impl Browser {
         self.call("Input.dispatchMouseEvent", event);
     }
 
-    /// Puts a finger on the window, moves it, and takes it off again. One place alone is a tap.
+    /// A touch gesture through `places`. A single place is a tap.
     #[track_caller]
     pub fn touch(&mut self, places: &[(f64, f64)]) {
         for (at, (x, y)) in places.iter().enumerate() {
@@ -255,9 +254,9 @@ impl Browser {
         self.call("Input.dispatchTouchEvent", json!({"type": "touchEnd", "touchPoints": []}));
     }
 
-    /// What was complained of since the page was opened: exceptions, console errors and warnings, policy violations.
+    /// Exceptions, console errors and warnings, and policy violations since the page was opened.
     pub fn complaints(&mut self) -> Vec<String> {
-        // Whatever was said before this answer has arrived with it.
+        // A round trip flushes earlier events.
         self.eval("0");
         let bad = |event: &Json| match event["method"].as_str() {
             Some("Runtime.exceptionThrown") => true,
@@ -270,7 +269,7 @@ impl Browser {
         found
     }
 
-    /// The page from top to bottom as a PNG file.
+    /// Saves the whole page as a PNG file.
     pub fn screenshot(&mut self, file: &Path) {
         self.screenshot_to(file, "document.documentElement.scrollHeight");
     }

@@ -1,10 +1,10 @@
-//! What the drawings of a report owe at each width.
+//! Layout checks of a report's diagrams at each width.
 
 use serde_json::json;
 
 use crate::cdp::Browser;
 
-/// What is wrong with the drawings that are shown.
+/// Lists layout defects of the visible diagrams.
 const FLAWS: &str = "[...document.querySelectorAll('svg.diagram')].filter((svg) => svg.checkVisibility()).flatMap((svg) => {
     const [whole, figure] = [svg.getBoundingClientRect(), svg.parentElement];
     const flaws = figure.scrollWidth > figure.clientWidth ? [`scrolls: ${svg.ariaLabel}`] : [];

@@ -11,7 +11,7 @@ fn place_of(browser: &mut Browser, node: &str) -> (f64, f64) {
     middle(browser, &format!("graph.querySelector('[data-node=\"{node}\"] circle')"))
 }
 
-/// The middle of an element, in the window.
+/// An element's centre, in window coordinates.
 fn middle(browser: &mut Browser, element: &str) -> (f64, f64) {
     let place = browser.eval(&format!(
         "(() => {{ const box = {element}.getBoundingClientRect(); return [box.x + box.width / 2, box.y + box.height / 2] }})()"
@@ -50,7 +50,7 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
     browser.press("s");
     until(&mut browser, "nodeNamed('n2').state === 'up'");
 
-    // From node to node: their link. A line between them: a partition.
+    // Dragging between nodes selects their link. A line between them partitions.
     drag(&mut browser, n1, n2);
     until(&mut browser, "menu.matches(':popover-open')");
     browser.press("d");
@@ -61,7 +61,7 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
     browser.eval("$('heal').click()");
     until(&mut browser, "state.links.length === 0");
 
-    // By keys alone: a partition from its dialog.
+    // A partition from its dialog, without the mouse.
     browser.eval("$('partition-open').focus()");
     browser.eval("$('partition-open').click(); $('partition-begin').click()");
     until(&mut browser, "state.faults[0]?.label === 'partition n1 | n2 n3'");
@@ -75,7 +75,7 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
     until(&mut browser, "document.querySelectorAll('#held tbody tr').length > 5");
     browser.eval("begin({ partition: { from: 'n1', to: 'n2' } })");
     until(&mut browser, "state.links.length === 1 && flows.length > 5");
-    // `INSTA_UPDATE=always` writes the picture of the documentation anew, as it does snapshots.
+    // `INSTA_UPDATE=always` updates the documentation's screenshot, like snapshots.
     let folder = match std::env::var("INSTA_UPDATE").as_deref() {
         Ok("always") => Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/images"),
         _ => pictures(),
@@ -91,7 +91,7 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
     );
     browser.eval("$('report').open = false");
 
-    // A new page knows what happened before.
+    // A new page shows earlier events.
     let before = browser.eval("document.querySelectorAll('#events li').length").as_u64().unwrap();
     browser.eval("begin({ partition: { isolate: 'leader' } })");
     until(&mut browser, "state.links.length === 4");
@@ -110,7 +110,7 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
     assert_eq!(browser.complaints(), Vec::<String>::new());
 }
 
-/// Taps the middle of an element, once it is in the window.
+/// Scrolls an element into view and taps its centre.
 fn tap(browser: &mut Browser, selector: &str) {
     let element = format!("document.querySelector('{selector}')");
     until(browser, &format!("{element}?.checkVisibility()"));
@@ -119,7 +119,7 @@ fn tap(browser: &mut Browser, selector: &str) {
     browser.touch(&[place]);
 }
 
-/// A node, a link and a partition with a finger alone.
+/// A node, a link and a partition by touch only.
 fn use_a_phone(browser: &mut Browser) {
     tap(browser, "#heal");
     until(browser, "state.faults.length === 0");
@@ -146,7 +146,7 @@ fn use_a_phone(browser: &mut Browser) {
     until(browser, "state.links.filter((link) => link.cut).length === 4");
 }
 
-/// Colours, search, filter, one after another, and pause.
+/// Colours, search, filter, merged view and pause.
 fn use_the_consoles(browser: &mut Browser) {
     let print = |browser: &mut Browser, text: &str| {
         let line = format!("{{ number: logs.get('n1').next, at_s: 1, mark: 'out', text: '{text}' }}");
@@ -169,7 +169,7 @@ fn use_the_consoles(browser: &mut Browser) {
     assert_eq!(count(browser, ".found"), 2);
 }
 
-/// Everything that a page shows and that does not change by itself.
+/// The page's content that does not change over time.
 const SHOWN: &str = "JSON.stringify([phase, state.nodes.map((node) => [node.id, node.state, node.pid]), state.load, state.faults, \
                      ['name', 'faults', 'events', 'answers', 'held', 'verdict', 'rate-shown'].map((id) => $(id).textContent), \
                      [...logs].map(([node, log]) => [node, log.lines.map((line) => line.text)])])";
@@ -188,7 +188,7 @@ fn two_browsers_see_the_same_and_act_on_the_same_cluster() {
         until(&mut browser, "phase === 'running' && state?.nodes.every((node) => node.state === 'up')");
     }
 
-    // What is done in one is seen in the other.
+    // An action in one window shows in the other.
     browser.eval("graph.querySelector('[data-node=\"B\"]').focus()");
     browser.press("k");
     browser.turn_to(&first);
@@ -207,7 +207,7 @@ fn two_browsers_see_the_same_and_act_on_the_same_cluster() {
     browser.turn_to(&second);
     until(&mut browser, &format!("{SHOWN} === {shown}"));
 
-    // Whoever leaves disturbs nobody.
+    // Closing one window does not affect the other.
     browser.eval("$('load-toggle').click()");
     browser.call("Page.close", json!({}));
     browser.turn_to(&first);
@@ -233,7 +233,7 @@ fn a_page_that_is_loaded_again_has_lost_nothing() {
     until(&mut browser, "!$('verdict').hidden");
     browser.eval("act('C', 'pause')");
     until(&mut browser, "nodeNamed('C').state === 'paused' && state.faults.length === 2");
-    // From here on only the figures go on.
+    // From here on only the statistics change.
     browser.eval("$('load-toggle').click()");
     until(
         &mut browser,
@@ -253,7 +253,7 @@ fn a_page_that_is_loaded_again_has_lost_nothing() {
     assert_eq!(browser.complaints(), Vec::<String>::new());
 }
 
-/// Fills a page with as much as it keeps, then lets it show `count` quarters of a second of a busy session.
+/// Fills the page's buffers, then renders `count` 250 ms updates of a busy session.
 const NEWS: &str = "async (count) => {
     const ids = workload.nodes;
     const tell = (lines) => addLines(Object.fromEntries(ids.map((id) => [id, Array.from({ length: lines }, (_, line) =>
@@ -276,7 +276,7 @@ const NEWS: &str = "async (count) => {
     }
 }";
 
-/// Work of a known size for the page's thread, `count` times: what it takes shows how fast this machine is now.
+/// A fixed task for the page's thread, run `count` times, to calibrate for the machine's current speed.
 const YARDSTICK: &str = "async (count) => {
     for (let at = 0; at < count; at++) {
         const list = document.createElement('ol');
@@ -297,7 +297,7 @@ fn a_long_session_makes_the_page_neither_slow_nor_large() {
         &mut browser,
         "phase === 'running' && logs.has('A') && state?.nodes.every((node) => node.state === 'up')",
     );
-    // Time that the page's thread has worked, whatever else the machine does.
+    // CPU time of the page's thread, independent of other load.
     browser.call("Performance.enable", json!({"timeDomain": "threadTicks"}));
     let mut pass = |count: u32| {
         let mut ms = |work: &str| {
@@ -310,7 +310,7 @@ fn a_long_session_makes_the_page_neither_slow_nor_large() {
         (ms, browser.metric("Nodes"), browser.metric("JSHeapUsedSize"))
     };
     let (_, nodes, bytes) = pass(20);
-    // time itself is tested, and memory that is not collected at once counts, too: one good time of four shows that it can be.
+    // time itself is tested, and uncollected garbage counts too: one of four attempts must pass.
     let mut attempt = || {
         let ([yardstick, ms], nodes_later, bytes_later) = pass(40);
         eprintln!(
@@ -358,7 +358,7 @@ fn each_action_works_with_every_system() {
     }
 }
 
-/// Everything that the menu of a node has.
+/// Uses every entry of a node's menu.
 fn act_on_a_node(browser: &mut Browser, node: &str) {
     let place = place_of(browser, node);
     let [killed, stopped] = ["k", "t"].map(|key| [(key, "down"), ("s", "up")]);
@@ -377,11 +377,11 @@ fn act_on_a_node(browser: &mut Browser, node: &str) {
     until(browser, &format!("state.nodes[0].pid !== {before} && state.nodes[0].state === 'up'"));
 }
 
-/// Everything that the menu of a link has, reached by keys, by the mouse and by touch.
+/// Uses every entry of a link's menu, by keyboard, mouse and touch.
 fn act_on_links(browser: &mut Browser, a: &str, b: &str) {
     let [from, to] = [a, b].map(|node| place_of(browser, node));
     let between = ((from.0 + to.0) / 2.0, (from.1 + to.1) / 2.0);
-    // Datagrams are lost only where there are any.
+    // Loss is offered only if the nodes use datagrams.
     let loses = browser.eval("state.datagrams") == true;
     let keys = ["c", "d", "j", "l", "u", "r"].into_iter().filter(|key| loses || *key != "u");
     for (at, key) in keys.enumerate() {
@@ -398,7 +398,7 @@ fn act_on_links(browser: &mut Browser, a: &str, b: &str) {
         until(browser, &format!("menu.matches(':popover-open') && menu.textContent.startsWith('{a}')"));
         let before = browser.eval("state.past.length");
         browser.press(key);
-        // A reset is over at once.
+        // A reset ends immediately.
         until(browser, &format!("state.faults.length > 0 || state.past.length > {before}"));
         browser.eval("$('heal').click()");
         until(browser, "state.faults.length === 0 && state.links.length === 0");
@@ -420,11 +420,11 @@ fn split_the_network(browser: &mut Browser) {
 }
 
 fn use_the_load(browser: &mut Browser) {
-    // A low rate: on a busy machine the browser cannot draw what ten nodes print at a high one.
+    // A low rate: on a busy machine the browser cannot keep up with ten nodes' output.
     browser.eval("$('rate').value = 20; $('rate').dispatchEvent(new Event('change'))");
     until(browser, "state.load.rate === 4");
     browser.eval("$('load-toggle').click()");
-    // Where peers were restarted, a broadcast may reach nobody any more.
+    // After peers restart, a broadcast may reach no one.
     until(browser, "figures.some((sample) => sample.slice(1, 4).some((count) => count > 0))");
     browser.eval("$('rate').value = 10; $('rate').dispatchEvent(new Event('change'))");
     until(browser, "state.load.rate === 2 && state.load.running");
@@ -432,11 +432,11 @@ fn use_the_load(browser: &mut Browser) {
     until(browser, "!state.load.running");
 }
 
-/// Each operation once, at the leader if there is one; the messages that a write causes travel over the links.
+/// Sends each operation once, to the leader if any; a write's messages are animated on the links.
 fn ask_a_node(browser: &mut Browser) {
     let node = browser.eval("(state.nodes.find((node) => node.leads) ?? state.nodes[1]).id");
     let operations = browser.eval("state.operations.map((operation) => operation.f)");
-    // The page takes a flow away when it has arrived.
+    // The page removes a flow when it arrives.
     browser.eval("window.travelled = 0; flows = []; show = ((show) => (...all) => { show(...all); travelled += Boolean(flows.at(-1)?.label) })(show)");
     for (at, f) in operations.as_array().unwrap().iter().enumerate() {
         browser.eval(&format!("void sendRequest({{ node: {node}, f: {f} }})"));
@@ -454,7 +454,7 @@ fn tours_can_be_followed_to_their_end() {
         let lab = Lab::start(&["--tour", tour]);
         browser.open_url(&lab.url, 1024, 900, false);
         until(&mut browser, "phase === 'running' && state?.nodes.every((node) => node.state === 'up')");
-        // People need more time to look than tests.
+        // Shorten the pauses meant for human viewers.
         browser
             .eval("tour.step.forEach((step) => step.do.forEach((task) => task.wait && (task.wait = 300)))");
         browser.eval("turnTo(0)");

@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 use crate::cdp::Browser;
 
-/// A running `harness lab`; ended as by Ctrl-C.
+/// A running `harness lab`; stopped as by Ctrl-C.
 pub struct Lab {
     pub process: Child,
     pub url: String,
@@ -21,7 +21,7 @@ impl Lab {
         let mut line = String::new();
         let mut output = BufReader::new(process.stdout.take().unwrap());
         output.read_line(&mut line).unwrap();
-        // Read to the end, so that it can print.
+        // Drain its output so that it never blocks.
         std::thread::spawn(move || std::io::copy(&mut output, &mut std::io::sink()));
         let url = line.split_whitespace().next().unwrap().to_owned();
         Lab { process, url, _results: results }

@@ -1,5 +1,5 @@
-//! `report.html` in a real browser: what it shows is what the history has, it stays quick at a million operations, and
-//! nothing that a node said runs in it. Skipped, with a line that says so, where there is no Chromium.
+//! `report.html` in a real browser: it matches the history, stays fast at a million operations, and never executes
+//! node output. Skipped with a message if Chromium is missing.
 
 mod cdp;
 mod diagrams;
@@ -47,9 +47,9 @@ fn history(count: usize, seconds: u64, keys: u32) -> History {
         let invoked_ns = ns(call.invoke);
         let (outcome, returned_ns) = match call.ret {
             OPEN => (Outcome::Info, Some(invoked_ns + 1_000_000_000)),
-            // A refusal now and then.
+            // Occasional failures.
             ret if call.invoke % 97 == 0 => (Outcome::Fail, Some(ns(ret))),
-            // Some take longer than others.
+            // Varying latencies.
             ret => (Outcome::Ok, Some(ns(ret) + u64::from(call.invoke % 13).pow(3) * 10_000)),
         };
         let version = Version { ts: Number::Int(i64::from(call.invoke) / 2), origin: names[node].clone() };
@@ -95,7 +95,7 @@ fn history(count: usize, seconds: u64, keys: u32) -> History {
     }
 }
 
-/// Its results: what measures is measured, and one violation is made up of the operations at `proof`.
+/// Results with the `measured` checks, and one synthetic violation from the operations at `proof`.
 fn results(history: &History, measured: &[&str], proof: &[usize]) -> Results {
     let mut checks: Vec<(String, CheckMode, CheckResult)> = measured
         .iter()
@@ -139,7 +139,7 @@ fn log(node: &str, lines: u32) -> NodeLog {
     NodeLog { node: node.into(), text: text.collect(), left_out: 0 }
 }
 
-/// Writes the page where its pictures go too: below `target/tmp`, for whoever wants to look.
+/// Writes the page below `target/tmp`, beside its screenshots, for inspection.
 fn write(name: &str, results: &Results, files: &RunFiles<'_>) -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("browser");
     std::fs::create_dir_all(&folder).unwrap();
@@ -160,7 +160,7 @@ fn nothing_sticks_out(browser: &mut Browser) {
     assert_eq!(widths[0], widths[1], "the page scrolls sideways");
 }
 
-/// The words about the chosen operation: name to text.
+/// The selected operation's details, by name.
 fn told(browser: &mut Browser) -> BTreeMap<String, String> {
     let pairs = browser.eval(
         "[...document.querySelectorAll('#told dt')].map((term) => [term.textContent, term.nextSibling.textContent])",
@@ -178,7 +178,7 @@ fn the_page_shows_what_the_history_has() {
     let history = history(6_000, 12, 20);
     let results = results(&history, &["availability", "staleness", "read-your-writes"], &[2_000, 2_040]);
     let logs = NODES.map(|node| log(node, 900)).to_vec();
-    // What the node of the first operation of the proof sends to the others; one of them is lost.
+    // Messages from the node of the proof's first operation to its peers; one is lost.
     let op = &history.ops[2_000];
     let (sender, sent_ms) = (op.node.as_deref().unwrap(), op.invoked_ns as f64 / 1e6);
     let others =
@@ -200,7 +200,7 @@ fn the_page_shows_what_the_history_has() {
         assert_eq!(browser.eval("document.getElementById('still').offsetHeight"), 0, "the script has run");
         nothing_sticks_out(&mut browser);
         diagrams::can_be_read(&mut browser);
-        // Something of each canvas is drawn.
+        // No canvas is blank.
         for canvas in ["timeline", "overview", "latency", "rate"] {
             let drawn = browser.eval(&format!(
                 "(() => {{ const c = document.getElementById('{canvas}'); \
@@ -211,7 +211,7 @@ fn the_page_shows_what_the_history_has() {
         browser.screenshot(&file.with_file_name(format!("run-{name}.png")));
         no_complaints(&mut browser);
     }
-    // Without the script the page says what is missing, and shows pictures in its place.
+    // Without JavaScript the page shows a notice and static images.
     browser.call("Emulation.setScriptExecutionDisabled", json!({"value": true}));
     browser.open(&file, 390, 844, false);
     nothing_sticks_out(&mut browser);
@@ -223,7 +223,7 @@ fn the_page_shows_what_the_history_has() {
     browser.open(&file, 1440, 900, false);
     assert!(status(&mut browser).starts_with("6,000 operations, 6,000 of them"), "{}", status(&mut browser));
 
-    // Pictures are saved as files that a browser can read again.
+    // Saved images are files that a browser can load.
     browser.eval(
         "window.saved = []; HTMLAnchorElement.prototype.click = function () { window.saved.push([this.download, this.href]); }",
     );
@@ -245,7 +245,7 @@ fn the_page_shows_what_the_history_has() {
     assert!(sizes.iter().all(|size| size[1] == true && size[2] == true), "{sizes:?}");
     no_complaints(&mut browser);
 
-    // Keys: the nearest, the next, the one before.
+    // Keys: nearest, next, previous.
     browser.eval("document.getElementById('timeline').focus()");
     for _ in 0..3 {
         browser.press("n");
@@ -273,7 +273,7 @@ fn the_page_shows_what_the_history_has() {
     browser.press("Home");
     assert!(status(&mut browser).contains("6,000 of them"));
 
-    // The filter, from its key to the count that the history gives.
+    // The filter's shortcut, and its count against the history.
     browser.press("/");
     assert_eq!(browser.eval("document.activeElement.name"), "key");
     for letter in ["k", "1", "1"] {
@@ -302,7 +302,7 @@ fn the_page_shows_what_the_history_has() {
     browser.press("Escape");
     assert!(status(&mut browser).starts_with("6,000 operations"));
 
-    // The pointer: over a bar its words, a click chooses it, a drag moves, the wheel looks closer.
+    // Mouse: hover shows a tooltip, a click selects, a drag pans, the wheel zooms.
     browser.press("Home");
     for _ in 0..6 {
         browser.press("+");
@@ -312,7 +312,7 @@ fn the_page_shows_what_the_history_has() {
     let before = status(&mut browser);
     let corner = browser.eval("(() => { const box = document.getElementById('timeline').getBoundingClientRect(); return [box.x, box.y] })()");
     let at = |x: f64, y: f64| (corner[0].as_f64().unwrap() + x, corner[1].as_f64().unwrap() + y);
-    // The first bar of the first row is below the names of the faults.
+    // The first row's first bar is below the fault labels.
     let place = (200..800).step_by(3).map(f64::from).find(|x| {
         browser.mouse("mouseMoved", at(*x, 30.0), 0);
         browser.eval("document.getElementById('tip').hidden") == false
@@ -333,7 +333,7 @@ fn the_page_shows_what_the_history_has() {
     browser.mouse("mouseWheel", at(500.0, 100.0), -400);
     browser.timed("0");
     assert_ne!(status(&mut browser), dragged);
-    // Over a fault's name: what it was, and what shows that it was there.
+    // Hovering over a fault's label shows its description and evidence.
     browser.press("Escape");
     browser.press("Home");
     let width = browser.eval("document.getElementById('timeline').clientWidth").as_f64().unwrap();
@@ -341,7 +341,7 @@ fn the_page_shows_what_the_history_has() {
     let fault = browser.eval("document.getElementById('tip').textContent").as_str().unwrap().to_owned();
     assert!(fault.starts_with("kill B, 3.0 s to 5.0 s: ") && fault.contains("signal 9"), "{fault}");
 
-    // From a violation to its operations, and the logs to the moment.
+    // A violation links to its operations, and scrolls the logs to that time.
     browser.eval("document.querySelector('.violation button').click()");
     browser.timed("0");
     let words = told(&mut browser);
@@ -364,7 +364,7 @@ fn the_page_shows_what_the_history_has() {
 fn a_million_operations_stay_usable() {
     let Some(mut browser) = Browser::start() else { return };
     const COUNT: usize = 1_000_000;
-    // A tenth of it is usual.
+    // Typically a tenth of this.
     const LIMIT_MS: f64 = 2_000.0;
     let history = history(COUNT, 600, 500);
     let results = results(&history, &[], &[400_000, 400_100]);
@@ -394,7 +394,7 @@ fn a_million_operations_stay_usable() {
             ("rows by key", filter("rows", "key")),
             ("rows by node", filter("rows", "node")),
         ];
-        // time itself is tested, on a machine that may be busy with something else: one good time of four shows that it can be.
+        // time itself is tested, on a possibly busy machine: one of four attempts must pass.
         let attempt = |browser: &mut Browser| {
             let began = std::time::Instant::now();
             browser.open(&file, width, height, false);
@@ -410,7 +410,7 @@ fn a_million_operations_stay_usable() {
             slowest
         };
         assert!((0..4).any(|_| attempt(&mut browser) < LIMIT_MS), "slower than {LIMIT_MS} ms, four times");
-        // To the very last operation: nothing is cut off.
+        // Nothing is truncated, up to the last operation.
         let of_key = history.ops.iter().filter(|op| op.key.as_deref() == Some("k17")).count();
         browser.timed(&filter("key", "k17"));
         let said = status(&mut browser).replace(',', "");
@@ -431,7 +431,7 @@ fn a_million_operations_stay_usable() {
     }
 }
 
-/// What the script reads is what the history has, whatever values, versions, nodes and times there are.
+/// The script decodes exactly the history, for any values, versions, nodes and times.
 #[test]
 fn every_operation_survives_the_way_into_the_page() {
     let Some(mut browser) = Browser::start() else { return };
@@ -475,12 +475,12 @@ fn every_operation_survives_the_way_into_the_page() {
     let file = write("fields", &results(&history, &[], &[]), &files);
     browser.open(&file, 1440, 900, false);
     no_complaints(&mut browser);
-    // The script's own reader, run beside the page's script, which keeps what it read to itself.
+    // Runs the decoder separately, as the page's script keeps its data private.
     let reader = include_str!("../../crates/reports/src/page/script/data.js");
     let rows = browser.eval(&format!("(() => {{ {reader} {ROWS} }})()"));
     let shown = |value: &Value| match value {
         Value::Nil => json!(null),
-        // A script has no larger whole numbers.
+        // The script cannot represent larger integers.
         Value::Number(Number::Int(int)) if int.unsigned_abs() < 1 << 49 => json!(int),
         other => json!(other.to_string()),
     };
@@ -527,13 +527,13 @@ fn every_operation_survives_the_way_into_the_page() {
     let rows = rows.as_array().unwrap();
     assert_eq!(rows.len(), expected.len());
     for (row, (_, expected)) in rows.iter().zip(&expected) {
-        // As text: 3 and 3.0 are one number here.
+        // Compared as text, with 3 and 3.0 equal.
         let plain = |json: &Json| json.to_string().replace(".0,", ",").replace(".0]", "]");
         assert_eq!(plain(row), plain(expected));
     }
 }
 
-/// The operations as the script has them, field by field.
+/// The decoded operations, field by field.
 const ROWS: &str = "
     const ops = decode();
     const named = (table, id) => (id ? table[id - 1] : null);
@@ -547,7 +547,7 @@ const ROWS: &str = "
         named(meta.errors, ops.error[at])]);
 ";
 
-/// Values, keys, errors, labels and logs are a node's or a user's words: the page shows them and does nothing else.
+/// Values, keys, errors, labels and logs are untrusted: the page only displays them.
 #[test]
 fn nothing_that_nodes_say_runs() {
     let Some(mut browser) = Browser::start() else { return };
@@ -586,7 +586,7 @@ fn nothing_that_nodes_say_runs() {
     assert!(words["operation"].contains("</script><script>window.broken = 1"), "shown as it is: {words:?}");
     assert_eq!(browser.eval("document.querySelectorAll('img').length"), 0);
     assert_eq!(browser.eval("document.querySelectorAll('script[nonce]').length"), 1);
-    // Even a script that got in would not run: the policy knows the page's own alone.
+    // Even an injected script would not run: the CSP allows only the page's own.
     browser.eval("const script = document.createElement('script'); script.textContent = 'window.broken = 3'; document.body.append(script)");
     assert_eq!(browser.eval("String(window.broken)"), "undefined");
     let complaints = browser.complaints();

@@ -1,4 +1,4 @@
-//! The bundled nodes as processes, over real sockets, without the harness around them.
+//! The bundled nodes as processes, over real sockets, without the harness.
 
 mod broadcast;
 mod lww;

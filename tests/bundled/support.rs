@@ -1,4 +1,4 @@
-//! Real node processes on free ports, and a plain HTTP client to talk to them.
+//! Node processes on free ports, and a minimal HTTP client.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream, UdpSocket};
@@ -11,11 +11,11 @@ use serde_json::{Value as Json, json};
 
 pub const HARNESS: &str = env!("CARGO_BIN_EXE_harness");
 
-/// Long enough for a machine that compiles beside the tests.
+/// Long enough for a machine that is also compiling.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A port that is free for TCP and UDP on every address, and outside the range from which the kernel draws for outgoing
-/// connections, so that it stays free while a node is down.
+/// A port that is free for TCP and UDP on every address. It is outside the ephemeral range, so it stays free while a
+/// node is down.
 pub fn free_port() -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     loop {
@@ -27,7 +27,7 @@ pub fn free_port() -> u16 {
     }
 }
 
-/// Polls until `condition` gives something; panics with what it last said when that takes too long.
+/// Polls until `condition` is `Ok`; panics with its last error on timeout.
 pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Result<T, String>) -> T {
     let began = Instant::now();
     loop {
@@ -55,7 +55,7 @@ impl Drop for Node {
 }
 
 impl Node {
-    /// A node that is not started yet. `command` is what stands before `--id`.
+    /// A node that is not started yet. `command` precedes `--id`.
     pub fn new(command: &[&str], id: &str, port: u16, peers: &[u16], root: &Path) -> Self {
         let peers: Vec<_> = peers.iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
         let mut command: Vec<String> = command.iter().map(|&word| word.to_owned()).collect();
@@ -157,7 +157,7 @@ impl Node {
     }
 }
 
-/// One request on a connection of its own; the answer's status and body. The server has to close the connection.
+/// One request on a new connection; returns status and body. The server must close the connection.
 pub fn request(port: u16, text: &str) -> io::Result<(u16, String)> {
     let mut stream = TcpStream::connect(("127.0.0.1", port))?;
     stream.set_read_timeout(Some(PATIENCE))?;
@@ -174,7 +174,7 @@ fn parse((status, body): &(u16, String)) -> (u16, Json) {
     (*status, serde_json::from_str(body).unwrap_or_else(|error| panic!("{error}: {body:?}")))
 }
 
-/// Three nodes A, B, C that know each other, not started yet.
+/// Three peers A, B, C, not started yet.
 pub fn three(command: &[&str], root: &Path) -> Vec<Node> {
     let ports = [free_port(), free_port(), free_port()];
     let others = |own: u16| ports.iter().copied().filter(|port| *port != own).collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! How answers of nodes written in many styles are read by the built-in protocol.
+//! How the built-in protocol parses responses of many styles.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
@@ -63,7 +63,7 @@ async fn what_may_be_a_version_is_kept() {
     assert_eq!(held.fields.as_deref(), Some(&kept));
 }
 
-/// The history and the results put a value into several more levels, and must be readable.
+/// History and results nest a value several levels deeper, and must still parse.
 #[tokio::test]
 async fn answers_that_are_nested_too_deeply_are_not_understood() {
     let nested = |levels: usize| format!("{{\"value\":{}1{}}}", "[".repeat(levels), "]".repeat(levels));
@@ -148,7 +148,7 @@ async fn statuses_decide_where_no_rule_does() {
         let (written, _) = answers(http(status, body)).await;
         assert_eq!((written.outcome, &written.raw), (outcome, &None), "{status} {body}: {:?}", written.error);
     }
-    // Web programs answer so once they have taken a form.
+    // Web applications redirect after accepting a form.
     for status in [301, 302, 303] {
         assert_eq!(answers(http(status, "")).await.0.outcome, Outcome::Info, "{status}");
     }
@@ -157,7 +157,7 @@ async fn statuses_decide_where_no_rule_does() {
     assert_eq!(read.error.as_deref(), Some("status 500: disk full"));
 }
 
-/// Not understood: unknown for a write, failed for a read, and kept to be shown.
+/// An unparsable response: a write is unknown, a read fails, and the raw text is kept.
 async fn assert_not_understood(bytes: Vec<u8>, raw: &str) {
     let (written, read) = answers(bytes).await;
     assert_eq!((written.outcome, read.outcome), (Outcome::Info, Outcome::Fail));
@@ -183,7 +183,7 @@ async fn what_is_not_understood_is_kept() {
 
 #[tokio::test]
 async fn redirects_are_not_followed() {
-    // To itself: a client that followed would never come back.
+    // A redirect to itself: following it would loop forever.
     let redirect = b"HTTP/1.1 302 Found\r\nLocation: /get?key=k1\r\nContent-Length: 4\r\n\r\nhere".to_vec();
     assert_not_understood(redirect, "here").await;
 }
@@ -322,7 +322,7 @@ async fn logs_over_http_are_read_entry_by_entry() {
         let answer = client.perform(&Request::new("history", "k1", &Value::Nil)).await;
         let entries = answer.entries.as_ref().map_or(&[][..], |entries| entries.as_slice());
         assert_eq!((answer.outcome, entries.len()), (outcome, count), "{body}: {answer:?}");
-        // The others are recorded, too, but not as entries.
+        // Uncommitted ones are recorded too, but not as entries.
         let pending = answer.fields.map_or(0, |fields| fields["/uncommitted"].as_array().unwrap().len());
         assert_eq!(count + pending, body.matches("\"text\"").count(), "{body}");
         if let [first, second] = entries {

@@ -1,4 +1,4 @@
-//! What certainly happened, certainly did not, and cannot be known, by what becomes of the connection.
+//! How connection events determine the outcome: ok, fail or unknown.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::Shutdown;
@@ -22,7 +22,7 @@ async fn refused_is_certainly_not_done() {
 
 #[tokio::test]
 async fn no_answer_in_time_is_unknown_for_a_write() {
-    // Holds every connection, as a stopped process does; the requests are taken by the kernel alone.
+    // Like a stopped process: connections stay open, and only the kernel receives the requests.
     let address = server(|_, stream| {
         stream.peek(&mut [0]).unwrap();
         std::thread::park();
@@ -38,7 +38,7 @@ async fn closed_or_reset_after_sending_is_unknown_for_a_write() {
         request(&mut stream);
     };
     let reset = |_, stream: std::net::TcpStream| {
-        // Closing with unread bytes resets.
+        // Closing with unread bytes sends a reset.
         stream.peek(&mut [0]).unwrap();
     };
     for address in [server(close), server(reset)] {
@@ -70,7 +70,7 @@ async fn closed_in_mid_answer_is_unknown_for_a_write() {
 async fn an_answer_that_trickles_ends_with_the_timeout() {
     let address = server(|_, mut stream| {
         request(&mut stream);
-        // A byte now and then, for longer than anyone waits.
+        // Sends byte by byte, for longer than the timeout.
         for byte in http(200, "x".repeat(10_000)) {
             if stream.write_all(&[byte]).is_err() {
                 return;
@@ -90,7 +90,7 @@ async fn an_answer_too_late_is_not_taken_for_the_next() {
     let address = server(move |number, mut stream| {
         while request(&mut stream).is_some() {
             if number == 0 {
-                // Until the client has given up.
+                // Until the client has timed out.
                 late.lock().unwrap().recv().unwrap();
             }
             let _ = stream.write_all(&answers);
@@ -127,14 +127,14 @@ async fn a_node_may_close_each_connection_after_its_answer_without_saying_so() {
     let address = server(|_, mut stream| {
         request(&mut stream);
         stream.write_all(&http(200, OK)).unwrap();
-        // The close crosses the next request.
+        // The close races with the next request.
         request(&mut stream);
     });
     let mut client = Client::new(lab2(), address, PATIENT);
     for _ in 0..10 {
         assert_eq!(read(&mut client).await.outcome, Outcome::Ok);
     }
-    // A write may not be sent twice, so the client has to learn that no connection can be kept.
+    // Writes must not be retried, so the client has to detect that keep-alive fails.
     let mut client = Client::new(lab2(), address, PATIENT);
     let mut outcomes = Vec::new();
     for _ in 0..10 {
@@ -171,7 +171,7 @@ async fn a_kept_connection_closed_in_between_is_opened_anew_in_silence() {
     });
     let mut client = Client::new(lab2(), address, PATIENT);
     for number in 0..50 {
-        // A write, because had anything been sent its outcome would be unknown.
+        // A write, because its outcome would be unknown if anything had been sent.
         let written = write(&mut client).await;
         assert_eq!(written.outcome, Outcome::Ok, "write {number}: {:?}", written.error);
         closed.recv().unwrap();
@@ -179,7 +179,7 @@ async fn a_kept_connection_closed_in_between_is_opened_anew_in_silence() {
     }
 }
 
-/// A line may cross the close of its connection, too.
+/// A line request can race with a close too.
 #[tokio::test]
 async fn only_a_line_that_changes_nothing_is_sent_again() {
     let text = "transport = 'line'\n[read]\nline = 'GET {{ key }}'\nvalue = ''\n\
@@ -251,7 +251,7 @@ async fn a_node_on_the_other_loopback_is_found() {
         return;
     };
     let port = listener.local_addr().unwrap().port();
-    // Bound and not listening, it refuses, and nobody else can have it meanwhile.
+    // Bound but not listening: refuses connections and reserves the port.
     let other = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
     if other.bind(&std::net::SocketAddr::from(([127, 0, 0, 1], port)).into()).is_err() {
         eprintln!("somebody has the port on 127.0.0.1: nothing to test");

@@ -1,4 +1,4 @@
-//! The load as a whole: what is asked, when, of whom, and what the history says of it.
+//! The whole load: requests, timing, targets and the recorded history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -26,7 +26,7 @@ pub fn spec(clients: u32, rate: f64, duration_ms: u64) -> LoadSpec {
     LoadSpec { keys: 4, ..LoadSpec::of_registers(clients, rate, Duration::from_millis(duration_ms)) }
 }
 
-/// A load's surroundings.
+/// The fixture for a load.
 pub struct Stage {
     _folder: TempDir,
     history: PathBuf,
@@ -70,7 +70,7 @@ fn three() -> [SocketAddr; 3] {
     [answering(http(200, OK)), answering(http(200, OK)), answering(http(200, OK))]
 }
 
-/// By process: its events in order.
+/// Each process's events, in order.
 fn by_process(events: &[Json]) -> BTreeMap<u64, Vec<&Json>> {
     let mut processes: BTreeMap<u64, Vec<&Json>> = BTreeMap::new();
     for event in events {
@@ -230,7 +230,7 @@ async fn what_was_not_understood_is_counted_and_shown() {
     assert_eq!(samples, BTreeSet::from([("read", "<html>hi"), ("write", "<html>hi")]));
 }
 
-/// A node with `/get` and no more: k1 and k3 are there, k2 is not; the fourth request for `ill` fails.
+/// A node with only `/get`: k1 and k3 exist, k2 does not; k4 returns 500 if `ill`.
 fn by_key(ill: bool) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
     let asked = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&asked);
@@ -294,7 +294,7 @@ async fn a_refused_key_does_not_hide_the_others() {
     let answer = prober.snapshot(&["k1", "k2", "k3"].map(Arc::from)).await;
     assert_eq!(answer.snapshot.unwrap().keys().map(|key| &**key).collect::<Vec<_>>(), ["k1", "k3"]);
     assert_eq!(*answer.fields.unwrap(), json!({"/refused": {"k2": "status 404: not found"}}));
-    // Nor does one that the node fails to read.
+    // Nor does a key whose read fails.
     let ill = prober.snapshot(&["k1", "k4"].map(Arc::from)).await;
     assert_eq!(ill.snapshot.unwrap().keys().map(|key| &**key).collect::<Vec<_>>(), ["k1"]);
     assert_eq!(*ill.fields.unwrap(), json!({"/refused": {"k4": "status 500: ill"}}));

@@ -1,4 +1,4 @@
-//! Clients, load and recorder against servers that answer well, badly, late or never.
+//! Clients, load and recorder against correct, faulty, slow and unresponsive servers.
 
 mod answers;
 mod connections;

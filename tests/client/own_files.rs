@@ -1,4 +1,4 @@
-//! Protocol files for programs of strangers: what is sent, and what their answers mean.
+//! Protocol files for third-party programs: requests and response parsing.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::SocketAddr;
@@ -10,7 +10,7 @@ use harness::history::{Outcome, Value};
 
 use crate::serve::{PATIENT, answering, http, request, server};
 
-/// The answer of the node at `address` to one operation by the protocol file `text`.
+/// Performs one operation at `address` with the protocol file `text`.
 async fn ask(text: &str, address: SocketAddr, f: &str, value: &Value) -> Answer {
     let protocol = Protocol::parse(text, Path::new("own.toml"), "own").unwrap();
     Client::new(Arc::new(protocol), address, PATIENT).perform(&Request::new(f, "k1", value)).await
@@ -44,7 +44,7 @@ async fn where_a_rule_says_what_an_acknowledgement_is_nothing_else_is_one() {
     for (rule, body, outcome) in [
         ("at = '/done'\nequals = 'yes'\noutcome = 'ok'\n", r#"{"done": "yes"}"#, Outcome::Ok),
         ("at = '/done'\nequals = 'yes'\noutcome = 'ok'\n", r#"{"done": "later"}"#, Outcome::Info),
-        // The rule is about another status.
+        // The rule is for another status.
         ("status = 409\noutcome = 'ok'\n", "created", Outcome::Ok),
         ("body = 'busy'\noutcome = 'fail'\n", "created", Outcome::Ok),
     ] {
@@ -75,7 +75,7 @@ async fn requests_may_end_in_another_way() {
     assert_eq!(written.outcome, Outcome::Ok, "{written:?}");
 }
 
-/// The request for a write of `a & b`, whose `[write]` has these further lines.
+/// The request for a write of `a & b`, with these extra lines in `[write]`.
 async fn written(write: &str) -> String {
     let (asked, told) = std::sync::mpsc::channel();
     let address = server(move |_, mut stream| {
@@ -112,7 +112,7 @@ async fn log(history: &str, body: &str) -> Answer {
     ask(&text, answering(http(200, body)), "history", &Value::Nil).await
 }
 
-/// The entries that `body` shows.
+/// The entries parsed from `body`.
 async fn entries(history: &str, body: &str) -> Option<Vec<Value>> {
     Some(log(history, body).await.entries?.iter().map(|entry| entry.value.clone()).collect())
 }
@@ -127,7 +127,7 @@ async fn logs_may_be_empty_and_have_entries_that_are_no_messages() {
     assert_eq!(entries(places, raft).await, None);
     let places = format!("{places}no-ops = true\n");
     assert_eq!(entries(&places, raft).await, Some(vec![m1]));
-    // `value` may be the wrong place, so the checks are shown the answer.
+    // `value` may point to the wrong field, so the checks get the raw response.
     let other = r#"{"log": [{"text": "m1"}]}"#;
     assert_eq!((log(&places, other).await.raw.as_deref(), log(&places, raft).await.raw), (Some(other), None));
 }

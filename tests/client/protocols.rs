@@ -1,4 +1,4 @@
-//! Protocol files: what they may say, and what is said of mistakes in them.
+//! Protocol files: valid content and error messages.
 
 use std::path::Path;
 

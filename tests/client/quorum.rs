@@ -1,4 +1,4 @@
-//! The protocols of stores with a leader: what each answer means, and what it says of quorum and leader.
+//! Protocols of leader-based stores: the outcome, quorum and leader parsed from each response.
 
 use std::path::Path;
 use std::sync::{Arc, LazyLock, mpsc};
@@ -8,7 +8,7 @@ use harness::history::{Claim, Outcome, Value};
 
 use crate::serve::{PATIENT, answering, http, request, server};
 
-/// Read once: it has many regular expressions.
+/// Loaded once: it has many regular expressions.
 fn protocol(name: &str) -> Arc<Protocol> {
     static READ: LazyLock<[Arc<Protocol>; 2]> = LazyLock::new(|| {
         ["quorum", "quorum-snake"].map(|name| Protocol::load(name, Path::new(".")).unwrap())
@@ -33,7 +33,7 @@ fn spelt(name: &str, body: &str) -> String {
     text
 }
 
-/// What the answer `status` with `body` is to the operation `f`.
+/// Parses `status` and `body` as the response to operation `f`.
 async fn answer(name: &str, f: &str, status: u16, body: &str) -> Answer {
     let mut client = Client::new(protocol(name), answering(http(status, spelt(name, body))), PATIENT);
     let value = if f == "write" { Value::int(17) } else { Value::Nil };
@@ -59,7 +59,7 @@ fn both_spellings_teach_the_same() {
     assert_eq!(rules(text("quorum")), rules(text("quorum-snake")));
 }
 
-/// Who runs the Python version without naming its protocol is not blamed for what it never acknowledged.
+/// The Python version, run without naming its protocol, must not be blamed for unacknowledged writes.
 #[tokio::test]
 async fn each_protocol_knows_the_other_spelling() {
     for (name, other) in [("quorum", "quorum-snake"), ("quorum-snake", "quorum")] {
@@ -94,7 +94,7 @@ async fn what_answers_to_writes_mean() {
         (Fail, 503, r#"{"success":false,"message":"I am not the leader. Ask B","achievedQuorum":false}"#),
         (Fail, 503, r#"{"error":"No leader elected yet"}"#),
         (Fail, 400, r#"{"error":"the body is not a JSON value"}"#),
-        // The leader itself, which had too few replicas: it may have kept the value.
+        // The leader reached too few replicas, but may have kept the value.
         (Info, 503, r#"{"success":false,"leaderId":"A","achievedQuorum":false,"writeQuorum":2}"#),
         (Info, 503, r#"{"error":"Write quorum not reached","leaderId":"A"}"#),
         (Info, 503, r#"{"error":"not enough replicas","leaderId":"A"}"#),
@@ -145,7 +145,7 @@ async fn what_answers_to_writes_mean() {
             }
         }
     }
-    // Nothing there to delete: certainly nothing was deleted.
+    // No such key, so the delete definitely had no effect.
     assert_eq!(answer("quorum", "delete", 404, r#"{"error":"not found"}"#).await.outcome, Fail);
 }
 
@@ -169,7 +169,7 @@ async fn what_answers_to_reads_mean() {
                     "{body}"
                 );
             }
-            // What was deleted has a version.
+            // A deleted key has a version.
             let deleted = answer(name, f, 404, r#"{"value":null,"version":1000000002}"#).await;
             assert_eq!(deleted.version.unwrap().to_string(), "ts 1000000002");
             for (status, body) in
@@ -216,10 +216,10 @@ async fn a_leader_may_be_called_otherwise() {
     };
     assert!(ask("status", r#"{"state":"PRIMARY"}"#).await.leads());
     assert!(!ask("status", r#"{"state":"secondary"}"#).await.leads());
-    // The member may only say whether the node leads.
+    // The field may be a boolean for "is leader".
     assert!(ask("status", r#"{"state":true}"#).await.leads());
     assert!(!ask("status", r#"{"state":false}"#).await.leads());
-    // A list of those that have it, and a truth in quotes.
+    // Acks as a list of nodes, and a quoted boolean.
     let said = ask("write", r#"{"by":["A","C"],"met":"True"}"#).await;
     assert_eq!((said.acks, said.achieved), (Some(2), Some(true)));
 }

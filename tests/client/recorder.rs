@@ -1,4 +1,4 @@
-//! The history on disk: readable whatever happens to the harness.
+//! The history file stays readable if the harness crashes.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -13,7 +13,7 @@ use harness::history::recorder::{Completion, RecordedRequest, Recorder};
 use harness::history::{Number, Outcome, Phase, Value, Version, reader};
 use serde_json::{Value as Json, json};
 
-/// Every line of a history; panics at one that is no JSON, or out of order.
+/// All events of a history; panics on invalid JSON or wrong order.
 pub fn events(path: &Path) -> Vec<Json> {
     let text = std::fs::read_to_string(path).unwrap();
     assert!(text.is_empty() || text.ends_with('\n'), "the last line is torn");
@@ -173,7 +173,7 @@ fn record(recorder: &Recorder, process: u64, operations: i64) {
 const CHILD_PATH: &str = "HARNESS_TEST_RECORD_TO";
 const CHILD_EVENTS: &str = "HARNESS_TEST_RECORD_OPERATIONS";
 
-/// The other process of the two tests below: this test binary again, asked by its environment.
+/// The child process of the two tests below: this binary, controlled by environment variables.
 #[test]
 fn child() {
     let Ok(path) = std::env::var(CHILD_PATH) else { return };
@@ -185,7 +185,7 @@ fn child() {
         eprintln!("grown {}", resident_bytes().saturating_sub(before));
         return;
     }
-    // Until killed. What is said to have been recorded has been.
+    // Runs until killed. Events are reported only after they are recorded.
     let mut err = std::io::stderr().lock();
     let value = Value::int(1);
     for process in 0.. {
@@ -212,9 +212,9 @@ fn a_kill_loses_nothing_that_happened() {
     for round in 1..=10 {
         let mut child = spawn_child(&path, None);
         let mut told = BufReader::new(child.stderr.take().unwrap()).lines();
-        // The last thing told may be torn: then it is nothing, or a smaller number.
+        // The last line may be truncated, to no number or a smaller one.
         let recorded = |line: String| line.strip_prefix("recorded ")?.parse::<usize>().ok();
-        // Killed after ever more events, each time at another point of one.
+        // Each round kills after more events, at a different point within one.
         let mut last = None;
         while last.is_none_or(|last| last < round * 137) {
             last = recorded(told.next().unwrap().unwrap()).or(last);

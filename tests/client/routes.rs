@@ -1,4 +1,4 @@
-//! Whom operations are sent to: routes, hints, tokens, and who is thought to lead.
+//! Request routing: routes, hints, tokens and leader tracking.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -23,7 +23,7 @@ fn quorum() -> Arc<Protocol> {
     Protocol::load("quorum", Path::new(".")).unwrap()
 }
 
-/// Writes alone, by `route`, for so long.
+/// A write-only load over `route`.
 fn writes(clients: u32, duration_ms: u64, route: Route) -> LoadSpec {
     LoadSpec {
         mix: vec![("write".into(), 1)],
@@ -36,7 +36,7 @@ fn stage(spec: &LoadSpec, nodes: &[SocketAddr], timeout: Duration) -> Stage {
     Stage::speaking(quorum(), spec, nodes, timeout, None)
 }
 
-/// A node that keeps what it was asked and answers it with what `answer` makes of that.
+/// A node that logs requests and responds with `answer`.
 fn node(answer: impl Fn(&str) -> Vec<u8> + Send + Sync + 'static) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
     let asked = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&asked);
@@ -84,7 +84,7 @@ async fn a_hint_is_followed_within_the_operation() {
     assert!(stats.counts.ok > 2 && stats.counts.ok == stats.counts.total(), "{stats:?}");
     assert_eq!(count(&asked_a), 1, "once it is known who leads, nobody else is asked");
     assert_eq!(count(&asked_b) as u64, stats.counts.ok);
-    // What was sent to both is one operation with one value.
+    // Both requests belong to one operation with one value.
     let value = |text: &str| text.split_once("\r\n\r\n").unwrap().1.to_owned();
     assert_eq!(value(&asked_a.lock().unwrap()[0]), value(&asked_b.lock().unwrap()[0]));
     let operations = operations(&stage);
@@ -207,7 +207,7 @@ async fn any_goes_on_where_nobody_listens_and_nowhere_else() {
 
 #[tokio::test]
 async fn a_leader_that_is_gone_is_forgotten() {
-    // A goes on naming B, where nobody listens.
+    // A keeps redirecting to B, which is down.
     let (a, asked_a) = node(|_| follower("B"));
     let stage = stage(&writes(1, 200, Route::Leader), &[a, nobody()], PATIENT);
     let stats = stage.run().await;
@@ -226,7 +226,7 @@ async fn no_other_node_replaces_the_leader_that_the_workload_names() {
     assert_eq!(count(&asked_a), 0);
 }
 
-/// Answers a token that counts up, the node's name before it; keeps the tokens it was shown.
+/// Responds with a token of its name and a counter; logs the tokens it receives.
 fn counting(name: &'static str, info_at: Option<usize>) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
     let next = AtomicUsize::new(0);
     node(move |_| {
@@ -263,7 +263,7 @@ async fn a_token_goes_with_the_client_from_node_to_node() {
         let shown = tokens(&nodes[place].1);
         assert!(shown.iter().any(|token| token.starts_with(other)), "{shown:?}");
     }
-    // Each token was shown to one node once: there is one session.
+    // Each token was sent once, to one node: there is one session.
     assert_eq!(seen.len(), count(&nodes[0].1) + count(&nodes[1].1));
 }
 
@@ -295,7 +295,7 @@ async fn whoever_leads_is_found_out_by_asking_and_it_is_recorded() {
     assert!(operations.len() >= 3);
     for (invoked, ended) in operations {
         let place = ["A", "B", "C"].iter().position(|id| invoked["node"] == *id).unwrap();
-        // Two clients, three probers of what is held, then these.
+        // Numbered after two clients and three snapshot probers.
         assert_eq!((&invoked["f"], &invoked["process"]), (&json!("status"), &json!(5 + place)));
         assert_eq!((&ended["type"], &ended["value"]), (&json!("ok"), &Json::Null));
         let (role, term) = [("leader", 1), ("leader", 2), ("follower", 2)][place];

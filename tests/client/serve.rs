@@ -1,4 +1,4 @@
-//! Servers made for one test each: raw sockets on threads, so that they can answer as wrongly as nodes do.
+//! Per-test servers on raw sockets and threads, so that they can send malformed responses.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -14,7 +14,7 @@ pub const PATIENT: Duration = Duration::from_secs(20);
 /// For operations that must time out.
 pub const HASTY: Duration = Duration::from_millis(300);
 
-/// Serves each connection on a thread of its own; `serve` is told its number, from 0.
+/// Serves each connection on its own thread; `serve` gets its index, from 0.
 pub fn server(serve: impl Fn(usize, TcpStream) + Send + Sync + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -53,7 +53,7 @@ pub fn answering(bytes: impl Into<Vec<u8>>) -> SocketAddr {
     server(move |_, mut stream| while request(&mut stream).is_some() && stream.write_all(&bytes).is_ok() {})
 }
 
-/// A whole answer with a length.
+/// A complete response with Content-Length.
 pub fn http(status: u16, body: impl AsRef<[u8]>) -> Vec<u8> {
     let body = body.as_ref();
     let mut bytes = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n", body.len()).into_bytes();
@@ -61,7 +61,7 @@ pub fn http(status: u16, body: impl AsRef<[u8]>) -> Vec<u8> {
     bytes
 }
 
-/// An address where nobody listens.
+/// An address with no listener.
 pub fn nobody() -> SocketAddr {
     TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
@@ -78,7 +78,7 @@ pub async fn read(client: &mut Client) -> Answer {
     client.perform(&Request::new("read", "k1", &Value::Nil)).await
 }
 
-/// What a write and a read come to at a fresh client of lab2.
+/// The results of a write and a read by a new lab2 client.
 pub async fn both(address: SocketAddr, timeout: Duration) -> (Answer, Answer) {
     let mut client = Client::new(lab2(), address, timeout);
     let written = write(&mut client).await;

@@ -10,7 +10,7 @@ use harness::history::{Outcome, Value};
 
 use crate::serve::{PATIENT, http, read, server, write};
 
-/// Answers each read with the number of its connections so far. Ends with its standard input.
+/// Answers each read with its connection count. Exits when stdin closes.
 const SERVER: &str = r#"
 import http.server, ssl, sys, threading
 connections = 0
@@ -58,7 +58,7 @@ async fn read_twice(key: &str) {
     if !made.is_ok_and(|made| made.status.success()) {
         return eprintln!("skipped: there is no openssl");
     }
-    // The second ends an answer by closing the connection, without `close_notify`.
+    // HTTP/1.0 ends a response by closing the connection, without `close_notify`.
     for (version, connections) in [("HTTP/1.1", [1, 1]), ("HTTP/1.0", [1, 2])] {
         let mut python = Command::new("python3");
         python
@@ -72,7 +72,7 @@ async fn read_twice(key: &str) {
         for expected in connections {
             let answer = read(&mut client).await;
             assert_eq!(answer.outcome, Outcome::Ok, "{version}: {answer:?}");
-            // An idle connection is not kept for long, and the machine may be slow.
+            // Idle connections expire quickly, and the machine may be slow.
             assert!([Value::int(expected), Value::int(2)].contains(&answer.value), "{version}: {answer:?}");
         }
         node.wait().unwrap();

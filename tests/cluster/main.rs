@@ -201,7 +201,7 @@ impl Console for Reader {
     fn closed(&self, _life: u64) {}
 }
 
-/// Python would otherwise write each argument of `print` by itself.
+/// Python would otherwise write each argument of `print` separately.
 #[test]
 fn lines_of_several_threads_do_not_run_together() {
     const LINES: usize = 2_000;
@@ -272,7 +272,7 @@ fn signals_are_sent_without_delay() {
     assert!(taken[25] < Duration::from_millis(2), "{taken:?}");
 }
 
-/// Slow work is done after the last signal. On a busy machine this does not show every time.
+/// Slow work is deferred until after the last signal. A busy machine may hide this in some rounds.
 #[test]
 fn several_nodes_are_killed_at_the_same_time() {
     let ids = ["A", "B", "C", "D", "E"];

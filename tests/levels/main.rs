@@ -1,5 +1,5 @@
-//! The consistency levels below linearizability: against oracles written from their definitions on small random
-//! histories, against each other along the ladder, and on histories of simulated stores.
+//! Tests the consistency levels below linearizability: against brute-force oracles on small random histories, against the
+//! hierarchy of levels, and on simulated stores.
 
 mod oracle;
 mod small;

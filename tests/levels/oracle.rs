@@ -1,5 +1,4 @@
-//! The definitions, tried out: every choice of what happened, of whose write was read, and of orders. Nothing is shared
-//! with the checks.
+//! Brute-force oracles: enumerate all outcomes, reads-from relations and orders. They share no code with the checks.
 
 use std::collections::HashSet;
 
@@ -7,11 +6,11 @@ use harness::history::Outcome;
 
 use crate::small::{Op, What};
 
-/// What happened in one way the history may be explained: operations, and for each read the operation it read.
+/// One interpretation of the history: the operations that happened, and the source of each read.
 struct World {
     /// Indices of the operations that happened.
     happened: Vec<usize>,
-    /// For each operation that reads: the write it read; `None` is the start.
+    /// For each read: the write it read; `None` is the initial value.
     source: Vec<Option<usize>>,
 }
 
@@ -27,15 +26,14 @@ fn writes(op: &Op) -> bool {
     op.what != What::Read && op.outcome != Outcome::Fail
 }
 
-/// Whether one operation comes before another by their process's order: what was acknowledged does.
+/// Process order: an acknowledged operation precedes later ones of its process.
 fn ordered(ops: &[Op], one: usize, other: usize) -> bool {
     ops[one].process == ops[other].process
         && ops[one].invoke < ops[other].invoke
         && ops[one].outcome == Outcome::Ok
 }
 
-/// Whether some world has the property. `thin_air`: what a read of what nobody wrote makes of a world: left out of
-/// account, or impossible.
+/// Whether some world has the property. `thin_air`: whether a read of an unwritten value is ignored or impossible.
 fn some_world(ops: &[Op], thin_air: bool, property: &mut dyn FnMut(&World) -> bool) -> bool {
     let may: Vec<usize> =
         (0..ops.len()).filter(|at| writes(&ops[*at]) && ops[*at].outcome == Outcome::Info).collect();
@@ -70,7 +68,7 @@ fn pair(
     }
     let may_wrote = |at: usize| wrote(&at);
     if thin_air && choices.is_empty() && !(0..ops.len()).any(may_wrote) {
-        // Says nothing: as if it had not been read.
+        // Ignore the read.
         let without: Vec<usize> = world.happened.clone();
         if ops[*read].what == What::Read {
             world.happened.retain(|at| at != read);
@@ -88,7 +86,7 @@ fn pair(
 
 /// Whether the history is sequentially consistent. A failed compare-and-set saw another value, as etcd has it.
 pub fn sequential(ops: &[Op]) -> bool {
-    // Where it has been in vain: what was placed, and what the keys held.
+    // `been`: failed states, as (placed operations, key values).
     fn go(ops: &[Op], placed: u32, held: [i64; 4], been: &mut HashSet<(u32, [i64; 4])>) -> bool {
         let is_placed = |at: usize| placed >> at & 1 == 1;
         let saw_another = |op: &Op| op.outcome == Outcome::Fail && matches!(op.what, What::Cas(_));
@@ -124,7 +122,7 @@ pub fn sequential(ops: &[Op]) -> bool {
     go(ops, 0, [0; 4], &mut HashSet::new())
 }
 
-/// Every order of `items`, until one will do.
+/// Whether any permutation of `items` satisfies `will_do`.
 fn some_order(items: &mut Vec<usize>, from: usize, will_do: &mut dyn FnMut(&[usize]) -> bool) -> bool {
     if from == items.len() {
         return will_do(items);
@@ -137,8 +135,7 @@ fn some_order(items: &mut Vec<usize>, from: usize, will_do: &mut dyn FnMut(&[usi
     })
 }
 
-/// The causal order of a world: each operation is in two halves, reading and then writing; for each half the set of those
-/// that come before it. `None` if one comes before itself.
+/// The causal predecessors of each half (read, then write) of each operation. `None` if there is a cycle.
 fn causal_past(ops: &[Op], world: &World) -> Option<[u32; 16]> {
     let mut past = [0_u32; 16];
     for one in &world.happened {
@@ -207,7 +204,7 @@ pub enum Guarantee {
     WritesFollowReads,
 }
 
-/// A demand: the first version is older than the second, or may also be the same.
+/// A constraint: the first version is older than the second, or optionally equal.
 type Demand = (Option<usize>, Option<usize>, bool);
 
 fn own_order(ops: &[Op], world: &World, into: &mut Vec<Demand>) {
@@ -302,7 +299,7 @@ fn met(ops: &[Op], world: &World, demands: &[Demand]) -> bool {
     })
 }
 
-/// Reads of what nobody wrote bear on no guarantee.
+/// Reads of unwritten values affect no guarantee.
 fn known(world: &World) -> World {
     let source = world.source.iter().map(|source| source.filter(|at| *at != usize::MAX)).collect();
     World { happened: world.happened.clone(), source }
@@ -332,7 +329,7 @@ pub fn kept(ops: &[Op], guarantee: Guarantee) -> bool {
     if possible(ops, guarantee, true) {
         return true;
     }
-    // What failed stays so: a read of it says nothing of any guarantee.
+    // Failed operations stay failed: reading one affects no guarantee.
     let failed: u32 = (0..ops.len()).filter(|at| ops[*at].outcome == Outcome::Fail).map(|at| 1 << at).sum();
     !(0..1_u32 << ops.len()).filter(|mask| mask & failed == failed).any(|mask| {
         let kept: Vec<u32> = (0..ops.len() as u32).filter(|at| mask >> at & 1 == 1).collect();
@@ -341,8 +338,8 @@ pub fn kept(ops: &[Op], guarantee: Guarantee) -> bool {
     })
 }
 
-/// Eventual consistency: whether what was read had been written by somebody; and whether the copies were seen to agree
-/// when the writing had ended. Processes whose last operation has no outcome are gone.
+/// Eventual consistency: whether every value read was written, and whether the replicas were seen to agree after the last
+/// write. Processes whose last operation has no outcome are excluded.
 pub fn eventual(ops: &[Op]) -> (bool, bool) {
     let own = ops.iter().filter(|op| op.outcome == Outcome::Ok).all(|op| {
         reads(op).is_none_or(|value| {

@@ -81,7 +81,7 @@ pub fn draw(rng: &mut Rng, shape: Shape) -> Vec<Op> {
                         ops[op].ret = position;
                     }
                     1..=3 => {
-                        // Most are retired; a careless test may go on.
+                        // Most are retired, but some tests reuse the process.
                         if rng.below(3) > 0 {
                             clients[client].0 = next_process;
                             next_process += 1;
@@ -103,7 +103,7 @@ fn value(number: i64) -> Value {
     if number == 0 { Value::Nil } else { Value::int(number) }
 }
 
-/// As the checks want it.
+/// Converts to the checks' input.
 pub fn compact(ops: &[Op]) -> Calls {
     let mut calls = Calls::new();
     for op in ops {

@@ -26,7 +26,7 @@ fn simulated(store: Store, seed: u64) -> Calls {
 const SESSIONS: [&str; 4] =
     ["read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads"];
 
-/// How often each check alarms, by `made` histories; those it should hold for must not.
+/// Counts alarms per check on `made` histories; those in `holds` must raise none.
 fn no_false_alarm(made: &dyn Fn(u64) -> Calls, holds: &[&str], broken: &[&str]) {
     let mut alarms = vec![0; broken.len()];
     for seed in 0..HISTORIES {
@@ -121,7 +121,7 @@ fn every_anomaly_is_found() {
         assert!(injected >= HISTORIES / 2, "{anomaly:?} was put in only {injected} times");
     }
 }
-/// Too long to be searched: an order has to be guessed.
+/// Too long for a search, so the order must be guessed.
 #[test]
 fn long_histories_of_a_sequential_store_are_sequential() {
     for (operations, sessions, keys) in [(1000, 10, 1), (2000, 20, 20), (3000, 50, 100)] {

@@ -12,7 +12,7 @@ use crate::oracle::{self, Guarantee};
 use crate::small::{Op, Shape, What, compact, draw, relaxed};
 
 const CASES: u64 = 10_000;
-/// Of shapes for which a check is not mainly meant.
+/// Cases for shapes that a check is not mainly meant for.
 const FEWER: u64 = 3_000;
 
 fn answer(check: &str, ops: &[Op]) -> PlainResult {
@@ -20,7 +20,7 @@ fn answer(check: &str, ops: &[Op]) -> PlainResult {
     plain::find(check).unwrap().judge(&compact(ops), &question).unwrap()
 }
 
-/// Compares a check with an oracle, which says whether a history is legal, on random histories; how often each verdict came.
+/// Compares a check with the oracle `legal` on random histories; returns the verdict counts.
 fn compare(check: &str, shape: Shape, cases: u64, legal: &dyn Fn(&[Op]) -> bool) -> BTreeMap<Verdict, u64> {
     let mut rng = Rng::new(7, check);
     let mut verdicts = BTreeMap::new();
@@ -103,7 +103,7 @@ fn causal() {
     both_occur("causal", CAS, FEWER, &oracle::causal);
 }
 
-/// `least`: how many violations there are at least on two keys.
+/// `least`: minimum number of violations on two keys.
 fn guarantee(check: &str, guarantee: Guarantee, least: u64) {
     both_occur(check, ONE_KEY, CASES, &|ops| oracle::kept(ops, guarantee));
     let two = compare(check, DISTINCT, FEWER, &|ops| oracle::kept(ops, guarantee));
@@ -139,7 +139,7 @@ fn regular_and_safe() {
     }
 }
 
-/// As a test with a last phase does: everybody reads every key, mostly to find the same.
+/// Appends final reads: every process reads every key, mostly with equal results.
 fn read_at_the_end(rng: &mut Rng, ops: &mut Vec<Op>) {
     let processes: BTreeSet<u32> = ops.iter().map(|op| op.process).collect();
     let keys: BTreeSet<u32> = ops.iter().map(|op| op.key).collect();
@@ -154,7 +154,7 @@ fn read_at_the_end(rng: &mut Rng, ops: &mut Vec<Op>) {
     }
 }
 
-/// Here `unknown` is the rule, so the oracle says exactly when it is not.
+/// Most verdicts are `unknown`; the oracle determines the exceptions.
 #[test]
 fn eventual() {
     let mut rng = Rng::new(7, "eventual");
@@ -187,7 +187,7 @@ fn eventual() {
     assert!(seen.len() == 3 && seen.values().all(|count| *count >= CASES / 200), "{seen:?}");
 }
 
-/// Whatever breaks a level breaks all that imply it.
+/// Violating a level violates all stronger ones.
 #[test]
 fn the_ladder_is_one() {
     let implies = [

@@ -214,7 +214,7 @@ fn longer(list: i64, element: i64) -> i64 {
     (if list == NIL { 0 } else { list }) * 4 + element + 1
 }
 
-/// An operation in the oracle's own words.
+/// The oracle's representation of an operation.
 #[derive(Clone, Debug)]
 struct Plain {
     invoke: u32,
@@ -234,7 +234,7 @@ fn start(model: Model) -> State {
     }
 }
 
-/// What an operation of known or unknown result does; `None` if it cannot.
+/// The state after an operation; `None` if it is illegal.
 fn apply(model: Model, state: &State, op: &Plain) -> Option<State> {
     let known = op.outcome == Outcome::Ok;
     let holds = |wanted: bool, next: State| wanted.then_some(next);
@@ -299,7 +299,7 @@ fn legal(model: Model, history: &[Small]) -> bool {
     order(model, &start(model), &mut vec![false; ops.len()], &ops)
 }
 
-/// Whether what is not `placed` yet can go on from `state`.
+/// Whether the operations not yet `placed` have a legal order from `state`.
 fn order(model: Model, state: &State, placed: &mut [bool], ops: &[Plain]) -> bool {
     let due = |at: &usize| !placed[*at] && ops[*at].outcome != Outcome::Info;
     let Some(first_end) = (0..ops.len()).filter(due).map(|at| ops[at].ret).min() else { return true };
@@ -362,8 +362,8 @@ fn compare(model: Model, distinct: bool, search_only: bool, cases: u32) -> (u32,
         }
         if let Some(failure) = judgement.failure {
             prop_assert!(failure.minimal);
-            // Each operation has a process of its own, so the sentence names operations. Of one outside the proof nothing
-            // is known but that it had begun.
+            // Each operation has its own process, so the text identifies operations. For one outside the proof, only its
+            // invocation is known.
             for named in named(&failure.story) {
                 let begun = format!("p{named} began to write");
                 prop_assert!(
@@ -508,8 +508,8 @@ fn relaxed_calls(calls: &Calls, kept: &[u32]) -> Calls {
     relaxed
 }
 
-/// With few values nearly every old write of the stale value could explain it, were its completion forgotten: the smallest
-/// proof is large, and there is no other way than to find that out of each.
+/// With few values, nearly any old write of the stale value could explain the read if relaxed. So the minimal proof is
+/// large, and each write must be tested.
 #[test]
 fn proofs_with_few_values_are_minimal() {
     let mut proved = 0;
@@ -523,10 +523,10 @@ fn proofs_with_few_values_are_minimal() {
         };
         let calls = generate(&description);
         let mut options = Options::new(Model::EtcdCasRegister, Initial::Default);
-        // Whatever else this machine does meanwhile.
+        // Generous, for loaded machines.
         options.proof_time = Duration::from_secs(300);
         let judgement = judge(&calls, &options).unwrap();
-        // A stale read of one of five values is no violation where somebody may just have written it again.
+        // With five values, a stale read is legal if the value may just have been rewritten.
         let Some(failure) = judgement.failure else { continue };
         assert!(failure.minimal && failure.proof.len() > 4, "{failure:?}");
         options.prove = false;

@@ -24,8 +24,8 @@ struct Sessions {
     keys: Vec<usize>,
 }
 
-/// Gives each operation the first process that is free. One whose outcome is unknown is mostly replaced; a careless test
-/// lets it go on.
+/// Assigns each operation the first free process. After an unknown outcome a process is usually replaced, but sometimes
+/// reused.
 fn sessions(model: Model, history: Vec<Small>) -> Sessions {
     let mut free_at: Vec<u32> = Vec::new();
     let mut processes = Vec::new();
@@ -67,7 +67,7 @@ impl Sessions {
         self.order(model, &ops, 0, start, &mut HashSet::new())
     }
 
-    /// Whether what is not `placed` yet can go on from `states`.
+    /// Whether the operations not yet `placed` have a legal order from `states`.
     fn order(
         &self,
         model: Model,

@@ -149,7 +149,7 @@ fn a_cut_holds_a_limited_amount_and_loses_nothing() {
     expect_bytes(&mut node, &data[..sent]);
 }
 
-/// A node could otherwise fill the memory of the harness by many connections.
+/// Otherwise a node could exhaust the harness's memory with many connections.
 #[test]
 fn a_delay_holds_a_limited_amount_on_all_connections_together() {
     const MOST: u64 = 70 << 20;
@@ -178,7 +178,7 @@ fn a_connection_is_not_established_before_the_heal() {
         let address = bench.link;
         let opener = thread::spawn(move || {
             let mut opener = patient(TcpStream::connect(address).unwrap());
-            // It is closed at once: what is sent on a connection arrives all the same.
+            // Closed at once; the data sent must still arrive.
             opener.write_all(b"let me in").unwrap();
         });
         wait_until("it to ask", || bench.network.counters(from, to).unwrap().lost_connects > 0);

@@ -86,7 +86,7 @@ fn send_messages(address: SocketAddr, listener: &TcpListener, senders: u64, each
         let mut arrived = Vec::new();
         for _ in 0..senders * each {
             if rng.below(50) == 0 {
-                // time itself is tested: a link that gives up after a while loses what waits
+                // time itself is tested: a link that times out would lose queued messages
                 thread::sleep(Duration::from_millis(rng.below(40)));
             }
             let mut stream = patient(listener.accept().unwrap().0);

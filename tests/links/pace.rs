@@ -23,7 +23,7 @@ fn a_delay_keeps_the_order_and_is_never_too_short() {
         for number in 0..100_u64 {
             let sent = u64::try_from(begun.elapsed().as_nanos()).unwrap();
             opener.write_all(&[number.to_le_bytes(), sent.to_le_bytes()].concat()).unwrap();
-            thread::sleep(Duration::from_micros(500)); // time itself is tested: messages of their own, not one
+            thread::sleep(Duration::from_micros(500)); // time itself is tested: keeps the messages separate
         }
         opener
     });
@@ -144,7 +144,7 @@ fn nothing_is_lost_or_changed_under_changing_policies() {
             };
             bench.set(from, to, policy);
         }
-        thread::sleep(ms(rng.between(1, 10))); // time itself is tested: each policy gets some
+        thread::sleep(ms(rng.between(1, 10))); // time itself is tested: each policy lasts a while
     }
     over.store(true, Ordering::Relaxed);
     bench.set("A", "B", PLAIN);

@@ -84,7 +84,7 @@ fn an_answer_that_may_be_to_another_message_is_not_recorded() {
     assert_eq!(answers(&apart), [Some("OK".to_owned()), Some("ERR too old".to_owned()), None]);
 }
 
-/// The search begins anew when the replicas start to settle.
+/// The search restarts when the replicas start to settle.
 #[test]
 fn an_answer_is_recorded_although_the_search_began_anew_before_it() {
     let (request, answer) = (post("k1", 100_001), http("200 OK", "{}"));

@@ -1,4 +1,4 @@
-//! Mutated texts and noise for a parser, for as long as `HARNESS_FUZZ_SECONDS` says, from `HARNESS_FUZZ_SEED` on: no
+//! Fuzzes a parser with mutated texts and random bytes for `HARNESS_FUZZ_SECONDS`, starting at `HARNESS_FUZZ_SEED`: no
 //! panic, no hang. `.ci/soak` runs it for a minute with a seed from the clock.
 
 use std::ops::Range;
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use harness::seed::Rng;
 
-/// A text that takes longer hangs, for whoever wrote it. Generous: the machine may be busy.
+/// A parse that takes longer counts as a hang. Generous, as the machine may be busy.
 const HANG: Duration = Duration::from_secs(60);
 
 fn environment<T: std::str::FromStr>(name: &str) -> Option<T> {
@@ -15,7 +15,7 @@ fn environment<T: std::str::FromStr>(name: &str) -> Option<T> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number")))
 }
 
-/// A place in `text`, as often as not at the border of a word, where most of the decisions are.
+/// A position in `text`; half the time at a word boundary, where parsers branch most.
 fn place(rng: &mut Rng, text: &[u8]) -> usize {
     let at = rng.below(text.len() as u64 + 1) as usize;
     if rng.below(2) == 0 {
@@ -29,7 +29,7 @@ fn some(rng: &mut Rng, text: &[u8], longest: u64) -> Range<usize> {
     from..(from + rng.below(longest + 1) as usize).min(text.len())
 }
 
-/// One change: something gone, put in, repeated, moved, or taken over from `other`.
+/// One mutation: delete, insert, repeat, move, or splice from `other`.
 fn mutate(rng: &mut Rng, text: &mut Vec<u8>, other: &[u8], pieces: &[&str]) {
     let gone = some(rng, text, 20);
     let put: Vec<u8> = match rng.below(6) {
@@ -46,7 +46,7 @@ fn mutate(rng: &mut Rng, text: &mut Vec<u8>, other: &[u8], pieces: &[&str]) {
     text.splice(gone, put);
 }
 
-/// The text with this number.
+/// The input for seed `number`.
 pub fn text(number: u64, corpus: &[Vec<u8>], pieces: &[&str]) -> Vec<u8> {
     let rng = &mut Rng::new(number, "fuzz");
     if rng.below(16) == 0 {
@@ -61,8 +61,7 @@ pub fn text(number: u64, corpus: &[Vec<u8>], pieces: &[&str]) -> Vec<u8> {
     text
 }
 
-/// Lets `judge` look at texts until the time is up (`briefly_s` seconds without the variable); it says whether a text
-/// was understood.
+/// Calls `judge` on inputs until time is up (by default `briefly_s` seconds). `judge` returns whether the input parsed.
 pub fn fuzz(
     corpus: Vec<Vec<u8>>,
     pieces: &'static [&'static str],
@@ -75,7 +74,7 @@ pub fn fuzz(
     let fuzz = std::thread::spawn(move || {
         let began = Instant::now();
         let (mut number, mut accepted, mut slowest) = (0_u64, 0_u64, Duration::ZERO);
-        // Time itself is tested: how much is tried is what was asked for.
+        // Time itself is tested: runs for the requested duration.
         while number == 0 || began.elapsed().as_secs_f64() < seconds {
             let text = text(base.wrapping_add(number), &corpus, pieces);
             send.send((number, text.clone())).unwrap();

@@ -1,5 +1,4 @@
-//! Mutated histories and noise for every reader of histories: no panic, no hang, no more memory than the text justifies,
-//! and every refusal says where.
+//! Fuzzes every history reader: no panic, no hang, memory proportional to the input, and a position in every error.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -11,13 +10,13 @@ use harness::history::reader;
 
 use super::mutation::fuzz;
 
-/// How long without `HARNESS_FUZZ_SECONDS`, seconds.
+/// Default for `HARNESS_FUZZ_SECONDS`.
 const BRIEFLY_S: f64 = 1.5;
-/// What reading may hold: its window and tables, and so much a byte of text. A `[` is one byte and a tree's node some 80.
+/// Memory limit: a base for buffers and tables, plus a factor per input byte. A one-byte `[` makes a node of about 80.
 const BASE_BYTES: usize = 1 << 20;
 const BYTES_A_BYTE: usize = 200;
 
-/// Counts what each thread holds; below zero when it freed what others had allocated.
+/// Counts allocated bytes per thread; negative if it freed other threads' allocations.
 struct Counting;
 
 thread_local! {
@@ -28,7 +27,7 @@ thread_local! {
 // SAFETY: every call is passed on to the system's allocator; only sizes are counted.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // A thread that ends has no counters any more.
+        // An exiting thread has no counters.
         let _ = HELD.try_with(|held| {
             held.set(held.get() + layout.size() as isize);
             let _ = PEAK.try_with(|peak| peak.set(peak.get().max(held.get())));
@@ -188,7 +187,7 @@ fn judge(text: &[u8], number: u64) -> bool {
     understood
 }
 
-/// Runs `read`, which may hold no more than the text justifies.
+/// Runs `read` and checks the memory limit.
 fn within_bounds(text: &[u8], read: impl FnOnce()) {
     let before = HELD.get();
     PEAK.set(before);
@@ -203,7 +202,7 @@ fn nothing_in_a_history_panics_hangs_or_takes_much_memory() {
     fuzz(corpus(), PIECES, BRIEFLY_S, judge);
 }
 
-/// What mutations of small texts do not reach: a great deal of one thing, on a small stack.
+/// Highly repetitive inputs on a small stack, which mutations of small texts miss.
 #[test]
 fn a_great_deal_of_anything_is_refused_or_read() {
     let some = [
@@ -235,7 +234,7 @@ fn a_great_deal_of_anything_is_refused_or_read() {
     thread.unwrap().join().unwrap();
 }
 
-/// The measure of memory must be able to fail.
+/// The memory check must be able to fail.
 #[test]
 fn memory_is_measured() {
     let wasteful = std::panic::catch_unwind(|| within_bounds(b"x", || drop(vec![0_u8; 2 << 20])));

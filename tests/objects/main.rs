@@ -1,6 +1,5 @@
-//! Sets, counters, queues and ids: the checks against oracles written from their definitions, simulated objects that are
-//! right, the same with something gone wrong, and the formats such histories come in. And the readers of
-//! histories, fed with noise.
+//! Tests the checks for sets, counters, queues and ids: against brute-force oracles, on simulated objects with and without
+//! bugs, and on each history format. Also fuzzes the history readers.
 
 mod fuzz;
 #[path = "../mutation/mod.rs"]

@@ -1,5 +1,5 @@
-//! Each check against its definition, tried out literally on small random histories: every read against every element,
-//! every subset of additions, every way to give each dequeue its enqueue.
+//! Each check against a brute-force oracle on small random histories: every read against every element, every subset of
+//! additions, every matching of dequeues to enqueues.
 
 use std::collections::BTreeSet;
 
@@ -46,7 +46,7 @@ fn random(rng: &mut Rng, say: impl Fn(&mut Rng) -> (&'static str, Value, Value))
     all
 }
 
-/// Runs `compare` on many random histories; how often each verdict came.
+/// Runs `compare` on many random histories; returns the verdict counts.
 fn compare(
     label: &str,
     say: impl Fn(&mut Rng) -> (&'static str, Value, Value) + Copy,
@@ -61,7 +61,7 @@ fn compare(
     assert!(verdicts.iter().all(|count| *count >= 300), "{label}: {verdicts:?} valid, unknown, invalid");
 }
 
-/// The violations `kind` of a history, of which only `kept` are as they were.
+/// Whether a violation of `kind` remains with all but `kept` relaxed.
 fn with_only(name: &str, kind: &str, history: &[Small], kept: &[u32]) -> bool {
     let relax = |(at, small): (usize, &Small)| {
         if kept.contains(&(at as u32)) { small.clone() } else { small.relaxed() }
@@ -70,7 +70,7 @@ fn with_only(name: &str, kind: &str, history: &[Small], kept: &[u32]) -> bool {
     kinds(&check(name, &relaxed)).contains(&kind)
 }
 
-/// With everything else relaxed a proof stays one, and with any one of its operations relaxed too it does not.
+/// A proof must hold with all other operations relaxed, and fail if one of its own is relaxed too.
 fn minimal_when_relaxed(name: &str, proof: &PlainViolation, history: &[Small]) {
     assert!(with_only(name, proof.kind, history, &proof.ops), "no proof: {proof:?} of {history:#?}");
     for needless in &proof.ops {
@@ -185,7 +185,7 @@ fn set() {
                 minimal_when_relaxed("set", proof, history);
                 continue;
             }
-            // That nobody saw it later is no operation: the two alone are the proof, and neither without the other.
+            // The absence of later reads is not an operation: these two are the minimal proof.
             let alone = |ops: &[u32]| {
                 let kept: Vec<Small> = ops.iter().map(|op| history[*op as usize].clone()).collect();
                 set_by_definition(&kept).0.lost > 0
@@ -227,7 +227,7 @@ fn counter() {
                 .iter()
                 .filter(|add| add.outcome != Outcome::Fail && add.invoke < read.ret)
                 .collect();
-            // Every choice of what the read took in.
+            // Every subset that the read may include.
             let mut sums = BTreeSet::new();
             for choice in 0..1_u32 << possible.len() {
                 let taken = |at: &usize| choice >> at & 1 == 1;
@@ -299,7 +299,7 @@ fn say_queue(rng: &mut Rng) -> (&'static str, Value, Value) {
     }
 }
 
-/// A place an enqueued element may have gone to.
+/// A possible consumer of an enqueued element.
 #[derive(Clone, Copy)]
 enum Taker {
     /// It returned this; when it completed.
@@ -310,7 +310,7 @@ enum Taker {
     Everything,
 }
 
-/// The most of `put` (value, invoked) that can each go to a taker of its own, tried out.
+/// Size of the maximum matching of `put` (value, invoked) to takers, by brute force.
 fn most(put: &[(i64, u32)], takers: &[Taker], free: &mut Vec<bool>) -> usize {
     let Some(((value, invoked), rest)) = put.split_first() else { return 0 };
     let mut best = most(rest, takers, free);
@@ -333,7 +333,7 @@ struct QueueFound {
     lost: u64,
     phantom: u64,
     duplicated: u64,
-    /// Acknowledged elements whose fate nobody knows.
+    /// Acknowledged elements with unknown outcome.
     open: u64,
 }
 
@@ -372,7 +372,7 @@ fn queue_by_definition(history: &[Small]) -> (QueueFound, Verdict) {
             found.duplicated += 1;
         }
     }
-    // What was taken, whenever: for losses the order does not count.
+    // Order is irrelevant for losses.
     let any_time = |taker: &Taker| match taker {
         Taker::Known(value, _) => Taker::Known(*value, OPEN),
         other => *other,

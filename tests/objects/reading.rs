@@ -50,7 +50,7 @@ fn a_set_may_be_read_as_a_set_a_vector_or_a_list() {
     // What Jepsen's own checker can never report.
     let twice = check("set", &[("add", "1", "ok", "1"), ("read", "nil", "ok", "[1 1]")]);
     assert_eq!((kinds(&twice), story(&twice)), (vec!["duplicated"], "p1 read 1 twice in one answer"));
-    // A set that was never there is empty.
+    // A set that was never created is empty.
     let lost = check("set", &[("add", "1", "ok", "1"), ("read", "nil", "ok", "nil")]);
     assert_eq!(story(&lost), "p0's add of 1 was acknowledged, yet the last read, p1's, does not show it");
 }

@@ -1,4 +1,4 @@
-//! Simulated objects that keep their promises are never blamed, and what is then made wrong is found every time.
+//! Correct simulated objects are never blamed, and injected bugs are always detected.
 
 use std::collections::BTreeSet;
 
@@ -13,15 +13,15 @@ const HISTORIES: u64 = 1000;
 const OPERATIONS: usize = 60;
 const CLIENTS: usize = 5;
 
-/// An object with several copies. Operations take effect at one of them, copies learn from each other now and then.
+/// A replicated object. Operations take effect at one replica; replicas gossip occasionally.
 trait Object {
     /// What a client asks for.
     fn ask(&mut self, rng: &mut Rng) -> (&'static str, Value);
     /// An operation takes effect: what it answers, or `None` when it fails.
     fn act(&mut self, f: &str, input: &Value, rng: &mut Rng) -> Option<Value>;
-    /// The copies learn from each other.
+    /// Synchronises replicas.
     fn gossip(&mut self, _: &mut Rng) {}
-    /// What each client asks for when all is over and all copies agree; `None`: nothing more.
+    /// Each client's final request, after convergence; `None`: no more.
     fn finally(&mut self) -> Option<&'static str>;
 }
 
@@ -112,7 +112,7 @@ fn simulate(object: impl Object, rng: &mut Rng, unknown: u64) -> Vec<Small> {
     run.history
 }
 
-/// A set of three copies that agree sooner or later.
+/// An eventually consistent set with three replicas.
 #[derive(Default)]
 struct Sets {
     copies: [BTreeSet<i64>; 3],
@@ -282,7 +282,7 @@ fn prove<T: Object>(name: &str, new: fn() -> T, unknown: u64, breaks: &[Break]) 
             let kind = damage(&mut broken, &mut rng);
             let found = check(name, &broken);
             assert!(kinds(&found).contains(&kind), "seed {seed}, break {number}: no {kind} in {found:#?}");
-            // What it is blamed for touches what was broken.
+            // The proof involves a changed operation.
             let changed = |op: &u32| {
                 history.get(*op as usize).is_none_or(|was| {
                     let now = &broken[*op as usize];
@@ -402,7 +402,7 @@ fn queues() {
     };
     let again: Break = |history, _| {
         let taken = taken(history);
-        // As often as it was put in, and once more.
+        // Dequeued once more than it was enqueued.
         let value = history[taken[0]].output.clone();
         let put = history.iter().filter(|small| small.f == "enqueue" && small.input == value).count();
         for at in taken.iter().rev().take(put + 1) {

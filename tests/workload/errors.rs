@@ -1,4 +1,4 @@
-//! The exact text of every kind of mistake.
+//! The exact text of every kind of error.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -8,7 +8,7 @@ use harness::workload::{Overrides, Workload, WorkloadErrors};
 
 use super::{BASE, edited, led, parse};
 
-/// The messages of several mistakes, one below the other.
+/// Several error messages, concatenated.
 #[derive(Default)]
 pub struct Page(pub String);
 
@@ -25,7 +25,7 @@ impl Page {
         self.add(what, parse(&edited(from, to)));
     }
 
-    /// Each with `from` replaced by one of `tos`.
+    /// Calls `edit` for each of `tos`.
     fn edits(&mut self, from: &str, tos: &[&str]) {
         for to in tos {
             self.edit(to.lines().last().unwrap_or_default(), from, to);
@@ -491,7 +491,7 @@ fn colours_are_for_terminals() {
     assert!(!errors.render(false).contains('\u{1b}'));
 }
 
-/// Each of these was hidden by the one before it at some time.
+/// Each of these errors was once masked by the previous one.
 #[test]
 fn one_mistake_hides_no_other() {
     let text = r#"
@@ -565,7 +565,7 @@ lww = "requird"
         assert!(titles.iter().any(|title| title.contains(mistake)), "{mistake}: {titles:#?}");
     }
     assert_eq!(titles.len(), 20, "{titles:#?}");
-    // With the nodes right the command's template can be looked at, whatever else is wrong with the cluster.
+    // With valid nodes, the command template is checked despite other cluster errors.
     let errors = parse(&text.replace(r#", "A"]"#, "]")).unwrap_err();
     let titles: Vec<&str> = errors.list.iter().map(|problem| problem.title.as_str()).collect();
     assert!(titles.iter().any(|title| title.contains("prot")), "{titles:#?}");

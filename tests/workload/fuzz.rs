@@ -1,4 +1,4 @@
-//! Mutated workloads and protocols, and noise: no panic, no hang, and every mistake has its place in the file.
+//! Mutated workloads and protocols, and random bytes: no panic, no hang, and every error has a location.
 
 use std::path::{Path, PathBuf};
 
@@ -9,9 +9,9 @@ use harness::workload::{Overrides, Workload};
 use super::mutation::fuzz;
 use super::shipped;
 
-/// How long without `HARNESS_FUZZ_SECONDS`, seconds.
+/// Seconds to run without `HARNESS_FUZZ_SECONDS`.
 const BRIEFLY_S: f64 = 2.0;
-/// Pieces that mean something somewhere.
+/// Tokens to insert.
 pub const PIECES: &[&str] = &[
     "\"",
     "'",
@@ -92,13 +92,13 @@ pub const PIECES: &[&str] = &[
     "name = \"..\"\n",
 ];
 
-/// What comes of `text`: a workload, or mistakes of which each says where it is.
+/// `text` must parse as a workload or give errors with locations.
 fn judge(text: &[u8], seed: u64) -> bool {
     let text = &String::from_utf8_lossy(text);
     let overrides = Overrides { seed: Some(seed), ..Overrides::default() };
     match Workload::parse(text, Path::new("fuzz.toml"), &overrides) {
         Ok(workload) => {
-            // What was understood must be understood again, with the same meaning.
+            // The resolved workload must parse to the same meaning.
             let again = Workload::parse(&workload.resolved, Path::new("fuzz.toml"), &Overrides::default());
             let again = again.unwrap_or_else(|errors| panic!("the resolved workload is wrong: {errors}"));
             assert_eq!(again.faults, workload.faults, "the resolved workload means something else");
@@ -111,12 +111,12 @@ fn judge(text: &[u8], seed: u64) -> bool {
     }
 }
 
-/// Each mistake says what it is, and where in `text`.
+/// Each error has a title and a location in `text`.
 fn judge_errors(errors: &Problems, text: &str) {
     assert!(!errors.list.is_empty(), "refused without a reason");
     for problem in &errors.list {
         assert!(!problem.title.is_empty(), "a mistake without a name");
-        // What is not there has no line.
+        // A missing item has no location.
         let absent = problem.title.starts_with("the workload has no ");
         assert!(problem.at.is_some() || absent, "no place: {}", problem.title);
         assert!(problem.at.as_ref().is_none_or(|at| at.range.end <= text.len()), "{errors}");
@@ -134,7 +134,7 @@ fn judge_errors(errors: &Problems, text: &str) {
     assert!(errors.lines().lines().count() >= errors.list.len());
 }
 
-/// A protocol, or a mistake that says where it is.
+/// `text` must parse as a protocol or give an error with a location.
 fn judge_protocol(text: &[u8], _: u64) -> bool {
     let text = &String::from_utf8_lossy(text);
     match Protocol::parse(text, Path::new("fuzz.toml"), "fuzz") {

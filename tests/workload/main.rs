@@ -1,4 +1,4 @@
-//! Workload files: what they say, what is wrong with them, and that the schema agrees.
+//! Workload files: parsing, errors and agreement with the schema.
 
 mod errors;
 mod fuzz;
@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use harness::workload::{Overrides, Workload, WorkloadErrors};
 
-/// A right workload, to be made wrong.
+/// A valid workload for tests to modify.
 const BASE: &str = r#"name = "base"
 vars = { node = "{{ harness }} node lww" }
 
@@ -61,7 +61,7 @@ fn parse(text: &str) -> Result<Workload, WorkloadErrors> {
     Workload::parse(text, Path::new("w.toml"), &Overrides::default())
 }
 
-/// `text`, which is [`BASE`] or was, with a protocol that teaches who leads.
+/// `text`, derived from [`BASE`], with a protocol that reports the leader.
 fn led(text: &str) -> String {
     let mix = "duration = \"10s\"\nmix = { write = 1, strong-read = 1 }";
     text.replace("\"lab2\"", "\"quorum\"").replacen("duration = \"10s\"", mix, 1)

@@ -1,4 +1,4 @@
-//! `[matrix]`: its cells, what fixes an axis, and what is wrong with it.
+//! `[matrix]`: cells, fixed axes and errors.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ fn with_matrix(matrix: &str) -> String {
     format!("{text}\n{matrix}\n")
 }
 
-/// The file in a folder of its own, since cells are read from files.
+/// Writes the file to a temporary folder, as cells are read from files.
 fn file(text: &str) -> (tempfile::TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("w.toml");
@@ -59,7 +59,7 @@ fn every_combination_is_a_cell_with_its_variables_and_one_seed() {
         cells.list.iter().all(|(_, workload)| workload.seed == seed),
         "the file has none: one is drawn for all"
     );
-    // What a run leaves runs again, as that one cell.
+    // The resolved workload reruns as that one cell.
     let again =
         Workload::parse(&cells.list[2].1.resolved, Path::new("w.toml"), &Overrides::default()).unwrap();
     assert_eq!((again.vars, again.matrix), (cells.list[2].1.vars.clone(), Vec::new()));

@@ -1,4 +1,4 @@
-//! Whatever is in the file, nothing panics; whatever the seed, the schedule keeps its promises.
+//! No file causes a panic, and the schedule's invariants hold for every seed.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use super::fuzz::PIECES;
 use super::{BASE, led, parse, shipped};
 
-/// Renders what comes of `text`: mistakes must be showable too.
+/// Parses `text` and renders any errors.
 fn digest(text: &str, overrides: &Overrides) {
     match Workload::parse(text, Path::new("w.toml"), overrides) {
         Ok(workload) => assert!(!workload.resolved.is_empty()),
@@ -37,9 +37,9 @@ fn mutated() -> impl Strategy<Value = String> {
     })
 }
 
-/// Who is neither down nor paused at `moment`.
+/// The number of nodes neither down nor paused at `moment`.
 ///
-/// A node that will be known only then may be any: so that at worst each is one that nothing else takes out.
+/// Assumes the worst case for targets resolved at run time: each is a node that is otherwise up.
 fn up(schedule: &[ScheduledFault], nodes: &[String], moment: Duration) -> usize {
     let mut out = BTreeSet::new();
     let mut unknown = 0;
@@ -74,7 +74,7 @@ fn with_nodes(count: usize, rest: &str) -> String {
     format!("{}{rest}\n{}", &base[..start], &base[end..])
 }
 
-/// Of a node's links, in which directions a fault cuts some.
+/// The directions in which a fault cuts any of a node's links.
 fn cut_of(fault: &ScheduledFault, node: &str) -> (bool, bool) {
     let pairs = || {
         fault.demands.iter().filter_map(|demand| match demand {
@@ -99,7 +99,7 @@ fn chaos_cuts_links_in_one_direction_too() {
     let seen: BTreeSet<_> = of_one.iter().map(|fault| cut_of(fault, "n1")).collect();
     let every: BTreeSet<_> = [(true, false), (false, true), (true, true)].into();
     assert_eq!(seen, every, "not heard, not hearing, and both, of {} cuts", of_one.len());
-    // Somebody is always left on the other side.
+    // At least one node remains on the other side.
     let links = 3 * 2;
     for targets in ["all", "random", "majority"] {
         for fault in cuts(targets) {
@@ -224,7 +224,7 @@ fn repetitions_draw_anew_and_the_heal_lifts_what_lasts_too_long() {
     assert!(one("restart").until.is_some(), "a restart is over when the node has ended");
 }
 
-/// Each label until the fault begins, and afterwards, were B to lead and all to be up.
+/// The fault's label before and after its targets are resolved, with n1 as leader and all nodes up.
 fn aimed(fault: &str) -> (String, String) {
     let text = led(&with_nodes(5, &format!("[[fault]]\nat = \"1s\"\n{fault}\n")));
     let overrides = Overrides { seed: Some(7), ..Overrides::default() };

@@ -1,4 +1,4 @@
-//! `[cluster]` ports, files and copy: what each node finds when it starts.
+//! `[cluster]` ports, files and copy: what each node is provisioned with.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -55,7 +55,7 @@ peers: A C
     let expected = [("b.yaml".to_owned(), table.to_owned()), ("etc/a.txt".to_owned(), "1".to_owned())];
     assert_eq!(node.files, expected.into());
 
-    // What a run leaves has the templates in it, and needs the file no more.
+    // The resolved workload embeds the templates and no longer needs the file.
     std::fs::remove_file(folder.path().join("table.j2")).unwrap();
     let again = Workload::parse(&workload.resolved, Path::new("elsewhere.toml"), &Overrides::default());
     let again = again.unwrap_or_else(|errors| panic!("{errors}"));
@@ -106,12 +106,12 @@ fn what_is_copied_is_found_in_the_copy() {
         command(words, "copy = \"lab\""),
         format!("/bin/sh peer.py --config=etc/a.yaml {here}/beside.py")
     );
-    // What the copy lacks is not replaced by what somebody else has.
+    // A path missing from the copy does not fall back to a file outside it.
     assert_eq!(
         command("/bin/sh ././peer.py --config=././beside.py", "copy = \"lab\""),
         "/bin/sh ././peer.py --config=././beside.py"
     );
-    // Where the command starts elsewhere, the copy is not what is found.
+    // With another working directory, paths do not resolve to the copy.
     assert_eq!(
         command("/bin/sh beside.py lab/peer.py", "copy = \"lab\"\ncwd = \".\""),
         format!("/bin/sh {here}/beside.py {here}/lab/peer.py")

@@ -1,5 +1,5 @@
-//! What the lab's loads could see of a fault that hits one operation in a hundred, on a machine that keeps their pace: each
-//! plan is carried out by a model of three correct replicas, or of three with such a fault, and judged by the real checks.
+//! Whether the lab's loads detect a fault in 1% of operations, if the machine sustains their rate. Each plan runs on a
+//! model of three replicas, correct or faulty, and is judged by the real checks.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -16,20 +16,20 @@ use harness::load::Plan;
 use harness::seed::Rng;
 use harness::workload::{CheckMode, Overrides, Workload};
 
-/// What hits one operation in a hundred.
+/// A fault that affects 1% of operations.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Fault {
-    /// An acknowledged write is kept nowhere.
+    /// An acknowledged write is not stored.
     Dropped,
-    /// A write is told to nobody.
+    /// A write is not replicated.
     Untold,
-    /// A read answers with what was there before.
+    /// A read returns the previous value.
     Old,
 }
 
 /// A value, its timestamp and its node.
 type Entry = (i64, u64, usize);
-/// Writes by when they arrive, with the place of the node.
+/// In-flight writes by arrival time, with the target's index.
 type UnderWay = BinaryHeap<Reverse<(Duration, usize, Arc<str>, Entry)>>;
 
 #[derive(Clone, Default)]
@@ -50,8 +50,8 @@ impl Replica {
     }
 }
 
-/// Carries out the load of a workload. A node that is down or paused is not asked, and hears of everything afterwards; what a
-/// link does to messages is done to writes on their way.
+/// Simulates a workload's load. A down or paused node gets no requests and catches up afterwards; link faults apply to
+/// in-flight writes.
 fn carry_out(workload: &Workload, fault: Option<Fault>) -> History {
     let names = &workload.cluster.nodes;
     let plan = Arc::new(Plan::new(&workload.load, workload.seed, names.len()));
@@ -118,7 +118,7 @@ fn carry_out(workload: &Workload, fault: Option<Fault>) -> History {
     out.read()
 }
 
-/// Takes in what has arrived by `now`.
+/// Applies the writes that have arrived by `now`.
 fn arrive(under_way: &mut UnderWay, replicas: &mut [Replica], now: Duration) {
     while under_way.peek().is_some_and(|Reverse((at, ..))| *at <= now) {
         let Some(Reverse((_, to, key, entry))) = under_way.pop() else { break };
@@ -144,7 +144,7 @@ fn away(workload: &Workload, node: &str, at: Duration) -> Option<Duration> {
     away.map(|(fault, _)| fault.until.unwrap_or(workload.load.duration)).max()
 }
 
-/// When what is sent at a moment reaches its node.
+/// The arrival time of a message sent at `sent`.
 fn arrival(workload: &Workload, [from, to]: [&str; 2], sent: Duration) -> Duration {
     let mut at = sent + Duration::from_millis(2);
     for (fault, demand) in in_force(workload, sent) {
@@ -168,7 +168,7 @@ fn shown(names: &[String], entry: Option<Entry>) -> String {
     })
 }
 
-/// The events of a history, in whatever order.
+/// The events of a history, unordered.
 #[derive(Default)]
 struct Lines(Vec<(Duration, String)>);
 
@@ -197,7 +197,7 @@ fn lab2(name: &str, seed: u64) -> Workload {
     Workload::load(&path, &overrides).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
-/// Those of the lab but `concurrent`, whose ties leave one write in six to be seen.
+/// The lab's loads except `concurrent`, whose ties leave only one write in six observable.
 const LOADS: [&str; 6] = ["outage", "delay", "partition", "pause", "restart", "chaos"];
 
 #[test]
@@ -216,7 +216,7 @@ fn a_run_of_the_lab_sees_what_hits_one_operation_in_a_hundred() {
     }
 }
 
-/// Some seconds; for a soak set `HARNESS_SOAK` to the number of seeds.
+/// Takes seconds; for a soak set `HARNESS_SOAK` to the number of seeds.
 #[test]
 fn such_faults_are_found_in_95_of_100_seeds() {
     let soak = std::env::var("HARNESS_SOAK").ok().and_then(|text| text.parse::<u64>().ok());

@@ -1,4 +1,4 @@
-//! Rubrics: what they say, the exact text of every mistake, and that the schema agrees.
+//! Rubrics: parsing, exact error messages and agreement with the schema.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -27,7 +27,7 @@ timeout = "5m"
 checks = { durability = 0 }
 "#;
 
-/// Reads it from a folder in which it finds the shipped workloads.
+/// Loads a rubric from a folder that links to the shipped workloads.
 fn read(text: &str) -> Result<Rubric, Problems> {
     let folder = tempfile::tempdir().unwrap();
     let shipped = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads");
@@ -125,7 +125,7 @@ fn shipped_rubrics_are_right_and_conform_to_the_schema() {
         let path = entry.unwrap().path();
         let rubric = parse::read(&path).unwrap_or_else(|error| panic!("{error}"));
         let text = std::fs::read_to_string(&path).unwrap();
-        // Points that add up to something round are easier to talk about.
+        // A round total is easier to discuss.
         assert_eq!(rubric.points() % 10.0, 0.0, "{}", path.display());
         let json: serde_json::Value = toml::from_str(&text).unwrap();
         let errors: Vec<String> = validator.iter_errors(&json).map(|error| error.to_string()).collect();

@@ -1,4 +1,4 @@
-//! The JSON Schema: shipped workloads conform, and it knows exactly the keys the decoder knows.
+//! The JSON Schema accepts the shipped workloads and has exactly the decoder's keys.
 
 use harness::workload::schema::schema;
 use jsonschema::Validator;
@@ -40,7 +40,7 @@ fn shipped_workloads_conform() {
     }
 }
 
-/// The path of each table that the schema knows the keys of.
+/// The path of each table whose keys the schema lists.
 fn tables() -> Vec<Vec<&'static str>> {
     vec![
         vec![],
@@ -64,7 +64,7 @@ fn properties(path: &[&str]) -> Vec<String> {
     at["properties"].as_object().unwrap_or_else(|| panic!("{path:?}")).keys().cloned().collect()
 }
 
-/// The base document with the table at `path` (made where absent) given `key = value`.
+/// The base document with `key = value` in the table at `path`, created if absent.
 fn with(path: &[&str], key: &str, value: toml::Value) -> toml::Value {
     let mut document: toml::Value = toml::from_str(BASE).unwrap();
     let mut at = &mut document;
@@ -92,7 +92,7 @@ fn unknown_keys_are_refused_by_both() {
 
 #[test]
 fn every_key_of_the_schema_is_read_by_the_decoder() {
-    // No key takes a date: a decoder that reads the key complains about it, and not about a key it does not know.
+    // No key accepts a date, so a known key gives a type error, not an unknown-key error.
     let date = || toml::Value::Datetime("1979-05-27".parse().unwrap());
     let validator = validator();
     for path in tables() {

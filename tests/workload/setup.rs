@@ -1,4 +1,4 @@
-//! `[[setup]]` and `[[request]]`: the text of each mistake.
+//! `[[setup]]` and `[[request]]`: error messages.
 
 use super::errors::Page;
 use super::{BASE, parse};

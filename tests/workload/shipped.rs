@@ -1,4 +1,4 @@
-//! The workloads that are shipped.
+//! The shipped workloads.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -36,10 +36,10 @@ fn all_are_right_and_say_what_they_are() {
             "monotonic-writes",
             "writes-follow-reads",
         ] {
-            // Others need not see a client's writes in its order: replicas that agree in the end promise no more.
+            // Eventual consistency does not guarantee that others see a client's writes in order.
             let mode = match check {
                 "monotonic-writes" | "writes-follow-reads" => CheckMode::Reported,
-                // Keys change too soon there for every run to read one twice at a node, and a slow one may read none.
+                // Keys rotate too fast there for every run to read one twice at a node; a slow run may read none.
                 "monotonic-reads" if ["lab2-concurrent", "lab2-delay"].contains(&&*name) => {
                     CheckMode::Reported
                 }
@@ -56,7 +56,7 @@ fn all_are_right_and_say_what_they_are() {
     }
 }
 
-/// The folder a workload is in, `quorum-lab` for `quorum/lab`; those of the last-writer-wins store are in none.
+/// A workload's folder, e.g. `quorum-lab` for `quorum/lab`; `lww` at the top level.
 fn system(path: &Path) -> String {
     let folder = path.parent().unwrap().strip_prefix(env!("CARGO_MANIFEST_DIR")).unwrap();
     match folder.strip_prefix("workloads").unwrap().to_str().unwrap() {
@@ -100,7 +100,7 @@ fn those_of_the_quorum_store_start_it_as_the_course_does() {
             ("WRITE_QUORUM", w.to_string()),
         ];
         assert_eq!(node.env, expected.map(|(name, value)| (name.to_owned(), value)).into(), "{name}");
-        // Another W is another W everywhere.
+        // Overriding W takes effect everywhere.
         let overrides = Overrides { vars: vec!["W=1".to_owned()], ..Overrides::default() };
         let other = Workload::load(&path, &overrides).unwrap();
         assert_eq!(other.cluster.write_quorum, Some(1), "{name}");
@@ -151,7 +151,7 @@ fn those_for_other_quorum_stores_have_patience_too() {
             for fault in &workload.faults {
                 let lasting = fault.until.unwrap_or(workload.load.duration) - fault.at;
                 assert!(lasting >= Duration::from_secs(1), "{name}, seed {seed}: {}", fault.label);
-                // Who takes the leader away wants another one to be elected meanwhile.
+                // A fault that removes the leader must last long enough for an election.
                 let away =
                     ["kill", "pause", "partition"].contains(&fault.f) && fault.label.contains("leader");
                 if away && !fault.drawn {
@@ -163,8 +163,8 @@ fn those_for_other_quorum_stores_have_patience_too() {
     }
 }
 
-/// A restarted node of a store that keeps all in memory is one of R with an empty copy: what `linearizability` and
-/// `read-your-writes` would then find is excused by the declared durability.
+/// A restarted in-memory node counts towards R with an empty copy. The declared durability excuses the resulting
+/// violations of `linearizability` and `read-your-writes`.
 #[test]
 fn what_memory_excuses_is_not_required() {
     for path in shipped().into_iter().filter(|path| system(path).starts_with("quorum")) {
@@ -178,7 +178,7 @@ fn what_memory_excuses_is_not_required() {
     }
 }
 
-/// While faults follow each other closely nobody owes anyone a leader, and `leader` would have nothing to judge of elections.
+/// No leader is required while faults follow closely, so `leader` would have no election to check.
 #[test]
 fn chaos_leaves_time_for_an_election_at_last() {
     for name in ["pubsub/chaos.toml", "quorum/chaos.toml"] {
@@ -188,14 +188,14 @@ fn chaos_leaves_time_for_an_election_at_last() {
                 Workload::load(&path, &Overrides { seed: Some(seed), ..Overrides::default() }).unwrap();
             let healed = workload.faults.iter().map(|fault| fault.until.unwrap()).max().unwrap();
             let elect_within = workload.cluster.elect_within.unwrap();
-            // Beside it: for a process that was killed to come back, and for the margin that the check leaves.
+            // Extra time for a killed process to restart, and for the check's margin.
             let room = elect_within + Duration::from_millis(900);
             assert!(healed + room <= workload.load.duration, "{name}, seed {seed}: healed at {healed:?}");
         }
     }
 }
 
-/// Some stores repair a node that was restarted with the next write. Without one the verdict would depend on how soon it is back.
+/// Some stores repair a restarted node on the next write. Without one, the verdict would depend on restart time.
 #[test]
 fn loads_of_a_lab_go_on_after_the_last_restart() {
     for path in shipped().into_iter().filter(|path| system(path).contains("lab")) {
@@ -221,7 +221,7 @@ fn what_the_results_keep_loads_to_the_same_workload() {
     let here = |workload: &Workload| {
         let Workload { name, about, seed, vars, cluster, client, load, faults, settle, checks, .. } =
             workload;
-        // A path is written down as it is from anywhere.
+        // The resolved workload has an absolute path.
         let protocol = client.protocol.rsplit('/').next().unwrap_or_default().to_owned();
         let client = ClientSpec { protocol, ..client.clone() };
         format!(
@@ -310,10 +310,10 @@ fn overrides_override() {
     assert_eq!(workload.checks.len(), 2);
 }
 
-/// If the old leader is back before an election may be over, nobody sees whether the others can choose a new one.
+/// If the old leader returns before the election deadline, failover is not tested.
 #[test]
 fn who_promises_a_new_leader_takes_the_old_one_away_for_longer_than_an_election() {
-    /// What the checks leave out at both ends of a fault, and the time to see that nobody leads.
+    /// The checks' margins at both ends of a fault, plus the time to detect a missing leader.
     const MARGIN: Duration = Duration::from_secs(2);
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads");
     let files = ["quorum", "quorum/lab", "pubsub", "etcd"].map(|name| std::fs::read_dir(folder.join(name)));
@@ -322,8 +322,9 @@ fn who_promises_a_new_leader_takes_the_old_one_away_for_longer_than_an_election(
     for path in files.filter(|path| path.is_file()) {
         let workload = load(&path);
         let text = std::fs::read_to_string(&path).unwrap();
-        let promises =
-            ["one within `elect-within`", "somebody else must lead"].iter().any(|words| text.contains(words));
+        let promises = ["one within `elect-within`", "a new leader must be elected"]
+            .iter()
+            .any(|words| text.contains(words));
         let removed = workload.faults.iter().filter(|fault| {
             matches!(fault.f, "kill" | "stop" | "pause" | "partition") && fault.label.contains("leader")
         });
@@ -344,7 +345,7 @@ fn pages() -> impl Iterator<Item = PathBuf> {
     pages.chain([folder.join("README.md")])
 }
 
-/// The commands with a shipped workload that a page shows, as `sh` has them, without the name of the program.
+/// A page's shell commands that use a shipped workload, without the program name.
 fn documented_commands(page: &str) -> Vec<String> {
     let text = page.replace("\\\n", " ").replace('`', "\n");
     let lines = text.lines().map(str::trim);
@@ -361,11 +362,11 @@ fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
     let mut checked = 0;
     for page in pages() {
         for command in documented_commands(&std::fs::read_to_string(&page).unwrap()) {
-            // Flags of `run` and `try` that change no workload, and the reader's own protocol files.
+            // Flags of `run` and `try` that do not change the workload, and user-supplied protocol files.
             let flags =
                 ["--isolation full", "--write my.toml", "--protocol my.toml", "--protocol path/to/chat.toml"];
             let plain = flags.iter().fold(command.clone(), |command, flag| command.replace(flag, ""));
-            // The reader's own program must exist.
+            // The user-supplied program must exist.
             let own = |word: &str| match word.split_once(".py") {
                 Some((_, rest)) => format!("tests/nodes/first_try.py{rest}"),
                 None => word.to_owned(),

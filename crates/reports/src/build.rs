@@ -167,7 +167,7 @@ fn busy_note((node, percent): (Option<&str>, u64)) -> String {
     )
 }
 
-/// An anomaly that a workload is to show may need its timing.
+/// An expected anomaly may depend on timing.
 fn excuse_missing_anomaly(check: &mut CheckRow) {
     if (check.mode, check.verdict) == (CheckMode::ExpectedToFail, Verdict::Valid) {
         check.verdict = Verdict::Unknown;

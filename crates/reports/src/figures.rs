@@ -119,7 +119,7 @@ fn counts(name: String, row: &Json) -> Option<Vec<String>> {
 /// nodes of a fault. Clients can reach nodes regardless of the links between them, so for faults on links
 /// only slow recoveries are reported.
 fn recoveries(rows: &[Json], faults_on_links: &[&str], is_chat: bool) -> Option<Vec<String>> {
-    // A process of a chat takes lines without an answer; what it delivers shows that it is there.
+    // A chat node does not respond to input, so deliveries show its recovery.
     let (answered, nothing) = match is_chat {
         true => ("delivered", "delivered nothing"),
         false => ("answered", "answered none of the clients' requests"),
@@ -249,7 +249,7 @@ fn percent(share: f64) -> String {
 fn generic(stats: &Map<String, Json>, style: &Style) -> String {
     let nested = |value: &Json| value.is_object() || value.is_array();
     let (tables, plain): (Map<String, Json>, Map<String, Json>) =
-        // What is true or not is said in sentences elsewhere.
+        // Booleans are reported in sentences elsewhere.
         stats.clone().into_iter().filter(|(_, value)| !value.is_boolean()).partition(|(_, value)| nested(value));
     let mut out = String::new();
     if !plain.is_empty() {
@@ -329,7 +329,7 @@ mod tests {
             {"fault": "delay A→B by 2s", "node": "A", "ms": 12.0},
         ]);
         let told = |is_chat| recoveries(rows.as_array().unwrap(), &["delay A→B by 2s"], is_chat).unwrap();
-        // A process of a chat takes lines without an answer.
+        // A chat node does not respond to input.
         let chat = told(true);
         assert_eq!(chat[0], "A delivered nothing after kill A ended.");
         assert_eq!(chat[2], "B delivered again 66 ms after kill B ended.");

@@ -15,7 +15,7 @@ use histories::history::hash::FastMap;
 
 /// Kinds of findings that say that a node lacks something in the end.
 const LACKING: [&str; 5] = ["diverged", "lost-update", "wrong-tie-winner", "lost-acknowledged", "forgotten"];
-/// Kinds of findings that make others follow from the same mistake.
+/// Kinds of findings whose bug also causes other findings.
 const ROOTS: [&str; 2] = ["relabelled", "impossible-quorum"];
 /// Maximum length of a key in a title, in characters.
 const KEY_WIDTH: usize = 24;
@@ -56,8 +56,8 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
     for first in 0..kinds.len() {
         let members = (0..kinds.len()).filter(|kind| groups[*kind] == first);
         let mut found: Vec<Finding> = members.flat_map(|kind| kinds[kind].iter().copied()).collect();
-        // A stable sort: first findings with a cause, then those from which others follow, then those whose cause explains the
-        // most of them, which is one of the program and not of a single event. Otherwise in the order of the checks.
+        // A stable sort: first findings with a cause, then `ROOTS`, then those with the most frequent cause,
+        // which points to a bug rather than a single event. Otherwise in the order of the checks.
         let mut explained: FastMap<String, usize> = FastMap::default();
         found
             .iter()

@@ -19,7 +19,7 @@ pub(super) fn settled(results: &Results) -> Option<String> {
             true => format!(" ({} s promised)", number(settle.within_ms as f64 / 1e3)),
             false => String::new(),
         };
-        // How long a slow look took says nothing about the replicas.
+        // A slow snapshot says nothing about convergence time.
         let look_ms = settle.end.map_or(0, |end| end.look_ms).min(ms);
         let (at_most, reading) = match look_ms >= SLOW_LOOK_MS {
             true => {
@@ -28,7 +28,7 @@ pub(super) fn settled(results: &Results) -> Option<String> {
             false => ("", String::new()),
         };
         let after = figures::duration(ms as f64);
-        // Nodes that ask each other answer the same whatever each of them holds.
+        // Nodes that query each other can agree although their replicas differ.
         let agreed = match settle.end.is_some_and(|end| end.asks_others) {
             true => "All nodes answered the same",
             false => "The replicas agreed",

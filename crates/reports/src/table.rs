@@ -525,12 +525,12 @@ fn describe_valid(results: &Results) -> String {
     let took = results.faults.iter().filter(|fault| fault.took_effect).count();
     let faults = match results.faults.len() {
         0 => "; no fault was injected".to_owned(),
-        // Not every fault that `[chaos]` draws concerns the program.
+        // A fault drawn by `[chaos]` may not apply to the program.
         count if took < count => format!(", and {took} of {count} faults took effect"),
         1 => ", and the fault took effect".to_owned(),
         count => format!(", and all {count} faults took effect"),
     };
-    /// ` (not required, and violated: lww)`: names, if there are any, with what stands around them.
+    /// ` (not required, and violated: lww)`: the names between `before` and `after`; empty without names.
     fn named<'n>(before: &str, names: impl Iterator<Item = &'n str>, after: &str) -> String {
         let names: Vec<&str> = names.collect();
         if names.is_empty() { String::new() } else { format!("{before}{}{after}", names.join(", ")) }

@@ -51,7 +51,7 @@ impl Foreign {
         Ok(Foreign { name, calls, format, chosen: args.model, model, ambiguity, check_options })
     }
 
-    /// Takes over what the checks of recorded runs know of these operations.
+    /// Applies what the recorded history knows about these operations.
     pub(super) fn follow(&mut self, history: &History) {
         self.calls.follow(history);
     }

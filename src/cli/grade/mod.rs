@@ -105,7 +105,7 @@ pub fn main(args: &GradeArgs) -> ExitCode {
             ExitCode::from(EXIT_INTERRUPTED)
         }
         Err((code, why)) => {
-            // It may name files of others.
+            // It may contain untrusted file names.
             eprintln!("error: {}", one_line(&clean(&why), usize::MAX));
             ExitCode::from(code)
         }
@@ -202,11 +202,11 @@ fn grade(args: &GradeArgs, rubric: &Rubric, out: &Path) -> Done {
     Ok(class.map(|class| (class, known)))
 }
 
-/// Says which isolation is missing, before anything of a submission runs.
+/// Warns of missing isolation before any submission runs.
 fn warn(isolation: &Isolation, own_network: bool) {
     let mut missing = vec![isolation.missing_namespaces()];
     let is_hidden = isolation.parts.get("mount").is_some_and(|state| state == IN_FORCE);
-    // Landlock leaves modes to the owner of a file.
+    // Landlock does not restrict chmod.
     let changed = if isolation.landlock { "change the modes of your files" } else { "change your files" };
     let can = [
         (!is_hidden, "read your files and other submissions"),

@@ -23,13 +23,13 @@ pub struct Case {
 const SYSTEMS: [&str; 4] = ["lww", "quorum", "pubsub", "broadcast"];
 
 impl Case {
-    /// One of [`SYSTEMS`]: the workload's folder, but for the first.
+    /// One of [`SYSTEMS`]: the workload's folder, or else the first.
     pub fn system(&self) -> &'static str {
         let folder = self.workload.split('/').next();
         SYSTEMS.into_iter().find(|system| folder == Some(*system)).unwrap_or(SYSTEMS[0])
     }
 
-    /// What a cause must say, one of these; empty: none is expected.
+    /// A cause must contain one of these; empty: none is expected.
     pub fn causes(&self) -> &'static [&'static str] {
         self.bug.map_or(&[], |bug| causes::expected(self.system(), bug))
     }

@@ -1,7 +1,7 @@
-//! What the cause of a violation must say about a bundled bug, so that it names the bug's own mechanism.
+//! Text that a violation's cause must contain to identify a bundled bug's mechanism.
 
-/// (System, bug, texts): a cause must contain one of the texts. Bugs whose violations already say everything, and those
-/// that the history cannot explain, are missing.
+/// (System, bug, texts): a cause must contain one of the texts. Omits bugs with self-explanatory violations, and those
+/// that the history cannot explain.
 const CAUSES: &[(&str, &str, &[&str])] = &[
     ("lww", "no-tie-break", &["does not decide", "no common rule for ties"]),
     (

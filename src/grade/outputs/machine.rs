@@ -63,7 +63,7 @@ pub fn summary(known: &KnownResults) -> String {
     )
 }
 
-/// What nodes or builds were not kept from, in a sentence; empty if they were kept from everything.
+/// The isolation that nodes or builds lacked, in a sentence; empty if it was complete.
 pub fn missing_isolation(known: &KnownResults) -> String {
     let nodes = known.units.values().map(|unit| unit.isolation.as_str());
     let builds = known.prepared.values().map(|prepared| prepared.isolation.as_str());

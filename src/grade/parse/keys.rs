@@ -31,7 +31,7 @@ pub(super) const TOP: &[Key] = &[
     key("about", "what it is about", text),
     key(
         "seed",
-        "from which the seed of every run is drawn (default 1)",
+        "the seed from which that of each run is derived (default 1)",
         || json!({ "type": "integer", "minimum": 0, "maximum": i64::MAX }),
     ),
     key("repeats", "how often each item is run, unless it says otherwise (default 1)", repeats),
@@ -41,7 +41,7 @@ pub(super) const TOP: &[Key] = &[
     }),
     key(
         "item",
-        "a workload with what it is worth",
+        "a workload and its points",
         || json!({ "type": "array", "minItems": 1, "items": table_schema(ITEM, &["workload", "checks"]) }),
     ),
 ];
@@ -67,8 +67,8 @@ pub(super) const ITEM: &[Key] = &[
     key("about", "what it tests", text),
     key("repeats", "how often it is run", repeats),
     key("timeout", "how long a run may take", duration),
-    key("set", "settings over the workload's", || json!({ "type": "object" })),
-    key("vars", "variables over the workload's", scalars),
+    key("set", "settings that override the workload's", || json!({ "type": "object" })),
+    key("vars", "variables that override the workload's", scalars),
     key("checks", "the points of each check", || {
         json!({ "type": "object", "minProperties": 1,
                     "additionalProperties": { "type": "number", "minimum": 0, "maximum": MAX_POINTS } })

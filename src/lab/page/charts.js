@@ -13,7 +13,7 @@ let leftOut = 0;
 function addFigures(sample, missed) {
   figures.push(sample);
   if (figures.length > MOST_FIGURES) figures.splice(0, figures.length - MOST_FIGURES);
-  // Over two seconds: single samples differ too much to be read.
+  // Over two seconds: single samples are too noisy.
   const [before, ...recent] = figures.slice(-9);
   const ended = recent.reduce((sum, [, ok, fail, info]) => sum + ok + fail + info, 0);
   const total = sample[1] + sample[2] + sample[3];
@@ -41,7 +41,7 @@ function drawRates(shown) {
   const [top, bottom] = [8, area.height - 20];
   drawFaults(area, top, bottom, 0);
   drawTimes(area, bottom);
-  // As many samples together as make a bar of a few pixels.
+  // Groups samples into bars a few pixels wide.
   const width = ((area.right - area.left) * 0.25e6) / (view.to - view.from);
   const group = Math.max(1, Math.ceil(3 / width));
   const bars = [];

@@ -58,7 +58,7 @@ graph.addEventListener('pointerup', (event) => {
   endDrag();
   const target = nodeAt(to);
   const [x, y] = [event.clientX + 10, event.clientY - 10];
-  // After this event, which would close a menu that it opens.
+  // Deferred: this event would close the new menu.
   setTimeout(() => {
     if (!moved && node) {
       graph.querySelector(`[data-node="${CSS.escape(node)}"]`)?.focus({ preventScroll: true });

@@ -1,4 +1,4 @@
-// Brings the parts together: the stream of events, and the buttons.
+// Entry point: the event stream and the buttons.
 
 const PHASES = {
   starting: 'starting …',

@@ -115,7 +115,7 @@ function chip(id) {
     pressed = event;
     element.setPointerCapture(event.pointerId);
   });
-  // It changes its parent only when it is dropped: that would end the capture.
+  // Reparent only on drop: it would release the pointer capture.
   element.addEventListener('pointermove', (event) => {
     if (element.hasPointerCapture(event.pointerId)) element.style.translate = `${event.clientX - pressed.clientX}px ${event.clientY - pressed.clientY}px`;
   });
@@ -125,7 +125,7 @@ function chip(id) {
     if (isDragged(event)) document.elementsFromPoint(event.clientX, event.clientY).find((found) => found.matches('.group'))?.append(element);
   });
   element.addEventListener('click', (event) => {
-    // A click by a key has the count 0.
+    // A keyboard click has the count 0.
     if (!event.detail || !isDragged(event)) (element.parentElement.nextElementSibling ?? $('groups').firstElementChild).append(element);
     element.focus();
   });

@@ -142,7 +142,7 @@ function drawVerdict(check) {
       make('p', {}, violation.story), ...(violation.cause ? [make('p', { class: 'faint' }, violation.cause)] : [])));
   const hint = check.when === 'so far' ? [make('p', { class: 'faint' }, 'Whether the replicas agree in the end is known after “Heal and check”.')] : [];
   $('findings').replaceChildren(...found.slice(0, 3), make('ul', { class: 'checks' }, ...names), ...hint);
-  // Loaded again for each check, and only where somebody looks at it.
+  // Reloaded for each check, and only when viewed.
   $('report').open = false;
   $('report').querySelector('iframe')?.remove();
 }

@@ -63,7 +63,7 @@ function drawGraph() {
   if (!layout.width) return;
   const focused = document.activeElement?.closest?.('#graph .node')?.dataset.node;
   const impaired = new Map((state?.links ?? []).map((link) => [`${link.from} ${link.to}`, link]));
-  // What was under way on a link that is cut now does not arrive.
+  // Messages in flight on a cut link are dropped.
   flows = flows.filter((flow) => flow.until < 1 || !impaired.get(`${flow.from} ${flow.to}`)?.cut);
   const links = [];
   for (const from of workload.nodes) {
@@ -136,7 +136,7 @@ function rateAt(node) {
 // Traffic.
 
 function show(from, to, { delay = 0, size = layout.radius / 14, colour = 'ok', lasts = 650, until = 1, label = '' } = {}) {
-  // What somebody has typed is shown however much else flows.
+  // Manual requests are shown regardless of other traffic.
   if (still.matches || document.hidden || (flows.length >= MOST_FLOWS && !label) || !layout.places.has(from) || !layout.places.has(to)) return;
   const begins = performance.now() + delay;
   flows.push({ from, to, begins, ends: begins + lasts, size, colour, until, label });

@@ -52,7 +52,7 @@ impl Tour {
         all
     }
 
-    /// Its steps as JSON; null if they cannot be read, which a test excludes.
+    /// Its steps as JSON; null if they do not parse, which a test rules out.
     pub(super) fn describe(&self) -> Json {
         toml::from_str(self.steps).unwrap_or_default()
     }

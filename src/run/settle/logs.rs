@@ -14,9 +14,9 @@ use crate::load::Subscribers;
 /// The shortest pause between two reads of the logs, which are long.
 const POLL: Duration = Duration::from_millis(250);
 
-/// Reads every topic's log at every node until all are equal, every subscriber is up to date, and no entry is missing
-/// that was acknowledged, delivered or read. Equality alone is not enough: nodes that have all been restarted may
-/// agree on too little for a while, and a message of unknown outcome may be appended between two reads.
+/// Polls every topic's log at every node until all are equal, all subscribers are up to date, and no acknowledged,
+/// delivered or read entry is missing. Equality is not enough: restarted nodes may briefly agree on an incomplete
+/// log, and a message of unknown outcome may be appended between two reads.
 pub(super) async fn settle(
     waiting: &SettleWait<'_, impl Fn() -> bool>,
     topics: &[Arc<str>],

@@ -22,8 +22,8 @@ use crate::workload::{Settle, Workload};
 
 /// The shortest pause between two reads of the replicas' state.
 const POLL: Duration = Duration::from_millis(50);
-/// The pause grows to 1 / this of the time since the start: every look is recorded, and a long wait needs no more of
-/// them than a short one.
+/// The pause grows to 1 / this of the elapsed time: every poll is recorded, and a long wait needs no more polls than
+/// a short one.
 const PAUSE_SHARE: u32 = 20;
 /// The longest pause, except to limit the growth of the history
 const LONGEST_POLL: Duration = Duration::from_secs(5);
@@ -59,7 +59,7 @@ struct SettleWait<'a, C> {
 }
 
 impl<C: Fn() -> bool> SettleWait<'_, C> {
-    /// Repeats `look` until the waiting is over.
+    /// Repeats `look` until the wait ends.
     async fn until(&self, poll: Duration, mut look: impl AsyncFnMut() -> Observation) -> Option<Settled> {
         let began = Instant::now();
         let nodes = Nodes { nodes: self.nodes, shared: self.shared };
@@ -133,9 +133,8 @@ impl Processes for Nodes<'_> {
     }
 }
 
-/// Counts replicated writes: each once for every node that came to hold it, and once for every link on which it was
-/// seen. So messages that circulate for ever, and values that no client wrote, are not progress. A retry queue that
-/// is being drained is, even if the receiver already has what it sends.
+/// Counts replicated writes, once per receiving node and once per link. So endlessly circulating messages and values
+/// that no client wrote are not progress. Draining a retry queue is, even if the receiver already has the writes.
 #[derive(Default)]
 struct PassedOn {
     seen: HashSet<u64>,
@@ -152,7 +151,7 @@ impl PassedOn {
         }
     }
 
-    /// Adds the writes that passed the links since the last look.
+    /// Adds the writes seen on links since the last poll.
     fn sent(&mut self, shared: &RunContext) {
         shared.traffic.search(&shared.search_scope(), |from, to, write| self.note((from, to, write)));
     }

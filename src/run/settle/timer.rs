@@ -14,7 +14,7 @@ use crate::run::time_limit;
 pub const LONGEST_RETRY: Duration = Duration::from_secs(300);
 /// This long after a change, the thread that caused it is asleep again.
 const ASLEEP_AFTER: Duration = Duration::from_secs(2);
-/// A sleep that is longer by this is another timer.
+/// A sleep longer by this much is a new timer.
 const LONGER: Duration = Duration::from_secs(2);
 /// How long after a thread has woken its message may reach the receiver.
 const AFTER_WAKING: Duration = Duration::from_secs(3);
@@ -26,16 +26,15 @@ pub struct Observation {
     pub silent: u64,
     /// Keys, messages or entries that are not the same everywhere.
     pub missing: u64,
-    /// Writes replicated between nodes since the first look. Each write counts once for each pair of nodes, so the
-    /// number is bounded.
+    /// Writes replicated since the first poll. Bounded, as each write counts once per pair of nodes.
     pub passed_on: u64,
 }
 
-/// What must be known about the nodes' processes when nothing changes.
+/// Process state consulted when there is no progress.
 pub trait Processes {
     /// How long they have waited for a CPU so far.
     fn cpu_waits(&self) -> CpuWaits;
-    /// How long the harness has, and so the messages on its links.
+    /// The same for the harness, whose waits delay the links.
     fn harness_waits(&self) -> CpuWaits {
         CpuWaits::default()
     }
@@ -46,7 +45,7 @@ pub trait Processes {
     fn bypass_count(&self) -> u64;
 }
 
-/// Decides after each look whether to go on.
+/// Decides after each poll whether to go on.
 #[derive(Debug)]
 pub struct SettleTimer {
     within: Duration,
@@ -55,13 +54,13 @@ pub struct SettleTimer {
     least: Option<(u64, u64)>,
     /// The greatest `passed_on` so far.
     most: u64,
-    /// When there was progress last.
+    /// Time of the last progress.
     changed: Duration,
     /// How long the nodes had waited for a CPU by then.
     cpu_waits: CpuWaits,
     /// The same for the harness.
     harness_waits: CpuWaits,
-    /// The number of bypassing connections by then: they may carry what is missing, unseen.
+    /// The number of bypassing connections by then: they may replicate unobserved.
     bypasses: u64,
     /// Until then, nodes with exponential backoff may not have retried yet.
     not_before: Duration,
@@ -94,28 +93,28 @@ impl SettleTimer {
         now.saturating_sub(self.changed)
     }
 
-    /// Whether the waiting goes on although nothing has changed for long enough.
+    /// Whether the wait has outlasted the no-progress timeout.
     fn is_extended(&self, now: Duration) -> bool {
         self.unchanged(now) >= self.within
     }
 
-    /// Time until the timers have fired that are being waited for, although nothing changes.
+    /// Time until the timers that extend the wait have fired.
     pub fn timer(&self, now: Duration) -> Option<Duration> {
         let fired = self.woken.unwrap_or_default().max(self.not_before);
         fired.checked_sub(now).filter(|_| self.is_extended(now))
     }
 
-    /// Time until the waiting ends if nothing changes, and until it ends in any case.
+    /// Time left without progress, and until the hard limit.
     pub fn left(&self, now: Duration) -> (Duration, Duration) {
         (self.within.saturating_sub(self.unchanged(now)), self.at_most.saturating_sub(now))
     }
 
-    /// Whether the nodes are only given more time because they had to wait for a CPU.
+    /// Whether the wait is extended only due to CPU starvation.
     pub fn is_starved(&self, now: Duration) -> bool {
         self.is_extended(now) && self.timer(now).is_none()
     }
 
-    /// The result of the waiting after this look, made `now` after the start; `None` if it continues.
+    /// The result after a poll at `now` since the start; `None`: keep waiting.
     pub fn judge(
         &mut self,
         look: Observation,
@@ -145,10 +144,10 @@ impl SettleTimer {
             && now >= self.not_before
             && self.woken.is_some_and(|woken| now >= woken)
             && time_limit::is_over(self.within, unchanged, starved())
-            // Nodes may keep the CPUs busy themselves, so their waits count only up to a limit. Links that stand still have none.
+            // Nodes may saturate the CPUs themselves, so their waits are capped. Harness waits stall the links and are not.
             && unchanged >= self.within + processes.harness_waits().longest_since(&self.harness_waits)
         {
-            // An event loop has one thread for all timers, which shows a longer one only when the shorter have fired.
+            // An event loop runs all timers on one thread, so a longer one is visible only after shorter ones fire.
             let sleep = processes.wake_within().filter(|sleep| *sleep > self.slept + LONGER);
             if sleep.is_some() && now < self.at_most {
                 self.wait_for(sleep, now);
@@ -208,7 +207,7 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    /// Takes one look a second; returns when the waiting ended, and its result.
+    /// Polls once a second; returns the end time and the result.
     fn waited(
         settle_timer: &mut SettleTimer,
         looks: impl Iterator<Item = Observation>,
@@ -279,7 +278,7 @@ mod tests {
         assert_eq!(waited(&mut settle_timer, looks(), &asleep), (25, Agreement::Moving));
     }
 
-    /// A harness that has had no CPU for so many of each ten seconds; the second number is the time.
+    /// A harness starved for `.0` of every ten seconds; `.1` is the current time.
     struct Overloaded(u64, std::cell::Cell<u64>);
 
     impl Processes for Overloaded {

@@ -1,4 +1,4 @@
-//! Settling of nodes that hold a value for each key, and finding out whether what they show is their own copy.
+//! Settling of key-value nodes, and detecting whether they respond from their local copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::traffic::FirstMessage;
 pub fn written_keys(shared: &RunContext, plan: &Plan) -> Vec<Arc<str>> {
     let planned = plan.keys_until(shared.targets.live().scheduled_until());
     let mut keys = shared.targets.all_keys(planned);
-    // A key that nobody wrote shows nothing, but a node may fail to say that it has no such key.
+    // Unwritten keys add no information, and a node may fail on a missing key.
     let written = shared.targets.written();
     if keys.iter().any(|key| written.may_have_key(key)) {
         keys.retain(|key| written.may_have_key(key));
@@ -58,7 +58,7 @@ pub(super) async fn settle(
         .await;
     if settled.is_some() && show_a_part(&mut probers, keys, &last).await {
         let held: Vec<_> = last.iter().map(|answer| answer.snapshot.as_deref()).collect();
-        // What others hold must not stand in for what a node lacks.
+        // Reads served by peers must not mask a node's missing keys.
         if !reads_ask_others || is_sharded(&held, &shown_keys(&held, is_used)) {
             join_all(probers.iter_mut().map(|prober| prober.snapshot_of_reads(keys))).await;
             asks_others = reads_ask_others;
@@ -70,8 +70,8 @@ pub(super) async fn settle(
     settled.map(|settled| Settled { asks_others, reads_ask_others, ..settled })
 }
 
-/// Whether each key belongs to some of the nodes only: no key is at all of them, and no node has all keys. Of replicas that
-/// failed to catch up, the others would have all.
+/// Whether keys are sharded: no key is on all nodes, and no node has all keys. With lagging replicas, the others
+/// would have all.
 fn is_sharded(replicas: &Replicas<'_>, keys: &BTreeSet<&Arc<str>>) -> bool {
     let nodes = replicas.iter().copied().flatten();
     let lacks = |node: &BTreeMap<Arc<str>, Held>, key: &Arc<str>| held(node, key).is_none();
@@ -80,8 +80,7 @@ fn is_sharded(replicas: &Replicas<'_>, keys: &BTreeSet<&Arc<str>>) -> bool {
         && keys.iter().all(|key| nodes.clone().any(|node| lacks(node, key)))
 }
 
-/// Whether a node's snapshot is only a part of its state, such as the newest 100 keys: it has a key that the snapshot lacks
-/// if it is asked for that one.
+/// Whether a snapshot is partial, such as the newest 100 keys: a direct read finds a key that it lacks.
 async fn show_a_part(probers: &mut [Prober], keys: &[Arc<str>], answers: &[Answer]) -> bool {
     const MAX_ASKED: usize = 8;
     let asked = probers.iter_mut().zip(answers).map(|(prober, answer)| async move {
@@ -94,7 +93,7 @@ async fn show_a_part(probers: &mut [Prober], keys: &[Arc<str>], answers: &[Answe
     join_all(asked).await.contains(&true)
 }
 
-/// Whether a node that is read asks others, judging by a key that is in no other message, as nobody writes it.
+/// Whether reads contact peers, detected with an unwritten key that appears in no other message.
 async fn ask_others(
     shared: &RunContext,
     probers: &mut [Prober],
@@ -108,9 +107,9 @@ async fn ask_others(
     !sent_during(shared, &word, asked).await.is_empty()
 }
 
-/// The first message on each link with `value` while `asked` goes on.
+/// The first message on each link with `value` while `asked` runs.
 async fn sent_during(shared: &RunContext, value: &Value, asked: impl Future) -> Vec<FirstMessage> {
-    // The links may have stopped copying, as they do when too much passes them: this starts it again.
+    // Restarts traffic capture, which stops under heavy traffic.
     shared.traffic.search(&shared.search_scope(), |_, _, _| {});
     // It may have been sent before.
     shared.traffic.restart();
@@ -120,17 +119,17 @@ async fn sent_during(shared: &RunContext, value: &Value, asked: impl Future) -> 
     shared.traffic.passages(value)
 }
 
-/// Whether a node that shows all keys gets that answer from others: each time it is asked, a value in the answer is sent
-/// to it, and seldom otherwise. Nodes may also send each other all that they hold now and then, so many times are needed;
-/// where they always do, or the machine is slow, every time has such a message, asked or not.
+/// Whether a node fetches its snapshot from peers: it receives one of the values on every request, and rarely
+/// otherwise. Periodic full-state gossip requires many trials; with constant gossip or on a slow machine, every
+/// interval has such a message, with or without a request.
 async fn pass_on_answers<C: Fn() -> bool>(
     waiting: &SettleWait<'_, C>,
     probers: &mut [Prober],
     answers: &[Answer],
 ) -> bool {
     const TIMES: usize = 20;
-    // Searching what nodes that always talk have sent may take longer than they took to send it. After this time a few
-    // pauses suffice to say no; a yes always needs all.
+    // Searching heavy traffic may be slower than real time. After this long, a few control intervals suffice for a
+    // negative result; a positive one needs all.
     const WITHIN: Duration = Duration::from_secs(10);
     let known = waiting.shared.targets.written();
     let mut shown = answers.iter().filter_map(|answer| answer.snapshot.as_deref()).flatten();
@@ -139,7 +138,7 @@ async fn pass_on_answers<C: Fn() -> bool>(
     };
     let keys = [Arc::clone(key)];
     let was_sent = |sent: &[FirstMessage], node: &str| sent.iter().any(|message| *message.to == *node);
-    // The nodes that may ask others, each with the number of pauses in which it was sent the value all the same.
+    // Candidate nodes, each with the number of control intervals in which it received the value anyway.
     let mut asking: Vec<(&String, usize)> = waiting.nodes.iter().map(|node| (node, 0)).collect();
     let began = Instant::now();
     for times in 1..=TIMES {
@@ -154,7 +153,7 @@ async fn pass_on_answers<C: Fn() -> bool>(
         if asking.is_empty() || (waiting.cut_short)() {
             return false;
         }
-        // At once, as nodes may send each other more at one time than at another.
+        // The control interval follows at once, as traffic varies over time.
         let sent = sent_during(waiting.shared, value, tokio::time::sleep(lasted)).await;
         asking.iter_mut().for_each(|(node, unasked)| *unasked += usize::from(was_sent(&sent, node)));
         if times == TIMES || began.elapsed() >= WITHIN {
@@ -167,7 +166,7 @@ async fn pass_on_answers<C: Fn() -> bool>(
 /// The last snapshot of each node; `None`: it did not answer.
 type Replicas<'a> = [Option<&'a BTreeMap<Arc<str>, Held>>];
 
-/// Every key that some node holds and `is_used` by clients. Nodes need not agree under keys of their own.
+/// Every key that some node holds and `is_used` by clients. Internal keys need not agree.
 fn shown_keys<'a>(replicas: &Replicas<'a>, is_used: impl Fn(&str, &Held) -> bool) -> BTreeSet<&'a Arc<str>> {
     let all = replicas.iter().copied().flatten().flatten();
     all.filter(|(key, held)| is_used(key, held)).map(|(key, _)| key).collect()
@@ -194,7 +193,7 @@ fn differing(replicas: &Replicas<'_>, keys: &BTreeSet<&Arc<str>>) -> u64 {
 }
 
 impl PassedOn {
-    /// Adds what the nodes hold at this look. The first look does not count.
+    /// Adds the nodes' current state. The first poll does not count.
     fn held(&mut self, replicas: &Replicas<'_>, keys: &BTreeSet<&Arc<str>>, written: &WrittenValues) {
         for key in keys.iter().copied() {
             for (place, replica) in replicas.iter().enumerate() {

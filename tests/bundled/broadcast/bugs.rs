@@ -1,5 +1,5 @@
-//! Each bug as real processes have it; the simulation in `crates/nodes/src/broadcast/tests` knows each by what it breaks, many times
-//! over.
+//! Each bug in real processes. The simulation in `crates/nodes/src/broadcast/tests` checks which property each violates,
+//! over many runs.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,8 @@ use nix::sys::signal::Signal;
 use super::support::Chat;
 use crate::support::eventually;
 
-/// Three processes that each say `rounds` lines, while `meanwhile` happens and p3 misses some of what is sent to it. What
-/// each delivered.
+/// Three processes each send `rounds` lines, with `meanwhile` called before each round and loss towards p3.
+/// Returns each one's deliveries.
 fn talk(bug: &str, loss: u64, rounds: usize, meanwhile: impl Fn(&Chat, usize)) -> Vec<Vec<String>> {
     let root = tempfile::tempdir().unwrap();
     let flags = ["--evict-after", "0", "--bug", bug];
@@ -24,7 +24,7 @@ fn talk(bug: &str, loss: u64, rounds: usize, meanwhile: impl Fn(&Chat, usize)) -
     chat.lose_to(2, 0);
     let count = |chat: &Chat| chat.processes.iter().map(|process| process.texts().len()).collect::<Vec<_>>();
     let mut last = (count(&chat), 0);
-    // Nothing new for two seconds: that is all there will be. Of correct processes all of it is known.
+    // With a bug, wait for two seconds without deliveries. Without one, the total is known.
     eventually("it is quiet", || {
         let now = count(&chat);
         last = if now == last.0 { (now, last.1 + 1) } else { (now, 0) };
@@ -35,7 +35,7 @@ fn talk(bug: &str, loss: u64, rounds: usize, meanwhile: impl Fn(&Chat, usize)) -
     chat.processes.iter().map(|process| process.texts()).collect()
 }
 
-/// Whether two deliver two messages in different orders.
+/// Whether two processes deliver two messages in different orders.
 fn differ(heard: &[Vec<String>]) -> bool {
     let at = |texts: &[String], text: &String| texts.iter().position(|other| other == text);
     heard.iter().any(|one| {
@@ -46,17 +46,17 @@ fn differ(heard: &[Vec<String>]) -> bool {
     })
 }
 
-/// Whether one delivers something twice.
+/// Whether a process delivers a duplicate.
 fn doubled(heard: &[Vec<String>]) -> bool {
     heard.iter().any(|texts| texts.iter().collect::<BTreeSet<_>>().len() < texts.len())
 }
 
-/// Whether one lacks what another delivered.
+/// Whether a process misses a message that another delivered.
 fn lacks(heard: &[Vec<String>]) -> bool {
     heard.iter().any(|one| heard.iter().any(|other| other.iter().any(|text| !one.contains(text))))
 }
 
-/// Whether one sender's messages are out of its order.
+/// Whether a sender's FIFO order is violated.
 fn overtaken(heard: &[Vec<String>]) -> bool {
     heard.iter().any(|texts| {
         let of = |sender: &str| texts.iter().filter(|text| text.starts_with(sender)).collect::<Vec<_>>();
@@ -64,7 +64,7 @@ fn overtaken(heard: &[Vec<String>]) -> bool {
     })
 }
 
-/// A bug, lines of each, and what it breaks.
+/// A bug, lines per process, and a test for its violation.
 type Case = (&'static str, usize, fn(&[Vec<String>]) -> bool);
 
 #[test]
@@ -79,7 +79,7 @@ fn each_bug_shows_and_the_correct_node_shows_none() {
         for (bug, rounds, breaks) in cases {
             scope.spawn(move || assert!(breaks(&talk(bug, 0, rounds, |_, _| {})), "{bug}"));
         }
-        // One after the other: all that is said at once is in so few datagrams that none of them may be lost.
+        // One at a time: a burst fits in so few datagrams that possibly none is lost.
         let one_by_one = |chat: &Chat, round: usize| {
             if let Some(before) = round.checked_sub(1) {
                 chat.processes[0].hears(&format!("p1 {before:03}"));
@@ -98,10 +98,10 @@ fn each_bug_shows_and_the_correct_node_shows_none() {
 
 #[test]
 fn a_fallback_after_a_timeout_tears_the_order() {
-    // Cut off for longer than the fallback takes, all of them talking.
+    // A partition longer than the fallback timeout, while all send.
     let cut = |chat: &Chat, round: usize| {
         if round == 20 {
-            // What one has said and not agreed on would hold up the others.
+            // A sent but unordered message would block the others.
             eventually("nothing is under way", || {
                 let counts: Vec<_> = chat.processes.iter().map(|process| process.texts().len()).collect();
                 if counts == [60, 60, 60] { Ok(()) } else { Err(format!("{counts:?}")) }
@@ -145,7 +145,7 @@ fn a_reply_comes_before_what_it_answers() {
         chat.processes[0].say("first");
         chat.agree(&[0, 1, 2], 1);
         for round in 0..rounds {
-            // p1 loses most of what it sends, so the two others hear p1's last word at different times.
+            // Most of p1's datagrams are lost, so its last message reaches the others at different times.
             chat.lose_from(0, 600);
             chat.processes[0].say(&format!("question {round}"));
             eventually("somebody hears it", || {

@@ -1,4 +1,4 @@
-//! Kills, pauses and partitions: nobody guesses, and nobody is left behind.
+//! Broadcast under kills, pauses and partitions.
 
 use nix::sys::signal::Signal;
 
@@ -51,7 +51,7 @@ fn a_silent_process_is_waited_for_if_asked_for_and_a_new_life_of_it_is_not_silen
     chat.agree(&[0, 1], 3);
 }
 
-/// One is frozen, or cut off, for longer than the others wait, and says something meanwhile.
+/// One process is paused or isolated past the eviction timeout, and sends meanwhile.
 fn left_behind(flags: &[&str], leave: impl Fn(&Chat, bool)) {
     let root = tempfile::tempdir().unwrap();
     let mut chat = Chat::start(3, flags, root.path());
@@ -116,7 +116,7 @@ fn half_of_four_cannot_go_on_and_do_not() {
     chat.processes[2].signal(Signal::SIGSTOP);
     chat.processes[0].say("is anybody there");
     chat.processes[0].tells("SENT", "is anybody there");
-    // time itself is tested: ten times what it takes to suspect someone
+    // time itself is tested: ten times the suspicion timeout
     std::thread::sleep(std::time::Duration::from_secs(3));
     for process in &chat.processes[..2] {
         assert_eq!((process.texts().len(), process.told("VIEW").len()), (0, 1), "{:?}", process.lines());

@@ -1,4 +1,4 @@
-//! `harness node broadcast` as processes: over real sockets, killed, paused and cut off.
+//! `harness node broadcast` as processes, over real sockets: kills, pauses and partitions.
 
 mod bugs;
 mod faults;
@@ -113,7 +113,7 @@ fn more_is_not_taken_than_can_be_kept() {
     let root = tempfile::tempdir().unwrap();
     let mut chat = Chat::start(2, &["--evict-after", "0"], root.path());
     chat.isolate(1, true);
-    // Less than a pipe holds.
+    // Fits in the pipe buffer.
     for line in 0..1000 {
         chat.processes[0].say(&format!("line {line}"));
     }

@@ -1,4 +1,4 @@
-//! Chats of real processes: told lines, listened to, and reached by each other over ways that lose and cut.
+//! Chat processes, connected by links that can drop and cut.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::UdpSocket;
@@ -18,7 +18,7 @@ pub struct Process {
     command: Vec<String>,
     child: Option<Child>,
     stdin: Option<ChildStdin>,
-    /// What its present run printed.
+    /// Output since its last start.
     lines: Arc<Mutex<Vec<String>>>,
 }
 
@@ -50,7 +50,7 @@ impl Process {
         self.child = Some(child);
     }
 
-    /// A line on its stdin. A process that was just killed does not hear it.
+    /// Writes a line to stdin; lost if the process was just killed.
     pub fn say(&mut self, text: &str) {
         let _ = self.stdin.as_mut().unwrap().write_all(format!("{text}\n").as_bytes());
     }
@@ -83,7 +83,7 @@ impl Process {
         });
     }
 
-    /// Waits for a line that begins with `word` and has `part` in it.
+    /// Waits for a line that begins with `word` and contains `part`.
     pub fn tells(&self, word: &str, part: &str) {
         eventually(&format!("{} tells {word} … {part}", self.id), || {
             let found = self.told(word).iter().any(|line| line.contains(part));
@@ -122,7 +122,7 @@ impl Process {
     }
 }
 
-/// A way for datagrams from one process to another.
+/// A one-way datagram link.
 pub struct Way {
     port: u16,
     state: Arc<WayState>,
@@ -131,12 +131,12 @@ pub struct Way {
 #[derive(Default)]
 struct WayState {
     cut: AtomicBool,
-    /// Of 1000 datagrams so many are lost, and as many are doubled.
+    /// Datagrams dropped per 1000; as many are duplicated.
     loss: AtomicU64,
 }
 
 impl Way {
-    /// It ends with the test's process.
+    /// Runs until the test process exits.
     fn to(target: u16, seed: u64) -> Way {
         let socket = UdpSocket::bind(("127.0.0.1", 0)).unwrap();
         let port = socket.local_addr().unwrap().port();
@@ -162,14 +162,14 @@ impl Way {
     }
 }
 
-/// Processes p1, p2, … that know each other.
+/// Peer processes p1, p2, ….
 pub struct Chat {
     pub processes: Vec<Process>,
     ways: Vec<Vec<Option<Way>>>,
 }
 
 impl Chat {
-    /// With a way of its own for each pair, and `flags` after the others. By TCP they reach each other directly.
+    /// Starts `n` processes, with `flags` appended and a link per pair. TCP bypasses the links.
     pub fn start(n: usize, flags: &[&str], root: &Path) -> Chat {
         let mut chat = Chat::new(n, flags, root);
         chat.processes.iter_mut().for_each(Process::start);
@@ -177,7 +177,7 @@ impl Chat {
         chat
     }
 
-    /// Nobody is started yet.
+    /// Does not start the processes.
     pub fn new(n: usize, flags: &[&str], root: &Path) -> Chat {
         let ports: Vec<u16> = (0..n).map(|_| free_port()).collect();
         let direct = flags.contains(&"--tcp");
@@ -202,7 +202,7 @@ impl Chat {
         Chat { processes: processes.collect(), ways }
     }
 
-    /// Waits until all are in a view of all.
+    /// Waits until every view has all processes.
     pub fn whole(&self) {
         let all = self.ids();
         self.view(&(0..self.processes.len()).collect::<Vec<_>>(), &all);
@@ -214,7 +214,7 @@ impl Chat {
         ids.join(",")
     }
 
-    /// Waits until these are in a view of `members`.
+    /// Waits until `ranks` have a view of `members`.
     pub fn view(&self, ranks: &[usize], members: &str) {
         for &rank in ranks {
             let process = &self.processes[rank];
@@ -224,25 +224,25 @@ impl Chat {
         }
     }
 
-    /// So many of 1000 datagrams are lost on each way, and as many are doubled.
+    /// Drops `loss` of 1000 datagrams on each link, and duplicates as many.
     pub fn lose(&self, loss: u64) {
         let ways = self.ways.iter().flatten().flatten();
         ways.for_each(|way| way.state.loss.store(loss, Ordering::Relaxed));
     }
 
-    /// The same for what one process sends.
+    /// The same for links from one process.
     pub fn lose_from(&self, rank: usize, loss: u64) {
         let ways = self.ways[rank].iter().flatten();
         ways.for_each(|way| way.state.loss.store(loss, Ordering::Relaxed));
     }
 
-    /// The same for what is sent to one process.
+    /// The same for links to one process.
     pub fn lose_to(&self, rank: usize, loss: u64) {
         let ways = self.ways.iter().filter_map(|ways| ways[rank].as_ref());
         ways.for_each(|way| way.state.loss.store(loss, Ordering::Relaxed));
     }
 
-    /// Cuts one process off, or lets it back in.
+    /// Isolates or reconnects a process.
     pub fn isolate(&self, rank: usize, cut: bool) {
         for other in (0..self.processes.len()).filter(|other| *other != rank) {
             for (from, to) in [(rank, other), (other, rank)] {
@@ -251,7 +251,7 @@ impl Chat {
         }
     }
 
-    /// Waits until these have delivered `count` messages; they must be the same, in the same order. The texts.
+    /// Waits until `ranks` have delivered `count` messages, asserts equal sequences, and returns the texts.
     pub fn agree(&self, ranks: &[usize], count: usize) -> Vec<String> {
         for &rank in ranks {
             let process = &self.processes[rank];

@@ -1,4 +1,4 @@
-//! Each bug shows, and the correct node under the same treatment does not have it.
+//! Each bug is observable, and the correct node passes the same scenario.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ fn with_bug(bug: &str) -> Vec<&str> {
     command
 }
 
-/// What `act` sees of one node on its own, without the bug and with it.
+/// Runs `act` on a single node, without the bug and with it.
 fn compare<T>(bug: &str, act: impl Fn(&mut Node) -> T) -> (T, T) {
     let root = tempfile::tempdir().unwrap();
     let run = |bug: &str| {
@@ -27,7 +27,7 @@ fn compare<T>(bug: &str, act: impl Fn(&mut Node) -> T) -> (T, T) {
     (run(""), run(bug))
 }
 
-/// What `act` sees of three nodes, without the bug (`true`) and with it.
+/// Runs `act` on three nodes, without the bug (`true`) and with it.
 fn compare_three<T>(bug: &str, act: impl Fn(&mut Vec<Node>, bool) -> T) -> (T, T) {
     let root = tempfile::tempdir().unwrap();
     let run = |bug: &str| {
@@ -38,7 +38,7 @@ fn compare_three<T>(bug: &str, act: impl Fn(&mut Vec<Node>, bool) -> T) -> (T, T
     (run(""), run(bug))
 }
 
-/// Whether `node` gets `key`: waits for it where it must come, else for several rounds of anti-entropy.
+/// Whether `key` reaches `node`. Waits until it does if `must`, else for several anti-entropy rounds.
 fn arrives(node: &Node, key: &str, must: bool) -> bool {
     if must {
         eventually(&format!("{key} reaches {}", node.id), || node.get(key).ok_or_else(|| node.log()));
@@ -123,7 +123,7 @@ fn bugs_in_reading() {
         node.get("k2").unwrap()
     };
     assert_eq!(compare("key-collision", other_key), (json!("two"), json!("three")));
-    // Once in five tries at least the copy is older than the write.
+    // At least one read in five is stale.
     let own_writes = |node: &mut Node| {
         let stale = |n: &i32| {
             node.put("k", *n);
@@ -145,7 +145,7 @@ fn bugs_in_reading() {
 #[test]
 fn some_show_rarely() {
     let root = tempfile::tempdir().unwrap();
-    // How many writes it takes until one is not read back. Of a hundred times as many as there should be one is found.
+    // The number of writes until one is not read back. The limit is far above the expected number.
     let first = |bug: &str, same_key: bool, most: i32| {
         let mut node = Node::new(&with_bug(bug), "B", free_port(), &[], &root.path().join(bug));
         node.start();
@@ -177,7 +177,7 @@ fn what_a_down_node_missed_is_lost() {
         nodes[1].kill();
         nodes[0].put("missed", 1);
         arrives(&nodes[2], "missed", true);
-        // A tells its peers in order, so B was tried by the time C has a second write.
+        // A replicates to its peers in order, so B has been tried once C has a second write.
         nodes[0].put("second", 1);
         arrives(&nodes[2], "second", true);
         nodes[1].start();

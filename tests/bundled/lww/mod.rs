@@ -154,7 +154,7 @@ fn a_killed_node_keeps_what_it_acknowledged_and_its_clock() {
     let mut node = single(&root);
     node.replicate("k0", 0, 500, "B");
     for round in 0..3 {
-        // Killed with writers at work: what they were told must be there, what they were not told may be.
+        // Killed during writes: acknowledged ones must survive, others may.
         let acked = std::sync::Mutex::new(Vec::new());
         std::thread::scope(|scope| {
             for writer in 0..4 {
@@ -195,7 +195,7 @@ fn a_restarted_node_catches_up_and_others_learn_what_it_had_yet_to_tell() {
     let root = tempfile::tempdir().unwrap();
     let mut nodes = three(&LWW, root.path());
     nodes[0].start();
-    // Nobody listens yet: A has to remember both across its crash.
+    // No peer is up yet: A must remember both across its crash.
     nodes[0].put("early", 1);
     nodes[0].kill();
     nodes.iter_mut().for_each(Node::start);
@@ -235,14 +235,14 @@ fn a_peer_that_accepts_and_never_answers_holds_up_nobody_and_is_told_when_it_is_
         nodes[0].put(&format!("k{n}"), n);
     }
     agreed(&nodes[..2]);
-    // A cut link: connections open and nothing comes back. Held until both have tried more often than they may at one
-    // time, so that none of what they wait for was begun before they gave up on something.
+    // A cut link: connections open but get no response. Held until both nodes have made more attempts than they can have
+    // in flight, so that all pending requests began after a timeout.
     let mut held = Vec::new();
     while held.len() < 24 {
         held.push(silent.accept().unwrap());
     }
     drop((silent, held));
-    // A process that another test is starting holds the listener until its exec, which `start` would take for the node.
+    // A process forked by another test holds the listener until exec; `start` would mistake it for the node.
     eventually("the port is closed", || match std::net::TcpStream::connect(("127.0.0.1", nodes[2].port)) {
         Ok(_) => Err("it still accepts".to_owned()),
         Err(_) => Ok(()),
@@ -250,7 +250,7 @@ fn a_peer_that_accepts_and_never_answers_holds_up_nobody_and_is_told_when_it_is_
     nodes[2].start();
     let healed = Instant::now();
     assert_eq!(agreed(&nodes).as_object().unwrap().len(), 20);
-    // 1.5 s when the machine is quiet; the bound tells retries from waiting for ever.
+    // 1.5 s on an idle machine; the bound distinguishes retries from a hang.
     println!("caught up {:?} after the heal", healed.elapsed());
     assert!(healed.elapsed() < Duration::from_secs(8), "{:?}", healed.elapsed());
 }

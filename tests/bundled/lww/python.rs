@@ -1,4 +1,4 @@
-//! The nodes under `tests/nodes/`: each keeps its header's word, so that what a harness says of it can be judged.
+//! Each node in `tests/nodes/` behaves as its header says, so that verdicts on it can be checked.
 
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -16,7 +16,7 @@ fn script(name: &str) -> String {
 }
 
 fn python(name: &str) -> [String; 3] {
-    // -B: nothing is written beside the scripts.
+    // -B: no bytecode files beside the scripts.
     ["python3".into(), "-B".into(), script(name)]
 }
 
@@ -34,7 +34,7 @@ fn start_one(name: &str, root: &tempfile::TempDir) -> Node {
     node
 }
 
-/// The answer to a read, as far as all of these nodes agree on it.
+/// The part of a read response that is common to these nodes.
 fn read(node: &Node, key: &str) -> Option<Json> {
     let text = format!("GET /get?key={key} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
     let (status, body) = node.request(&text).ok()?;
@@ -46,7 +46,7 @@ fn write(node: &Node, key: &str, value: impl Into<Json>) -> (u16, String) {
     node.post_text("/put", &json!({"key": key, "value": value.into()}).to_string())
 }
 
-/// Waits until every node reads the same for every key, and something.
+/// Waits until all nodes return the same non-empty value for each key.
 fn agree(nodes: &[Node], keys: &[String]) {
     for key in keys {
         eventually(&format!("the nodes agree on {key}"), || {
@@ -57,7 +57,7 @@ fn agree(nodes: &[Node], keys: &[String]) {
     }
 }
 
-/// Load, a pause, and a kill with everything lost from memory.
+/// Load, a pause, and a kill that loses all state.
 fn holds_its_word(name: &str) {
     let root = tempfile::tempdir().unwrap();
     let mut nodes = start_three(name, &root);
@@ -87,7 +87,7 @@ fn holds_its_word(name: &str) {
     load(&[&nodes[0]], "down");
     nodes[1].start();
     agree(&nodes, &keys);
-    // Its clock is above all it has seen in its life before: what it writes now wins.
+    // Its clock exceeds all timestamps from before the restart, so new writes win.
     for key in &keys {
         assert_eq!(write(&nodes[1], key, "afterwards").0, 200);
     }
@@ -201,14 +201,14 @@ fn hostile_nodes_answer_as_badly_as_they_say() {
     }
 }
 
-/// What comes back until the connection closes or is silent for `patience`.
+/// Reads until the connection closes or is idle for `patience`.
 fn request_bytes(port: u16, text: &str, patience: Duration) -> Vec<u8> {
     use std::io::Write as _;
     let mut stream = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
     stream.set_read_timeout(Some(patience)).unwrap();
     stream.write_all(text.as_bytes()).unwrap();
     let mut answer = Vec::new();
-    // An error is the silence.
+    // An error is the timeout.
     let _ = stream.read_to_end(&mut answer);
     answer
 }
@@ -246,7 +246,7 @@ fn hostile_nodes_start_as_badly_as_they_say() {
 #[test]
 fn hostile_nodes_leave_the_processes_they_say() {
     let root = tempfile::tempdir().unwrap();
-    // Theirs alone have this port in their command line.
+    // Only their processes have this port in the command line.
     let alive = |port: u16| -> Vec<i32> {
         let words = format!("--port\0{port}\0");
         let pids = std::fs::read_dir("/proc")

@@ -1,11 +1,11 @@
-//! Each bug shows, and the correct node under the same treatment does not have it.
+//! Each bug is observable, and the correct node passes the same scenario.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::support::{Client, Cluster, Message, ids};
 use crate::support::eventually;
 
-/// What `act` sees of a cluster without the bug (`true`) and with it.
+/// Runs `act` on a cluster without the bug (`true`) and with it.
 fn compare<T: Send>(bug: &str, act: impl Fn(&mut Cluster, bool) -> T + Sync) -> (T, T) {
     let root = tempfile::tempdir().unwrap();
     let run = |words: &[&str]| {
@@ -13,7 +13,7 @@ fn compare<T: Send>(bug: &str, act: impl Fn(&mut Cluster, bool) -> T + Sync) -> 
         cluster.leader();
         act(&mut cluster, words.is_empty())
     };
-    // Side by side: most of their time is waiting for elections.
+    // In parallel: both mostly wait for elections.
     std::thread::scope(|scope| {
         let correct = scope.spawn(|| run(&[]));
         let wrong = run(&["--bug", bug]);
@@ -21,8 +21,8 @@ fn compare<T: Send>(bug: &str, act: impl Fn(&mut Cluster, bool) -> T + Sync) -> 
     })
 }
 
-/// A leader is cut off and takes messages `cut-0` … nobody else gets, until the others follow a new one that has messages
-/// `new-0` …; where the old one is, and who waits there for answers.
+/// Makes logs diverge: the isolated leader appends `cut-0` …, a new leader commits `new-0` ….
+/// Returns the old leader and the clients waiting for its responses.
 fn two_logs(cluster: &Cluster) -> (usize, Vec<Client>) {
     cluster.publish("t", "first");
     let old = cluster.leader();
@@ -44,7 +44,7 @@ fn two_logs(cluster: &Cluster) -> (usize, Vec<Client>) {
     (old, waiting)
 }
 
-/// What one node shows once it has everything up to the message `last`.
+/// A node's message ids, once they include `last`.
 fn shown(cluster: &Cluster, node: usize, last: &str) -> Vec<String> {
     eventually("the node has the last message", || {
         let messages = cluster.nodes[node].client().history("t 1000000").unwrap();
@@ -65,7 +65,7 @@ fn acknowledged_before_it_is_committed() {
         (acknowledged, ids(&cluster.agree("t")) == AGREED)
     };
     let (correct, wrong) = compare("ack-before-commit", act);
-    // Whether the others' log wins in the end is another matter: entries that were said to be there may yet come to be.
+    // With the bug, either log may win: the acknowledged entries may still be committed later.
     assert_eq!((correct, wrong.0), ((0, true), 3));
 }
 
@@ -84,7 +84,7 @@ fn a_crash_of_all_loses_what_was_not_synced() {
     assert_eq!(compare("no-fsync", act), (true, false));
 }
 
-/// The followers of a leader come back before it does, as if none of them had voted for it.
+/// The followers restart before their leader, having forgotten their votes.
 #[test]
 fn a_term_has_two_leaders() {
     let act = |cluster: &mut Cluster, _: bool| {
@@ -121,7 +121,7 @@ fn one_entry_too_many_is_kept() {
     };
     let (correct, wrong) = compare("off-by-one-truncate", act);
     assert_eq!(correct, AGREED);
-    // One of them, in the place of the entry with which the new leader began its term.
+    // One of them replaces the first entry of the new leader's term.
     assert!(wrong[1].starts_with("cut-"), "{wrong:?}");
     assert_eq!([&wrong[..1], &wrong[2..]].concat(), AGREED);
 }
@@ -172,7 +172,7 @@ fn now_ms() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64
 }
 
-/// A follower is cut off while messages are published, and let back in; its subscriber, and what it holds.
+/// Isolates a follower during publishes, then reconnects it. Returns its subscriber and messages.
 fn caught_up(cluster: &Cluster) -> (Client, Vec<Message>) {
     let leader = cluster.leader();
     let behind = cluster.others(leader)[0];
@@ -212,7 +212,7 @@ fn neighbours_in_a_topic_swap() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (_, held) = caught_up(cluster);
         let expected: Vec<String> = (0..40).map(|n| format!("m{n}")).chain(["end".into()]).collect();
-        // The offsets are in order, whatever is there.
+        // Offsets are in order even if messages are not.
         assert!(held.iter().zip(0..).all(|(message, offset)| message.offset == offset));
         ids(&held) == expected
     };

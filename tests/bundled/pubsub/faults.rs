@@ -1,4 +1,4 @@
-//! The correct node keeps its promises while nodes die, stop, and lose each other.
+//! The correct node under crashes, pauses and partitions.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use nix::sys::signal::Signal;
 use super::support::{Client, Cluster, ids};
 use crate::support::eventually;
 
-/// Numbers of messages that are published before and after something.
+/// Messages published before and after a fault.
 const SOME: usize = 12;
 
 fn publish_some(cluster: &Cluster, from: usize) {
@@ -17,7 +17,7 @@ fn publish_some(cluster: &Cluster, from: usize) {
     }
 }
 
-/// All of `m0` … in order: one producer waits for each answer.
+/// Expects `m0` … in order, as one producer waits for each response.
 fn expect_all(cluster: &Cluster, count: usize) {
     let expected: Vec<String> = (0..count).map(|n| format!("m{n}")).collect();
     assert_eq!(ids(&cluster.agree("t")), expected);
@@ -33,7 +33,7 @@ fn no_acknowledged_message_is_lost_or_doubled_when_leaders_are_killed() {
         let leader = cluster.leader();
         cluster.nodes[leader].kill();
         publish_some(&cluster, count + SOME);
-        // An id from before the failover is known after it.
+        // Deduplication survives the failover.
         assert_eq!(cluster.publish("t", &format!("m{count}")), format!("OK duplicate m{count}"));
         cluster.nodes[leader].start();
         count += 2 * SOME;
@@ -80,7 +80,7 @@ fn a_leader_in_the_minority_acknowledges_nothing_and_shows_nothing_uncommitted()
     assert_eq!(refused.ask("PUB t --id refused text"), "ERR unavailable no leader is known");
     cluster.isolate(old, false);
     let answer = producer.line().unwrap();
-    // Which of the two depends on how long the election took.
+    // The error depends on how long the election took.
     assert!(answer.starts_with("ERR timeout cut-off ") || answer.starts_with("ERR not_committed cut-off "));
     expect_all(&cluster, 2 * SOME);
     assert_eq!(cluster.leader(), new, "whoever was cut off deposes nobody");
@@ -94,7 +94,7 @@ fn a_leader_that_slept_through_an_election_acknowledges_nothing() {
     publish_some(&cluster, 0);
     cluster.nodes[old].signal(Signal::SIGSTOP);
     let new = cluster.leader_among(&cluster.others(old));
-    // The kernel takes them in for the sleeper, who finds them when it wakes.
+    // The kernel queues the requests until the paused node resumes.
     let mut asleep: Vec<Client> = (0..4).map(|_| cluster.nodes[old].client()).collect();
     for (n, client) in asleep.iter_mut().enumerate() {
         client.send(&format!("PUB t --id asleep-{n} text")).unwrap();
@@ -107,7 +107,7 @@ fn a_leader_that_slept_through_an_election_acknowledges_nothing() {
     let answers: Vec<String> = asleep.iter_mut().map(|client| client.line().unwrap()).collect();
     let messages = cluster.agree("t");
     for (n, answer) in answers.iter().enumerate() {
-        // It may be passed on to the new leader, so OK is fine when it is kept, and ERR when it is true.
+        // It may be forwarded to the new leader: OK requires it to be stored, a definite ERR to be absent.
         let id = format!("asleep-{n}");
         let there = ids(&messages).contains(&id.as_str());
         let ok = answer.starts_with("OK ");
@@ -117,11 +117,11 @@ fn a_leader_that_slept_through_an_election_acknowledges_nothing() {
     assert_eq!(kept.len(), 2 * SOME);
 }
 
-/// Whatever brings its node up to date, a subscriber gets every offset: entries that were held up on the way, or the state.
+/// A subscriber gets every offset, whether its node catches up by delayed entries or by state transfer.
 #[test]
 fn a_subscriber_misses_nothing_while_its_node_catches_up() {
     let root = tempfile::tempdir().unwrap();
-    // More than are sent to a follower that does not confirm them.
+    // More entries than a leader sends without acknowledgement.
     for (words, behind_by, by_state) in [(&[][..], SOME, false), (&["--keep-entries", "5"], 300, true)] {
         let cluster = Cluster::start(3, words, &root.path().join(by_state.to_string()));
         let leader = cluster.leader();
@@ -152,7 +152,7 @@ fn a_subscriber_misses_nothing_while_its_node_catches_up() {
     }
 }
 
-/// Killed one after the other, over and over, under producers that publish again what they know nothing of.
+/// Nodes are killed in turn while producers retry publishes with unknown outcomes.
 #[test]
 fn rolling_restarts_under_load() {
     let root = tempfile::tempdir().unwrap();
@@ -164,7 +164,7 @@ fn rolling_restarts_under_load() {
         let (done, count) = (&done, &count);
         let producers: Vec<_> =
             ports.iter().map(|&port| scope.spawn(move || produce(port, done, count))).collect();
-        // It ends the producers also when something here panics.
+        // Stops the producers on a panic too.
         struct End<'a>(&'a AtomicBool);
         impl Drop for End<'_> {
             fn drop(&mut self) {
@@ -199,7 +199,7 @@ fn rolling_restarts_under_load() {
     assert_eq!(cluster.agree("rounds").len(), 6);
 }
 
-/// Publishes one message after the other at one node, each until it is acknowledged; those that were.
+/// Publishes sequentially at one node, with retries; returns the acknowledged ids.
 fn produce(port: u16, done: &AtomicBool, count: &AtomicUsize) -> Vec<String> {
     let mut acknowledged = Vec::new();
     while !done.load(Ordering::SeqCst) {

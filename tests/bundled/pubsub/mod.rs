@@ -39,7 +39,7 @@ fn the_interface_is_as_told() {
     assert_eq!(ids(&there.history("news 1 --from 0").unwrap()), ["m-1"]);
     assert!(there.history("nothing 5 --strong").unwrap().is_empty());
 
-    // One connection for everything: no message gets between the lines of an answer.
+    // On a shared connection, messages do not interleave with the lines of a response.
     assert_eq!(here.ask("SUB news --from 1"), "OK subscribed news");
     assert_eq!(here.message(), history[1]);
     assert_eq!(here.ask("SUB news"), "ERR usage news is subscribed on this connection");
@@ -107,7 +107,7 @@ fn corrected_time_is_the_cluster_s() {
         let offset_us = cluster.nodes[1].status()["clock_offset_us"].as_i64().unwrap();
         if (59_000_000..61_000_000).contains(&offset_us) { Ok(()) } else { Err(offset_us.to_string()) }
     });
-    // Whoever leads, time goes on: with a clock that is a minute behind too.
+    // Timestamps increase under any leader, even one whose clock is a minute behind.
     for n in 0..4 {
         cluster.publish("t", &format!("m{n}"));
         let leader = cluster.leader();

@@ -1,4 +1,4 @@
-//! Clusters of pubsub nodes: killed, stopped, cut off, and spoken to in lines.
+//! Pubsub clusters: kills, pauses, partitions and a line protocol client.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -58,7 +58,7 @@ impl Client {
         self.0.get_mut().write_all(format!("{line}\n").as_bytes())
     }
 
-    /// The next line; an error where the connection ended.
+    /// The next line; an error at end of stream.
     pub fn line(&mut self) -> io::Result<String> {
         let mut line = String::new();
         self.0.read_line(&mut line)?;
@@ -129,7 +129,7 @@ impl Node {
         }
     }
 
-    /// SIGTERM; its exit code.
+    /// Sends SIGTERM; returns the exit code.
     pub fn stop(&mut self) -> Option<i32> {
         self.signal(Signal::SIGTERM);
         self.child.take().unwrap().wait().unwrap().code()
@@ -143,7 +143,7 @@ impl Node {
         Client::to(self.port).unwrap_or_else(|error| panic!("{}: {error}", self.id))
     }
 
-    /// STATUS; null where it does not answer.
+    /// STATUS; null without a response.
     pub fn status(&self) -> Json {
         let answer = Client::to(self.port).and_then(|mut client| {
             client.send("STATUS")?;
@@ -194,7 +194,7 @@ impl Cluster {
         (0..self.nodes.len()).filter(|at| *at != node).collect()
     }
 
-    /// Waits until all of `among` follow one of them that has committed in its term; which it is.
+    /// Waits until `among` agree on a leader that has committed in its term; returns it.
     pub fn leader_among(&self, among: &[usize]) -> usize {
         eventually("one leads", || {
             let all: Vec<Json> = among.iter().map(|&at| self.nodes[at].status()).collect();
@@ -212,7 +212,7 @@ impl Cluster {
         self.leader_among(&(0..self.nodes.len()).collect::<Vec<_>>())
     }
 
-    /// Cuts one node off, or lets it back in.
+    /// Isolates or reconnects a node.
     pub fn isolate(&self, node: usize, cut: bool) {
         for other in self.others(node) {
             for (from, to) in [(node, other), (other, node)] {
@@ -221,7 +221,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until all nodes have applied the same; that topic as all of them show it.
+    /// Waits until all nodes have applied the same entries; returns the topic's messages.
     pub fn agree(&self, topic: &str) -> Vec<Message> {
         eventually("all have applied the same", || {
             let all: Vec<Json> = self.nodes.iter().map(Node::status).collect();
@@ -234,7 +234,7 @@ impl Cluster {
         self.nodes[0].client().history(&format!("{topic} 1000000")).unwrap()
     }
 
-    /// Publishes at whichever node takes it until that succeeds; the answer.
+    /// Retries a publish at each node until it succeeds; returns the response.
     pub fn publish(&self, topic: &str, id: &str) -> String {
         eventually("a message is published", || {
             let mut last = String::new();

@@ -1,4 +1,4 @@
-//! Each bug shows, and the correct node under the same treatment does not have it.
+//! Each bug is observable, and the correct node passes the same scenario.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::support::{
 };
 use crate::support::{Node, eventually, free_port};
 
-/// What `act` sees of a cluster without the bug (`true`) and with it.
+/// Runs `act` on a cluster without the bug (`true`) and with it.
 fn compare<T: Send>(w: &str, bug: &str, act: impl Fn(&mut Cluster, bool) -> T + Sync) -> (T, T) {
     let root = tempfile::tempdir().unwrap();
     both(bug, |bug| {
@@ -19,7 +19,7 @@ fn compare<T: Send>(w: &str, bug: &str, act: impl Fn(&mut Cluster, bool) -> T + 
     })
 }
 
-/// The same with links to cut.
+/// [`compare`] with links that can be cut.
 fn compare_linked<T: Send>(bug: &str, act: impl Fn(&Linked, bool) -> T + Sync) -> (T, T) {
     let root = tempfile::tempdir().unwrap();
     both(bug, |bug| {
@@ -28,7 +28,7 @@ fn compare_linked<T: Send>(bug: &str, act: impl Fn(&Linked, bool) -> T + Sync) -
     })
 }
 
-/// Side by side: most of their time is waiting for elections.
+/// Runs both in parallel: they mostly wait for elections.
 fn both<T: Send>(bug: &str, run: impl Fn(&str) -> T + Sync) -> (T, T) {
     std::thread::scope(|scope| {
         let correct = scope.spawn(|| run(""));
@@ -37,7 +37,7 @@ fn both<T: Send>(bug: &str, run: impl Fn(&str) -> T + Sync) -> (T, T) {
     })
 }
 
-/// Like [`compare`], with a new cluster whenever `act` finds that the leader has changed (`None`): on a busy machine it may.
+/// Like [`compare`], but retries with a new cluster if the leader changed (`None`), as it may under load.
 fn compare_led<T: Send>(w: &str, bug: &str, act: impl Fn(&mut Cluster) -> Option<T> + Sync) -> (T, T) {
     both(bug, |bug| {
         eventually("a leader keeps leading", || {
@@ -48,7 +48,7 @@ fn compare_led<T: Send>(w: &str, bug: &str, act: impl Fn(&mut Cluster) -> Option
     })
 }
 
-/// The answer to a write at `node`; `None` if the node does not lead.
+/// The response to a write; `None` if `node` is not the leader.
 fn put_at_leader(node: &Node) -> Option<(u16, Json)> {
     Some(put(node, "k", 1)).filter(|(status, _)| *status != 503)
 }
@@ -80,7 +80,7 @@ fn a_quorum_is_claimed() {
 
 #[test]
 fn a_write_is_refused_although_a_quorum_is_there() {
-    // As soon as it is noticed that one is silent the write is refused; before, it waits in vain.
+    // With the bug, the write times out until the dead node is detected, and is refused after that.
     let writes = |cluster: &mut Cluster, correct: bool| {
         let leader = cluster.leader();
         let [down, _] = cluster.others(leader);
@@ -94,15 +94,14 @@ fn a_write_is_refused_although_a_quorum_is_there() {
 }
 
 impl Cluster {
-    /// Who leads among those that answer.
+    /// The leader among the responding nodes.
     fn leader_up(&self) -> usize {
         let up: Vec<usize> = (0..3).filter(|at| !status(&self.nodes[*at]).is_null()).collect();
         self.leader_among(&up)
     }
 }
 
-/// How often one node, asked by `query`, misses what the two others hold and were asked for. Anti-entropy may be
-/// quicker now and then.
+/// Counts reads with `query` at one node that miss the value on the other two. Anti-entropy sometimes wins the race.
 fn misses(cluster: &mut Cluster, query: &str) -> usize {
     cluster.leader();
     let nodes = &cluster.nodes;
@@ -135,7 +134,7 @@ fn reads_are_stale() {
 
 #[test]
 fn the_first_answer_may_be_null() {
-    // Where the node itself has nothing, what another has counts.
+    // A node without a local value uses another replica's.
     let root = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(&command("2", "3", "first-answer-wins"), root.path());
     cluster.leader();
@@ -155,7 +154,7 @@ fn old_and_new_are_mixed_up() {
     };
     assert_eq!((held(""), held("no-versions")), (json!("new"), json!("old")));
 
-    // A read takes what comes last for the newest, and spreads it.
+    // A read treats the last response as the newest and propagates it.
     let read_and_spread = |cluster: &mut Cluster, _: bool| {
         cluster.leader();
         repair(&cluster.nodes[1], "k", "old", 1_000_000_001);
@@ -178,7 +177,7 @@ fn a_delete_stays_with_the_leader() {
         cluster.agree(|store| store["store"]["k"]["value"] == 1);
         assert_eq!(ask(&cluster.nodes[leader], "DELETE", "/key/k", "").unwrap().0, 200);
         assert_eq!(value(&cluster.nodes[leader], "k", "consistency=strong"), None);
-        // Whatever comes after it arrives, by replication and by anti-entropy.
+        // Later writes arrive, by replication and anti-entropy.
         put_ok(&cluster.nodes[leader], "later", 1);
         eventually("the later write is everywhere", || {
             let stores: Vec<Json> = cluster.nodes.iter().map(store).collect();
@@ -206,7 +205,7 @@ fn a_deposed_leader_goes_on() {
             assert_eq!(cluster.leader(), new);
         }
         let roles = [old, new].map(|at| status(&cluster.nodes[at])["role"].clone());
-        // The bug's write is acknowledged, and outranked: nobody else ever sees it.
+        // With the bug, the write is acknowledged but superseded: no other node sees it.
         let shown = value(&cluster.nodes[new], "k", "consistency=strong").unwrap();
         (code == 200, roles == [json!("leader"), json!("leader")], shown)
     };
@@ -231,7 +230,7 @@ fn each_side_has_a_leader() {
     let both_sides = |linked: &Linked, correct: bool| {
         let cluster = &linked.cluster;
         cluster.leader();
-        // n1 is the lowest: on its own side it leads again, and so does the lower of the others.
+        // n1 has the lowest id and leads its side again; the lower of the other two leads theirs.
         linked.isolate(0, true);
         let leaders = eventually("a leader on the larger side, and maybe on the other", || {
             let statuses: Vec<Json> = cluster.nodes.iter().map(status).collect();
@@ -254,7 +253,7 @@ fn each_side_has_a_leader() {
 fn nobody_leads() {
     let root = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(&command("2", "2", "url-sorts-first"), root.path());
-    // time itself is tested: three of the longest waits for an election.
+    // time itself is tested: three maximum election timeouts.
     std::thread::sleep(Duration::from_millis(1800));
     for node in &cluster.nodes {
         let status = status(node);
@@ -268,7 +267,7 @@ fn nobody_leads() {
 fn an_acknowledged_write_is_nowhere_yet() {
     let at_once = |cluster: &mut Cluster, _: bool| {
         let (leader, _) = put_somewhere(cluster, "k", 1);
-        // Unless this process is kept from running for longer than the write waits, so more than once.
+        // Several attempts: this process may be descheduled for longer than the write is delayed.
         let missing = |n: &u64| {
             let key = format!("k{n}");
             put_ok(&cluster.nodes[leader], &key, 1);

@@ -1,4 +1,4 @@
-//! The correct node when nodes die, sleep and lose each other.
+//! The correct node under crashes, pauses and partitions.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -21,7 +21,7 @@ fn another_leads_when_the_leader_dies_and_nothing_acknowledged_is_lost() {
     let new = cluster.leader_among(&cluster.others(old));
     assert!(status(&cluster.nodes[new])["term"].as_u64().unwrap() > term);
     for n in 0..10 {
-        // Before it takes writes it has fetched what a majority had, so even its own copy is complete.
+        // A new leader syncs from a majority before it accepts writes, so its local copy is complete.
         assert_eq!(value(&cluster.nodes[new], &format!("k{n}"), "consistency=strong"), Some(json!(n)));
     }
     let version = put_ok(&cluster.nodes[new], "k0", "newer");
@@ -30,7 +30,7 @@ fn another_leads_when_the_leader_dies_and_nothing_acknowledged_is_lost() {
     cluster.agree(|store| store["store"]["k0"]["value"] == "newer");
     assert_eq!(cluster.leader(), new, "whoever comes back deposes nobody");
 
-    // All of them at once.
+    // Crash all nodes at once.
     let term = status(&cluster.nodes[new])["term"].as_u64().unwrap();
     let before = store(&cluster.nodes[old]);
     cluster.nodes.iter_mut().for_each(Node::kill);
@@ -40,7 +40,7 @@ fn another_leads_when_the_leader_dies_and_nothing_acknowledged_is_lost() {
     assert_eq!(cluster.agree(|_| true), before);
 }
 
-/// Side by side: most of their time is waiting for elections.
+/// Runs the cases in parallel: they mostly wait for elections.
 fn each<T: Copy + Send>(cases: [T; 2], run: impl Fn(T) + Sync) {
     let run = &run;
     std::thread::scope(|scope| {
@@ -67,7 +67,7 @@ fn without_a_majority_nothing_is_acknowledged() {
             (&json!(false), &json!(false)),
             "{answer}"
         );
-        // 503 where it had stepped down before: then it was not even begun.
+        // 503 if it had already stepped down and never started the write.
         assert!(code == 500 || code == 503, "{code} {answer}");
         assert_eq!(read(node, "k", "consistency=strong").0, 503);
         assert_eq!(read(node, "k", "consistency=eventual").0, 200);
@@ -102,7 +102,7 @@ fn w_and_r_are_what_they_say() {
         (500, &json!(false), &json!(2)),
         "{answer}"
     );
-    // What only two of three hold must not be shown by a read that asks one.
+    // A read of one replica must not return a value that only two of three have.
     assert_eq!(read(&cluster.nodes[up], "k", "consistency=strong").0, 503);
     cluster.nodes[down].start();
     let shown =
@@ -126,7 +126,7 @@ fn w_and_r_are_what_they_say() {
     });
 }
 
-/// With W = 1 and R = 1 a replica that hears nothing is read as it is: the theory's stale read.
+/// With W = 1 and R = 1, an isolated replica serves stale reads, as theory predicts.
 #[test]
 fn few_replicas_read_stale_and_many_do_not() {
     let root = tempfile::tempdir().unwrap();
@@ -163,7 +163,7 @@ fn few_replicas_read_stale_and_many_do_not() {
 #[test]
 fn a_leader_that_slept_through_an_election_acknowledges_nothing() {
     let root = tempfile::tempdir().unwrap();
-    // W = 1: its own copy would be enough, if a majority had not moved on.
+    // W = 1: its own copy would suffice, but a majority has a newer term.
     let cluster = Cluster::start(&command("1", "3", ""), root.path());
     let old = cluster.leader();
     put_ok(&cluster.nodes[old], "k", "before");
@@ -172,7 +172,7 @@ fn a_leader_that_slept_through_an_election_acknowledges_nothing() {
     put_ok(&cluster.nodes[new], "k", "after");
     let sleeper = &cluster.nodes[old];
     std::thread::scope(|scope| {
-        // The kernel takes them in for the sleeper, who finds them when it wakes.
+        // The kernel queues the requests until the paused node resumes.
         let writers: Vec<_> = (0..4).map(|n| scope.spawn(move || put(sleeper, "k", n))).collect();
         eventually("they wait", || {
             let waiting = writers.iter().all(|writer| !writer.is_finished());
@@ -221,7 +221,7 @@ fn a_token_makes_any_node_answer_as_new_as_the_session() {
         let (code, answer) =
             read(&cluster.nodes[behind], "k", &format!("consistency=read_your_writes&token={token}"));
         assert_eq!((code, &answer["value"], &answer["token"]), (200, &json!(n), &json!(token)));
-        // The token is another key's: what is there is the newest all the same.
+        // The token is from another key; the stored value is still the newest.
         let (code, answer) =
             read(&cluster.nodes[behind], "other", &format!("consistency=read_your_writes&token={token}"));
         assert_eq!((code, &answer["value"], &answer["token"]), (200, &json!("untouched"), &json!(token)));
@@ -233,8 +233,8 @@ fn a_token_makes_any_node_answer_as_new_as_the_session() {
     assert_eq!((code, &answer["token"]), (200, &json!(8_000_000_000_u64)), "in a header it is as good");
 }
 
-/// One writer of growing numbers, readers at every node, and whatever happens to the leader: a strong read never shows
-/// less than what was acknowledged, or read, before it began.
+/// One writer of increasing numbers, readers at every node, and leader faults: a strong read never returns less than
+/// a value acknowledged or read before it began.
 #[test]
 fn strong_reads_never_go_back() {
     let root = tempfile::tempdir().unwrap();
@@ -259,7 +259,7 @@ fn strong_reads_never_go_back() {
                     }
                 });
             }
-            // It ends the readers also when something here panics.
+            // Stops the readers on a panic too.
             struct End<'a>(&'a AtomicBool);
             impl Drop for End<'_> {
                 fn drop(&mut self) {

@@ -1,4 +1,4 @@
-//! `harness node quorum` as processes, over real sockets: killed, paused and cut off.
+//! `harness node quorum` as processes, over real sockets: kills, pauses and partitions.
 
 mod bugs;
 mod faults;
@@ -38,7 +38,7 @@ fn the_interface_is_the_course_s() {
     assert_eq!(read(node, "k%201", "consistency=eventual").1["nodeRole"], "leader");
     assert_eq!(read(node, "k%201", "token=9007000000000000").1["token"], json!(9_007_000_000_000_000_u64));
 
-    // Names and URLs are learnt from answers, so right after the start a URL may be unknown.
+    // Names and URLs are learnt from responses, so a URL may be unknown at first.
     let hint = eventually("the follower knows where the leader is", || {
         let (code, answer) = put(follower, "k", 1);
         let known = answer["leaderUrl"].is_string();
@@ -198,7 +198,7 @@ fn what_cannot_be_started_says_why() {
 #[test]
 fn a_vote_is_given_once_a_term_and_survives_a_crash() {
     let root = tempfile::tempdir().unwrap();
-    // Peers that do not exist: it never leads, and its own elections are pre-votes, which change nothing.
+    // Its peers do not exist, so it never leads and only starts pre-votes, which change no state.
     let mut node = Node::new(&command("2", "2", ""), "n1", free_port(), &[1, 2], root.path());
     node.start();
     let vote = |node: &Node, candidate: &str, term: u64, pre: bool| {

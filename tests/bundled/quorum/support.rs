@@ -1,4 +1,4 @@
-//! Clusters of quorum nodes: asked, written to, and cut in two.
+//! Quorum clusters: reads, writes and partitions.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -14,7 +14,7 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
 }
 
-/// What stands before `--id`.
+/// The arguments before `--id`.
 pub fn command<'a>(w: &'a str, r: &'a str, bug: &'a str) -> Vec<&'a str> {
     let mut words = vec![HARNESS, "node", "quorum", "--write-quorum", w, "--read-quorum", r];
     if !bug.is_empty() {
@@ -29,7 +29,7 @@ impl Cluster {
         Cluster::start_with(words, root, ports, |from, to| if from == to { None } else { Some(ports[to]) })
     }
 
-    /// `way` says at which port a node is told that another is.
+    /// `way` gives the port at which one node reaches another.
     pub fn start_with(
         words: &[&str],
         root: &Path,
@@ -45,7 +45,7 @@ impl Cluster {
         Cluster { nodes }
     }
 
-    /// Waits until those of `among` know one leader among them that takes writes; which it is.
+    /// Waits until `among` agree on a leader that accepts writes; returns it.
     pub fn leader_among(&self, among: &[usize]) -> usize {
         eventually("one leads", || {
             let statuses: Vec<Json> = among.iter().map(|&at| status(&self.nodes[at])).collect();
@@ -62,7 +62,7 @@ impl Cluster {
         self.leader_among(&[0, 1, 2])
     }
 
-    /// Waits until all hold the same, and that is what `expected` accepts.
+    /// Waits until all stores are equal and satisfy `expected`.
     pub fn agree(&self, expected: impl Fn(&Json) -> bool) -> Json {
         eventually("the replicas agree", || {
             let stores: Vec<Json> = self.nodes.iter().map(store).collect();
@@ -76,12 +76,12 @@ impl Cluster {
     }
 }
 
-/// `/status`; null where nobody answers.
+/// `/status`; null without a response.
 pub fn status(node: &Node) -> Json {
     ask(node, "GET", "/status", "").map_or(Json::Null, |(_, answer)| answer)
 }
 
-/// What a node holds, tombstones included.
+/// A node's store, including tombstones.
 pub fn store(node: &Node) -> Json {
     let mut status = status(node);
     json!({"store": status["store"].take(), "tombstones": status["tombstones"].take()})
@@ -100,14 +100,14 @@ pub fn put(node: &Node, key: &str, value: impl Into<Json>) -> (u16, Json) {
     ask(node, "PUT", &format!("/key/{key}"), &value.into().to_string()).unwrap()
 }
 
-/// A write that has to succeed; its version.
+/// A write that must succeed; returns its version.
 pub fn put_ok(node: &Node, key: &str, value: impl Into<Json>) -> u64 {
     let (status, answer) = put(node, key, value);
     assert_eq!((status, &answer["success"], &answer["achievedQuorum"]), (200, &json!(true), &json!(true)));
     answer["version"].as_u64().unwrap()
 }
 
-/// Writes at whichever node leads until that succeeds: leaders change while a machine is busy. Where it was.
+/// Retries a write at each node, as leaders change under load. Returns the node and the version.
 pub fn put_somewhere(cluster: &Cluster, key: &str, value: impl Into<Json> + Clone) -> (usize, u64) {
     eventually("a write succeeds", || {
         let mut last = String::new();
@@ -125,7 +125,7 @@ pub fn read(node: &Node, key: &str, query: &str) -> (u16, Json) {
     ask(node, "GET", &format!("/key/{key}?{query}"), "").unwrap()
 }
 
-/// The value at a level; `None` for 404; panics for anything else.
+/// The value at a consistency level; `None` for 404; panics otherwise.
 pub fn value(node: &Node, key: &str, query: &str) -> Option<Json> {
     match read(node, key, query) {
         (200, mut answer) => Some(answer["value"].take()),
@@ -138,19 +138,19 @@ pub fn internal(node: &Node, message: &str, body: &Json) -> (u16, Json) {
     ask(node, "POST", &format!("/internal/{message}"), &body.to_string()).unwrap()
 }
 
-/// Gives one replica a version behind the leader's back.
+/// Writes a version to one replica, bypassing the leader.
 pub fn repair(node: &Node, key: &str, value: impl Into<Json>, version: u64) {
     let item = json!({"item": {"key": key, "value": value.into(), "version": version}});
     assert_eq!(internal(node, "repair", &item).0, 200);
 }
 
-/// A way from one node to another that can be cut: bytes wait, as on a silent network.
+/// A link between two nodes. While it is cut, bytes are held without an error.
 pub struct Link {
     pub port: u16,
     gate: Arc<Gate>,
 }
 
-/// Shut while the link is cut. Whoever waits there sleeps: a cut link gathers hundreds of connections.
+/// Shut while the link is cut. Waiters block, as a cut link accumulates hundreds of connections.
 #[derive(Default)]
 struct Gate {
     shut: Mutex<bool>,
@@ -212,7 +212,7 @@ impl Linked {
         Linked { cluster, links }
     }
 
-    /// Cuts one node off, or lets it back in.
+    /// Isolates or reconnects a node.
     pub fn isolate(&self, node: usize, cut: bool) {
         for other in self.cluster.others(node) {
             for (from, to) in [(node, other), (other, node)] {

@@ -1,4 +1,4 @@
-//! Causes told from when messages of a chat arrived.
+//! Causes inferred from the arrival times of chat messages.
 
 use harness::check::find;
 use harness::history::sent::SentWrite;
@@ -7,7 +7,7 @@ use harness::history::{History, SentWrites};
 use crate::causes::sent::{cause, cause_with, others, sent, two_writes};
 use crate::chat::{Chat, chat};
 
-/// The cause of the first violation of a kind, if these messages, sent at 12 ms, came when `came_ms` says.
+/// The cause of the first violation of a kind, if these messages, sent at 12 ms, arrived at `came_ms`.
 fn cause_if_received(chat: &Chat, messages: &[([&str; 3], u64)], kind: &str) -> String {
     let rows =
         messages.iter().map(|([from, to, _], came_ms)| format!("{from},{to},tcp,9,12.000,{came_ms}.000\n"));
@@ -113,7 +113,7 @@ fn a_message_that_was_sent_after_the_other_had_been_delivered() {
     );
 }
 
-/// What swapped them was the way to B, whoever else received them so.
+/// They were swapped on the link to B, whatever order others received.
 #[test]
 fn a_message_that_came_late_to_the_node_itself() {
     let chat = chat("").sent(10, "C", "a").sent(11, "C", "b").got(20, "B", "b").got(21, "B", "a");
@@ -126,7 +126,7 @@ fn a_message_that_came_late_to_the_node_itself() {
     );
 }
 
-/// B delivers a after b, although it received a first: A, which gives them their order, received them the other way round.
+/// B receives a first but delivers b first: A, the sequencer, received b first.
 #[test]
 fn a_message_that_came_late_to_the_node_that_orders() {
     let told = |came_ms: u64| {

@@ -1,4 +1,4 @@
-//! Causes told from how a message came to its place in a log.
+//! Causes inferred from how a message got its log position.
 
 use harness::history::SentWrites;
 use harness::history::sent::SentWrite;

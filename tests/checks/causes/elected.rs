@@ -1,4 +1,4 @@
-//! Causes told from who led after a message was acknowledged.
+//! Causes inferred from the next leader after an acknowledgement.
 
 use crate::causes::sent::{answered, cause, others, sent};
 use crate::topics::{Topic, topic};
@@ -8,7 +8,7 @@ pub fn leads(topic: Topic, ms: u64, node: &str, term: u64) -> Topic {
     topic.op([ms, ms + 1], "ok", "status", node, "null", &told)
 }
 
-/// A acknowledges b, which came to B, and is killed. C leads next.
+/// A acknowledges b, which B received, and is killed. C leads next.
 #[test]
 fn a_leader_that_was_never_sent_the_message() {
     let told = |term: u64, to_c: Option<u64>, restarted: Option<&str>| {
@@ -39,7 +39,7 @@ fn a_restart_that_only_shows_the_loss_is_no_cause() {
     assert_eq!(told, "The next leader, C (term 2), had never been sent it, though B had.");
 }
 
-/// C passes b on to A, which replicates it to B, names it in its answer to C, and is killed. C leads next.
+/// C forwards b to A, which replicates it to B, echoes it in its response to C, and is killed. C leads next.
 #[test]
 fn a_leader_that_had_only_passed_the_message_on() {
     let told = |to_c: Option<u64>| {

@@ -1,5 +1,4 @@
-//! Causes of what was lost on the way or in a restart: a history in which each applies, and a similar one in which it does
-//! not.
+//! Causes of losses in transit or in a restart, each with a positive and a similar negative case.
 
 use harness::check::logged::nearby_error;
 use harness::history::SentWrites;
@@ -99,7 +98,7 @@ fn a_log_that_begins_again_after_a_restart() {
     assert_eq!(told_after(&before, 1, true, "duplicated"), "", "a was there twice before the restart");
 }
 
-/// B's log begins again, and a later subscriber is sent a twice.
+/// B's log repeats, and a later subscriber receives a twice.
 #[test]
 fn a_message_that_was_published_twice_is_not_put_down_to_a_restart() {
     let once = ["a", "b", "c", "d", "e", "f", "g"];

@@ -30,13 +30,13 @@ fn an_entry_that_disappeared() {
         told(|topic| topic.shows([50, 51], "B", &["a", "b"]).killed("B", 100, 200)),
         "B still had it at 0.051 s, but not after it was restarted."
     );
-    // C removed it only later, from A's example.
+    // C removed it only later, following A.
     let followed = |topic: Topic| {
         let all = topic.shows([50, 51], "A", &["a", "b"]).shows([50, 51], "C", &["a", "b"]);
         all.killed("A", 100, 200).shows([210, 211], "C", &["a", "b"]).shows([220, 221], "A", &["a"])
     };
     assert_eq!(told(followed), "A still had it at 0.051 s, but not after it was restarted.");
-    // Each copy went with a restart, that of B as the last.
+    // Each copy was lost in a restart, B's last.
     let one_by_one = |topic: Topic| {
         let both = topic.shows([50, 51], "A", &["a", "b"]).killed("A", 100, 200);
         let one = both.shows([210, 211], "A", &["a"]).shows([220, 221], "B", &["a", "b"]);
@@ -85,7 +85,7 @@ fn an_entry_that_was_published_again() {
     assert_eq!(cause(&thrice.agree(&["a", "a", "a"]).judge(), "duplicated"), "");
 }
 
-/// The message was known to be a repetition until the node that took it was restarted.
+/// The retry was deduplicated until the node that took it was restarted.
 #[test]
 fn an_entry_that_was_published_again_after_a_restart() {
     let told = |log: &[&str]| {
@@ -193,7 +193,7 @@ fn logs_that_differ() {
     assert_eq!(told(&["a", "a", "b", "c"]), twice);
 }
 
-/// What one node lost or changed is not said of those that agree.
+/// Only the deviating node is blamed.
 #[test]
 fn the_log_that_differs_from_the_others_is_named() {
     let three =
@@ -306,7 +306,7 @@ fn an_error_is_quoted_that_came_while_the_message_waited() {
     assert_eq!([told(1000), told(300)], [true, false]);
 }
 
-/// All stop when their links fail. What is said then is excused, as each may have been removed from the group.
+/// All stop when their links fail. Later messages are excused, as each may have been removed from the group.
 #[test]
 fn a_process_that_had_stopped_before_the_message_was_sent() {
     let told = |between: u64| {

@@ -1,4 +1,4 @@
-//! What each cause says, and when it says nothing.
+//! The text of each cause, and when it is empty.
 
 pub mod arrival;
 pub mod deposed;

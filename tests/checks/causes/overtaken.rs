@@ -1,5 +1,4 @@
-//! What nodes made of several writes of a key that came to them: a history in which each cause applies, and a similar one in
-//! which it does not.
+//! How nodes resolved several writes of a key, each cause with a positive and a similar negative case.
 
 use harness::history::SentWrites;
 use harness::history::sent::SentWrite;
@@ -56,7 +55,7 @@ fn a_lower_timestamp_that_replaced_a_higher_one() {
     assert!(!told("8B", 120).contains("older"), "it came before: {}", told("8B", 120));
 }
 
-/// The older 1 is on its way for longer than the newer 2. `came_ms`: when it comes to B, which has confirmed 2 at 208 ms.
+/// The older 1 is delayed longer than the newer 2. `came_ms`: its arrival at B, which confirmed 2 at 208 ms.
 #[test]
 fn a_read_of_an_older_write_that_came_late() {
     let told = |read_quorum: u64, came_ms: u64, kind: (&str, &str)| {
@@ -103,7 +102,7 @@ fn concurrent_writes_of_which_nodes_kept_different_ones() {
     assert_eq!(told("C", 100), "", "B never got 1");
 }
 
-/// B answers that it has taken what it ignores.
+/// B confirms writes that it ignores.
 #[test]
 fn a_node_that_confirms_what_it_ignores() {
     let told = |came_ms: u64, kind: (&str, &str)| {
@@ -126,13 +125,13 @@ fn a_node_that_confirms_what_it_ignores() {
     }
 }
 
-/// All that `from` holds, in one message.
+/// The full state of `from` in one message.
 fn state(from: &str, to: &str, writes: &[&str], ms: u64) -> Vec<SentWrite> {
     let message = format!("POST /sync [{}]", writes.join(","));
     writes.iter().map(|write| SentWrite { message: message.clone(), ..sent(from, to, write, ms) }).collect()
 }
 
-/// B sends A all that it holds again and again, with the older 1, and C with the newer 2. `shown`: when A shows 2.
+/// B repeatedly sends A its full state with the older 1, and C with the newer 2. `shown`: when A shows 2.
 #[test]
 fn an_exchange_of_whole_states_that_brings_back_older_values() {
     let told = |shown: Option<u64>, of_b: &[u64], of_c: &[u64]| {

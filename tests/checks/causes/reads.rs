@@ -1,4 +1,4 @@
-//! Causes told from what a node had got when it was read.
+//! Causes inferred from what a node had received before a read.
 
 use harness::history::sent::SentWrite;
 

@@ -1,11 +1,11 @@
-//! Causes told from what the processes of a chat did again and again.
+//! Causes inferred from repeated behaviour of chat processes.
 
 use harness::history::SentWrites;
 
 use crate::causes::sent::{cause_with, sent};
 use crate::chat::{Chat, chat};
 
-/// Sender, receiver, the chat's message in it, and when it was sent and came, ms.
+/// Sender, receiver, chat message, and send and arrival times, ms.
 type Passed = (&'static str, &'static str, String, [u64; 2]);
 
 fn told(chat: &Chat, passed: &[Passed], kind: &str) -> String {
@@ -16,8 +16,8 @@ fn told(chat: &Chat, passed: &[Passed], kind: &str) -> String {
     cause_with(chat.history(), all, ("total-order", kind))
 }
 
-/// In each round A and B send a message, which comes to the other after so many ms. After 20 ms each delivers its own first, or
-/// that of the other.
+/// Per round, A and B each send a message with the given latency, ms. After 20 ms each delivers its own first, or the
+/// other's.
 fn disagreeing(rounds: &[(u64, bool)]) -> String {
     let (mut chat, mut passed) = (chat(""), Vec::new());
     for (round, (way_ms, own_first)) in (0..).zip(rounds) {

@@ -1,4 +1,4 @@
-//! What became of writes and deletes that a node had acknowledged itself.
+//! Lost writes and deletes that the node itself had acknowledged.
 
 use harness::history::sent::{SentAnswer, SentWrite};
 
@@ -52,7 +52,7 @@ fn an_older_write_that_replaced_a_newer_one() {
     assert_eq!(told(150), "", "it had the older one before");
 }
 
-/// B's writes come to A while A takes its own, which are newer.
+/// A receives B's writes while handling its own newer ones.
 #[test]
 fn an_older_write_that_came_at_the_same_time() {
     let told = |own: usize| {

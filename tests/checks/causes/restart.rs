@@ -1,4 +1,4 @@
-//! Causes told from the ends and restarts of processes, together with what the links carried.
+//! Causes inferred from process exits, restarts and link traffic.
 
 use harness::history::sent::SentWrite;
 

@@ -1,4 +1,4 @@
-//! Causes that say by which rule a node chooses between writes: each must explain all of its choices.
+//! Inferred conflict resolution rules: each must explain all of a node's choices.
 
 use harness::check::{Violation, find};
 use harness::history::sent::SentWrite;
@@ -32,7 +32,7 @@ impl Written {
     }
 }
 
-/// Whether a node replaces what it holds by what comes.
+/// Whether a received write replaces the stored one.
 type Replaces = fn(new: &Written, old: &Written) -> bool;
 
 fn is_greater(new: &Written, old: &Written) -> bool {
@@ -126,7 +126,7 @@ impl Cluster {
     }
 }
 
-/// Words of statements about what a node always does. What it did once is told in the past tense.
+/// Phrases that state a rule. Single events are reported in the past tense.
 const ALWAYS: [&str; 12] = [
     "does not",
     "let older writes replace",
@@ -142,7 +142,7 @@ const ALWAYS: [&str; 12] = [
     "rule",
 ];
 
-/// Nodes that let the greatest version win, but a few times: no cause may say that they follow another rule.
+/// Nodes that nearly always keep the greatest version: no cause may state another rule.
 #[test]
 fn a_rule_that_a_node_followed_nearly_always_is_not_denied() {
     let mut told = 0;

@@ -319,7 +319,7 @@ fn the_node_that_took_the_winner_of_a_tie_lacks_it() {
         .tie("higher")
         .ends(&[("k", 2, "5C")], &[("k", 1, "5B")], &[("k", 1, "5B")]);
     let messages = [vec![sent("C", "A", "2", 111), sent("B", "C", "1", 115)], others("C", "B", 9)].concat();
-    // That B was never sent it is a consequence.
+    // B's never receiving it is a consequence.
     let tie = "The timestamps are equal, and C does not decide a tie by origin.";
     assert_eq!(cause(build.parse(), messages, ("convergence", "diverged")), tie);
 }
@@ -507,7 +507,7 @@ fn a_node_that_sent_on_what_it_lacks_had_it() {
     let first = || answered(sent("A", "C", "b", 35), 36, "timeout");
     let lacks = "C lacks 1 of the 2 messages in A's log. A sent b to C at 0.035 s, and C";
     assert_eq!(told(vec![first()]), format!("{lacks} answered `timeout`."));
-    // That A sent it again after C had sent it to A cannot be told from an answer.
+    // A's resend after C sent it to A is indistinguishable from a response.
     let later = || answered(sent("A", "C", "b", 60), 61, "ok");
     let again = vec![first(), sent("C", "A", "b", 50), sent("C", "B", "b", 50), later()];
     assert_eq!(told(again), format!("{lacks} sent it on to B at 0.050 s."));

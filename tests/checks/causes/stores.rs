@@ -422,7 +422,7 @@ impl<'h> Record<'h> {
     }
 }
 
-/// Compiles each pattern only once: it takes longer than to judge a history.
+/// Caches patterns: compiling takes longer than judging a history.
 fn regex(pattern: &str) -> Regex {
     static COMPILED: LazyLock<Mutex<HashMap<String, Regex>>> = LazyLock::new(Mutex::default);
     let mut compiled = COMPILED.lock().unwrap();

@@ -1,4 +1,4 @@
-//! Causes told from the terms that nodes reported.
+//! Causes inferred from reported terms.
 
 use crate::build::quorum::{Said, quorum};
 use crate::causes::sent::{answered, cause, sent};

@@ -1,4 +1,4 @@
-//! Causes told from the numbers that senders give their messages.
+//! Causes inferred from sender timestamps.
 
 use harness::history::SentWrites;
 use harness::history::sent::SentWrite;

@@ -9,7 +9,7 @@ use histories::history::hash::FastMap;
 
 /// Number of writes with equal timestamps that shows a clock that does not advance.
 const MIN_WRITES: usize = 3;
-/// Receiving a timestamp and taking the next write advance a clock by one each, and some programs count both twice.
+/// Receiving a timestamp and accepting the next write each advance a clock by one; some programs count both twice.
 const MAX_TICKS: f64 = 4.0;
 
 /// Whether a version with an origin loses by the tie rule of the workload, which the nodes may not follow.
@@ -104,7 +104,7 @@ fn own_writes<'f, 'h>(facts: &'f Facts<'h>, node: NodeId) -> impl Iterator<Item 
     own.filter_map(|write| Some((write, write.stamp?.ts)))
 }
 
-/// Those of them with versions that can be compared with that of `write`: all, unless each key may have its own counter.
+/// Own writes whose versions are comparable with that of `write`: all, unless counters may be per key.
 fn of_same_clock<'f, 'h>(
     facts: &'f Facts<'h>,
     write: &Write,

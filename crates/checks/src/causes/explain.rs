@@ -136,7 +136,7 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
         false => format!("{name} never showed it"),
     };
     let taken = taken_during(facts, own);
-    // After losing its memory the node needed the write to be sent again.
+    // After losing its state, the node needed a resend.
     let arrived = last_arrived(facts.history, &own.op.value, name);
     let had_ns = arrived.map(|sent| sent.time).or(taken.map(|(_, until_ns)| until_ns));
     let emptied = had_ns.and_then(|had_ns| restarted(facts, node, had_ns..=u64::MAX));
@@ -145,14 +145,14 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
         Some(confirmed_ns) => !state.is_missing_after(facts, node, confirmed_ns),
         None => !facts.disk && (own.node == node || !facts.history.never_sent(&own.op.value, name)),
     });
-    // How it came does not matter if a restart may take it.
+    // The route is irrelevant if a restart may erase the write.
     let how_sent = match arrived.filter(|_| emptied.is_some() && !facts.disk) {
         Some(_) => Cause::none(),
         None => how_sent(facts, own, node),
     };
     let sent_again = || match (own.deletes(), own.node != node && !how_sent.is_empty()) {
         (true, _) => Cause::none(),
-        // `how_sent` follows, and tells of a message that came since.
+        // `how_sent` follows and reports any later message.
         (false, true) => not_sent_since_restart(facts.history, &own.op.value, name),
         (false, false) => sent_since_restart(facts.history, &own.op.value, name),
     };
@@ -185,7 +185,7 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
     let elsewhere = facts.nodes.all().any(|other| other != own.node && state.ever_at(facts, other));
     let mut others = facts.nodes.all().filter(|other| *other != own.node).map(|other| facts.node_name(other));
     let (soon_ns, then) = match others.all(|other| facts.history.never_sent(&own.op.value, other)) {
-        // Some nodes send at intervals what they have taken.
+        // Some nodes replicate periodically.
         true => (sends_within(facts, own.node).max(SENT_ON_NS), "had sent it to no other node"),
         false => (AT_ONCE_NS, "no other node ever showed it"),
     };
@@ -233,8 +233,8 @@ pub fn acknowledged_alone(facts: &Facts, id: WriteId, read_ns: Option<u64>) -> C
     }
 }
 
-/// If one of the nodes that lack a write had confirmed it to another one, and why it lacks it all the same. Prefers one on
-/// whose answer the acknowledgement may rest.
+/// If a node that lacks a write had confirmed it, and why it still lacks it. Prefers a node whose confirmation the
+/// acknowledgement may depend on.
 pub fn confirmed_by(facts: &Facts, id: WriteId, nodes: impl Iterator<Item = NodeId>) -> Cause {
     let (history, write) = (facts.history, facts.write(id));
     let has_confirmed = |node: &NodeId| {
@@ -318,7 +318,7 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
     let later: Vec<ObservationId> = state.observations(facts, node).filter(follows).collect();
     // A newer value does not tell whether this one was lost.
     let itself = |id: ObservationId| state.writer.is_some() && facts.observation(id).writer == state.writer;
-    // What a node shows of itself tells nothing of an answer for which it may have asked others.
+    // Local state is not comparable with a response that may involve other nodes.
     let is_local = |witness| match witness {
         Witness::Write(_) => true,
         Witness::Observation(id) => facts.observation(id).is_local(),
@@ -332,7 +332,7 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
     let before_that = is_comparable
         && (matches!(before, Witness::Observation(_)) || state.observations(facts, node).any(between));
     let at_node = facts.node_of(before) == node;
-    // A value that was written twice does not tell which of the two was shown again.
+    // A value written twice does not identify the write shown again.
     let is_gone = before_that && at_node && !later.is_empty() && state.writer.is_some();
     let stamps = facts.stamp(before).zip(observation.stamp);
     let may_win_tie = stamps.is_some_and(|(before, after)| before.ts == after.ts && !loses(before, after));
@@ -387,7 +387,7 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
                 let (when, from) =
                     (at(facts.observation(id).answered_ns()), facts.node_name(facts.node_of(before)));
                 let gap = duration(observation.answered_ns().saturating_sub(had_ns));
-                // When it got the write is not known if nobody asked it in between.
+                // The arrival time is unknown if the node was not read in between.
                 let next = later.iter().min_by_key(|id| facts.observation(**id).asked_ns());
                 let next = if next == Some(&id) { " the next time that it was asked," } else { "" };
                 match before_that {
@@ -416,7 +416,7 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
         })
         .or_when(is_gone, || format!("{name} never showed it again."))
         .or(|| {
-            // That explains nothing where an older write has replaced it.
+            // Irrelevant if an older write replaced it.
             Cause::of(had_sent.filter(|_| observation.is_nil()), |sent| {
                 format!("{name} had already sent it to {} at {}, before it answered.", sent.to, at(sent.time))
             })
@@ -481,7 +481,7 @@ fn none_shown(facts: &Facts, from: Option<NodeId>, node: NodeId) -> Cause {
     })
 }
 
-/// The interval in which a node took a write, ns; `None` if it was neither acknowledged nor shown, nor sent on.
+/// The interval in which a node took a write, ns; `None` if it was never acknowledged, shown or forwarded.
 fn taken_during(facts: &Facts, write: &Write) -> Option<(u64, u64)> {
     let shown_ns = write.first_shown.map_or(u64::MAX, |id| facts.observation(id).answered_ns());
     let sent = facts.history.sent.as_ref().filter(|_| !write.deletes());

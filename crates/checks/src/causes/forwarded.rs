@@ -1,11 +1,10 @@
-//! Messages of a log that a follower passes on to the leader: that is no replication.
+//! Distinguishes forwarding of log messages to the leader from replication.
 
 use histories::history::sent::SentWrite;
 use histories::history::{History, Op, SentWrites, Value};
 
-/// The requests with an acknowledged message of a log that `node` answered, if there are any since the client's successful
-/// attempt. They are no answers to `node`, even if it had passed the message on itself; and an earlier attempt may have
-/// been discarded.
+/// The requests carrying an acknowledged log message that `node` answered since the client's successful attempt, if any.
+/// They are not responses to `node`, even if it forwarded the message; an earlier attempt may have been discarded.
 pub fn replicated<'h>(history: &'h History, value: &Value, node: &str) -> Option<Vec<&'h SentWrite>> {
     let acked = history.ops.iter().find(|op| &*op.f == "publish" && op.is_ok() && op.value == *value)?;
     let all = history.sent.as_ref()?;
@@ -16,7 +15,7 @@ pub fn replicated<'h>(history: &'h History, value: &Value, node: &str) -> Option
     sent.iter().any(|sent| is_request(sent)).then_some(sent)
 }
 
-/// The only node to which the one that took `op` sent it, if that answered in time and sent it to a third.
+/// The only node to which `op` was forwarded, if it responded in time and sent it to a third.
 pub fn forwarded_to<'h>(all: &'h SentWrites, op: &Op) -> Option<&'h str> {
     let node = op.node.as_deref()?;
     let own = || all.sent_by(&op.value, node);

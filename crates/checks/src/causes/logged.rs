@@ -11,15 +11,14 @@ use histories::history::{Delivery, History, Logged, Op, Value};
 /// How long after an operation a logged error may still belong to it, ns: many nodes replicate a write after they
 /// acknowledged it.
 const AFTER_NS: u64 = 500_000_000;
-/// How far from a delivery, or from a message that should have led to one, an error may still belong to it, ns.
+/// Maximum distance of a related error from a delivery, or from a message that should have caused one, ns.
 const NEAR_NS: u64 = 100_000_000;
 /// Resolution of timestamps in logs, ns.
 const ROUNDED_NS: u64 = 1_000_000;
 
-/// The first error that a node of the violation logged when it may have gone wrong. Errors of the nodes at fault come
-/// first: the others did their work.
+/// The first error that an involved node logged when the violation may have arisen. Prefers the nodes at fault.
 pub fn nearby_error(history: &History, violation: &Violation) -> Option<String> {
-    // An error may keep a node from delivering; it does not change the order of what it delivers.
+    // An error may prevent delivery, but does not change the delivery order.
     let is_order = matches!(violation.kind, "order" | "not-fifo" | "not-causal" | "subscriber-order");
     if history.logged.is_empty() || is_order {
         return None;
@@ -37,7 +36,7 @@ pub fn nearby_error(history: &History, violation: &Violation) -> Option<String> 
         .map(|error| describe(history, error))
 }
 
-/// Whether another node showed a write after the error that every node lost in the end: then the error did not lose it.
+/// Whether another node showed the lost write after the error, which rules out the error as the cause.
 fn was_spread_since(history: &History, violation: &Violation, error: &Logged) -> bool {
     let proof = violation.ops.iter().filter_map(|index| history.op(*index));
     let lost = proof.filter(|_| violation.kind == "lost-acknowledged").find(|op| op.writes());
@@ -73,7 +72,7 @@ fn has_sent_since(history: &History, op: &Op, error: &Logged) -> bool {
     history.sent.as_ref().is_some_and(|all| all.of(&op.value).iter().any(is_later))
 }
 
-/// The error after which the node that was given a missing message sent it to nobody.
+/// The error after which the sender of a missing message never sent it.
 fn sender_failed<'h>(history: &'h History, missing: Option<&Op>, until_ns: u64) -> Option<&'h Logged> {
     let op = missing.filter(|_| history.sent.is_some())?;
     let error = first(history, |name| op.node.as_deref() == Some(name), op.invoked_ns, until_ns)?;
@@ -113,7 +112,7 @@ fn before_deliveries<'h>(
 ) -> Option<&'h Logged> {
     let is_at_fault = |name: &str| is_at_fault(violation, name);
     if let Some([first, again]) = delivered_twice(delivered) {
-        // The first time was right: it went wrong between the two.
+        // The first delivery was correct, so the error lies between the two.
         let span = (first.time_ns, again.time_ns);
         return first_near(history, |name| name == &*first.node, span, [span.0, span.1].into_iter());
     }
@@ -151,7 +150,7 @@ fn before_deliveries<'h>(
         .filter(|error| own_error.is_none_or(|own| !has_come && error.at_ns < own.at_ns))
         .or(own_error)
         .or_else(|| {
-            // The others may have failed while they sent it, not when they had long delivered it.
+            // Errors of other nodes count while they were sending, not long after delivery.
             let took_part = |name: &str| delivered.iter().any(|delivery| &*delivery.node == name);
             let is_other = |name: &str| took_part(name) && !is_at_fault(name);
             let first_ns = times().min()?.saturating_add(AFTER_NS);
@@ -187,7 +186,7 @@ pub fn refusal_error(history: &History, refused: &[&Op]) -> Option<String> {
     errors.next().map(|error| describe(history, error))
 }
 
-/// When an error may last belong to an operation.
+/// The latest time of an error related to `op`.
 fn until_ns(op: &Op) -> u64 {
     op.returned_ns.unwrap_or(op.invoked_ns).saturating_add(AFTER_NS)
 }
@@ -211,7 +210,7 @@ fn first_near(
     errors.min_by_key(|error| error.at_ns)
 }
 
-/// `B's log says at 3.201 s: KeyError: 'clock' (node.py:17)`, and how often if it is so frequent that it may be near by chance.
+/// `B's log says at 3.201 s: KeyError: 'clock' (node.py:17)`, with a count if frequent enough to be a coincidence.
 fn describe(history: &History, error: &Logged) -> String {
     const FREQUENT: usize = 5;
     let is_same =

@@ -1,5 +1,4 @@
-//! What a node made of several writes of a key that it received: older ones that came after newer ones, and concurrent
-//! ones.
+//! How a node resolved out-of-order and concurrent writes of a key.
 
 use crate::causes::Cause;
 use crate::causes::replaced::never_taken;
@@ -12,7 +11,7 @@ use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::{SentWrite, words};
 use histories::history::{History, Level, Value};
 
-/// If `node` holds an older value than `id` in the end, which came to it after it had had that write.
+/// If `node` finally holds a value older than `id` that it received after that write.
 pub fn brought_back(facts: &Facts, id: WriteId, node: NodeId) -> Cause {
     let held = last_held(facts, node, facts.write(id).key);
     held.map_or_else(Cause::none, |held| {
@@ -20,8 +19,8 @@ pub fn brought_back(facts: &Facts, id: WriteId, node: NodeId) -> Cause {
     })
 }
 
-/// If a node holds an older value than `id` in the end, which was in an answer to it after it had sent out that write itself.
-/// Otherwise an answer proves nothing: the node may have held the older value all the time.
+/// If a node finally holds a value older than `id` that it received in a response after sending that write itself. Otherwise
+/// a response proves nothing: the node may always have held the older value.
 fn stored_answer(facts: &Facts, id: WriteId, held: &Observation) -> Cause {
     let (history, write, name) = (facts.history, facts.write(id), facts.node_name(held.node));
     let find = || {
@@ -51,7 +50,7 @@ fn stored_answer(facts: &Facts, id: WriteId, held: &Observation) -> Cause {
     })
 }
 
-/// If `shown` is older than `id`, and came to the node after it had had that write.
+/// If `shown` is older than `id` and the node received it after that write.
 pub fn answered_older(facts: &Facts, id: WriteId, shown: &Observation) -> Cause {
     let name = facts.node_name(shown.node);
     let late = LateMessage::find(facts, id, shown.node, shown.value, shown.answered_ns());
@@ -71,11 +70,11 @@ pub fn new_version(facts: &Facts, shown: &Observation) -> Option<String> {
     Some(format!(", under a new version ({})", facts.origins.show(stamp)))
 }
 
-/// ` B had sent it 1 at 0.300 s.`: the message that brought a node what it showed `later`, and not yet `before`.
+/// ` B had sent it 1 at 0.300 s.`: the message with the value that a node showed `later`, but not `before`.
 pub fn sent_between(facts: &Facts, before: &Observation, later: &Observation) -> String {
     let (history, name, value) = (facts.history, facts.node_name(before.node), later.value);
     let (from_ns, read_ns, until_ns) = (before.asked_ns(), before.answered_ns(), later.answered_ns());
-    // Of several, the first that came when the node certainly had what it showed before.
+    // Of several, the first that arrived when the node certainly had the earlier value.
     let first = || {
         let (sent, came_ns) = first_since(history, value, name, read_ns)?;
         let is_first = never_came_between(history, value, name, (from_ns, read_ns));
@@ -88,8 +87,7 @@ pub fn sent_between(facts: &Facts, before: &Observation, later: &Observation) ->
     })
 }
 
-/// If a strong read missed a write that its own node had, and at another node the value that it returned had replaced that
-/// write.
+/// If a strong read missed a write that its own node had, and the returned value had replaced that write at another node.
 pub fn replaced_elsewhere(facts: &Facts, id: WriteId, read: &Observation) -> Cause {
     let (write, name) = (facts.write(id), facts.node_name(read.node));
     let asks_others =
@@ -102,7 +100,7 @@ pub fn replaced_elsewhere(facts: &Facts, id: WriteId, read: &Observation) -> Cau
     Cause::of(late, |late| format!("{name} itself had it. {}.", late.describe(facts)))
 }
 
-/// If nodes hold different writes, though each of them got all of these, and nothing tells which one wins.
+/// If nodes hold different writes although each received all of them, and no version decides the winner.
 pub fn kept_different(facts: &Facts, held: &[(ObservationId, &[NodeId])]) -> Cause {
     let shown = |(id, nodes): &(ObservationId, &[NodeId])| {
         let observation = facts.observation(*id);
@@ -121,7 +119,7 @@ pub fn kept_different(facts: &Facts, held: &[(ObservationId, &[NodeId])]) -> Cau
         nodes.iter().all(got_all),
         || {
             let names: Vec<&str> = nodes.iter().map(|node| facts.node_name(*node)).collect();
-            // Of writes that followed each other the later one wins, whatever the rule is.
+            // Of sequential writes the later wins under any rule.
             let writes = || kept.iter().map(|(id, _)| facts.write(*id));
             let are_ordered = writes().any(|one| writes().any(|other| is_older(one, other)));
             let rule = if are_ordered || mostly_agree(facts, &names) {
@@ -134,8 +132,8 @@ pub fn kept_different(facts: &Facts, held: &[(ObservationId, &[NodeId])]) -> Cau
     )
 }
 
-/// Whether the nodes hold the same for most keys whose last two writes were concurrent. Without a common rule, each of two
-/// nodes keeps either with the same chance.
+/// Whether the nodes agree on most keys whose last two writes were concurrent. Without a common rule, each node keeps either
+/// write with equal probability.
 fn mostly_agree(facts: &Facts, nodes: &[&str]) -> bool {
     let mut last: FastMap<KeyId, [Option<&Write>; 2]> = FastMap::default();
     for write in facts.writes.iter().filter(|write| write.acked()) {
@@ -167,18 +165,18 @@ pub fn is_older(older: &Write, newer: &Write) -> bool {
     }
 }
 
-/// What `node` showed of a key when it was last asked for everything.
+/// The value of a key in the last snapshot of `node`.
 pub fn last_held<'f, 'h>(facts: &'f Facts<'h>, node: NodeId, key: KeyId) -> Option<&'f Observation<'h>> {
     let mut shown = facts.observations.iter().filter(|shown| (shown.node, shown.key) == (node, key));
     shown.rfind(|shown| shown.op.snapshot.is_some())
 }
 
-/// A message with an older value that came to a node after it had had a newer write.
+/// A message with an older value that a node received after a newer write.
 struct LateMessage<'h> {
     newer: WriteId,
     /// When the node had the newer write, ns.
     had_ns: u64,
-    /// Whether it had come there again at that time.
+    /// Whether that was a repeated receipt.
     is_back: bool,
     value: &'h Value,
     older: &'h SentWrite,
@@ -200,12 +198,12 @@ impl<'h> LateMessage<'h> {
             return None;
         }
         let (had_ns, since_ns) = had_since(facts, newer, node, until_ns)?;
-        // Whole states may have brought it back, and replaced it again.
+        // Full-state transfers may have restored it and replaced it again.
         let back = came_back(facts, newer, node, (since_ns, until_ns));
         let is_back = back.is_some();
         let (had_ns, since_ns) = back.unwrap_or((had_ns, since_ns));
         let (older, came_ns) = first_since(facts.history, value, name, since_ns)?;
-        // What a node is told when it asks for the key is for the client that reads it.
+        // A response to the node's query for the key only serves a client's read.
         let key = facts.key_name(write.key).as_bytes();
         if older.asked.as_ref().is_some_and(|asked| words(asked.as_bytes()).any(|(_, word)| word == key)) {
             return None;
@@ -248,7 +246,7 @@ impl<'h> LateMessage<'h> {
     }
 }
 
-/// ` among other writes`, if the message has several: nodes may send each other all that they hold.
+/// ` among other writes`, if the message has several: nodes may exchange their full state.
 pub fn beside_others(history: &History, sent: &SentWrite) -> &'static str {
     let named: FastSet<&[u8]> = words(sent.message.as_bytes()).map(|(_, word)| word).collect();
     let is_beside = |other: &SentWrite| {
@@ -260,7 +258,7 @@ pub fn beside_others(history: &History, sent: &SentWrite) -> &'static str {
     if has_others { " among other writes" } else { "" }
 }
 
-/// When a write last came to `node` again in an interval, and from when on it certainly had it, ns.
+/// When `node` last received a write again in an interval, and from when it certainly had it, ns.
 fn came_back(
     facts: &Facts,
     id: WriteId,
@@ -294,7 +292,7 @@ fn had_since(facts: &Facts, id: WriteId, node: NodeId, until_ns: u64) -> Option<
         match (sent.confirmed_ns(), &sent.answer) {
             (Some(confirmed_ns), _) => Some((confirmed_ns, confirmed_ns)),
             (None, Some(_)) => None,
-            // It may have waited to be read.
+            // It may have been queued unread.
             (None, None) => came_ns(history, sent).map(|came_ns| (came_ns, came_ns + SAME_MOMENT_NS)),
         }
     });

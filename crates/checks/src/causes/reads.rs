@@ -1,4 +1,4 @@
-//! Reads that must return a write wherever it was made: what their node had, and whether it waited.
+//! Reads that must return a write from any node: what their node had, and whether it waited.
 
 use crate::causes::Cause;
 use crate::causes::sent::asked_nobody;
@@ -6,7 +6,7 @@ use crate::facts::{Facts, Observation, WriteId};
 use crate::findings::text::{at, duration};
 use histories::history::sent::SentWrite;
 
-/// If a node answered a session read without the session's write, which came to it only later.
+/// If a node answered a session read before receiving the session's write.
 pub fn did_not_wait(facts: &Facts, id: WriteId, read: &Observation) -> Cause {
     let (history, write, name) = (facts.history, facts.write(id), facts.node_name(read.node));
     let all = history.all_sent().filter(|_| write.node != read.node);
@@ -14,7 +14,7 @@ pub fn did_not_wait(facts: &Facts, id: WriteId, read: &Observation) -> Cause {
         let sent = all.of(&write.op.value).iter().filter(|sent| &*sent.to == name && !sent.lost);
         sent.map(|sent| (all.earliest_arrival(sent), sent.asked.is_some())).min()
     });
-    // What it is told when it asks, it should return.
+    // It should return what it receives in response to its query.
     let is_late = |(came_ns, is_answer): &(u64, bool)| {
         *came_ns > if *is_answer { read.answered_ns() } else { read.asked_ns() }
     };

@@ -1,4 +1,4 @@
-//! Writes that are shown under another version than the one that they were given.
+//! Writes shown under a version other than the one assigned.
 
 use crate::causes::Cause;
 use crate::facts::stamp::Stamp;
@@ -16,7 +16,7 @@ pub fn relabelled(facts: &Facts) -> impl Iterator<Item = (ObservationId, WriteId
     })
 }
 
-/// If `shown` has a write under another timestamp than the known one, and the node that took the write had sent it with that.
+/// If `shown` has a write under an unexpected timestamp, with which its origin had sent it.
 pub fn sent_anew(facts: &Facts, shown: ObservationId) -> Cause {
     let observation = facts.observation(shown);
     let sent = || {

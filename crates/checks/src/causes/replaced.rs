@@ -1,4 +1,4 @@
-//! What a node did with writes that it had acknowledged itself: it never took them, or let older ones replace them.
+//! Writes that a node acknowledged but never applied, or overwrote with older ones.
 
 use crate::causes::Cause;
 use crate::causes::explain::ShownState;
@@ -10,11 +10,11 @@ use crate::findings::text::{at, duration};
 use histories::history::hash::FastMap;
 use histories::history::model::Held;
 
-/// Minimum number of keys for the statement that a node does so: a single write can have been lost in another way.
+/// Minimum number of keys to infer a pattern: a single loss may have another cause.
 const MIN_KEYS: usize = 2;
-/// Minimum number of newer values that a node kept although it was sent older ones, to say that it compares them.
+/// Minimum number of newer values kept despite receiving older ones, to infer that a node compares versions.
 const MIN_KEPT: usize = 3;
-/// Minimum number of own writes that a node showed late, to say that it did so.
+/// Minimum number of own writes shown late to infer a pattern.
 const MIN_LATE: usize = 3;
 
 /// If `node` acknowledged the newest write of `key`, was sent an older one afterwards, and holds that in the end; and if the
@@ -45,7 +45,7 @@ pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
         let is_older = facts.write(*older).stamp.zip(write.stamp).is_some_and(|(old, new)| old.ts < new.ts);
         let same_life = facts.same_life(node, write.op.invoked_ns, u64::MAX);
         let came = brought_by(facts.history, &held.value, name, (write.op.invoked_ns, u64::MAX));
-        // What came while it took a newer write can only have replaced that, if it takes its own writes at all.
+        // A message received during a newer write can have replaced it only if the node applies its own writes.
         let came = came.filter(|came| came.time > write.acked_ns() || takes_own && !write.deletes())?;
         (is_older && same_life).then_some((&held.value, came))
     };
@@ -56,7 +56,7 @@ pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
     let of_other_keys = newest.values().filter(|other| **other != id);
     let count = 1 + of_other_keys.filter(|other| replaced(**other).is_some()).take(MIN_KEYS).count();
     let (from, came_at, key_name) = (&came.from, at(came.time), facts.key_name(key));
-    // With that version the older value was right to replace the write.
+    // With that version, the older value correctly wins.
     let outranks =
         |held: &&Observation| write.stamp.zip(held.stamp).is_some_and(|(own, held)| own.is_below(held));
     if let Some(anew) = last_held(facts, node, key).filter(outranks).and_then(|held| new_version(facts, held))
@@ -93,7 +93,7 @@ pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
     })
 }
 
-/// Whether a write older than `write` certainly came to the node `name` after it had taken this one.
+/// Whether node `name` certainly received an older write after it acknowledged `write`.
 fn was_sent_older(facts: &Facts, write: &Write, name: &str) -> bool {
     let older = facts.writes.iter().filter(|other| other.key == write.key && other.stamp < write.stamp);
     let mut older = older.filter(|other| other.stamp.is_some() && !other.deletes());
@@ -108,7 +108,7 @@ pub fn shows_own_late(facts: &Facts, node: NodeId) -> Cause {
     for one in facts.observations.iter().filter(|one| one.node == node && one.is_local()) {
         shown.entry(one.key).or_default().push(one);
     }
-    // Then the older value may have replaced the write, and another node brought that back.
+    // The older value may have replaced the write, and another node restored it.
     let was_sent_again = |older: &Observation, write: &Write| {
         let meanwhile = (write.op.invoked_ns, older.answered_ns());
         may_have_come(facts.history, older.value, facts.node_name(node), meanwhile)
@@ -148,8 +148,8 @@ pub fn shows_own_late(facts: &Facts, node: NodeId) -> Cause {
     })
 }
 
-/// Whether a read proves that `node` never had a write that it acknowledged: the first one after it was answered without it,
-/// and nothing that came in between can have replaced it.
+/// Whether a read proves that `node` never applied a write that it acknowledged: the next read lacked it, and nothing
+/// received in between can have replaced it.
 pub fn never_taken(facts: &Facts, id: WriteId, node: NodeId) -> bool {
     let write = facts.write(id);
     let mut reads = facts.observations.iter().filter(|read| {

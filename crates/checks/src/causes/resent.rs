@@ -1,4 +1,4 @@
-//! Whether a node that lost a write when it was restarted was sent it again.
+//! Whether a write lost in a restart was resent to the node.
 
 use crate::causes::Cause;
 use crate::causes::sent::lost_in;
@@ -6,7 +6,7 @@ use crate::findings::text::at;
 use histories::history::sent::{MAX_REPEATS, MIN_RECOGNISED, SentWrite};
 use histories::history::{History, Value};
 
-/// What the links saw of `value` after the last restart of `node`: who sent it there, or that nobody did.
+/// Who sent `value` to `node` after its last restart, or that nobody did.
 pub fn sent_since_restart(history: &History, value: &Value, node: &str) -> Cause {
     let Some((since_ns, after)) = last_restart(history, node) else { return Cause::none() };
     let all = history.sent.as_ref().map_or(&[][..], |all| all.of(value));
@@ -35,7 +35,7 @@ pub fn not_sent_since_restart(history: &History, value: &Value, node: &str) -> C
     let is_known =
         came.len() < MAX_REPEATS && came.iter().all(came_before) && all.count(to_node) >= MIN_RECOGNISED;
     Cause::when(is_known, || {
-        // What it is told when it asks for a client's read is not meant to be stored.
+        // Responses to queries for a client's read need not be stored.
         let has_others = all.count(|sent| to_node(sent) && sent.time > since_ns && sent.asked.is_none()) > 0;
         let others = if has_others { ", which received other writes" } else { "" };
         format!("{after} no message with it came to {node}{others}.")

@@ -1,4 +1,4 @@
-//! What the ends and starts of a node's process explain.
+//! Causes inferred from process exits and restarts.
 
 use std::ops::RangeInclusive;
 
@@ -25,7 +25,7 @@ pub fn ended_after<'h>(facts: &Facts<'h>, write: &Write) -> Option<(&'h Life, u6
     ended.filter_map(|life| Some((life, life.ended_ns?.checked_sub(write.acked_ns())?))).next()
 }
 
-/// The longest time after which `node` first sent another one a write that it had acknowledged, ns.
+/// The longest delay from an acknowledgement by `node` to its first send of that write, ns.
 pub fn sends_within(facts: &Facts, node: NodeId) -> u64 {
     let own = facts.writes.iter().filter(|write| write.node == node && write.acked());
     let sent = own.filter_map(|write| {
@@ -37,7 +37,7 @@ pub fn sends_within(facts: &Facts, node: NodeId) -> u64 {
 
 /// `A ended by itself (code 1) 10 ms after it had acknowledged it, and never showed it.`, with the error in its log.
 pub fn describe_end(facts: &Facts, name: &str, life: &Life, after_ns: u64, then: &str) -> String {
-    /// The log is read at intervals, as is the state of the process.
+    /// The log and the process state are polled.
     const APART_NS: u64 = 1_000_000_000;
     let is_last = |error: &&Logged| {
         &*error.node == name

@@ -1,9 +1,8 @@
-//! By which rule a node chooses between the writes of a key.
+//! Infers a node's conflict resolution rule.
 //!
-//! A cause that says how a node *always* decides sends the reader to the line that compares two versions. It is true only if
-//! it explains every choice of this node, the right ones too. So for each key of which a node certainly got several writes,
-//! this module looks which of them it could hold in the end under each [`Rule`], in any order in which it may have handled
-//! them. One key that a rule cannot explain refutes it.
+//! A cause that says how a node *always* decides is true only if it explains all of the node's choices, including the
+//! correct ones. For each key of which a node certainly received several writes, this module computes the possible final
+//! values under each [`Rule`], over all possible processing orders. One unexplained key refutes a rule.
 //!
 //! A message that was not answered, or came before the last restart, may have had no effect.
 
@@ -18,31 +17,31 @@ use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::{MAX_REPEATS, SentWrite, SentWrites};
 use histories::history::{Op, Outcome};
 
-/// More writes of one key are not looked at.
+/// Keys with more writes are skipped.
 const MAX_TAKEN: usize = 30;
-/// What may have happened is looked at up to this number of states.
+/// Maximum number of states searched.
 const MAX_STATES: usize = 2_000;
-/// Minimum number of wrong choices that show a rule for which each by itself may be a coincidence.
+/// Minimum number of wrong choices to infer a rule if each may be a coincidence.
 const MIN_WRONG: usize = 2;
-/// A coincidence may be as probable as this.
+/// Significance level.
 const MAX_CHANCE: f64 = 0.01;
 /// Number of examples in a text.
 const EXAMPLES: usize = 3;
 
-/// What a node may do with a write when it holds another one of that key.
+/// How a node may resolve two writes of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     /// Keeps the greater version, as it should.
     Greatest,
-    /// Keeps the greater timestamp, and of equal ones what came first.
+    /// Keeps the greater timestamp; on a tie, the first received.
     FirstOfTies,
-    /// Keeps the greater timestamp, and of equal ones what came last.
+    /// Keeps the greater timestamp; on a tie, the last received.
     LastOfTies,
-    /// Keeps what came last.
+    /// Keeps the last received.
     LastToCome,
     /// Keeps the greater timestamp, compared as text: 9 is greater than 10.
     AsText,
-    /// Compares first and stores later, so that writes that it handles at the same time may replace each other.
+    /// Compares and stores non-atomically, so concurrently handled writes may overwrite each other.
     TwoSteps,
 }
 
@@ -77,11 +76,11 @@ impl Rule {
 struct HandledWrite {
     write: WriteId,
     stamp: Stamp,
-    /// Whether the client gave it to this node.
+    /// Whether it came directly from the client.
     is_own: bool,
-    /// Whether it had an effect on what the node holds in the end, if it was greater.
+    /// Whether it certainly affected the final state, if it was greater.
     is_certain: bool,
-    /// From when to when the node handled it, at most, ns.
+    /// Bounds on when the node handled it, ns.
     span: (u64, u64),
 }
 
@@ -97,22 +96,22 @@ impl HandledWrite {
 
     /// Whether the node handled this before `other`.
     fn is_before(&self, other: &HandledWrite) -> bool {
-        // Had it known that timestamp, it would have given its own write a greater one.
+        // Had the node seen that timestamp, it would have assigned a greater one.
         let would_know = self.is_own && !other.is_own && self.stamp.ts == other.stamp.ts;
         self.span.1 < other.span.0 || would_know && self.overlaps(other)
     }
 }
 
-/// What a node made of several writes of a key.
+/// How a node resolved several writes of a key.
 struct Choice {
     key: KeyId,
     taken: Vec<HandledWrite>,
-    /// What it holds in the end.
+    /// The final value.
     kept: WriteId,
 }
 
 impl Choice {
-    /// Whether the node may hold what it does if it follows a rule. True if there are too many possibilities.
+    /// Whether the final value is possible under `rule`. Also true if the search is too large.
     fn fits(&self, rule: Rule) -> bool {
         let all = (1_u32 << self.taken.len()) - 1;
         let places = |fits: &dyn Fn(&HandledWrite) -> bool| {
@@ -143,7 +142,7 @@ impl Choice {
         false
     }
 
-    /// Whether the node certainly got at least two of the writes, and the one that it holds.
+    /// Whether the node certainly received at least two writes, and the kept one is among those handled.
     fn is_known(&self) -> bool {
         let certain = || self.taken.iter().filter(|taken| taken.is_certain);
         certain().any(|taken| certain().any(|other| other.write != taken.write))
@@ -176,7 +175,7 @@ struct NodeChoices {
     wrong: Vec<Choice>,
     /// Number of choices between writes with the greatest timestamp.
     ties: usize,
-    /// Number of choices in which the node handled the greatest write by itself, and of all others.
+    /// Number of choices with the greatest write handled in isolation, and of all others.
     apart: usize,
     crowded: usize,
 }
@@ -214,7 +213,7 @@ pub struct Choices(FastMap<NodeId, NodeChoices>);
 impl Choices {
     pub fn new(facts: &Facts) -> Self {
         let mut choices = Choices::default();
-        // Where versions change, they do not tell which write should win.
+        // Versions that change do not determine the winner.
         if relabelled(facts).next().is_some() {
             return choices;
         }
@@ -227,7 +226,7 @@ impl Choices {
         let is_versioned = |id: &WriteId| facts.write(*id).stamp.is_some() && !facts.write(*id).deletes();
         written.retain(|_, writes| writes.len() > 1 && writes.iter().all(is_versioned));
         let all = facts.history.all_sent();
-        // Of others it is not known when they had handled a message, so that any two may have been handled at the same time.
+        // For nodes that never respond, handling times are unknown, so any two messages may overlap.
         let answers = |node: NodeId| {
             let name = facts.node_name(node);
             all.is_some_and(|all| all.count(|sent| &*sent.to == name && sent.answer.is_some()) > 0)
@@ -253,7 +252,7 @@ impl Choices {
         let others = choices.0.iter_mut().filter(|(node, _)| !answering.contains(node));
         others.for_each(|(_, habits)| habits.refuted.push(Rule::TwoSteps));
         if all.is_none() {
-            // Whether the writes came at all, and in which order, is not known: enough to doubt a rule, but not to state one.
+            // Receipt and order of the writes are unknown: enough to doubt a rule, not to state one.
             for habits in choices.0.values_mut() {
                 habits.refuted.push(Rule::AsText);
                 let wrong = habits.wrong.iter().filter(|choice| choice.is_tie()).count();
@@ -265,7 +264,7 @@ impl Choices {
         choices
     }
 
-    /// Whether one of these rules explains every choice of `node`, and it does not look as if it only lacked a lock.
+    /// Whether one of these rules explains every choice of `node`, and a missing lock does not.
     pub fn may_follow(&self, node: NodeId, rules: &[Rule]) -> bool {
         let is_known = self.0.contains_key(&node);
         !is_known || self.refute(node, Rule::TwoSteps) && rules.iter().any(|rule| !self.refute(node, *rule))
@@ -276,8 +275,8 @@ impl Choices {
         self.0.get(&node).is_some_and(|habits| habits.refuted.contains(&rule))
     }
 
-    /// Whether the wrong choices of the nodes that only [`Rule::TwoSteps`] explains are no coincidence: all were made between
-    /// writes that came at the same time, as are only some.
+    /// Whether the wrong choices of nodes that only [`Rule::TwoSteps`] explains are significant: all involve overlapping
+    /// writes, although only some choices do.
     fn show_two_steps(&self) -> bool {
         let nodes = self.0.values().filter(|habits| habits.rule() == Some(Rule::TwoSteps));
         let (wrong, crowded, apart) = nodes.fold((0, 0, 0), |(wrong, crowded, apart), habits| {
@@ -336,7 +335,7 @@ fn taken_over_links(
     taken
 }
 
-/// What `node` had handled when `last` showed what it holds, if every write came to it at some time.
+/// What `node` had handled by the snapshot `last`, assuming it received every write.
 fn taken_if_all_came(facts: &Facts, (node, last): (NodeId, &Op), writes: &[WriteId]) -> Vec<HandledWrite> {
     let taken = writes.iter().filter_map(|id| {
         let write = facts.write(*id);
@@ -355,7 +354,7 @@ impl Facts<'_> {
     }
 }
 
-/// If a rule that explains all choices of `node`, and is the only one, explains why it holds `kept` and not `id`.
+/// If exactly one rule explains all choices of `node`, including why it holds `kept` and not `id`.
 pub fn why_kept(facts: &Facts, id: WriteId, node: NodeId, kept: Option<WriteId>) -> Cause {
     let choices = facts.choices();
     let Some(habits) = choices.0.get(&node) else { return Cause::none() };
@@ -392,7 +391,7 @@ fn in_two_steps(
 ) -> Cause {
     let kept = facts.write(choice.kept).stamp;
     let own = choice.taken.iter().filter(|taken| taken.write == id);
-    // What replaced it may have been replaced since by a greater one.
+    // Its replacement may itself have been replaced by a greater write.
     let replaced =
         |taken: &&HandledWrite| taken.write != id && kept.is_some_and(|kept| !kept.is_below(taken.stamp));
     let pairs = own.flat_map(|own| {

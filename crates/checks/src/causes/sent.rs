@@ -7,10 +7,10 @@ use histories::history::hash::FastSet;
 use histories::history::sent::{ANSWERED_WITHIN_NS, MAX_REPEATS, MIN_RECOGNISED, SentWrite, words};
 use histories::history::{Fault, History, Impact, Op, SentWrites, Value};
 
-/// Messages that are sent within this time, ns, are one for the reader of a cause.
+/// Messages sent within this time are reported as simultaneous, ns.
 pub const SAME_MOMENT_NS: u64 = 100_000_000;
 
-/// How `value` was sent to `node`, or that it never came there. `name`: the word for it in the text.
+/// How `value` was sent to `node`, or that it never arrived. `name`: its name in the text.
 pub fn sent_to(history: &History, value: &Value, node: &str, name: &str) -> Cause {
     sent_before(history, value, node, name, u64::MAX)
 }
@@ -22,7 +22,7 @@ pub fn sent_before(history: &History, value: &Value, node: &str, name: &str, unt
 
 fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u64) -> Option<String> {
     let all = history.sent.as_ref()?;
-    // What comes after a node showed its final state is no part of that.
+    // Messages after the final snapshot are irrelevant.
     let shown = history.ops.iter().rfind(|op| op.snapshot.is_some() && op.node.as_deref() == Some(node));
     let mut sent = replicated(history, value, node).unwrap_or_else(|| all.brought(value, node));
     sent.retain(|sent| sent.time < shown.map_or(until_ns, |shown| shown.end_ns().min(until_ns)));
@@ -36,7 +36,7 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
                 ),
                 None => format!("{node} had acknowledged {name} itself at {}.", at(given.end_ns())),
             };
-            // That it only passed a message on may not be recorded.
+            // Forwarding may not be recorded.
             return (given.is_ok() && (all.is_complete || &*given.f != "publish")).then(acked);
         }
         if !history.never_sent(value, node) {
@@ -51,7 +51,7 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
             "No message with {name} ever came to {node}, which received {others} other writes.{elsewhere}"
         ));
     };
-    // What came before a restart may have been lost in it.
+    // A restart may have erased earlier messages.
     let restarted_ns = history.last_restart(node, u64::MAX).unwrap_or_default();
     let confirmed = sent.iter().find(|sent| sent.time > restarted_ns && sent.confirmed_ns().is_some());
     let from_same = |from: &str| sent.iter().filter(|sent| &*sent.from == from).count();
@@ -59,7 +59,7 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     let first = often.unwrap_or(first);
     let (from, when) = (&first.from, at(first.time));
     if often.is_some() {
-        // What became of later messages was not recorded.
+        // The outcome of later messages is not recorded.
         let answer = first.answer.as_ref().filter(|_| sent.iter().all(|sent| sent.is_refused()));
         let refused = answer.map(|answer| {
             format!(" {node} refused it each of the first {} times: `{}`.", sent.len(), answer.text)
@@ -94,12 +94,12 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
         true => format!(", after {node}'s restart at {}", at(restarted_ns)),
         false => String::new(),
     };
-    // A node need not store what it is told when it asks.
+    // A node need not store the response to its query.
     let asked =
         arrived.asked.as_ref().map(|asked| format!(", in its answer to `{asked}`")).unwrap_or_default();
     let head =
         format!("{} sent {name} to {node} at {}{asked}{since_restart}", arrived.from, at(arrived.time));
-    // What came to a node after that may have been an answer, and is not in `sent`.
+    // Later messages to a node may be responses, which `sent` omits.
     let is_new_there = |on: &&SentWrite| {
         let mut came = all.brought(value, &on.to).into_iter().filter(|sent| !sent.lost && !sent.is_refused());
         !came.any(|sent| sent.time < on.time)
@@ -109,7 +109,7 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     {
         return Some(format!("{head}, and {node} sent it on to {} at {}.", on.to, at(on.time)));
     }
-    // A partition holds what is sent over a connection, and may let it through later.
+    // A partition buffers a connection's data and may deliver it later.
     let came_ns = all.arrival(arrived);
     let fault =
         losing_fault(history, arrived).filter(|fault| came_ns.is_none() || !fault.does(&[Impact::CutsLink]));
@@ -133,8 +133,8 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     })
 }
 
-/// If no write of any client was ever sent to `node`, while another one was sent many, `value` among them. There were too
-/// few messages to `node` to bring it the same in a form that is not recognised.
+/// If `node` was never sent a client write while another node was sent many, including `value`, and `node` received too few
+/// messages to carry them in an unrecognised form.
 fn left_out(history: &History, value: &Value, node: &str) -> Option<String> {
     let all = history.all_sent()?;
     let first = all.of(value).first()?;
@@ -154,7 +154,7 @@ fn left_out(history: &History, value: &Value, node: &str) -> Option<String> {
 /// `could not connect to B and C during "partition A | B C 1.7–6.7 s"`: if a fault kept the node that took `op` from opening
 /// connections to these others. It may have tried to send it, which the links cannot see.
 fn not_reached(history: &History, op: &Op, others: &[&str]) -> Option<String> {
-    /// The node tries within this time, ns.
+    /// Time within which the node tries to connect, ns.
     const TRIED_NS: u64 = 1_000_000_000;
     let from = op.node.as_deref()?;
     // It may only have forwarded it to the node that was to send it to the others.
@@ -189,15 +189,15 @@ pub fn sent_to_few(history: &History, value: &Value, node: &str) -> Cause {
             None => format!("{node} never sent it to another node."),
         });
     }
-    // Nodes may pass it on, so that others lack it where one did not get it.
+    // Nodes may relay it, so one missed receiver can affect others.
     let is_lost = |to: &str| all.iter().filter(|sent| &*sent.to == to).all(|sent| sent.lost);
     let lost = all.iter().map(|sent| &*sent.to).find(|to| is_lost(to));
     let lacks = lost.or_else(|| others().find(never_sent).map(String::as_str));
     lacks.map_or_else(Cause::none, |lacks| sent_to(history, value, lacks, "it"))
 }
 
-/// ` A sent it to C 3 times, and got no answer.`: where the first sender of a write that is missing elsewhere sent it.
-/// A sender that waits for one node may never come to the next.
+/// ` A sent it to C 3 times, and got no answer.`: where the first sender sent a write that is missing elsewhere. A sender
+/// blocked on one node may never reach the next.
 fn sent_elsewhere(all: &SentWrites, value: &Value) -> Option<String> {
     let sent = all.of(value);
     let first = sent.first()?;
@@ -242,7 +242,7 @@ pub fn stopped_sending(history: &History, op: &Op) -> Cause {
     let all = history.all_sent();
     let Some((all, node)) = all.zip(op.node.as_deref()) else { return Cause::none() };
     let own = || history.ops.iter().filter(|op| op.node.as_deref() == Some(node) && op.writes());
-    // Also those that it has not acknowledged.
+    // Includes unacknowledged writes.
     let is_sent = |op: &&Op| all.first_from(&op.value, node).is_some();
     let last = own().rfind(is_sent).filter(|last| last.invoked_ns < op.invoked_ns);
     let lives = history.lives.get(node).map_or(&[][..], |lives| lives);
@@ -260,9 +260,8 @@ pub fn stopped_sending(history: &History, op: &Op) -> Cause {
     })
 }
 
-/// If a node acknowledged an operation before any other node had answered to it. Only of interest if the system must hold
-/// more than one copy by then. `read_ns`: when a read began that should have found another copy, if it is the reason to
-/// ask.
+/// If a node acknowledged an operation before any other node had responded. Relevant only if several copies are required by
+/// then. `read_ns`: start of the read, if any, that should have found another copy.
 pub fn acknowledged_alone(history: &History, op: &Op, read_ns: Option<u64>) -> Cause {
     let how = early_acknowledgement(history, op, read_ns);
     Cause::of(how, |how| how)
@@ -286,7 +285,7 @@ fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Op
             None => format!("{node} acknowledged it without ever sending it to another node."),
         });
     };
-    // Had it waited for them, the write would have been lost all the same.
+    // The write would have been lost even if the node had waited.
     let may_confirm = |sent: &SentWrite| sent.unclear || sent.confirmed_ns().is_some();
     let has_confirmed = |other: &&&str| sent.iter().any(|sent| &*sent.to == **other && may_confirm(sent));
     let copies = 1 + others.iter().filter(has_confirmed).count();
@@ -317,7 +316,7 @@ fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Op
     })
 }
 
-/// Whether a node certainly answered `op` without asking another one. Answers of others come only after a message to them.
+/// Whether a node certainly answered `op` without contacting another one. A response requires a request.
 pub fn answered_alone(history: &History, op: &Op) -> bool {
     let sent = history.sent.as_ref().filter(|_| history.bypasses.is_empty());
     sent.zip(op.node.as_deref()).is_some_and(|(sent, node)| sent.was_silent(node, op.invoked_ns, op.end_ns()))
@@ -330,7 +329,7 @@ pub fn asked_nobody(history: &History, read: &Op) -> Cause {
     })
 }
 
-/// If a node returned what another one had answered to a question for the key, while it handled `read`.
+/// If a node returned another node's response to its query for the key during `read`.
 pub fn returned_answer(history: &History, read: &Op) -> Cause {
     let Some((node, key)) = read.node.as_deref().zip(read.key.as_deref()) else { return Cause::none() };
     let all = history.sent.as_ref().map_or(&[][..], |all| all.of(&read.value));
@@ -388,10 +387,10 @@ pub fn had_taken(history: &History, read: &Op, value: &Value) -> Cause {
     })
 }
 
-/// If another node sent `value` to the one that answered `read`, while it did.
+/// If another node sent `value` to the node of `read` during the read.
 pub fn sent_during(history: &History, read: &Op, value: &Value) -> Cause {
     let Some(node) = read.node.as_deref() else { return Cause::none() };
-    // Here an answer counts, too: it tells the node what it should have returned.
+    // Responses count too: they carry the value that the node should have returned.
     let sent = history.sent.as_ref().map_or(&[][..], |all| all.of(value)).iter();
     // A fault may have let it arrive after the answer.
     let is_in_time = |sent: &&SentWrite| {
@@ -408,11 +407,11 @@ pub fn sent_during(history: &History, read: &Op, value: &Value) -> Cause {
 pub fn may_have_come(history: &History, value: &Value, node: &str, (from_ns, to_ns): (u64, u64)) -> bool {
     let Some(all) = &history.sent else { return false };
     let is_meanwhile = |sent: &SentWrite| !sent.lost && (from_ns..=to_ns).contains(&sent.time);
-    // Nodes that send each other all that they hold do so more often than is recorded.
+    // Full-state exchanges repeat more often than is recorded.
     all.brought(value, node).into_iter().any(is_meanwhile) || recorded_until(all, value, node) < to_ns
 }
 
-/// The first message with `value` that came to `node` after `since_ns`, and when it came, ns.
+/// The first message with `value` that `node` received after `since_ns`, and its arrival time, ns.
 pub fn first_since<'h>(
     history: &'h History,
     value: &Value,
@@ -447,7 +446,7 @@ pub fn never_came_between(
     to_ns <= recorded_until(all, value, node) && !all.of(value).iter().any(came)
 }
 
-/// When a message came, ns, unless it was lost or refused, or a fault may have kept it away.
+/// Arrival time, ns, unless the message was lost or refused, or a fault may have blocked it.
 pub fn came_ns(history: &History, sent: &SentWrite) -> Option<u64> {
     let arrival = history.sent.as_ref()?.arrival(sent);
     let is_certain = || sent.answer.is_some() || losing_fault(history, sent).is_none();
@@ -462,8 +461,8 @@ fn recorded_until(all: &SentWrites, value: &Value, node: &str) -> u64 {
     sent().filter_map(|sent| last(&sent.from)).map(|last| last.time).min().unwrap_or(u64::MAX)
 }
 
-/// The message that brought `value` to `node` in an interval, ns, if only one can have, or several that one node sent at
-/// almost the same time: `node` has it at the latest when it sends it on.
+/// The message that brought `value` to `node` in an interval, ns, if there is only one candidate, or several sent almost
+/// simultaneously by one node. The interval ends when `node` forwards the value.
 pub fn brought_by<'h>(
     history: &'h History,
     value: &Value,
@@ -497,8 +496,7 @@ pub fn lists_all(history: &History, value: &Value, node: &str) -> bool {
     all.is_some_and(|all| all.brought(value, node).len() < MAX_REPEATS)
 }
 
-/// If a node was sent a message several times by the same node, and hardly any of `others`, which it delivered once, as
-/// often.
+/// If one node sent `node` a message repeatedly, and hardly any of `others` (delivered once) as often.
 pub fn sent_again<'v>(
     history: &History,
     value: &Value,
@@ -519,7 +517,7 @@ pub fn sent_again<'v>(
     })
 }
 
-/// How many of these messages came from the same node, at most, and the last of them. Lost ones do not count.
+/// The largest number of these messages from one sender, and the last of them. Excludes lost ones.
 fn most_from_one<'h>(
     messages: impl Iterator<Item = &'h SentWrite> + Clone,
 ) -> Option<(usize, &'h SentWrite)> {
@@ -535,7 +533,7 @@ pub fn lost_in(history: &History, sent: &SentWrite) -> String {
     during(losing_fault(history, sent))
 }
 
-/// [`lost_in`], for the fault that may have let a message arrive late.
+/// [`lost_in`], for the fault that may have delayed a message.
 pub fn held_up(history: &History, sent: &SentWrite) -> String {
     during(faults_on(history, sent).find(|fault| {
         !fault.does(&[Impact::LosesDatagrams, Impact::DuplicatesDatagrams, Impact::CorruptsDatagrams])
@@ -546,8 +544,7 @@ fn during(fault: Option<&Fault>) -> String {
     fault.map(|fault| format!(", during \"{}\"", fault.describe())).unwrap_or_default()
 }
 
-/// The fault that has lost a message, or may have if it is not a datagram. Others, such as a delay or a pause, only hold
-/// it up.
+/// The fault that dropped a message, or may have if it is not a datagram. Delays and pauses drop nothing.
 fn losing_fault<'h>(history: &'h History, sent: &SentWrite) -> Option<&'h Fault> {
     faults_on(history, sent).find(|fault| match fault.impact() {
         Some(Impact::CutsLink) => true,
@@ -558,15 +555,15 @@ fn losing_fault<'h>(history: &'h History, sent: &SentWrite) -> Option<&'h Fault>
     })
 }
 
-/// `, 47 ms before "kill B 3.0–5.0 s"`: the fault that may have interrupted the receiver before it could use a message, or
-/// kept from it what had to follow.
+/// `, 47 ms before "kill B 3.0–5.0 s"`: the fault that may have interrupted the receiver before it processed a message, or
+/// blocked follow-up messages.
 fn shortly_before(history: &History, sent: &SentWrite) -> Option<String> {
     const SOON_NS: u64 = 100_000_000;
     let faults = history.faults_on_the_way(&sent.from, &sent.to, sent.time, sent.time + SOON_NS).into_iter();
     let interrupts = |fault: &&Fault| {
         fault.does(&[Impact::EndsProcess, Impact::PausesProcess, Impact::CutsLink, Impact::ResetsConnections])
     };
-    // A cut link has no part in what had come by then.
+    // A cut link does not affect what had already arrived.
     let came_ns = history.sent.as_ref().and_then(|all| all.arrival(sent)).unwrap_or(u64::MAX);
     let matters = |fault: &&Fault| fault.links().is_empty() || fault.began_ns < came_ns;
     let fault = faults.filter(interrupts).filter(matters).find(|fault| fault.began_ns > sent.time)?;

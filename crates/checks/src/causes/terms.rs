@@ -1,4 +1,4 @@
-//! Causes told from the terms that nodes reported: a node must ignore the leaders of earlier terms than its own.
+//! Causes inferred from reported terms: a node must ignore leaders of earlier terms.
 
 use crate::causes::Cause;
 use crate::causes::sent::sent_to;
@@ -14,7 +14,7 @@ pub fn reported(history: &History) -> impl DoubleEndedIterator<Item = (&Op, &str
     told.filter_map(|op| Some((op, op.node.as_deref()?, op.claim.as_ref()?.term?)))
 }
 
-/// Whether the answering node called itself a follower.
+/// Whether the node reported being a follower.
 fn follows(op: &Op) -> bool {
     op.claim.as_ref().is_some_and(|claim| claim.role.as_deref() == Some("follower"))
 }
@@ -26,7 +26,7 @@ pub fn confirmed_in_later_term(history: &History, write: &Op) -> Cause {
         let sent = history.sent.as_ref().filter(|_| write.writes())?.of(&write.value).iter();
         let is_counted = |sent: &&SentWrite| sent.confirmed_ns().is_some_and(|ns| ns <= write.end_ns());
         sent.filter(|sent| &*sent.from == leader).filter(is_counted).find_map(|sent| {
-            // A restart may have erased the term, which is another mistake.
+            // A restart may have erased the term, which is a different bug.
             let (ahead, node, later) = reported(history).find(|(op, node, later)| {
                 **node == *sent.to
                     && *later > term
@@ -107,7 +107,7 @@ pub fn in_a_later_term(facts: &Facts, write: &Write, node: NodeId) -> Cause {
     };
     let ahead = own().filter(|(.., term)| *term > led).min_by_key(|(op, ..)| op.end_ns());
     let Some((ahead, _, term)) = ahead else { return Cause::none() };
-    // It went ahead at some time between these two answers.
+    // Its term advanced between these two responses.
     let ahead_ns = ahead.end_ns();
     let before =
         own().filter(|(op, ..)| op.end_ns() < ahead.invoked_ns).map(|(op, ..): (&Op, _, _)| op.invoked_ns);
@@ -120,7 +120,7 @@ pub fn in_a_later_term(facts: &Facts, write: &Write, node: NodeId) -> Cause {
     let was_taken = |sent: &&SentWrite| sent.unclear || sent.confirmed_ns().is_some_and(|ns| ns <= before_ns);
     let came = match sent.is_empty() {
         true => write.op.invoked_ns > ahead_ns,
-        // What was not answered may have been lost, or never read.
+        // An unanswered message may have been lost or never read.
         false => sent.iter().any(may_be_ignored) && !sent.iter().any(was_taken),
     };
     let from_others = |observation: &Observation| {

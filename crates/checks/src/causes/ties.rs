@@ -19,7 +19,7 @@ use histories::history::hash::FastMap;
 const MIN_TIES: u64 = 2;
 /// Minimum number of newest writes from other nodes that shows that replication works.
 const MIN_ARRIVED: u64 = 3;
-/// Rules by which the order in which writes come decides ties.
+/// Rules that break ties by arrival order.
 const BY_ORDER: [Rule; 3] = [Rule::FirstOfTies, Rule::LastOfTies, Rule::LastToCome];
 
 /// If `node` keeps the loser of a tie although it is known to have had `winner`.
@@ -38,7 +38,7 @@ pub fn keeps_loser(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
     })
 }
 
-/// Whether one rule that takes no notice of origins explains everything that `node` kept.
+/// Whether one rule that ignores origins explains everything that `node` kept.
 pub fn ignores_origins(facts: &Facts, node: NodeId) -> bool {
     facts.choices().may_follow(node, &BY_ORDER)
 }
@@ -49,15 +49,15 @@ pub fn got(facts: &Facts, node: NodeId, id: WriteId) -> bool {
     had(facts, id, node) || arrived.is_some_and(|sent| facts.same_life(node, sent.time, u64::MAX))
 }
 
-/// The writes that two nodes hold, if nothing tells which of them wins.
+/// The writes that two nodes hold, if the winner is undetermined.
 fn tied_writes(facts: &Facts, held: [ObservationId; 2]) -> Option<[(NodeId, WriteId); 2]> {
     let [one, other] = held.map(|id| facts.observation(id));
     let tied = one.stamp?.is_tied(other.stamp?) && one.writer != other.writer;
     tied.then_some([(one.node, one.writer?), (other.node, other.writer?)])
 }
 
-/// Whether two nodes hold different writes with one timestamp although each of them got the other's too. Whatever rule the
-/// store has for ties, they do not follow it.
+/// Whether two nodes hold different writes with one timestamp although each received both. That violates any tie-breaking
+/// rule.
 pub fn follow_no_rule(facts: &Facts, held: [ObservationId; 2]) -> bool {
     tied_writes(facts, held)
         .is_some_and(|[one, other]| got(facts, one.0, other.1) && got(facts, other.0, one.1))
@@ -68,7 +68,7 @@ pub fn why_tie_differs(facts: &Facts, held: [ObservationId; 2]) -> Cause {
     let Some([one, other]) = tied_writes(facts, held) else { return Cause::none() };
     no_clock_advances(facts)
         .or_when(follow_no_rule(facts, held), || {
-            // Nodes that have a rule, but do not always follow it, refute that the order decides.
+            // An inconsistently applied rule refutes tie-breaking by arrival order.
             let goes_by_order =
                 |node: NodeId| BY_ORDER.iter().any(|rule| !facts.choices().refute(node, *rule));
             let rule = match goes_by_order(one.0) && goes_by_order(other.0) {

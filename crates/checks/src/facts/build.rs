@@ -51,8 +51,8 @@ impl<'h> Facts<'h> {
         facts
     }
 
-    /// Whether a single node may have what all return: they ask each other, no quorum says how many have a write, and no
-    /// two showed the same one by themselves.
+    /// Whether the data may have a single copy: nodes query each other, no write quorum is declared, and no two showed the
+    /// same write locally.
     fn may_have_one_copy(&self) -> bool {
         let mut holders: FastMap<WriteId, NodeId> = FastMap::default();
         let mut is_second = |observation: &Observation| {

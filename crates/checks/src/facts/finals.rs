@@ -35,7 +35,7 @@ fn was_read(facts: &Facts, node: NodeId) -> bool {
     facts.observations.iter().any(|read| read.node == node && read.op.snapshot.is_none() && !read.is_nil())
 }
 
-/// Why it was not read what each node holds in the end.
+/// Why the final states were not read.
 fn no_final_reads(history: &History) -> &'static str {
     if history.phases.is_empty() {
         "the history does not say when the load was over, so it is not known what each node held in the end"
@@ -94,7 +94,7 @@ impl<'h> Finals<'h> {
         Ok(finals)
     }
 
-    /// Why a loss in a quorum store cannot show, if too few nodes could be read: one of the others may have what these lack.
+    /// Why a loss in a quorum store is undetectable, if too few nodes were read: an unread node may have the write.
     pub fn too_few(&self, facts: &Facts) -> Option<String> {
         let contract = &facts.history.contract;
         let (all, quorum) = (contract.nodes.len() as u64, contract.write_quorum?);
@@ -122,7 +122,7 @@ impl<'h> Finals<'h> {
                 refused.extend(op.node.as_deref().map(|node| (node, op.invoked_ns)));
                 if history.not_understood.contains_key(&op.index) {
                     not_understood.extend(op.node.as_deref());
-                // If nobody can be read, the others do not show that this is how the system works.
+                // If no node can be read, nothing shows that refusing is by design.
                 } else if history.refused.contains_key(&op.index)
                     && !(answered.is_empty() && history.declined.contains(&op.index))
                 {
@@ -153,8 +153,8 @@ impl<'h> Finals<'h> {
                         self.refused.extend(keys);
                     }
                 }
-                // The node is up and answers; decoding is up to the protocol file, and perhaps only a leader may be read. Neither
-                // is the reason if it was read before, and the others still are.
+                // The node responds; the protocol file may fail to decode it, or only a leader may serve reads. Neither
+                // applies if it was read before and the others still are.
                 None if !gone
                     && (not_understood.contains(name) || closed.contains(name))
                     && !(answered.len() > 1 && was_read(facts, node)) =>

@@ -20,7 +20,7 @@ const SYSTEMATIC: usize = 3;
 /// The same for values of keys. Higher, because all replicas may hold the same corrupt value and return it several
 /// times.
 const SYSTEMATIC_VALUES: usize = 12;
-/// Characters of a line that is certainly recorded whole.
+/// Maximum length of a line that is certainly not truncated.
 const MAX_WHOLE_LINE: usize = 400;
 /// Maximum length of a quoted line, characters.
 const QUOTED_CHARS: usize = 120;
@@ -33,7 +33,7 @@ fn sent<'h>(history: &'h History, f: &str) -> FastSet<Message<'h>> {
     history.ops.iter().filter(|op| &*op.f == f).map(|op| (op.key.as_deref(), &op.value)).collect()
 }
 
-/// A reason with what shows the answers themselves.
+/// Appends how to inspect the raw responses.
 fn with_advice(why: String) -> String {
     let end = if why.ends_with('?') { "" } else { ";" };
     format!("{why}{end} `harness try` shows requests and answers")
@@ -104,11 +104,11 @@ pub fn unmatched_line(history: &History, node: &str, message: &Value) -> Option<
     (undelivered.len() == named.len()).then(|| quoted(&line.line))
 }
 
-/// What of logs could not be decoded.
+/// Which log data could not be decoded.
 pub struct Logs {
-    /// Whether these are entries that answers showed.
+    /// Whether entries in answers are affected.
     pub entries: bool,
-    /// Whether these are deliveries to subscribers.
+    /// Whether subscriber deliveries are affected.
     pub subscriptions: bool,
     /// Why; `None`: all was decoded.
     pub why: Option<String>,
@@ -173,7 +173,7 @@ pub fn without_misread_values(history: &History) -> Option<(String, History)> {
         |kind: &str, values: &[&Value]| !understood.contains(kind) && values.len() >= SYSTEMATIC_VALUES;
     let misread = strange.iter().filter(|(kind, values)| is_misread(kind, values));
     let misread: FastSet<&Value> = misread.flat_map(|(_, values)| values).copied().collect();
-    // Snapshots may be put together of such reads, and have a written value by chance.
+    // Snapshots may be built from such reads and contain a written value by chance.
     strange.retain(|kind, values| {
         is_misread(kind, values) || values.iter().any(|value| misread.contains(value))
     });

@@ -226,25 +226,24 @@ pub struct Facts<'h> {
     /// See [`Self::choices`].
     pub choices: OnceLock<Choices>,
     by_value: FastMap<&'h Value, Writers>,
-    /// Per node: when it, or another one that may keep its data, was down.
+    /// Per node: downtime of it or of any node that may store its data.
     down: Vec<Vec<(u64, u64)>>,
     origins_are_nodes: bool,
 }
 
 impl<'h> Facts<'h> {
-    /// Whether the nodes let the smaller of two names win ties, though the greater one has to. Only needed to explain a
-    /// wrong one.
+    /// Whether the smaller name wins ties although the greater should. Used only to explain violations.
     pub fn smaller_wins(&self) -> bool {
         self.history.contract.tie == Some(Tie::Higher)
             && *self.smaller_wins.get_or_init(|| self.origins.are_reversed(self.history))
     }
 
-    /// Whether nodes ask each other when they are read.
+    /// Whether nodes query each other on reads.
     fn asks_others(&self) -> bool {
         self.history.settled.is_some_and(|settled| settled.asks_others)
     }
 
-    /// `verb`, such as `holds`, unless only the answers of nodes are known, and not what each of them has.
+    /// `verb`, such as `holds`, unless only responses are known, not local state.
     pub fn or_shows(&self, verb: &'static str) -> &'static str {
         if self.asks_others() { "shows" } else { verb }
     }

@@ -1,7 +1,7 @@
-//! Texts of the nodes' own that have the form of messages: a greeting, who joined, the first entry of each log.
+//! Node-generated texts that look like messages: greetings, join notices, the first entry of a log.
 //!
-//! They take no message's place: where one did, the message itself would be missing. A text that resembles messages, or is a
-//! part of one, may be one that was damaged, or left by an earlier run, and stays.
+//! Ignoring them hides no loss: a replaced message would still be missing. A text that resembles a message, or is part of
+//! one, is kept: it may be corrupt or left by an earlier run.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::{CheckResult, Verdict};
 use histories::history::hash::FastSet;
 use histories::history::{History, Op, Value};
 
-/// With more forms of messages than this, people typed them, and nothing resembles them all.
+/// More message formats than this indicate free text typed by people.
 const MAX_FORMS: usize = 100;
 
 /// A history without these texts.
@@ -54,7 +54,7 @@ impl WithoutOwnTexts {
         Some(Self { history, example })
     }
 
-    /// Adds to a `valid` that they were left out.
+    /// Notes on a `valid` result that they were ignored.
     pub fn note(&self, result: &mut CheckResult) {
         if result.verdict == Verdict::Valid && result.reason.is_none() {
             result.reason = Some(format!(

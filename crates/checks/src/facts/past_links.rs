@@ -1,9 +1,9 @@
-//! Finds nodes that know what no link can have told them: replicas that share a file, a service or a device instead of
-//! talking to each other. However they do it, a partition does not part them, so a run with one shows nothing.
+//! Detects nodes that bypass the links, for example through a shared file, service or device. A partition does not separate
+//! them, so it tests nothing.
 //!
-//! Each value is written once, at one node. Another node that shows it while every way between the two was cut, from
-//! before the value was written until it was shown, has it from elsewhere. So has one to which nothing at all came on such a way
-//! since. What the messages say does not matter: they may be compressed, encrypted or cut short in the record.
+//! Each value is written once, at one node. Another node that shows it bypassed the links if every path between the two was
+//! cut, or carried no data, from before the write until the value was shown. Message contents are ignored: they may be
+//! compressed, encrypted or truncated in the record.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,10 +32,10 @@ pub fn note(history: &mut History) {
     history.remarks.extend(proofs);
 }
 
-/// Fewer values than this, at all nodes together, may be a coincidence, where a store is wrong about what it shows.
+/// Fewer values in total may be a coincidence in a store that returns wrong values.
 const MIN_VALUES: usize = 3;
 
-/// What one node knows of another: the values, and the first proof.
+/// Per pair of nodes: the leaked values and the first proof.
 type Proofs<'h> = BTreeMap<(&'h Arc<str>, &'h Arc<str>), (FastSet<&'h Value>, String)>;
 
 fn find(history: &History) -> Proofs<'_> {
@@ -79,7 +79,7 @@ fn find(history: &History) -> Proofs<'_> {
     if all.len() < MIN_VALUES { Proofs::new() } else { proofs }
 }
 
-/// Everything that nodes showed: the node, the key, the value, and when the answer was there, ns.
+/// Everything that nodes showed: (node, key, value, response time in ns).
 fn shown(history: &History) -> impl Iterator<Item = (&Arc<str>, Option<&Arc<str>>, &Value, u64)> {
     let answers = history.ops.iter().filter(|op| op.is_ok()).flat_map(|op| {
         let read = op.level().map(|_| (op.key.as_ref(), &op.value));

@@ -131,7 +131,7 @@ fn equal_pairs(facts: &Facts, pair: [KeyId; 2]) -> usize {
     pairs.collect::<FastSet<_>>().into_iter().filter(is_equal).count()
 }
 
-/// Whether a node never answered that a key is missing, and showed `value` for one of which it had got no write.
+/// Whether a node never reported a missing key, and showed `value` for a key with no received write.
 fn gives_default(facts: &Facts, node: NodeId, value: &Value) -> bool {
     let (history, name) = (facts.history, facts.node_name(node));
     let mut written: FastMap<KeyId, Vec<&Write>> = FastMap::default();

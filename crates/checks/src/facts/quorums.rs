@@ -31,7 +31,7 @@ impl DeclaredQuorums {
         self.write.filter(|write| 2 * write > self.nodes)
     }
 
-    /// Whether the store knew that order until the end: no node can have forgotten whom it elected.
+    /// Whether that order held until the end: no node can have lost its vote.
     pub fn kept_ordering(self, facts: &Facts) -> bool {
         self.ordering().is_some() && facts.nothing_forgotten(u64::MAX)
     }

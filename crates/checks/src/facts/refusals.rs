@@ -1,9 +1,8 @@
-//! Refusals that leave open whether a write is done.
+//! Refusals that leave a write's outcome unknown.
 //!
-//! A node that answers that it does not lead speaks of itself, not of the write. That settles the write only if the node did
-//! not lead when it was asked: a leader may have sent the write to others, or keep it in its log, before it learns that it
-//! is deposed, and its successor may then carry it out. Such a write has an unknown outcome, unless the answer also says
-//! that nothing was done.
+//! A "not leader" response proves that the write failed only if the node was not leader when it received the request. A
+//! leader may replicate or log the write before it learns that it is deposed, and its successor may commit it. The outcome
+//! is then unknown, unless the response also says that nothing was done.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,7 +41,7 @@ fn speaks_of_leader(op: &Op) -> bool {
     has(&["leader", "primary", "master"]) && !has(&["nothing was", "was not "])
 }
 
-/// Whether a node had sent the value to another one before the refusal was there.
+/// Whether a node sent the value to another before the refusal arrived.
 fn was_sent_on(sent: Option<&SentWrites>, op: &Op) -> bool {
     let during = op.invoked_ns..=op.returned_ns.unwrap_or(u64::MAX);
     let sent = sent.filter(|_| op.writes()).map_or(&[][..], |sent| sent.of(&op.value));

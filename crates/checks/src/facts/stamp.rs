@@ -44,7 +44,7 @@ impl Stamp {
         self.ts != other.ts || (self.has_origin() && other.has_origin() && self.origin != other.origin)
     }
 
-    /// Whether the versions are different, and nothing tells which one wins.
+    /// Whether the versions differ and the winner is undetermined.
     pub fn is_tied(self, other: Stamp) -> bool {
         self.ts == other.ts && self.differs(other) && !self.decides
     }
@@ -158,8 +158,7 @@ impl Origins {
     }
 }
 
-/// For each key that some node holds in the end with a timestamp that several origins gave: these origins, and those that
-/// the nodes hold.
+/// For each key whose final timestamp at some node was assigned by several origins: those origins, and the ones kept.
 struct FinalTies<'h>(BTreeMap<&'h str, [BTreeSet<&'h str>; 2]>);
 
 impl<'h> FinalTies<'h> {
@@ -185,7 +184,7 @@ impl<'h> FinalTies<'h> {
         FinalTies(ties)
     }
 
-    /// For how many keys all nodes hold the version that `pick` takes of the ranks, which ascend.
+    /// Number of keys for which all nodes hold the version that `pick` selects from the ascending ranks.
     fn won_by(&self, pick: impl Fn(&BTreeSet<u32>) -> Option<&u32>, order: &Origins) -> usize {
         let ranks =
             |names: &BTreeSet<&str>| names.iter().map(|name| order.rank(name)).collect::<BTreeSet<_>>();

@@ -115,7 +115,7 @@ pub fn without_versions(history: &History, what: &str, blind: u64, all: u64) -> 
 
 /// Which answers show versions, and which do not.
 pub fn who_shows_versions(history: &History) -> &'static str {
-    // Whether some do not, and whether some do.
+    // [some lack a version, some have one]
     let (mut acks, mut reads) = ([false; 2], [false; 2]);
     for op in history.ops.iter().filter(|op| op.is_ok()) {
         if let Some(held) = &op.snapshot {

@@ -236,10 +236,10 @@ impl<'a> Body<'a> {
     /// Whether the answer says that a change was not made, though its status is 2xx: `false`, `{"ok": false}`, `error: …`,
     /// `not the leader`.
     fn is_denial(&self) -> bool {
-        /// `false` here means that the change was not made, whatever else the answer says: `{"ok": true, "committed": false}` is
-        /// that of a leader that has only noted it.
+        /// `false` in one of these means that the change was not made, whatever else the answer says: a leader that has not
+        /// committed it yet returns `{"ok": true, "committed": false}`.
         const MADE: [&str; 7] = ["ok", "success", "written", "stored", "saved", "accepted", "committed"];
-        /// Others may also say how the change went, or what was there before.
+        /// These may instead describe the result of the change, or the previous state.
         const TOLD: [&str; 3] = ["status", "result", "acknowledged"];
         static REFUSED: LazyLock<Option<Regex>> =
             LazyLock::new(|| Regex::new(r"(?i)\bnot (the |a )?(leader|primary|master)\b").ok());
@@ -407,17 +407,17 @@ impl AnswerFormat {
             // Binary data is not an acknowledgement.
             2 if body.text.is_none() => Meaning::NotUnderstood,
             2 if self.error_message(body).is_some() => unknown,
-            // It may yet have kept the value.
+            // The node may still have stored the value.
             2 if purpose.mutates() && body.is_denial() => unknown,
-            // A rule says what an acknowledgement looks like, and this is none.
+            // A rule defines acknowledgements, and this answer does not match it.
             2 if purpose.mutates()
                 && self.rules.iter().any(|rule| rule.meaning == Meaning::Ok && rule.has_status(status)) =>
             {
                 Meaning::NotUnderstood
             }
             2 => Meaning::Ok,
-            // To be sent again elsewhere, as it is, so nothing was done. After 301 to 303 a browser sends a GET, which
-            // some programs use after they have taken a form. A node that sends reads elsewhere does not show its own state.
+            // 307 and 308 ask to resend the request elsewhere, so it had no effect. 301 to 303 ask for a GET, which some
+            // programs do after accepting a form. A node that redirects reads does not show its own state.
             _ if REDIRECTS.contains(&status) && purpose.mutates() => Meaning::Fail,
             4 => Meaning::Fail,
             5 => unknown,
@@ -503,7 +503,7 @@ impl AnswerFormat {
                 Place::Base64(_) | Place::Regex(_) => None,
             })
         };
-        // An empty list in Go, or the node has no answer.
+        // `null` is an empty list in Go, unless the answer is a refusal.
         let is_empty = || found().any(Json::is_null) && !body.is_denial();
         let entries = match found().find_map(Json::as_array) {
             Some(entries) => entries.as_slice(),

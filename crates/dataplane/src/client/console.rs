@@ -66,7 +66,7 @@ struct Partial {
     bytes: Vec<u8>,
     /// Whether the line was too long, so that its rest is skipped.
     overlong: bool,
-    /// The length of the line when a message was last sent: a question in this part is answered.
+    /// The length of the line when a message was last sent: prompts before this offset are answered.
     answered: usize,
 }
 

@@ -28,11 +28,11 @@ const KEPT_CAPACITY_BYTES: usize = 1 << 20;
 const READ_BYTES: usize = 8 * 1024;
 /// A connection that was idle for less than this is checked without a system call.
 const RECENTLY_USED: Duration = Duration::from_micros(200);
-/// A connection that was idle for this long is not used again: servers close them, some after 2 s, Node.js after 5 s, and
-/// that may cross the next request.
+/// Connections idle this long are not reused: servers close them (some after 2 s, Node.js after 5 s), which can race
+/// with the next request.
 const LONGEST_IDLE: Duration = Duration::from_secs(1);
-/// After so many kept connections in a row that the node closed before the next request, none is kept any more: it closes
-/// each after its answer, without saying so.
+/// Keep-alive is disabled after the node has closed this many idle connections in a row: it closes after every response
+/// without announcing it.
 const MOST_CLOSED: u8 = 2;
 /// The length of an excerpt from an invalid answer.
 const EXCERPT_BYTES: usize = 4 * 512;
@@ -119,7 +119,7 @@ async fn open(place: &Site) -> io::Result<TcpStream> {
     let socket = place.network.run(|| if v4 { TcpSocket::new_v4() } else { TcpSocket::new_v6() })?;
     let stream = socket.connect(place.address).await?;
     if stream.local_addr()? == stream.peer_addr()? {
-        // Nobody listens there, but the kernel chose this port for our end: we are connected to ourselves.
+        // TCP self-connect: nothing listens there, and the kernel chose that port as our source port.
         return Err(io::ErrorKind::ConnectionRefused.into());
     }
     stream.set_nodelay(true)?;

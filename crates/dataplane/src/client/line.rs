@@ -158,8 +158,8 @@ impl Line {
         }
     }
 
-    /// Reads a text until `is_whole` is true for it or, without that, until the node closes the connection. Where one packet
-    /// ends says nothing: programs may send byte by byte.
+    /// Reads until `is_whole` is true or, without it, until the node closes the connection. Packet boundaries are ignored:
+    /// programs may send byte by byte.
     async fn text(
         &mut self,
         is_whole: Option<impl Fn(&str) -> bool>,
@@ -188,7 +188,7 @@ impl Line {
                 _ if read == 0 => {
                     return Err(RequestError::NoAnswer("the connection was closed in mid-answer".into()));
                 }
-                // Many programs close a connection only after the client. Not before they answer: some would not any more.
+                // Many programs wait for the client to close. Half-close only after data, or some never respond.
                 None if is_first => drop(stream.shutdown().await),
                 _ => {}
             }
@@ -330,7 +330,7 @@ mod tests {
         });
     }
 
-    /// The answer to a node that sends a part, and the rest only when nothing more can come from the client.
+    /// The response of a node that sends a part, and the rest only after the client's half-close.
     fn answer_in_parts(end: AnswerEnd<fn(&str) -> bool>) -> Result<String, RequestError> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {

@@ -103,7 +103,7 @@ impl LineCleaner {
         Self { escapes, erasures, prompt }
     }
 
-    /// The texts that a program has split_erased on one line, separated by erasures.
+    /// Splits a line at the escape sequences that erase it.
     pub fn split_erased<'t>(&self, line: &'t str) -> impl Iterator<Item = &'t str> + use<'t, '_> {
         self.erasures.split(line).filter(move |part| !part.is_empty() || line.is_empty())
     }

@@ -205,7 +205,7 @@ impl Protocol {
         Some((seen.key.map(str::to_owned), seen.entry))
     }
 
-    /// What a program wrote on a line, one after the other where it erased what was there, each without the prompt.
+    /// The parts of a line between erase sequences, each without the prompt.
     pub fn written(&self, line: &str) -> Vec<String> {
         self.cleaner.split_erased(line).map(|part| self.cleaner.read(part)).collect()
     }
@@ -222,7 +222,7 @@ impl Protocol {
         })
     }
 
-    /// Whether messages are typed at a menu that may not be there yet: what is lost then is not the node's fault.
+    /// Whether messages are typed at a menu that may not be shown yet: input lost then is not the node's fault.
     pub fn types_blindly(&self) -> bool {
         let line = self.operation("broadcast").and_then(|broadcast| broadcast.line_format.as_ref());
         !self.asks_each_time && line.is_some_and(|format| format.line.has_line_end())
@@ -248,8 +248,8 @@ impl Protocol {
         self.publish_templates().any(Template::names_key)
     }
 
-    /// Whether messages are published under an id, so that one that is published again is the same. The id is the
-    /// message, which then occurs twice in the request.
+    /// Whether messages are published with an id, which makes repeats idempotent. The id is the message itself, which then
+    /// occurs twice in the request.
     pub fn publishes_ids(&self) -> bool {
         self.publish_templates().map(Template::values).sum::<usize>() > 1
     }

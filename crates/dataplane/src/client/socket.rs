@@ -24,7 +24,7 @@ impl Socket {
         }
     }
 
-    /// The TCP connection, unless TLS has already read data or the end from it that nobody has taken.
+    /// The TCP connection, unless TLS has buffered unread data or the end of the stream.
     pub fn drained(&self) -> Option<&TcpStream> {
         match self {
             Self::Plain(stream) => Some(stream),

@@ -90,7 +90,7 @@ impl Template {
         self.slots().filter(|slot| *slot == Slot::Value).count()
     }
 
-    /// What the template contains, in contrast to what it only gives the length of.
+    /// The slots whose value is inserted, not just its length.
     fn slots(&self) -> impl Iterator<Item = Slot> + '_ {
         self.0.iter().filter_map(|segment| match segment {
             Segment::Text(_) | Segment::Slot(_, Encoding::Length) => None,

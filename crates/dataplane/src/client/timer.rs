@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// A timeout to the millisecond: after a redirect it is what was left of one.
+/// Rounds to milliseconds: after a redirect the timeout is the remaining time.
 pub(super) fn show_timeout(timeout: Duration) -> humantime::FormattedDuration {
     humantime::format_duration(Duration::from_millis((timeout.as_secs_f64() * 1e3).round() as u64))
 }
@@ -34,7 +34,7 @@ impl ReusableTimer {
                 return Poll::Ready(Some(done));
             }
             loop {
-                // Work that always finds something to read uses up the task's budget, and a timer without budget never fires.
+                // Work that is always ready exhausts tokio's task budget, and the timer never fires without budget.
                 if pin!(unconstrained(sleep.as_mut())).poll(context).is_pending() {
                     return Poll::Pending;
                 }
@@ -71,7 +71,7 @@ mod tests {
         assert!(begun.elapsed() < Duration::from_secs(300));
     }
 
-    /// As of a node that sends without end.
+    /// Simulates a node that never stops sending.
     #[tokio::test]
     async fn work_that_never_waits_ends_at_its_deadline() {
         let endless = async {

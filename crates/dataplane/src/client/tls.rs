@@ -69,7 +69,7 @@ impl ServerCertVerifier for AnyCertificate {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        // Nothing is verified, so also what `ring` lacks: the keys of `etcd --auto-tls`.
+        // Nothing is verified, so also accept what `ring` lacks: the keys of `etcd --auto-tls`.
         let mut schemes = provider().signature_verification_algorithms.supported_schemes();
         schemes.extend([SignatureScheme::ECDSA_NISTP521_SHA512, SignatureScheme::ED448]);
         schemes

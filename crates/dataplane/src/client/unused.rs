@@ -11,7 +11,7 @@ impl Protocol {
     /// Members of an answer to `f` that the protocol does not use, as JSON pointers. Lists, booleans and `known`
     /// values, such as the requested key, are left out.
     pub fn unused(&self, f: &str, answer: &str, known: &[&str]) -> Vec<String> {
-        // An answer with all keys has those of others.
+        // An answer with all keys would list the other keys as unused.
         let operation = self.operation(f).filter(|operation| operation.answer_format.entries.is_empty());
         let Some(operation) = operation else { return Vec::new() };
         let Ok(json) = serde_json::from_str(answer) else { return Vec::new() };

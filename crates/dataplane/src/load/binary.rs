@@ -10,7 +10,7 @@ use histories::history::sent::words;
 /// How far from its key a value is looked for, bytes.
 const NEAR: usize = 48;
 
-/// Whether `bytes` has anything that texts do not have. Letters outside of ASCII count, to keep it quick.
+/// Whether `bytes` has non-text bytes. For speed, non-ASCII letters count as such.
 pub(crate) fn is_binary(bytes: &[u8]) -> bool {
     // Without an early exit the loop is vectorised.
     bytes.iter().fold(false, |is_binary, byte| is_binary | !matches!(byte, b'\t'..=b'\r' | b' '..=b'~'))

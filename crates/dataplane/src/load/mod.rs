@@ -348,7 +348,7 @@ impl Session {
                 let unknowable = leaders.are_unknowable();
                 let next = match (unknowable, answer.refused) {
                     (true, _) => named.unwrap_or((place + 1) % self.targets.list.len()),
-                    // Nobody replaces a leader that the workload names, and its replicas may lag behind.
+                    // A leader fixed by the workload has no failover, and its replicas may lag.
                     (false, true) if leaders.leader() == Some(place) => return None,
                     (false, true) => planned.node,
                     (false, false) => named?,

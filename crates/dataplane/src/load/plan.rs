@@ -22,7 +22,7 @@ use histories::seed::Rng;
 const UNSCHEDULED_PERIOD: Duration = Duration::from_millis(1);
 /// The smallest number written. In messages between nodes, smaller numbers could be timestamps or ports.
 const FIRST_NUMBER: i64 = 100_000;
-/// A load that lasts longer uses its keys again: otherwise the nodes would have to hold, and to report, ever more of them.
+/// A longer load reuses its keys: otherwise the nodes' state and snapshots would grow without bound.
 const LONG: Duration = Duration::from_secs(3600);
 /// The number of keys of a long load that are rotated, and of those that are written only once until they are used again.
 const LONG_KEYS: u64 = 2000;

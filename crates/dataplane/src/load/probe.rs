@@ -12,8 +12,8 @@ use histories::history::model::Held;
 use histories::history::recorder::RecordedRequest;
 use histories::history::{Outcome, Value, refused};
 
-/// How long a node may take for answers that do not show a key, when all keys are read: it may answer each only after a
-/// timeout of its own.
+/// Total time limit for refused reads when all keys are read: the node may refuse each only after an internal
+/// timeout.
 const LONGEST_REFUSING: Duration = Duration::from_secs(10);
 
 /// Probes one node. A process of its own in the history.
@@ -190,7 +190,7 @@ impl Prober {
                 }
                 refused.insert(key.to_string(), error.into());
                 first.get_or_insert(failed);
-                // It may show the others.
+                // Reads of the other keys may succeed.
                 if refusing > LONGEST_REFUSING {
                     break;
                 }
@@ -211,7 +211,7 @@ impl Prober {
             if failed.raw.is_some() {
                 return Answer { raw: failed.error.clone(), ..failed };
             }
-            // It refuses to be read, unless it failed.
+            // Counts as a refusal, unless it is an internal error.
             let member = match failed.unsupported || !failed.hints.is_empty() {
                 true => refused::MEMBER,
                 false if failed.status == Some(500) => return failed,

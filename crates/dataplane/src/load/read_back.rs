@@ -12,8 +12,8 @@ use histories::history::Value;
 /// Reads each of `keys` with every operation of the load that must return the newest value, at the nodes to which its
 /// clients send it. Ends after `within`, even if keys are left.
 ///
-/// Where not all replicas can be read, as in stores that let only their leader be read, only this shows that a write
-/// is gone that nobody has read since.
+/// If not all replicas can be read, as in stores that serve reads only at the leader, only this detects the loss of a
+/// write that was never read.
 pub async fn read_back(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: &[Arc<str>], within: Duration) {
     let until = Instant::now() + within;
     let nodes = targets.list.len();
@@ -22,11 +22,11 @@ pub async fn read_back(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: &[Arc<str
         let (plan, targets) = (Arc::clone(plan), Arc::clone(targets));
         let keys: Vec<Arc<str>> = keys.iter().skip(place).step_by(nodes).cloned().collect();
         readers.spawn(async move {
-            // Its value never changes, so that it stops nothing.
+            // Never set, so the session is never stopped.
             let (_stop, stopped) = watch::channel(false);
             let clock = LoadClock::from(Instant::now());
             let mut session = Session::new(place as u32, &plan, &targets, clock, stopped);
-            // The process that has read this node's copies, and is done with it.
+            // Reuses the process number of this node's prober, which has finished.
             session.process = u64::from(plan.clients()) + place as u64;
             for key in keys {
                 for (f, route) in plan.newest_reads() {

@@ -64,9 +64,9 @@ impl SingleRequest {
             return invalid(format!("expected a `value` of letters, digits, `-_.,:!?` and {blanks}"));
         }
         let value = match text.parse::<i64>() {
-            // In most stores both look the same.
+            // Most stores do not distinguish 17 from "17".
             Ok(number) if f == "write" => Value::int(number),
-            // In an answer it would be a number or nothing, not this text.
+            // In a response it would parse as a number, boolean or null.
             _ if text.parse::<f64>().is_ok() || matches!(text, "true" | "false" | "null") => {
                 return invalid(format!("{text:?} could be taken for something else: expected a word"));
             }
@@ -97,7 +97,7 @@ impl SingleRequest {
 pub(super) fn is_of_the_load(f: &str, value: &Value) -> bool {
     match value {
         Value::Number(Number::Int(number)) => *number > 0,
-        // Programs that print other text right after a message are told apart by this form too.
+        // This form is also used to split a message from text printed right after it.
         Value::Text(text) => {
             LoadKind::is_send(f)
                 && text

@@ -202,7 +202,7 @@ pub(super) enum Entrance {
     Open {
         listener: Arc<Mutex<Option<TcpListener>>>,
         task: AbortHandle,
-        /// During a cut, requests to connect are ignored; this many were before.
+        /// Set during a cut, which drops SYNs: the earlier drop count.
         ignored: Option<u32>,
     },
     /// With the socket that reserves the port, if it is one of ours.

@@ -233,7 +233,7 @@ impl Network {
     pub fn set(&self, from: &str, to: &str, policy: LinkPolicy) -> Result<(), NetworkError> {
         let (from, to) = self.ends(from, to)?;
         let (directed, pair) = self.core.directed(from, to);
-        // What the old policy has stopped.
+        // Count SYNs dropped by the old policy.
         self.core.links_between(from, to).for_each(|link| link.count_ignored());
         let before = directed.set(policy);
         if before == policy {

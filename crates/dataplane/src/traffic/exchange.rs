@@ -1,9 +1,8 @@
-//! A connection between two nodes: the writes that one sends the other over it, and which answer belongs to which.
+//! A connection between two nodes: the writes sent over it, and the matching of responses to requests.
 //!
-//! An answer to another message would be a false cause. So only the messages of the node that opened the connection have
-//! answers, and only where it is certain which: HTTP answers requests in their order; in other protocols it is the message
-//! with the same id, or the only one that was open. If the other node sends messages of its own, too, nothing is certain.
-//! That shows only after a while, so these answers are kept until the connection is no longer used.
+//! A mismatched response would yield a false cause. So only the opener's messages are matched, and only if unambiguous:
+//! in HTTP by order; in other protocols by id, or if only one request was outstanding. If the peer also sends unsolicited
+//! messages, no match is certain. That is detected only later, so matches are kept until the connection is no longer used.
 
 use std::cell::OnceCell;
 use std::collections::HashSet;
@@ -15,19 +14,19 @@ use super::stream::{FoundWrite, Stream};
 use crate::load::WrittenValues;
 use histories::history::sent::{SentAnswer, SentWrite};
 
-/// The most writes of a connection that are kept. After that many, a node that sends messages of its own would have shown it.
+/// Maximum writes kept per connection. By then, unsolicited messages of the peer would have been detected.
 const MAX_KEPT: usize = 1000;
 
 pub(super) struct Exchange {
-    /// What the node sent that opened the connection.
+    /// Data sent by the opener.
     asked: Stream,
-    /// What came back.
+    /// Data sent by the peer.
     back: Stream,
     /// Writes whose answer may still come, with the number of their message.
     open: Vec<(usize, SentWrite)>,
     /// The ids of messages that were not answered, with their numbers. Not for HTTP.
     ids: Vec<(usize, String)>,
-    /// The answer that is coming.
+    /// The response being received.
     answer: Option<PeerAnswer>,
     /// When data last came back, ns since the start of the run.
     back_ns: u64,
@@ -63,9 +62,9 @@ impl Exchange {
         }
     }
 
-    /// Reads what the node sent that opened the connection. Returns the writes in it.
+    /// Reads data sent by the opener. Returns the writes in it.
     pub fn ask(&mut self, bytes: &[u8], written: &WrittenValues) -> Vec<FoundWrite> {
-        // Without an end, a line is all that the other node sent before it was asked again.
+        // An unterminated response line ends at the next request.
         if !self.is_http() && self.back.framing.end_line() {
             self.settle();
         }
@@ -109,9 +108,9 @@ impl Exchange {
     /// Adds a write that [`Self::ask`] has found.
     pub fn add(&mut self, found: &FoundWrite, mut sent: SentWrite) {
         let number = self.asked.framing.number_at(found.at);
-        // An answer that began before it cannot be to it.
+        // A response that began earlier cannot match it.
         sent.unclear = number <= self.back.framing.count;
-        // Where binary messages end is not known.
+        // Binary message boundaries are unknown.
         self.is_unclear |= found.is_binary && !self.is_http();
         self.open.push((number, sent));
     }
@@ -132,7 +131,7 @@ impl Exchange {
         self.open = open;
     }
 
-    /// Removes and returns [`Self::all`], and forgets what the messages were.
+    /// Removes and returns [`Self::all`], and discards the message data.
     pub fn end(&mut self) -> Vec<SentWrite> {
         let all = self.all();
         self.open = Vec::new();
@@ -149,7 +148,7 @@ impl Exchange {
         open.into_iter().map(|(_, sent)| self.ended(sent)).collect()
     }
 
-    /// Whether every message was answered, so that what follows can be told apart without what was before.
+    /// Whether every request was answered, so that later data can be parsed without the earlier state.
     pub fn is_at_rest(&self) -> bool {
         let (asked, back) = (&self.asked.framing, &self.back.framing);
         !self.is_unclear && asked.count == back.count && asked.is_between() && back.is_over()
@@ -177,7 +176,7 @@ impl Exchange {
 
     fn begin_answer(&mut self, began_ns: u64) {
         if !self.is_http() {
-            // Nobody could tell what follows such a line from the line itself.
+            // An unterminated request line ends here: there is no other delimiter.
             self.asked.framing.end_line();
         }
         let (number, asked) = (self.back.framing.count, &self.asked.framing);
@@ -233,7 +232,7 @@ impl Exchange {
     }
 }
 
-/// The id by which a JSON message and its answer name each other.
+/// The id that matches a JSON response to its request.
 fn id_of(message: &[u8]) -> Option<String> {
     const NAMES: [&str; 8] =
         ["inreplyto", "replyto", "correlationid", "requestid", "reqid", "messageid", "msgid", "id"];

@@ -53,7 +53,7 @@ enum FrameState {
     },
     /// A body that ends with the connection.
     Rest,
-    /// It was not understood, so nothing is known of what follows.
+    /// Parsing failed: later message boundaries are unknown.
     Lost,
 }
 
@@ -117,7 +117,7 @@ impl Framing {
         matches!(self.state, FrameState::Lost)
     }
 
-    /// Ends a line without its end: what follows is another one. Returns whether there was one.
+    /// Ends an unterminated line. Returns whether there was one.
     pub fn end_line(&mut self) -> bool {
         let is_line = matches!(self.state, FrameState::Line);
         if is_line {
@@ -138,7 +138,7 @@ impl Framing {
         (start, self.starts.get(next).copied().unwrap_or(usize::MAX))
     }
 
-    /// Takes the last message as not begun.
+    /// Stops counting the last message.
     pub fn forget_last(&mut self) {
         self.count -= 1;
         self.starts.pop_back();
@@ -158,7 +158,7 @@ impl Framing {
             FrameState::Body(_) => FrameState::Between,
             FrameState::ChunkLength(length, is_complete) => match (byte, char::from(byte).to_digit(16)) {
                 (b'\n', _) if *length == 0 => FrameState::Trailer(0),
-                // The end of the line after it belongs to it.
+                // Includes the CRLF after the chunk.
                 (b'\n', _) => FrameState::Chunk(*length + 2),
                 (_, Some(digit)) if !*is_complete => {
                     FrameState::ChunkLength(length.saturating_mul(16).saturating_add(digit as usize), false)
@@ -237,7 +237,7 @@ impl Framing {
         self.state = match (status, header("content-length").map(|length| length.parse())) {
             (Some(None | Some(101)), _) | (_, Some(Err(_))) => FrameState::Lost,
             (Some(Some(100..=199)), _) => {
-                // The answer itself is still to come.
+                // The final response follows.
                 self.forget_last();
                 self.state = FrameState::Between;
                 return false;

@@ -158,8 +158,8 @@ impl TrafficLog {
         self.lock().followed.get(&WrittenValues::hash_of(value)).map_or(0, |followed| followed.messages.len())
     }
 
-    /// Forgets the connections, so that a write that is sent again is found again. Not those on which an answer is due: it
-    /// would seem that none came.
+    /// Forgets the connections, so that a resent write is found again. Keeps those with an outstanding response, which would
+    /// otherwise seem unanswered.
     pub fn restart(&self) {
         self.lock().forget(|exchange| !exchange.awaits_answer());
     }
@@ -282,7 +282,7 @@ impl SearchState {
                     message: std::mem::take(&mut one.message),
                     asked: one.asked.take(),
                     answer: None,
-                    // What a node answers that was asked over its own connection is not known.
+                    // Responses to requests of the non-opening node are not matched.
                     unclear: !piece.is_opener
                         && exchange.as_ref().is_some_and(|exchange| !exchange.is_http()),
                     lost: piece.is_lost,
@@ -330,7 +330,7 @@ impl SearchState {
         self.has_gaps = true;
     }
 
-    /// Whether a write that was not recognised was not sent as text.
+    /// Whether every write sent as text was recognised.
     fn is_complete(&self) -> bool {
         !self.has_gaps && !self.has_unread
     }

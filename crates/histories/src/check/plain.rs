@@ -93,7 +93,7 @@ impl PlainCheck {
     }
 }
 
-/// All plain checks. One that workloads may name is also in the `CHECKS` of the harness.
+/// All plain checks. One that workloads may name is also in the `CHECKS` of the crate `checks`.
 pub static PLAIN: &[&PlainCheck] = &[
     &super::linearizability::LINEARIZABILITY,
     &super::levels::SEQUENTIAL,

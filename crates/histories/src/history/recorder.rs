@@ -235,7 +235,7 @@ impl Recorder {
     }
 
     /// Records a line that matches no pattern of the protocol, and returns the event's `index`. `message_at`: see
-    /// [`UnmatchedLine`](super::Unread).
+    /// [`UnmatchedLine`](super::UnmatchedLine).
     pub fn unread(&self, node: &str, subscriber: Option<u64>, text: &str, message_at: Option<usize>) -> u64 {
         self.unasked(false, Deliverer { node, life: None, subscriber }, "unread", |line| {
             member(line, "value", Some(text));

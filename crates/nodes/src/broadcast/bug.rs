@@ -9,13 +9,13 @@ pub enum Bug {
     DeliverOnArrival,
     /// Messages with equal agreed timestamps are delivered in the order in which they arrived
     NoSenderTieBreak,
-    /// Waits 300 ms for those who are silent, then goes on with the proposals it has, or without the message
+    /// Waits 300 ms for silent members, then goes on with the proposals it has, or without the message
     TimeoutFallback,
     /// Agrees on the smallest of the proposed timestamps instead of the largest
     MinProposal,
     /// A message that arrives again is delivered again
     DuplicatesOnRetry,
-    /// An agreed timestamp is sent once: whoever misses it waits for ever, and delivers nothing more
+    /// An agreed timestamp is sent once: a process that misses it delivers nothing more
     NoRetransmit,
     /// Each line is sent by a task of its own, 0-40 ms later: a line may overtake the one before
     NotFifo,

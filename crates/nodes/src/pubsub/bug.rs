@@ -5,7 +5,7 @@ use clap::ValueEnum;
 /// A deviation from the correct node, to test whether the harness finds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Bug {
-    /// The leader answers a PUB when the message is in its own log, and sends it to the others with the next sign of life
+    /// The leader answers a PUB when the message is in its own log, and replicates it with the next heartbeat
     AckBeforeCommit,
     /// Log entries count as on disk at once and are written 3 s later: a crash loses the log's tail (votes are synced)
     NoFsync,
@@ -13,7 +13,7 @@ pub enum Bug {
     VoteTwice,
     /// Entries of an earlier term count as committed as soon as a later term has a leader; nobody counts who has them
     CommitsOldTerm,
-    /// Only the last 100 ids are remembered: whoever publishes an older one again publishes it twice
+    /// Only the last 100 ids are remembered: a message with an older id is published twice
     DedupEvicts,
     /// The leader alone remembers ids, those it took itself: after a failover a known id is published again
     DedupLocal,
@@ -21,7 +21,7 @@ pub enum Bug {
     DirtyHistory,
     /// A subscriber misses what reaches its node later than 300 ms after it was published, as while the node catches up
     SubscriberGap,
-    /// A message may be applied before its predecessor in the topic, on each node as it falls
+    /// A message may be applied before its predecessor in the topic, differently on each node
     ReordersTopic,
     /// Where a follower's log conflicts with the leader's, the first conflicting entry stays
     OffByOneTruncate,

@@ -7,9 +7,9 @@ use clap::ValueEnum;
 pub enum Bug {
     /// Always answers achievedQuorum = true, also where the time for the write ran out
     ClaimsQuorum,
-    /// Counts its own copy of a write twice: W-1 replicas are enough, and alone it takes itself for two
+    /// Counts its own copy of a write twice: W-1 replicas are enough
     CountsItselfTwice,
-    /// A strong read asks R replicas and returns the first answer that is not null, its own above all, not the newest
+    /// A strong read asks R replicas and returns the first answer that is not null, usually its own, not the newest
     FirstAnswerWins,
     /// Replicas cannot tell old from new: what arrives last is kept, and what answers last is read
     NoVersions,
@@ -29,11 +29,11 @@ pub enum Bug {
     UrlSortsFirst,
     /// Acknowledges a write at once, and stores and replicates it 50-150 ms later
     AckThenReplicate,
-    /// A deposed leader that hears from the new one pushes the whole map it had when it lost touch, as if it were news
+    /// A deposed leader that hears from the new one replicates its whole outdated map as new writes
     OverwritesOnHeal,
-    /// Wants all replicas for every write: with one of them dead it refuses, though W could be met
+    /// Needs all replicas for every write: with one of them down it refuses, though W could be met
     RefusesWithQuorum,
-    /// A version is a number of its leader alone: that of a new leader begins at 1 again, below what replicas have
+    /// Versions are counted per leader: a new leader begins at 1 again, below the replicas' versions
     VersionsBeginAnew,
     /// One acknowledged write in a hundred is kept nowhere
     DropsFew,

@@ -72,7 +72,7 @@ impl Messages {
     }
 
     pub fn near(&self, from: &str, to: &str, sent_ms: f64) -> Option<&Message> {
-        /// The link notes the time of a message twice, a moment apart.
+        /// Tolerance: the link timestamps each message twice.
         const APART_MS: f64 = 2.0;
         let apart = |message: &Message| (message.sent_ms - sent_ms).abs();
         let is_it = |message: &&Message| {

@@ -34,9 +34,8 @@ impl CpuWaits {
         Self([(thread, waited)].into())
     }
 
-    /// How long the thread that has waited longest since `before` has done so. Not the sum: threads that wait at the same time
-    /// have not waited longer for that. Nor the difference of the longest waits: one thread's long wait in the past would
-    /// hide another's now.
+    /// The longest wait of any one thread since `before`. A sum would count concurrent waits twice. With the difference of
+    /// the maxima, one thread's long past wait would hide another's current one.
     pub fn longest_since(&self, before: &Self) -> Duration {
         let since = |(thread, waited): (&Pid, &Duration)| {
             waited.saturating_sub(before.0.get(thread).copied().unwrap_or_default())

@@ -89,7 +89,7 @@ mod linux {
     }
 
     const NANOS: u32 = 1_000_000_000;
-    /// For so long, seconds and ns, the monitor thread of an idle Go program waits if there is no timer before.
+    /// Sleep of an idle Go program's monitor thread if no timer is due earlier, (s, ns).
     const GO_MONITOR: (i64, i64) = (60, 0);
 
     /// Timeout of the system call in this line of `/proc/PID/task/TID/syscall`, if it has one. `read` returns
@@ -226,7 +226,7 @@ mod tests {
             eprintln!("skipped: there is no Node.js");
             return;
         }
-        // Work makes the runtime plan the collection of its memory, seconds later.
+        // After work, the runtime schedules a garbage collection for seconds later.
         let busy = "setInterval(() => { let s = []; for (let i = 0; i < 1e5; i++) s.push({ i }) }, 500)";
         let mut command = Command::new("node");
         let child = Ended(command.args(["-e", busy]).stdin(Stdio::piped()).spawn().unwrap());

@@ -1,5 +1,4 @@
-//! A terminal that a node prints to. Programs write whole lines to one at once, instead of keeping output back until a
-//! buffer is full, as they do for a pipe.
+//! A pseudo-terminal for a node's output: programs line-buffer on a terminal, but block-buffer on a pipe.
 
 use std::io::PipeReader;
 use std::os::fd::OwnedFd;
@@ -11,7 +10,7 @@ use nix::sys::termios::{SetArg, cfmakeraw, tcgetattr, tcsetattr};
 /// Returns the end to read from, and the node's.
 ///
 /// # Errors
-/// The system has no terminal to give.
+/// No pseudo-terminal is available.
 pub(super) fn open() -> nix::Result<(PipeReader, OwnedFd)> {
     // Wide enough that nothing is wrapped.
     let size = Winsize { ws_row: 50, ws_col: 1000, ws_xpixel: 0, ws_ypixel: 0 };

@@ -30,16 +30,16 @@ pub struct Chaos {
 /// The keys of `[chaos]`.
 pub const KEYS: &[Key] = &[
     key("faults", "the kinds to draw from", kinds_schema).or(r#"["kill", "pause", "partition", "delay"]"#),
-    key("every", "the mean time between two beginnings", duration_schema).or("2s"),
+    key("every", "the mean time between the starts of two faults", duration_schema).or("2s"),
     key("for", "how long each lasts: [shortest, longest]", lasting_schema).or(r#"["300ms", "2s"]"#),
     key(
         "targets",
-        "whom each is aimed at; a list of nodes and words: one of it. A majority stays up, unless \
+        "the target of each; a list of nodes and words: one of it. A majority stays up, unless \
                 majority, all or followers is asked for",
         Target::schema,
     )
     .or("one"),
-    key("quiet", "no fault is in force for so long before the end of the load", duration_schema).or("1s"),
+    key("quiet", "the time without faults at the end of the load", duration_schema).or("1s"),
 ];
 
 fn kinds_schema() -> Json {
@@ -184,7 +184,7 @@ impl Chaos {
             }
             let lasting = rng.between(ns(self.shortest), ns(self.longest.min(room)));
             let until = at + Duration::from_nanos(lasting);
-            // Kinds are dealt like cards: each is used once before any is used again.
+            // Drawn without replacement: each kind is used once before any repeats.
             if deck.is_empty() {
                 deck = self.kinds.clone();
                 rng.shuffle(&mut deck);

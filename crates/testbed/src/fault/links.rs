@@ -121,7 +121,7 @@ pub struct LinkFault {
     pub verb: String,
     /// The label after them: " by 2s".
     pub rest: String,
-    /// What it costs to pass them.
+    /// Applied to each link.
     pub impairment: Impairment,
 }
 

@@ -509,7 +509,7 @@ impl<W: World> Nemesis<W> {
         }
         failing = failing.or(datagram_evidence.failure());
         if self.schedule[fault].drawn && datagram_evidence.met_none() {
-            // Nobody asked for it, and the program speaks TCP.
+            // Drawn by `[chaos]`, and the program uses only TCP.
             (evidence.aimless, evidence.drawn) = (Some(true), Some(true));
         }
         evidence.signalled.retain(|node, _| !state.evidence.exits.contains_key(node));

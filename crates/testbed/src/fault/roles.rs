@@ -61,7 +61,7 @@ pub enum When {
     Writing,
 }
 
-/// The role of a fault that is resolved only when it begins.
+/// The part of a fault that is resolved only when it begins.
 #[derive(Clone, Debug)]
 pub struct Pending {
     fault: Arc<dyn Fault>,

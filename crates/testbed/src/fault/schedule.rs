@@ -35,7 +35,7 @@ const TIMES: &[Key] = &[
     key("for", "how long it lasts; absent: until the heal at the end of the load", duration_schema),
     key(
         "every",
-        "it begins again so long after each beginning, until the end of the load; targets are drawn anew",
+        "the period with which it repeats until the end of the load; targets are drawn anew",
         duration_schema,
     ),
     key(

@@ -120,8 +120,8 @@ impl Group {
         self.controllers.contains(&controller)
     }
 
-    /// Its directories, each with the path at which a node looks for its own limits if it sees no other group. None where
-    /// this process may not mount anything.
+    /// Its directories, each with the path at which a node that sees no other group reads its limits. Empty if this process
+    /// may not mount.
     pub(super) fn trees(&self) -> Vec<(OwnedFd, PathBuf)> {
         let tree = |directory: &PathBuf| Some((clone_tree(directory).ok()?, directory.with_file_name("")));
         self.directories.iter().filter_map(tree).collect()

@@ -1,10 +1,10 @@
-//! Keeps nodes from telling each other something by locks of files that no namespace separates.
+//! Prevents nodes from communicating through locks on files that no namespace separates.
 //!
-//! Whoever opens a file can lock parts of it, and sees where others have (flock(2), fcntl(2)): a memory that they share. All
-//! "anonymous" files of a machine (eventfd(2), epoll(7) …) are one in this, as are those of a namespace (`/proc/self/ns/user`)
-//! and of a device. So the harness first takes a shared lock of each as a whole. Then nobody gets an exclusive one, and who
-//! looks for the shared ones of others finds that of the harness, as the kernel shows the oldest. Several harnesses can do so
-//! at a time.
+//! File locks (flock(2), fcntl(2)) are visible to every process that opens the file, so they are a covert channel. All
+//! anonymous files of a machine (eventfd(2), epoll(7) …) share their locks, as do those of a namespace
+//! (`/proc/self/ns/user`) and of a device. So the harness first takes a shared lock on each whole file. Exclusive locks then
+//! fail, and queries for shared ones return the harness's, as the kernel reports the oldest. Several harnesses can do this
+//! concurrently.
 
 use std::fs::File;
 use std::io;
@@ -31,7 +31,7 @@ fn anonymous() -> io::Result<File> {
     }
 }
 
-/// Locks all of a file, in both ways that there are: neither affects the other.
+/// Locks a whole file with both fcntl(2) and flock(2), which are independent.
 fn lock(file: &File) -> bool {
     // SAFETY: an all-zero `flock` is valid: everything from the start.
     let mut all: libc::flock = unsafe { std::mem::zeroed() };

@@ -40,12 +40,12 @@ pub(super) fn make(home: &HostConfig) -> io::Result<Host> {
         unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWUTS)?;
         let space = |name: &str| File::open(format!("/proc/thread-self/ns/{name}"));
         let mut spaces = vec![space("mnt")?, space("ipc")?, space("uts")?];
-        // Nobody needs these, but whoever opens one that others share can be watched (inotify(7)).
+        // Unused, but opening a shared namespace file is observable (inotify(7)).
         if !cgroup::is_needed() && unshare(CloneFlags::CLONE_NEWCGROUP).is_ok() {
             spaces.push(space("cgroup")?);
         }
         if unshare(CLONE_NEWTIME).is_ok() {
-            // That of this thread does not change (time_namespaces(7)).
+            // This thread keeps its own (time_namespaces(7)).
             spaces.push(space("time_for_children")?);
         }
         nix::unistd::sethostname(&home.name)?;

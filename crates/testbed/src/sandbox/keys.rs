@@ -1,9 +1,9 @@
-//! Keeps a node from what all processes of a machine or of a user share, and no namespace separates.
+//! Denies a node the per-machine and per-user resources that no namespace separates.
 //!
 //! - **Keys** (keyrings(7)): a process inherits the session keyring of the login that started the harness, with its tickets and
 //!   tokens, and can leave messages there. All processes of a user share a quota.
-//! - **Native asynchronous I/O** (io_setup(2)): its contexts are counted for the whole machine. One node could take all of them
-//!   from everybody, and others read the number.
+//! - **Native asynchronous I/O** (io_setup(2)): its contexts are counted machine-wide. One node could exhaust them, and
+//!   others can read the count.
 //! - **Sockets of other families** than those of networks and of this machine's processes: the ports of vsock(7) are one table for
 //!   all networks, and lead to the host of a virtual machine.
 //! - **io_uring(7)**: it makes such sockets without a system call that could be refused. Docker and Podman forbid it, too.
@@ -15,7 +15,7 @@ const NUMBER: u32 = 0;
 const ARCHITECTURE: u32 = 4;
 const FIRST_ARGUMENT: u32 = 16;
 
-/// The numbers of system calls on an architecture. Unused ones are 0, where that call is allowed elsewhere.
+/// The numbers of system calls on an architecture.
 struct Calls {
     /// linux/audit.h
     architecture: u32,
@@ -27,7 +27,7 @@ struct Calls {
     joint: Option<u32>,
 }
 
-/// The second is that of older programs, which the kernel runs as well.
+/// The second is the 32-bit ABI, which the kernel also runs.
 #[cfg(target_arch = "x86_64")]
 const CALLS: [Calls; 2] = [
     Calls { architecture: 0xc000_003e, refused: &[248, 249, 250, 206, 425], sockets: [41, 53], joint: None },

@@ -51,8 +51,8 @@ fn lower(resource: Resource, most: u64) -> io::Result<()> {
     Ok(setrlimit(resource, most, most)?)
 }
 
-/// Limits what the kernel counts for all processes of a user: signals, messages, locked memory, and files on their way through
-/// sockets. Otherwise one node could use it up for the harness and all other nodes.
+/// Limits per-user kernel resources: signals, messages, locked memory, and descriptors in flight on sockets. Otherwise one
+/// node could exhaust them for the harness and all other nodes.
 fn limit_shared() -> io::Result<()> {
     /// A node's share.
     const SHARE: u64 = 8;

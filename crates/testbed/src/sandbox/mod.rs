@@ -137,7 +137,7 @@ pub struct HostConfig {
 #[derive(Debug, Default)]
 pub struct Host {
     spaces: Vec<File>,
-    /// Locks that nodes could otherwise notice of each other.
+    /// Prevent nodes from seeing each other's locks.
     _locks: Vec<File>,
     /// Directories that could not be made private.
     pub common: Vec<PathBuf>,
@@ -278,7 +278,7 @@ impl Isolation {
         reasons.into_iter().map(line).collect::<Vec<_>>().join("; ")
     }
 
-    /// What nodes are kept from: `files signals`. `writes`: they can read files of others.
+    /// The active protections: `files signals`. `writes`: nodes can still read files of others.
     pub fn protections(&self) -> Vec<&'static str> {
         protections(self.files, self.signals, &self.parts)
     }
@@ -299,8 +299,8 @@ pub fn protections(files: bool, signals: bool, parts: &BTreeMap<String, String>)
     words.into_iter().filter(|(kept, _)| *kept).map(|(_, word)| word).collect()
 }
 
-/// Whether an error means that this system does not have or permit something. Others, such as a lack of memory, say
-/// nothing about that, and must not be taken for it.
+/// Whether an error means that a feature is unsupported or forbidden on this system. Other errors, such as a lack of
+/// memory, must not be interpreted that way.
 pub fn is_refusal(error: &io::Error) -> bool {
     use libc::{E2BIG, EACCES, EINVAL, ENODEV, ENOSPC, ENOSYS, EOPNOTSUPP, EPERM, EROFS};
     let limits = ["user", "mnt", "pid", "ipc", "net"];
@@ -309,7 +309,7 @@ pub fn is_refusal(error: &io::Error) -> bool {
         limit.is_ok_and(|limit| limit.trim() == "0")
     };
     match error.raw_os_error() {
-        // The most namespaces (namespaces(7)). Others may be closed again, unless none is allowed.
+        // Namespace limit reached (namespaces(7)): transient, unless the limit is 0.
         Some(ENOSPC) => limits.iter().any(is_zero),
         Some(number) => [E2BIG, EACCES, EINVAL, ENODEV, ENOSYS, EOPNOTSUPP, EPERM, EROFS].contains(&number),
         None => error.kind() == io::ErrorKind::Unsupported,

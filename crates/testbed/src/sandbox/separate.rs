@@ -1,6 +1,6 @@
 //! Gives a node that may only read the system's files its own mounts of them.
 //!
-//! Whoever may read a file can lock it (flock(2)) and watch it (inotify(7)), and so send messages to others who read it.
+//! Processes that can read a file can communicate by locking (flock(2)) and watching it (inotify(7)).
 //! An overlay (Documentation/filesystems/overlayfs.rst in the kernel) shows the same content, but locks and watches
 //! belong to the overlay's own files.
 
@@ -44,7 +44,7 @@ pub(super) fn separate(empty: &Path, mounts: &[Mount]) -> io::Result<Vec<PathBuf
                 // Belongs to the network namespace.
                 Some("/sys") => {
                     copies.add(place, |_| new_mount(c"sysfs", &[]));
-                    // Runtimes such as Java's take what they find there, or else all memory of the machine.
+                    // Runtimes such as Java's read their memory limit there, or else assume all memory.
                     if cgroup::is_short_of_memory() {
                         copies.add(cgroup::ROOT.into(), |_| Err(io::ErrorKind::Unsupported.into()));
                     }
@@ -82,7 +82,7 @@ impl Copies<'_> {
         }
     }
 
-    /// Adds what `make` makes of a directory, or else the directory itself.
+    /// Adds the mount that `make` returns, or else the directory itself.
     fn add(&mut self, place: PathBuf, make: impl FnOnce(&Path) -> io::Result<OwnedFd>) {
         let tree = make(&place).or_else(|_| {
             self.common.push(place.clone());

@@ -46,7 +46,7 @@ type Tried = Result<Answers, String>;
 /// Runs all trials in a separate process, which cleans up even if this one is killed.
 ///
 /// # Errors
-/// A trial failed for another reason than that the kernel refused something, so it found out nothing.
+/// A trial failed for a reason other than a kernel refusal, so it is inconclusive.
 pub(super) fn probe() -> io::Result<Isolation> {
     let (answers, mut answer) = io::pipe()?;
     // SAFETY: as for each trial.
@@ -160,7 +160,7 @@ fn no_network() -> Result<(), String> {
 
 /// Temporary files and shared memory for the trials.
 struct TestFiles {
-    /// Nobody can guess its name, and so take it first.
+    /// Its name is unpredictable, so it cannot be preempted.
     base: TempDir,
     /// A shared memory segment that does not belong to the node.
     shared: libc::c_int,
@@ -178,7 +178,7 @@ impl TestFiles {
         // SAFETY: shmget(2) takes three integers.
         let shared = unsafe { libc::shmget(libc::IPC_PRIVATE, 4096, 0o600 | libc::IPC_CREAT) };
         let mut test_files = TestFiles { base, shared, user: None };
-        // All modes are explicit: what the umask leaves must not decide what the node can reach.
+        // Explicit modes: the node's access must not depend on the umask.
         let open = |path: &Path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode));
         open(test_files.base.path(), 0o755)?;
         for folder in ["own", "hidden"] {
@@ -222,7 +222,7 @@ impl TestFiles {
     /// Runs a process in the jail and returns its answers.
     ///
     /// # Errors
-    /// It found out nothing, for another reason than that the kernel refused the jail.
+    /// It failed for a reason other than the kernel refusing the jail.
     fn trial(&self, jail: &Jail, group: Option<&Group>) -> io::Result<Tried> {
         let bystander = OutsideProcess::start()?;
         let (answers, answer) = io::pipe()?;

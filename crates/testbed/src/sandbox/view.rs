@@ -106,7 +106,7 @@ pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Resul
     Ok(())
 }
 
-/// Checks the way from one of the node's own directories to a path inside, where it may have left links.
+/// Checks that the node has left no symlink between one of its own directories and a path inside.
 fn leads_there(outer: &Path, inside: &Path) -> io::Result<()> {
     match inside.ancestors().take_while(|path| *path != outer).find(|path| path.is_symlink()) {
         Some(link) => {

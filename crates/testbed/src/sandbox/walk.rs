@@ -60,7 +60,7 @@ pub fn walk(directory: &Path, each: &mut dyn FnMut(&Path, &Metadata) -> io::Resu
             return Err(io::Error::other(format!("directories are nested more than {DEEPEST} deep")));
         }
         match present(Level::open(&path)) {
-            // That of another user, such as a container's; its own a program can only have closed on purpose.
+            // Skip another user's, such as a container's. A program's own is unreadable only on purpose.
             Err(error)
                 if error.kind() == io::ErrorKind::PermissionDenied
                     && about.uid() != nix::unistd::geteuid().as_raw() => {}
@@ -135,8 +135,8 @@ pub fn unlinked(directory: &Path, pids: &[u32]) -> Unlinked {
 /// The bits with which a program runs with the rights of its owner or group (inode(7)).
 const SET_ID: u32 = 0o6000;
 
-/// Removes the set-user-ID and set-group-ID bits of everything below a directory: whoever copies what a program has left
-/// would otherwise lend their rights to everybody.
+/// Removes the set-user-ID and set-group-ID bits of everything below a directory: otherwise a copy of these files would
+/// run with the rights of the user who made it.
 pub fn drop_set_id(directory: &Path) -> io::Result<()> {
     walk(directory, &mut |path, about| {
         let mode = about.permissions().mode() & 0o7777;

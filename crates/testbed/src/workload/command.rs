@@ -88,12 +88,12 @@ pub fn check_script(
     })
 }
 
-/// What the name of a file begins with that is to be found where the node starts, and nowhere else: what one program lacks must not
-/// be taken from beside the workload, or from where `harness` was started.
+/// Prefix of a file that is looked up only in the node's working directory: a missing file must not be taken from the
+/// workload's folder or the harness's working directory.
 pub const OWN_FILE: &str = "././";
 
-/// Whether the file of the node's own is behind a link that leads out of its folder. Such links are not followed: what is
-/// there, only the node may find out, with its own rights.
+/// Whether the node's own file is behind a link that leads out of its folder. Such links are not followed: only the node
+/// may access the target, with its own rights.
 fn leads_out(word: &str, bases: &[&Path]) -> bool {
     word.starts_with(OWN_FILE)
         && bases.iter().any(|base| resolve(base, Path::new(word)) == Err(Unresolved::Outside))
@@ -102,16 +102,16 @@ fn leads_out(word: &str, bases: &[&Path]) -> bool {
 /// Maximum number of links on a path, as in Linux (path_resolution(7)).
 const MOST_LINKS: u32 = 40;
 
-/// A path in a submission does not lead to anything in it.
+/// A path does not resolve within the submission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unresolved {
     /// It leads out.
     Outside,
-    /// There is nothing, or a circle of links.
+    /// It does not exist, or the links form a loop.
     Nothing,
 }
 
-/// Follows the links on a relative path below `root`, but looks at nothing outside: what a submission is told must not
+/// Resolves links on a relative path below `root` without accessing anything outside: feedback to a submission must not
 /// depend on the grader's files.
 pub fn resolve(root: &Path, path: &Path) -> Result<PathBuf, Unresolved> {
     let mut found = root.to_owned();

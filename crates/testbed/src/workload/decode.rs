@@ -105,7 +105,7 @@ pub(super) fn decode_changed(
     })
 }
 
-/// Says why faults name one node twice, if [`rename`] has put it in the place of several.
+/// Explains duplicate nodes in faults, if [`rename`] mapped several ids to one.
 fn explain_fewer_nodes(problems: &mut [Problem], before: &[String], now: &[String]) {
     let beyond =
         before.iter().enumerate().skip(now.len()).filter(|(_, id)| !now.is_empty() && !now.contains(id));
@@ -129,7 +129,7 @@ fn ids(root: &Table) -> Vec<String> {
     nodes.iter().filter_map(|node| vars::text_of(&node.val)).collect()
 }
 
-/// Replaces ids of nodes that are called otherwise `now`: by those in their place, from the first again if there are fewer.
+/// Replaces ids missing from `now` by the id at the same index, wrapping around if there are fewer nodes.
 fn rename(node: &mut Node, before: &[String], now: &[String]) {
     match &mut node.val {
         Val::Text(text) if !now.contains(text) => {

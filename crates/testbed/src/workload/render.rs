@@ -129,7 +129,7 @@ pub(super) fn render_step(
             let path = template::render(path, &values)?;
             let body = body.as_ref().map(|body| template::render(body, &values)).transpose()?;
             let node = format!("http://{}:{}", facts.host, facts.port);
-            // A leader may still be elected. The refusal is known before the step takes too long.
+            // An election may be in progress. Stop retrying in time to report the refusal.
             let retry = (cluster.ready_within.as_secs_f64() * 0.8).to_string();
             let argv =
                 [&harness_path(), "client", "--node", &node, "--retry", &retry, "request", method, &path];
@@ -225,7 +225,7 @@ pub(super) fn check_command(
     let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
     let path = node.env.get("PATH").map(OsString::from).or_else(|| std::env::var_os("PATH"));
     let Some(program) = node.argv.first() else { return Ok(()) };
-    // Where the node starts is the first of them.
+    // The first is the node's working directory.
     let bases = |word: Option<&String>| match word.is_some_and(|word| word.starts_with(OWN_FILE)) {
         true => &bases[..1],
         false => &bases[..],

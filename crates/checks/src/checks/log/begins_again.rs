@@ -1,4 +1,4 @@
-//! A node whose log begins again after a restart: it loads the old one and then appends the same entries anew.
+//! Logs that repeat after a restart: the node loads its log, then appends the same entries again.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +10,20 @@ use histories::history::{Entry, Op, Value};
 /// Minimum number of repeated entries: clients may publish single messages again.
 const MIN_ENTRIES: usize = 5;
 
-/// The log of a node that begins again.
+/// A log that repeats its beginning.
 pub(super) struct RestartedLog<'h> {
     node: &'h str,
-    /// Where it does.
+    /// Index of the repetition.
     pub place: usize,
     /// How many entries are repeated.
     count: usize,
-    /// The first and the last restart after which it may have begun again.
+    /// The first and last restart that may have caused it.
     restarted_ns: [u64; 2],
     answer: &'h Op,
 }
 
 impl<'h> RestartedLog<'h> {
-    /// Each place where a node that had shown its log once, and was restarted, goes on with its own first entries.
+    /// Each index at which a restarted node repeats the first entries of a log that it had shown.
     pub fn all(facts: &Logs<'h>, topic: &Topic<'h>, node: &str) -> Vec<Self> {
         let answers = || topic.answers.iter().copied().filter(|op| op.node.as_deref() == Some(node));
         // The last answer has the most of them.
@@ -69,7 +69,7 @@ impl<'h> RestartedLog<'h> {
         node == Some(self.node) && shown_ns > self.restarted_ns[0]
     }
 
-    /// Whether an entry with this offset comes after the place where the log begins again.
+    /// Whether this offset is at or after the start of the repetition.
     pub fn has_shifted(&self, offset: u64) -> bool {
         let first = self.answer.shown_entries().get(self.place).and_then(|entry| entry.offset);
         first.is_some_and(|first| first <= offset)
@@ -87,12 +87,12 @@ impl<'h> RestartedLog<'h> {
     }
 }
 
-/// Where the log in an answer begins again.
+/// Indices at which the log repeats its beginning.
 fn later_starts(topic: &Topic, answer: &Op) -> impl Iterator<Item = usize> {
     let entries = answer.shown_entries();
     (MIN_ENTRIES..entries.len()).filter(move |place| entries[*place].value == entries[0].value).filter(
         move |place| {
-            // Clients that published them again would be another reason.
+            // Client retries would also explain duplicates.
             let is_single = |entry: &&Entry| {
                 topic.messages.get(&entry.value).is_some_and(|message| message.ops.len() == 1)
             };

@@ -14,7 +14,7 @@ use histories::history::hash::FastSet;
 use histories::history::sent::{MIN_RECOGNISED, SentWrite};
 use histories::history::{History, Life, Op, Value};
 
-/// The most requests for a message that are all listed.
+/// Maximum number of requests listed in full.
 const MAX_REQUESTS: usize = 4;
 
 impl LogViolation {
@@ -22,8 +22,7 @@ impl LogViolation {
         self.why_again(facts).or(|| self.why_misplaced(facts)).or(|| self.own_cause(facts))
     }
 
-    /// How a message came to its place in one of the logs. That need not be the log of the node that is named: most nodes
-    /// may agree with a wrong one.
+    /// How a message got its position in one of the logs, not necessarily the reported node's: the majority may be wrong.
     fn why_misplaced(&self, facts: &Logs) -> Cause {
         let (history, topic) = (facts.history, self.topic(facts));
         let sent = |index: &u64| history.delivery(*index).map(|delivery| &delivery.entry.value);
@@ -49,7 +48,7 @@ impl LogViolation {
         })
     }
 
-    /// If it is a consequence of a log that begins again.
+    /// If a log that repeats after a restart explains it.
     fn why_again(&self, facts: &Logs) -> Cause {
         let is_since = |again: &RestartedLog, event: u64| match facts.history.op(event) {
             Some(op) => again.is_since(op.node.as_deref(), op.invoked_ns),
@@ -73,7 +72,7 @@ impl LogViolation {
                 let mut shown = offsets.iter().zip(events);
                 shown.any(|(offset, event)| again.has_shifted(*offset) && is_since(again, *event))
             }
-            // Before it they are equal.
+            // The logs are equal before that.
             LogAnomaly::Diverged { at, .. } => again.place == *at,
             _ => false,
         };
@@ -127,20 +126,20 @@ impl LogViolation {
 
     /// Why a subscriber that was connected at `connected_ns` was not sent a message, but the `next` one.
     fn why_not_sent(&self, facts: &Logs, missing: &Value, connected_ns: u64, next: Option<&Value>) -> Cause {
-        // Then it may have been put in at a place that the subscriber had passed.
+        // It may have been inserted at a position the subscriber had passed.
         if orders_differ(self.topic(facts)) {
             return Cause::none();
         }
         let (node, name) = (self.nodes(facts).pop().unwrap_or_default(), missing.plain());
-        // A restart ends the subscription, and may fill the log anew.
+        // A restart ends the subscription and may refill the log.
         let life = facts.history.life_at(&node, connected_ns);
         let answers = self.topic(facts).answers.iter().filter(|op| {
             op.node.as_deref() == Some(&*node) && facts.history.life_at(&node, op.end_ns()) == life
         });
-        // If the log had the same gap, the subscriber was sent what was in it.
+        // If the log had the same gap, the subscriber received it correctly.
         let mut until_gap =
             answers.take_while(|op| shows(op, missing) || !next.is_some_and(|next| shows(op, next)));
-        // How it came to a node that has it does not matter.
+        // The route is irrelevant if the node has it.
         Cause::of(until_gap.find(|op| shows(op, missing)), |shown| {
             format!(
                 "{node}'s own log had {name} at {}, so it was lost between that log and the subscriber.",
@@ -148,7 +147,7 @@ impl LogViolation {
             )
         })
         .or(|| {
-            // What came after the gap did not make it.
+            // Later messages did not cause the gap.
             let until_ns = if next.is_some() { connected_ns } else { u64::MAX };
             sent_before(facts.history, missing, &node, &name, until_ns)
         })
@@ -193,9 +192,9 @@ impl LogViolation {
         })
     }
 
-    /// What became of an acknowledged message that is in no final log.
+    /// Why an acknowledged message is in no final log.
     fn why_lost(&self, facts: &Logs, acked: &Op) -> Cause {
-        // Once other nodes have it, it no longer matters when they got it.
+        // If other nodes have it, the time of replication is irrelevant.
         let mut answers = self.topic(facts).answers.iter();
         let spread = answers.any(|op| op.node != acked.node && shows(op, &acked.value));
         let alone = || if spread { Cause::none() } else { acknowledged_alone(facts.history, acked, None) };
@@ -208,8 +207,8 @@ impl LogViolation {
             })
     }
 
-    /// Which node lost the message when it was restarted, or else which one showed it last. If others removed it without a
-    /// restart, they may have done so because the first one no longer had it; if not, the last copy counts.
+    /// The node that lost the message in a restart, or else the last to show it. Others that removed it without a restart
+    /// may have followed the first such node; without them, the last copy counts.
     fn why_gone(&self, facts: &Logs, value: &Value) -> Cause {
         let topic = self.topic(facts);
         let nodes = &facts.history.contract.nodes;
@@ -254,15 +253,14 @@ fn once_until_restart(facts: &Logs, topic: &Topic, value: &Value) -> String {
         .flat_map(|(node, lives)| lives.iter().skip(1).map(move |life| (node, life)));
     let mut restarts =
         lives.filter(|(_, life)| was_single(life) && twice.iter().all(|value| is_between(life, value)));
-    // Of several restarts it may be any.
+    // Ambiguous with several restarts.
     let restart = restarts.next().filter(|_| restarts.next().is_none());
     restart.map_or_else(String::new, |(node, life)| {
         format!(" Until {node} was restarted at {}, the log had it only once.", at(life.started_ns))
     })
 }
 
-/// If a node was restarted without a message that it had acknowledged, but with another one that no other node had either:
-/// then it was not the missing replication that lost it.
+/// If a restart lost an acknowledged message but kept another unreplicated one: then missing replication is not the cause.
 fn not_on_disk(facts: &Logs, topic: &Topic, acked: &Op) -> Cause {
     let lost = || {
         let (history, node) = (facts.history, acked.node.as_deref()?);
@@ -280,7 +278,7 @@ fn not_on_disk(facts: &Logs, topic: &Topic, acked: &Op) -> Cause {
                 && shows(first, &op.value)
         };
         let kept = topic.messages.values().filter_map(|message| message.acked()).filter(is_kept);
-        // The one next to it is the best comparison.
+        // The nearest in time is the best comparison.
         let kept = kept.min_by_key(|op| (op.end_ns().abs_diff(acked.end_ns()), op.index))?;
         (is_alone(&acked.value) && !shows(first, &acked.value)).then_some((node, ended, kept))
     };
@@ -295,15 +293,15 @@ fn not_on_disk(facts: &Logs, topic: &Topic, acked: &Op) -> Cause {
     })
 }
 
-/// The node, of those that fit, that last showed a message, and when, ns.
+/// The last matching node to show a message, and when, ns.
 fn last_shown<'h>(topic: &Topic<'h>, value: &Value, fits: impl Fn(&str) -> bool) -> Option<(&'h str, u64)> {
     let shown = topic.answers.iter().filter(|op| shows(op, value));
     let shown = shown.filter_map(|op| Some((op.node.as_deref()?, op.end_ns())));
     shown.filter(|(node, _)| fits(node)).max_by_key(|(_, shown_ns)| *shown_ns)
 }
 
-/// ` It was sent to B, which answered `200`.`: the nodes that did not refuse a message. What they answered to an earlier
-/// request, or after the acknowledgement, is not why it was acknowledged.
+/// ` It was sent to B, which answered `200`.`: the nodes that did not refuse a message. Responses to earlier requests, or
+/// after the acknowledgement, are irrelevant.
 fn who_answered(history: &History, acked: &Op) -> String {
     let others = history.contract.nodes.iter().filter(|node| acked.node.as_deref() != Some(node));
     let answered = others.filter_map(|node| {

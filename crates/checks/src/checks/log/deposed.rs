@@ -1,4 +1,4 @@
-//! Entries that a leader took shortly before it was deposed, and that no other node got from it: they were never committed.
+//! Uncommitted entries: accepted by a leader shortly before it was deposed, and never replicated by it.
 
 use super::facts::{Logs, Topic};
 use crate::causes::Cause;
@@ -12,9 +12,9 @@ use histories::history::{Entry, Op, Value};
 struct Uncommitted {
     /// When it was first published, ns.
     taken_ns: u64,
-    /// The term in which the node led then.
+    /// The leader's term at that time.
     term: u64,
-    /// When another node can first have got it, ns.
+    /// Earliest possible receipt by another node, ns.
     spread_ns: u64,
 }
 
@@ -107,7 +107,7 @@ fn how_many_kept(
     let is_kept = |entry: &&Entry| is_such(&entry.value);
     let from = place - log[..place].iter().rev().take_while(is_kept).count();
     let to = place + log[place..].iter().take_while(is_kept).count();
-    // Clients publish them again, so the last ones may be entries of the new leader. Then others have them before the same entry.
+    // Clients retry, so the last ones may be the new leader's entries. Other logs then have the same successor.
     let is_shared = |at: &usize| {
         let mut others = topic.finals.iter().filter(|(other, _)| **other != node);
         others.any(|(_, op)| {

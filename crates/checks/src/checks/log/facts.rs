@@ -78,8 +78,8 @@ impl<'h> Topic<'h> {
         self.reference
     }
 
-    /// Finds the answer with which most nodes agree: it has all messages of most others, or else the same order as most,
-    /// or else the most messages. The first of equals. Linear in the entries, for each pair of nodes.
+    /// Finds the majority answer. Ranks by the number of answers whose messages it contains, then by those with the same
+    /// order, then by message count; the first wins ties. Linear in the entries, per pair of nodes.
     fn find_reference(&self) -> Option<&'h Op> {
         let first = self.finals.values().next().copied();
         if self.are_equal_to(first) {
@@ -145,9 +145,9 @@ fn remove_undecoded(history: &History, topics: &mut BTreeMap<&str, Topic>) -> Op
     undecoded.why
 }
 
-/// If at least half of the offsets that answers show are those of several messages there.
+/// If at least half of the offsets are shared by several messages of one answer.
 fn shared_offsets(topics: &[Topic]) -> Option<String> {
-    /// A node that mistakes a few has a fault.
+    /// Fewer indicate a bug in the node.
     const MIN_SHARED: usize = 5;
     let (mut all, mut shared, mut example) = (0, 0, None);
     for op in topics.iter().flat_map(|topic| &topic.answers) {

@@ -44,7 +44,7 @@ pub fn judge(facts: &Logs) -> LogFindings {
         }
         judged.found.extend(anomalies.into_iter().map(|anomaly| LogViolation { topic: at, anomaly }));
     }
-    // A message that was lost says more than one that could have been.
+    // An actual loss takes precedence over a possible one.
     if !judged.found.iter().any(|found| matches!(found.anomaly, LogAnomaly::Lost { .. })) {
         judged.found.extend(unreplicated::find(facts));
     }
@@ -252,7 +252,7 @@ fn losses(
         let acked = message.acked().filter(|op| log.misses(value, op.end_ns()))?;
         Some((acked.index, (acked, message)))
     });
-    // In order, so that the first loss is the one that is told.
+    // Sorted, so that the first loss is reported.
     for (acked, message) in missing.collect::<BTreeMap<_, _>>().into_values() {
         if !log.would_show(message, acked.end_ns(), None) {
             judged.unseen += 1;

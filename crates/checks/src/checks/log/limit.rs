@@ -1,14 +1,14 @@
 //! Answers that show only part of a log: a page, or its newest entries.
 //!
-//! Such an answer proves nothing about messages outside it. The answers count as limited if none has more than a certain
-//! number of entries, which several nodes showed, and that number is a usual one for a page, or the longest answers began at
-//! many different entries. They do not if the log did not grow: then its subscribers were sent nothing either.
+//! Such an answer proves nothing about messages outside it. Answers count as limited if several nodes showed the same
+//! maximum length, and either it is a common page size or the longest answers began at many different entries. They do not
+//! if the log stopped growing: then subscribers received nothing either.
 
 use super::facts::{Logs, Message, Topic};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op, Phase, Value};
 
-/// Fewest entries of a page, and fewest entries at which answers of one length must have begun.
+/// Minimum page size, and minimum number of distinct first entries among answers of one length.
 const FEWEST: usize = 10;
 
 /// The most entries that an answer can have, if the answers seem to be limited. Linear.
@@ -18,7 +18,7 @@ pub fn limit(history: &History, topics: &[Topic]) -> Option<usize> {
     topics.iter().any(|topic| kept_length(history, topic, most)).then_some(most)
 }
 
-/// Whether several nodes showed `most` entries, because their answers have no more.
+/// Whether several nodes showed `most` entries because of a limit.
 fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
     let full = || topic.answers.iter().filter(|op| op.shown_entries().len() == most);
     let nodes: FastSet<_> = full().map(|op| op.node.as_deref()).collect();
@@ -40,13 +40,13 @@ fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
         return false;
     }
     let begins: FastSet<&Value> = full().map(|op| &op.shown_entries()[0].value).collect();
-    // Pages have round sizes. A log has any.
+    // Page sizes are round; log lengths are arbitrary.
     let is_round = most.is_multiple_of(10) || most.is_multiple_of(25) || most.is_power_of_two();
     let is_page = most >= FEWEST && is_round;
     nodes.len() >= topic.finals.len().min(2) && (is_page || begins.len() >= FEWEST)
 }
 
-/// Whether a subscriber whose connection lasted was sent none of the messages `later`, though it was owed some.
+/// Whether a subscriber that stayed connected received none of `later`, although some were due.
 fn is_unsent(history: &History, topic: &Topic, later: &FastMap<&Value, &Message>) -> bool {
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(0);
     topic.subscriptions.values().any(|subscription| {
@@ -108,7 +108,7 @@ pub fn shifted([one, other]: [&Op; 2]) -> [usize; 2] {
         let later: FastSet<&Value> = of.shown_entries().iter().map(|entry| &entry.value).collect();
         let first = &of.shown_entries().first()?.value;
         let place = op.shown_entries().iter().position(|entry| entry.value == *first)?;
-        // Otherwise it has another order.
+        // Otherwise the order differs.
         let is_later = !op.shown_entries()[..place].iter().any(|entry| later.contains(&entry.value));
         is_later.then_some(place)
     };

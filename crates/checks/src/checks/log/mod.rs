@@ -92,7 +92,7 @@ pub static LOG: Check = Check {
             ("deliveries", deliveries as u64),
         ]);
         let unfinished = history.unfinished().or_else(|| limit::reason(&facts, unseen));
-        // What a log lost shows only in the end.
+        // Losses show only in the final logs.
         let is_unseen = |topic: &Topic| {
             topic.finals.is_empty() && topic.messages.values().any(|message| message.acked().is_some())
         };

@@ -7,7 +7,7 @@ use super::facts::{Logs, Topic};
 use histories::history::hash::FastSet;
 use histories::history::{Entry, History, Value};
 
-/// Fewest messages out of order that show a habit where entries have no offsets: a log that swapped two messages is wrong.
+/// Minimum number of out-of-order messages to infer reversal without offsets: a single swap is a bug.
 const SYSTEMATIC: usize = 10;
 
 /// The history with the oldest entries first; `None` if it has them already. Linear in the entries shown.
@@ -15,7 +15,7 @@ const SYSTEMATIC: usize = 10;
 /// The order must be reversed at every node. Offsets decide; without them, so do messages that were acknowledged before
 /// others were sent.
 pub fn reversed(facts: &Logs) -> Option<History> {
-    // Per node: how many pairs rise, and how many fall.
+    // Per node: counts of ascending and descending pairs.
     let mut pairs: BTreeMap<&str, [usize; 2]> = BTreeMap::new();
     let (mut swapped, mut have_offsets) = (FastSet::<&Value>::default(), true);
     for topic in &facts.topics {

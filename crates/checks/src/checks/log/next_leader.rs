@@ -7,8 +7,8 @@ use crate::facts::reach::answers::leads;
 use histories::history::sent::MIN_RECOGNISED;
 use histories::history::{History, Op, Value};
 
-/// If the node that led next after a message was acknowledged had never been sent it, while another follower had, and kept
-/// running: it should not have voted for a log that lacks the message. `name`: the word for it in the text.
+/// If the next leader was never sent an acknowledged message that a surviving follower had: that follower should not have
+/// voted for it. `name`: the message's name in the text.
 pub fn lacked_it(history: &History, acked: &Op, name: &str) -> Cause {
     Cause::of(elected_without(history, acked), |(which, node, term, holder)| {
         let leader = format!("The {which} leader, {node} (term {term})");
@@ -41,7 +41,7 @@ fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str
             came_ns.is_some_and(|came_ns| !history.restarted_between(other, came_ns, op.end_ns()))
         })
     };
-    // A follower that passed it on may only have been told that it was published.
+    // A forwarding follower may have received only the acknowledgement.
     let has_shown = |other: &str| {
         let mut own = history.ops.iter().filter(|op| op.node.as_deref() == Some(other));
         own.any(|op| op.shown_entries().iter().any(|entry| entry.value == acked.value))
@@ -56,7 +56,7 @@ fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str
     Some((if term == before + 1 { "next" } else { "next known" }, node, term, holder))
 }
 
-/// The first node that came to lead in an interval, ns, without a restart since its beginning; and its term.
+/// The first node elected in an interval, ns, and its term, unless it restarted since the interval began.
 pub fn elected_between(history: &History, from_ns: u64, to_ns: u64) -> Option<(&str, u64)> {
     let led = |until_ns| reported(history).filter(move |(op, ..)| leads(op) && op.end_ns() <= until_ns);
     let before = led(from_ns).map(|(.., term)| term).max()?;
@@ -64,8 +64,8 @@ pub fn elected_between(history: &History, from_ns: u64, to_ns: u64) -> Option<(&
     (!history.restarted_between(node, from_ns, op.end_ns())).then_some((node, term))
 }
 
-/// Whether `value` came to `node` until `until_ns` at most in the answer to the request that passed it on to `leader`, which is
-/// no replication. `None`: there was no such answer.
+/// Whether, by `until_ns`, `node` received `value` at most in the response to forwarding it to `leader`, which is not
+/// replication. `None`: no such response.
 fn only_passed_on(
     history: &History,
     value: &Value,

@@ -1,12 +1,12 @@
-//! Nodes that changed the order of entries which they had been sent in the right order.
+//! Nodes that reordered entries received in the correct order.
 
 use super::facts::{Logs, Topic};
 use crate::causes::Cause;
 use histories::history::hash::FastSet;
 use histories::history::{Op, Value};
 
-/// If `answer` has `then` before `first`, although the only node that passed them on has them the other way round, and they came
-/// from it in that order.
+/// If `answer` has `then` before `first`, although their only sender has them in the opposite order and they arrived in that
+/// order.
 pub fn swapped(facts: &Logs, topic: &Topic, answer: &Op, [first, then]: [&Value; 2]) -> Cause {
     let is_in_order = |op: &Op, pair: [&Value; 2]| {
         let [one, other] =
@@ -18,7 +18,7 @@ pub fn swapped(facts: &Logs, topic: &Topic, answer: &Op, [first, then]: [&Value;
         let came = |value| all.of(value).iter().find(|sent| &*sent.to == node && !sent.lost);
         let (one, other) = (came(first)?, came(then)?);
         let from = &*one.from;
-        // After a second request, or under another leader, a message may get another place.
+        // A retry or another leader may change a message's position.
         let is_plain = |value: &&Value| {
             topic.messages.get(value).is_some_and(|message| message.taken().count() == 1)
                 && all.of(value).iter().all(|sent| &*sent.from == from || &*sent.to == from)
@@ -37,7 +37,7 @@ pub fn swapped(facts: &Logs, topic: &Topic, answer: &Op, [first, then]: [&Value;
     })
 }
 
-/// [`swapped`], for any neighbours among the first entries of these answers: two messages that were sent at once tell nothing.
+/// [`swapped`], for any adjacent pair early in these answers: two messages sent together prove nothing.
 pub fn any_swapped(facts: &Logs, topic: &Topic, answers: [&Op; 2]) -> Cause {
     /// A pair may take linear time.
     const MAX_PAIRS: usize = 500;

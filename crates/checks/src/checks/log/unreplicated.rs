@@ -1,8 +1,8 @@
 //! Messages that a node acknowledged before it could know that another node has them.
 //!
-//! With `elect-within`, any majority elects a leader and goes on. Had the node been cut off when it acknowledged such a
-//! message, the others would have gone on without it. A fault must hit within a few milliseconds to show that loss, so the
-//! acknowledgement itself is reported.
+//! With `elect-within`, any majority elects a leader and continues. Had the node been partitioned when it acknowledged such
+//! a message, the message would be lost. A fault must hit within milliseconds to show that loss, so the acknowledgement
+//! itself is reported.
 //!
 //! **Soundness.** Between request and acknowledgement no data left the node and caused a reply, over any path. That holds
 //! whatever the messages say. It assumes that nodes replicate over their links, so the node must have been seen to send the
@@ -42,7 +42,7 @@ pub fn find(facts: &Logs) -> Vec<LogViolation> {
     let messages = topics.flat_map(|(at, topic)| topic.messages.values().map(move |message| (at, message)));
     let found = messages.filter_map(|(topic, message)| {
         let acked = message.acked().filter(|op| !history.asked_first.contains_key(&op.index))?;
-        // Another request may have brought it to the others.
+        // Another request may have replicated it.
         let is_only = message.ops.iter().all(|op| op.index == acked.index || op.invoked_ns > acked.end_ns());
         let anomaly = LogAnomaly::Unreplicated { op: acked.index };
         (is_only && is_early(acked)).then_some(LogViolation { topic, anomaly })

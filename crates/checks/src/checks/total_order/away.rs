@@ -1,12 +1,12 @@
-//! When a process may have been out of the group without saying so.
+//! When a process may have been removed from the group without reporting it.
 //!
 //! With views, as in virtual synchrony (Birman and Joseph, *Exploiting Virtual Synchrony in Distributed Systems*, 1987), a
-//! group may remove a member that it does not hear. The others go on, and it joins again as a new member, which need not
-//! deliver what was said in between. So each outage excuses what a process missed, but only from its beginning until the
-//! process delivered something that another one has said since. It is a member then, and owes everything again.
+//! group may remove an unreachable member. It rejoins as a new member and need not deliver messages sent in between. So an
+//! outage excuses missed messages only from its start until the process delivers a message that another node sent after it.
+//! From then on it must deliver everything.
 //!
-//! The others may have agreed on the removal before they heard it again, so it can come a little later ([`LATE_NS`]). While
-//! half of the nodes are out, no majority can go on: the group may start anew, and each of them may miss something.
+//! The others may agree on the removal before the process is reachable again, so it can take effect late ([`LATE_NS`]).
+//! While half of the nodes are out, there is no majority: the group may re-form, and any node may miss messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use histories::history::{Fault, History, Impact, Phase};
 
 /// How long after an outage a process may still be removed for it.
 const LATE_NS: u64 = 2_000_000_000;
-/// Who is heard again sooner is not removed.
+/// Shorter outages cause no removal.
 const SHORTEST_NS: u64 = 500_000_000;
 
 /// Intervals, ns.
@@ -48,13 +48,13 @@ impl Absences {
         self.spans.get(next).is_some_and(|(since_ns, _)| *since_ns <= to_ns)
     }
 
-    /// Whether it never heard the others again, though they went on talking.
+    /// Whether it never rejoined, although the others kept sending.
     pub fn is_for_ever(&self) -> bool {
         self.spans.last().is_some_and(|(_, until_ns)| *until_ns == u64::MAX)
     }
 }
 
-/// When each node may have been out of the group. `heard`: in order of delivery, without what came too late to reach all.
+/// When each node may have been out of the group. `heard`: in delivery order, excluding those too late to reach all.
 pub fn away<'h>(history: &'h History, heard: &[PeerDelivery<'h>]) -> BTreeMap<&'h str, Absences> {
     let nodes = &history.contract.nodes;
     let outages = outages(history);
@@ -75,11 +75,11 @@ pub fn away<'h>(history: &'h History, heard: &[PeerDelivery<'h>]) -> BTreeMap<&'
     outages.into_iter().map(away).collect()
 }
 
-/// What shows when a node was in the group again.
+/// Evidence of when a node rejoined.
 struct Joins {
-    /// What it delivered of others: (when, when that had been sent), ns.
+    /// Its deliveries of others' messages: (delivered, sent), ns.
     heard: Vec<(u64, u64)>,
-    /// When the last message was sent that one other node delivered of another one, ns.
+    /// Send time of the last message delivered between two other nodes, ns.
     last_ns: u64,
 }
 
@@ -93,7 +93,7 @@ impl Joins {
         }
     }
 
-    /// When it first delivered what another node had been given after `to_ns`: never, if others did so and it did not.
+    /// Its first delivery of a message that another node was given after `to_ns`; never, if only others delivered one.
     fn after(&self, to_ns: u64) -> u64 {
         let next = self.heard.partition_point(|(delivered_ns, _)| *delivered_ns <= to_ns);
         let joined = self.heard[next..].iter().find(|(_, asked_ns)| *asked_ns > to_ns);
@@ -125,7 +125,7 @@ fn without_majority(out: impl Iterator<Item = Spans>, nodes: usize) -> Spans {
     lost
 }
 
-/// When most others could not hear a node, according to what was actually applied.
+/// When a node was unreachable for most others, according to the applied faults.
 fn outages(history: &History) -> BTreeMap<&str, Spans> {
     let nodes = &history.contract.nodes;
     // Duplicated messages still arrive.
@@ -182,7 +182,7 @@ fn starved(history: &History, node: &str) -> impl Iterator<Item = (u64, u64)> {
     })
 }
 
-/// Whether a fault on links is known to have held nothing up for so long that a node seemed to be gone.
+/// Whether a link fault is known to have caused no delay long enough for a removal.
 fn only_delays(history: &History, fault: &Fault) -> bool {
     let is_short = |(from, to): (&str, &str)| {
         let pieces = history.all_sent().and_then(|sent| sent.pieces(from, to));

@@ -17,7 +17,7 @@ use histories::history::{Delivery, Value};
 
 /// Shorter texts occur in messages by chance.
 const MIN_PART: usize = 3;
-/// Minimum number of pairs of messages that show a habit of the program.
+/// Minimum number of message pairs that show a pattern.
 const SYSTEMATIC: usize = 5;
 /// A fault that begins within this time of the last delivery of a process may have stopped it, ns.
 const STOPPED_WITHIN_NS: u64 = 200_000_000;
@@ -30,7 +30,7 @@ impl OrderViolation {
                 text.map_or_else(Cause::none, |text| explain_unknown_text(facts, &text))
             }
             Self::Order { first, then, here, there } => {
-                // It says nothing about a process that waits for others before it delivers its own.
+                // Not applicable to a process that waits for others before delivering its own messages.
                 let own = |id, process: ProcessId| {
                     facts.is_own(id, facts.sequences[process].node) && !waits_for_others(facts, process)
                 };
@@ -105,8 +105,7 @@ impl OrderViolation {
     }
 }
 
-/// The messages that may have brought `message` to `process`. What came to the node before it was started again, this process
-/// has not seen.
+/// The messages that may have brought `message` to `process`. Excludes those received before its restart.
 fn brought<'h>(facts: &Broadcasts<'h>, message: MessageId, process: ProcessId) -> Vec<&'h SentWrite> {
     let (node, life) = (facts.sequences[process].node, facts.sequences[process].life);
     let Some(all) = facts.history.sent.as_ref() else { return Vec::new() };
@@ -117,7 +116,7 @@ fn brought<'h>(facts: &Broadcasts<'h>, message: MessageId, process: ProcessId) -
     sent
 }
 
-/// When a message first came to a process, ns, if that is known. A process has its own messages when it is given them.
+/// First arrival of a message at a process, ns, if known. Own messages arrive with the request.
 pub(super) fn came(facts: &Broadcasts, message: MessageId, process: ProcessId) -> Option<u64> {
     let node = facts.sequences[process].node;
     if facts.is_own(message, node) {
@@ -146,10 +145,10 @@ fn before_it_came(facts: &Broadcasts, process: ProcessId, first: MessageId, then
     })
 }
 
-/// A process may leave what has come to it unread for this long, and for as long as it waits for a CPU, ns.
+/// How long a received message may stay unread, excluding CPU starvation, ns.
 const READ_WITHIN_NS: u64 = 50_000_000;
 
-/// A message that comes within this time after it was sent was not late on its way, ns.
+/// Maximum latency of a message that was not delayed, ns.
 const AT_ONCE_NS: u64 = 1_000_000;
 
 /// If both processes had certainly read both messages when they delivered the first of them.
@@ -178,7 +177,7 @@ fn why_twice(facts: &Broadcasts, again: &Delivery) -> Cause {
     sent_again(facts.history, &again.entry.value, &again.node, once)
 }
 
-/// When `late` came to a process that delivered `then` before it.
+/// When a process that delivered `then` first received `late`.
 fn when_it_came(facts: &Broadcasts, late: MessageId, then: MessageId, process: ProcessId) -> Cause {
     let (history, node) = (facts.history, facts.sequences[process].node);
     let sent = brought(facts, late, process);
@@ -240,7 +239,7 @@ fn came_to_relay(facts: &Broadcasts, message: MessageId, relayed: &SentWrite) ->
     })
 }
 
-/// If a process had stopped delivering long before `missing` was sent: what became of that message says nothing then.
+/// If a process stopped delivering long before `missing` was sent, which makes that message irrelevant.
 fn stopped_before(facts: &Broadcasts, process: ProcessId, missing: MessageId) -> Cause {
     let here = &facts.sequences[process];
     let times = here.items.last().map(|(_, last)| last.time_ns).zip(facts.messages[missing].asked_ns());
@@ -266,9 +265,9 @@ fn stopped_before(facts: &Broadcasts, process: ProcessId, missing: MessageId) ->
     })
 }
 
-/// ` m74 had come to it before that, at 14.342 s.`: `node` received two messages in the order in which it delivered them. Or
-/// ` To A it came only at 14.342 s, after m74.`: another one did. If that one gives them their order, such as a sequencer, it
-/// is there that they were swapped.
+/// ` m74 had come to it before that, at 14.342 s.`: `node` delivered two messages in order of receipt. Or ` To A it came
+/// only at 14.342 s, after m74.`: another node received them in that order. If it orders messages, as a sequencer does, they
+/// were swapped there.
 fn swapped_before(facts: &Broadcasts, late: MessageId, then: MessageId, node: &str) -> String {
     let Some(all) = &facts.history.sent else { return String::new() };
     let came = |message: MessageId, to: &str| {

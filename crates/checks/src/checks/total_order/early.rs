@@ -1,7 +1,7 @@
 //! Which of two processes with different orders was wrong, where the history proves it.
 //!
-//! Two orders alone do not tell: a process may be right that delivered a message long before the other one came to it,
-//! and so may a sequencer that delivers its own messages at once.
+//! Two orders alone do not decide it: a process may correctly deliver a message long before receiving the other one, and a
+//! sequencer may deliver its own messages immediately.
 
 use super::cause::came as came_ns;
 use super::facts::{Broadcasts, MessageId, ProcessId};
@@ -23,8 +23,8 @@ pub fn too_early(
     before_all_others(facts, process, first, then).or(|| against_its_sender(facts, process, first, other))
 }
 
-/// If a process that waits for others delivered `first` before it can have known the place of it, and all others, at
-/// least two, delivered `then` before.
+/// If a process that waits for others delivered `first` before it can have known its position, and all others (at least two)
+/// delivered `then` earlier.
 pub fn before_all_others(facts: &Broadcasts, process: ProcessId, first: MessageId, then: MessageId) -> Cause {
     let node = facts.sequences[process].node;
     let places = facts.sequences.iter().filter(|other| other.node != node);
@@ -53,7 +53,7 @@ pub fn before_all_others(facts: &Broadcasts, process: ProcessId, first: MessageI
     })
 }
 
-/// If a process that waits for others delivered its own `message` although nothing had come from them since it sent it.
+/// If a process that waits for others delivered its own `message` without receiving anything since sending it.
 pub fn delivered_alone(facts: &Broadcasts, process: ProcessId, message: MessageId) -> Cause {
     let node = facts.sequences[process].node;
     let waited = || {

@@ -115,7 +115,7 @@ pub struct Broadcasts<'h> {
     pub hides_own: bool,
 }
 
-/// How long after the first message a process may still be finding the others, ns.
+/// How long after the first message peer discovery may last, ns.
 const JOINED_WITHIN_NS: u64 = 1_000_000_000;
 
 /// Minimum number of messages, each delivered by others but not by its sender, that indicates that processes do not print
@@ -161,7 +161,7 @@ impl<'h> Broadcasts<'h> {
         facts
     }
 
-    /// What nodes delivered of others while there was time for all to do so.
+    /// Deliveries of others' messages, early enough to reach all nodes.
     fn heard(&self, by_value: &FastMap<&Value, MessageId>) -> Vec<PeerDelivery<'h>> {
         let deliveries = self.history.deliveries.iter().filter(|delivery| delivery.subscriber.is_none());
         let heard = deliveries.filter(|delivery| self.had_time(delivery)).filter_map(|delivery| {
@@ -275,8 +275,8 @@ impl<'h> Broadcasts<'h> {
         faults.chain(ends).min().unwrap_or(u64::MAX)
     }
 
-    /// Whether a process may have joined the group only after `message` had been sent: it is one of the first messages of the
-    /// run, and the process delivered none of others until later. It may have been listening, but no member yet.
+    /// Whether a process may have joined only after `message` was sent: it is among the first of the run, and the process
+    /// delivered only later messages of others. It may have been listening without being a member.
     pub fn may_join_after(&self, process: ProcessId, message: MessageId) -> bool {
         let here = &self.sequences[process];
         if self.history.contract.tells_ready || here.life > 0 {

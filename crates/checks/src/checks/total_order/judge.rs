@@ -127,7 +127,7 @@ fn gap(facts: &Broadcasts, leader: ProcessId, follower: ProcessId, found: &mut V
     }
 }
 
-/// Whether others must deliver what a process delivered: not if it was started again and may have been alone.
+/// Whether others must deliver what a process delivered: not if it was restarted and may have been alone.
 pub fn binds(facts: &Broadcasts, leader: ProcessId, delivery: &Delivery) -> bool {
     delivery.time_ns >= facts.sequences[leader].joined_ns
 }
@@ -198,7 +198,7 @@ fn add_missing(
     }));
 }
 
-/// When a process delivered something that the same one of `senders` was given after a message, and so passed that over, ns.
+/// When a process skipped each message by delivering a later one of the same sender, ns.
 fn passed_over(here: &Sequence, senders: &[Sequence]) -> FastMap<MessageId, u64> {
     let mut passed = FastMap::default();
     for sender in senders {
@@ -217,7 +217,7 @@ fn validity(facts: &Broadcasts, found: &mut Vec<OrderViolation>) {
         return;
     }
     let contract = &facts.history.contract;
-    // Whoever returns without its memory is more than many groups are made for that can remove members.
+    // Many groups that can remove members do not support a restart with state loss.
     let may_wait = match contract.views {
         true => !contract.removals_told && facts.sequences.iter().any(|sequence| sequence.life > 0),
         false => !facts.whole,
@@ -230,7 +230,7 @@ fn validity(facts: &Broadcasts, found: &mut Vec<OrderViolation>) {
                     && sequence.removed.is_empty()
                     && !sequence.away.overlaps(op.invoked_ns, passed[id])
             };
-            // While a process is gone, waiting is correct, but not going on without the message.
+            // While a process is down, blocking is correct, but skipping the message is not.
             if !was_there(own) || may_wait && !own.went_on_after(op) {
                 continue;
             }

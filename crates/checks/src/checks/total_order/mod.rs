@@ -20,12 +20,12 @@
 //!
 //! **Options of the contract.** With `uniform`, the guarantees also bind crashed processes: the others must deliver
 //! what one of them delivered before it crashed, in the same order. Without it, only correct processes are compared.
-//! With `views`, a process that others could not hear may have been removed from the group. It then need not deliver what
-//! was said until it is a member again, but what it delivered must still be in order. If nodes report removals
-//! (`removals_told`), these are known: a node without a report must deliver everything, and no message may be missing
-//! between two removals or after the last. Otherwise they are inferred from the outages: see `away.rs`. Blocking while a process is gone is correct, and
-//! without `views` the only correct behaviour, so validity is judged only while no process is missing. A group that still
-//! waits when all are back proves nothing, as many algorithms assume that no process loses its memory: it is `unknown`.
+//! With `views`, an unreachable process may have been removed from the group. It need not deliver messages sent before it
+//! rejoins, but its deliveries must still be in order. If nodes report removals (`removals_told`), a node without a report
+//! must deliver everything, and no message may be missing between two removals or after the last. Otherwise removals are
+//! inferred from outages: see `away.rs`. Blocking while a process is gone is correct, and without `views` the only correct
+//! behaviour, so validity is judged only while no process is missing. A group that still blocks when all are back is
+//! `unknown`, as many algorithms assume that no process loses its state.
 //!
 //! **Soundness.** Messages are unique, so a delivery identifies its message. A delivery is recorded after it happened,
 //! so a delivery recorded before a message was handed to the same process is a cause of that message. A message handed
@@ -69,7 +69,7 @@ pub enum OrderLevel {
     Causal,
     /// And all processes deliver all messages in one order.
     Total,
-    /// All processes deliver all messages in one order, whichever it is.
+    /// All processes deliver all messages in the same, arbitrary order.
     Same,
 }
 
@@ -134,7 +134,7 @@ impl OrderLevel {
             // What seems to be missing may have been delivered.
             found.retain(|violation| !violation.is_absence());
         }
-        // Leaves out what proves nothing, and returns why, if there is any.
+        // Drops inconclusive violations; returns the reason if there were any.
         let mut leave_out = |proves_nothing: &dyn Fn(&OrderViolation) -> bool, why: &'static str| {
             let all = found.len();
             found.retain(|violation| !proves_nothing(violation));

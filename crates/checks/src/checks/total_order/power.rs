@@ -1,11 +1,11 @@
-//! How many messages a process could not have missed unnoticed.
+//! Counts the messages whose loss would have been detected.
 
 use super::facts::{Broadcasts, MessageId, ProcessId};
 use super::judge::{binds, bound, stayed};
 use histories::history::History;
 
-/// The number of messages that would have been noticed if one of the processes that delivered them, whichever it was, had
-/// missed them. Those that only some of them could not have missed count in part.
+/// The number of messages whose loss at any one delivering process would have been detected. A message counts fractionally
+/// if that holds for only some of them.
 pub fn blamable(history: &History) -> u64 {
     let facts = Broadcasts::new(history);
     let mut delivered = vec![0_u32; facts.messages.len()];
@@ -19,7 +19,7 @@ pub fn blamable(history: &History) -> u64 {
     (shares.map(|(owed, delivered)| f64::from(owed) / f64::from(delivered)).sum::<f64>() + 1e-6) as u64
 }
 
-/// What `process` delivered and could not have missed unnoticed.
+/// Deliveries of `process` whose absence would have been detected.
 fn owed_by(facts: &Broadcasts, process: ProcessId) -> Vec<MessageId> {
     let here = &facts.sequences[process];
     // Whether another process shows that the message was to be delivered by `until_ns`.
@@ -36,7 +36,7 @@ fn owed_by(facts: &Broadcasts, process: ProcessId) -> Vec<MessageId> {
         let (id, delivery) = here.items[shown[*at]];
         let before = at.checked_sub(1).map(|before| shown[before]);
         let after = shown.get(at + 1).copied();
-        // Where a restarted process begins, and where a process that ended stopped, is not judged.
+        // Messages before a restarted process's first delivery, or after an ended one's last, are not judged.
         let begins = before.is_some() || here.begins_with_the_group();
         let ends = after.is_some() || facts.settled && here.stays && facts.had_time(delivery);
         let until_ns = after.map_or(u64::MAX, |after| here.items[after].1.time_ns);

@@ -1,4 +1,4 @@
-//! What processes did again and again, where one pair of messages does not tell.
+//! Causes inferred from patterns across many message pairs.
 
 use super::cause::came;
 use super::facts::{Broadcasts, MessageId, ProcessId};
@@ -44,9 +44,9 @@ fn delivered_ns(facts: &Broadcasts, process: ProcessId, message: MessageId) -> O
     OrderViolation::delivery_of(facts, process, message).map(|delivery| delivery.time_ns)
 }
 
-/// If two processes disagree only on messages that were under way while a node was silent.
+/// If two processes disagree only on messages in flight during a pause or partition.
 pub fn only_in_silence(facts: &Broadcasts, here: ProcessId, there: ProcessId) -> Cause {
-    // A node that returns delivers many at once, so that few of them are neighbours.
+    // A recovering node delivers many at once, so few of them are adjacent.
     let (mut latest, mut faults) = (None, Vec::new());
     for (id, _) in &facts.sequences[here].items {
         let Some(place) = facts.sequences[there].place.get(id) else { continue };
@@ -67,8 +67,8 @@ pub fn only_in_silence(facts: &Broadcasts, here: ProcessId, there: ProcessId) ->
     })
 }
 
-/// `A delivered a 5 ms before b came to it, and B …`: if each of two processes delivered its first message before the other one
-/// had come to it.
+/// `A delivered a 5 ms before b came to it, and B …`: if both processes delivered their first message before receiving the
+/// other.
 fn both_early(
     facts: &Broadcasts,
     [here, there]: [ProcessId; 2],
@@ -102,15 +102,15 @@ pub fn neither_waited(facts: &Broadcasts, processes: [ProcessId; 2], messages: [
     })
 }
 
-/// If two processes that have both messages deliver them in the order of arrival, in four of five pairs on which they disagree.
-/// Not in all, since a process may read later what has come. With other mistakes it is at most about half.
+/// If two processes that have both messages deliver them in arrival order in four of five disputed pairs. Not all, since a
+/// process may read late. Other bugs give at most about half.
 pub fn arrival_decides(facts: &Broadcasts, [here, there]: [ProcessId; 2]) -> Cause {
     let as_they_came = |process, first, then| {
         let times =
             [came(facts, first, process), came(facts, then, process), delivered_ns(facts, process, first)];
         !times.contains(&None) && times.is_sorted()
     };
-    // What a node missed comes to it late for another reason.
+    // Messages missed in an outage are late for another reason.
     let mut pairs = disagreements(facts, here, there);
     pairs.retain(|pair| silence(facts, *pair, [here, there]).is_none());
     let count = pairs

@@ -1,12 +1,12 @@
-//! Groups that did not go on after a process was started again: nothing of what they should have delivered was shown.
+//! Groups that stalled after a process was restarted.
 
 use super::facts::{Broadcasts, MessageId, Sequence};
 use crate::findings::text::at;
 use histories::history::{Delivery, Op};
 
 impl Broadcasts<'_> {
-    /// What the group owed and did not do, although nobody had to be waited for any more. That is no proof against it: a
-    /// process that returns without its memory is more than many groups are made for.
+    /// What the group failed to deliver although all nodes were back. Not a violation: many groups do not support a restart
+    /// with state loss.
     pub fn stalled(&self) -> Option<String> {
         let is_back =
             |node: &String| self.sequences.iter().any(|sequence| sequence.node == node && sequence.stays);
@@ -15,7 +15,7 @@ impl Broadcasts<'_> {
         }
         let there = || self.sequences.iter().filter(|sequence| sequence.stays && sequence.removed.is_empty());
         let is_owed = |sequence: &Sequence, (id, op): &(MessageId, &Op)| {
-            // What a process said before or while it was cut off may be lost, but not all that it says from then on.
+            // Messages sent before or during an outage may be lost, but not all later ones.
             let went_on = || op.invoked_ns <= sequence.last_own_ns.max(sequence.away.over_ns);
             !self.is_delivered(*id) && (sequence.away.is_never() || !went_on())
         };
@@ -45,8 +45,8 @@ impl Broadcasts<'_> {
         (!told.is_empty()).then(|| told.join("; "))
     }
 
-    /// Whether `here` delivered nothing that anybody was given after `restarted` had been started again, though that one
-    /// delivered more: it may still wait for what the process before had promised.
+    /// Whether `here` delivered nothing requested after the restart of `restarted`, although that process delivered more:
+    /// `here` may still be waiting for the previous process.
     pub fn waits_for(&self, here: &Sequence, restarted: &Sequence) -> bool {
         let lives = self.history.lives.get(restarted.node).map_or(&[][..], Vec::as_slice);
         let Some([before, life]) = lives.windows(2).nth(restarted.life.wrapping_sub(1)) else { return false };

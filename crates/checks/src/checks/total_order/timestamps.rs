@@ -1,7 +1,7 @@
-//! The timestamps that senders give their messages, where the messages are JSON and the order follows a number in them.
+//! Sender timestamps, where messages are JSON and a numeric field determines the order.
 //!
-//! In Lamport's algorithm that is as it should be, and a process was too early. Where the receivers propose timestamps, it
-//! shows that their proposals have no effect.
+//! In Lamport's algorithm that is expected, and a process delivered too early. Where receivers propose timestamps, it shows
+//! that the proposals are ignored.
 
 use super::facts::{Broadcasts, MessageId, ProcessId, Sequence};
 use super::repeated::disagreements;
@@ -15,7 +15,7 @@ const MIN_TIES: usize = 5;
 /// If the order follows a number that senders give their messages: how `processes` deviated from it. The first process
 /// delivered `messages` in this order, the second in the other.
 pub fn senders_decide(facts: &Broadcasts, processes: [ProcessId; 2], messages: [MessageId; 2]) -> Cause {
-    // The first messages may be part of those that form the group.
+    // The first messages may be part of group formation.
     let last = (0..facts.messages.len()).rev().find_map(|id| first_sent(facts, id));
     let Some((_, text)) = last else { return Cause::none() };
     let cause = numbers(text).find_map(|(name, _)| {

@@ -109,7 +109,7 @@ impl MessageFinding<Broadcasts<'_>> for OrderViolation {
 }
 
 impl OrderViolation {
-    /// Whether it is proven by a delivery that is missing, not by one that was seen.
+    /// Whether the proof is a missing delivery, not an observed one.
     pub fn is_absence(&self) -> bool {
         self.missed().is_some()
     }
@@ -124,7 +124,7 @@ impl OrderViolation {
         }
     }
 
-    /// Whether it is about a message that no process delivered, so that the node may not even have read it.
+    /// Whether no process delivered the message, so the node may never have read it.
     pub fn is_of_nobody(&self) -> bool {
         matches!(self, Self::OwnMissing { .. })
     }

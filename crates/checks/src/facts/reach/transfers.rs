@@ -1,4 +1,4 @@
-//! When nodes sent each other anything, whatever it said. Nodes are indices into the contract's list.
+//! When nodes sent each other data of any content. Nodes are indices into the contract's list.
 
 use histories::history::History;
 use histories::history::sent::Piece;
@@ -25,8 +25,8 @@ impl<'h> Transfers<'h> {
         pieces.get(first).map_or(u64::MAX, |(sent_ns, _)| sent_ns.saturating_sub(ROUNDED_NS).max(since_ns))
     }
 
-    /// Lower bounds for what `node` learned at `since_ns`: when it first sent another node anything after that, and when a
-    /// reply can first have come back, directly or through others, ns. A link takes the time before it passes data on.
+    /// Lower bounds, ns, on when `node` first sent anything after `since_ns`, and on when a reply can have arrived, directly
+    /// or relayed. A link timestamps data before forwarding it.
     pub fn round_trip(&self, node: usize, since_ns: u64) -> [u64; 2] {
         let Some(all) = &self.0 else { return [since_ns; 2] };
         let others = (0..all.len()).filter(|other| *other != node);

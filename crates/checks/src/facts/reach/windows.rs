@@ -4,10 +4,9 @@
 //! two events nothing changes. The group of a window is the largest set of nodes that were up (had answered since their
 //! start), unaffected by any fault whether or not it took effect, and connected by unaffected links in both directions.
 //!
-//! The nodes outside the group must be unable to disturb it: idle, or not heard by any member. A node that is heard but
-//! does not hear, or that is merely slow, may repeatedly start elections and depose the elected leader. A correct store
-//! need not withstand that (Howard, Abraham, *Raft does not Guarantee Liveness in the face of Network Faults*, 2020),
-//! so nothing is concluded then.
+//! Nodes outside the group must be unable to disturb it: idle, or unable to reach any member. A node that can send but not
+//! receive, or is merely slow, may repeatedly start elections and depose the leader. A correct store need not withstand that
+//! (Howard, Abraham, *Raft does not Guarantee Liveness in the face of Network Faults*, 2020), so nothing is concluded then.
 //!
 //! A window ends [`MARGIN_NS`](super::MARGIN_NS) early, because a process may have died before that was detected.
 

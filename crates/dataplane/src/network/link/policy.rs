@@ -15,9 +15,9 @@ pub enum Impairment {
     Reset,
     /// Each chunk or datagram arrives `by` later, plus up to `jitter`. Chunks stay in order; datagrams may not.
     Delay {
-        /// Fixed role.
+        /// Fixed part.
         by: Duration,
-        /// Random role, uniform from 0.
+        /// Random part, uniform from 0.
         jitter: Duration,
     },
     /// Limits the bytes per second.

@@ -67,7 +67,7 @@ impl Tap {
             return;
         }
         let mut copied = lock(&self.copied);
-        // Nothing follows a gap, so that what is there is without one.
+        // Stop at the first gap, so that the copy is contiguous.
         if copied.is_incomplete || copied.bytes + bytes.len() > MOST {
             copied.is_incomplete = true;
             return;

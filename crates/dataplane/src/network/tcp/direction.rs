@@ -371,7 +371,7 @@ impl Direction {
         if policy.cut || self.unconnected {
             info.core.hold_limit
         } else if policy.has_delay() {
-            // One that has to wait has something queued, which wakes it.
+            // A blocked connection always has queued data, which wakes it.
             let others = self.directed.queued.load(Relaxed).saturating_sub(self.queued);
             DELAYED.saturating_sub(others).max(AHEAD)
         } else if policy.rate.is_some() {

@@ -1,4 +1,4 @@
-//! An established connection: two sockets and a direction in each direction.
+//! An established connection: two sockets and both directions.
 
 use std::task::{Context, Poll};
 

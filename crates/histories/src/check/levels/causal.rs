@@ -54,14 +54,14 @@ pub(super) const MAX_TIME: Duration = Duration::from_millis(1500);
 /// Causal consistency.
 pub static CAUSAL: PlainCheck = PlainCheck {
     name: "causal",
-    about: "what an operation could have known of comes before it for everybody",
+    about: "all clients see operations in causal order",
     models: MODELS,
     judge: |calls, options| judge(calls, options, Criterion::Plain),
 };
 
 pub static CAUSAL_CONVERGENCE: PlainCheck = PlainCheck {
     name: "causal-convergence",
-    about: "what an operation could have known of comes before it for everybody, and concurrent writes are settled alike",
+    about: "all clients see operations in causal order, and order concurrent writes alike",
     models: MODELS,
     judge: |calls, options| judge(calls, options, Criterion::Convergent),
 };

@@ -34,7 +34,7 @@ use crate::history::{Outcome, Value};
 
 pub static EVENTUAL: PlainCheck = PlainCheck {
     name: "eventual",
-    about: "when nothing is written any more, all come to read the same, and what was read somebody wrote",
+    about: "after the last write all clients eventually read the same, and only written values are read",
     models: MODELS,
     judge,
 };

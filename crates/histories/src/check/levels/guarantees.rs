@@ -69,7 +69,7 @@ pub static MONOTONIC_WRITES: PlainCheck = PlainCheck {
 
 pub static WRITES_FOLLOW_READS: PlainCheck = PlainCheck {
     name: "writes-follow-reads",
-    about: "who sees a write sees, from then on, what its client had read before",
+    about: "a client that sees a write also sees what the writer had read before",
     models: MODELS,
     judge: |calls, options| judge(calls, options, Guarantee::WritesFollowReads),
 };

@@ -62,7 +62,7 @@ impl Story {
             for (all, sent) in
                 sent.iter().flat_map(|all| all.of(&write.value).iter().map(move |sent| (all, sent)))
             {
-                // An answer that repeats the value brings it nowhere; its text is shown with the message.
+                // A response that echoes the value does not replicate it; its text is shown with the request.
                 if all.is_echo(sent) {
                     continue;
                 }
@@ -70,7 +70,7 @@ impl Story {
                 let is_same = |known: &&mut Arrow| {
                     (&known.label, &known.from, &known.to) == (&arrow.label, &arrow.from, &arrow.to)
                 };
-                // A node may send a write again and again, until it arrives and is taken.
+                // A node may resend a write until it is received and accepted.
                 match arrows.iter_mut().find(is_same) {
                     Some(known) if known.fate() < arrow.fate() => *known = arrow,
                     Some(_) => {}
@@ -153,7 +153,7 @@ fn disputed<'h>(history: &'h History, violation: &ViolationRow) -> Vec<&'h Op> {
 }
 
 impl Arrow {
-    /// Whether it arrived, and whether it was taken.
+    /// Whether it arrived and was accepted.
     fn fate(&self) -> (bool, bool) {
         (self.received_ms.is_some(), !self.is_refused)
     }
@@ -187,8 +187,8 @@ impl Arrow {
     }
 }
 
-/// When a message was received. The two files take the times one after the other and round them, so that it may seem to be
-/// before it was sent.
+/// When a message was received. The two files sample and round their times separately, so receipt may appear to precede
+/// sending.
 fn after(sent_ms: f64, received_ms: f64) -> f64 {
     received_ms.max(sent_ms + SHORTEST_MS)
 }

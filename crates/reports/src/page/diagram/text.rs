@@ -32,7 +32,7 @@ pub fn in_text(history: &History, violation: &ViolationRow) -> Option<String> {
     let files = RunFiles { history: Some(history), ..RunFiles::default() };
     let story = Story::new(violation, &files);
     let mut events: Vec<Event> = story.ops.iter().filter_map(of_operation).collect();
-    // If one write is the whole proof, what is wrong is when it was acknowledged.
+    // If one write is the whole proof, the violation is the time of its ack.
     if let [write] = &violation.proof[..]
         && let (Some(node), Some(returned_ms)) = (&write.node, write.returned_ms)
         && (&*write.f, &*write.outcome) == ("publish", "ok")
@@ -45,7 +45,7 @@ pub fn in_text(history: &History, violation: &ViolationRow) -> Option<String> {
         });
     }
     let known = events.len();
-    // What comes to a node of a chat is not delivered yet.
+    // In a chat, receipt is not yet delivery.
     let got = if story.ops.iter().any(|op| op.f == "broadcast") { "received" } else { "got" };
     for arrow in &story.arrows {
         let what = match (arrow.received_ms, arrow.is_refused) {
@@ -102,7 +102,7 @@ fn plain(json: &Json) -> String {
     json.as_str().map_or_else(|| value(json), str::to_owned)
 }
 
-/// Why a node could get nothing at that time.
+/// Why a node was unreachable at that time.
 fn away(history: &History, node: &str, at_ms: f64) -> Option<&'static str> {
     let at_ns = (at_ms * 1e6) as u64;
     let lives = history.lives.get(node)?;

@@ -96,7 +96,7 @@ function drawCloud(area, from, to, top, bottom) {
   const image = new ImageData(width, height);
   const paint = OUTCOMES.map((outcome) => rgb(colours[outcome]));
   for (let cell = 0; cell < width * height; cell++) {
-    // The colour is that of most; the timeline above shows the few.
+    // Colour of the most frequent outcome; the timeline shows all.
     const [ok, fail, info] = cells.subarray(cell * 3, cell * 3 + 3);
     const outcome = info > ok && info > fail ? 2 : fail > ok ? 1 : 0;
     const number = cells[cell * 3 + outcome];
@@ -121,7 +121,7 @@ function rgb(colour) {
 /** p50, p95 and p99 of the operations that ended ok, in buckets of time. */
 function drawQuantiles(area, from, to, y) {
   const { context } = area;
-  // A quantile of a handful of operations would be the handful.
+  // Quantiles need enough operations per bucket.
   const enough = Math.floor((to - from) / 30);
   const buckets = Math.max(1, Math.min(enough, Math.floor((area.right - area.left) / BUCKET)));
   const steps = Math.ceil((decades.high - decades.low) * STEPS) + 1;
@@ -173,7 +173,7 @@ function drawRate() {
   const bottom = area.height - 20;
   const from = firstFrom(view.from);
   const to = firstFrom(view.to);
-  // A bar for a single operation would tell a rate that never was.
+  // One operation per bar would show a misleading rate.
   const enough = Math.floor((to - from) / 5);
   const buckets = Math.max(1, Math.min(enough, Math.floor((area.right - area.left) / 4)));
   const counts = new Uint32Array(buckets * 3);
@@ -191,7 +191,7 @@ function drawRate() {
   const width = (area.right - area.left) / buckets;
   for (let bucket = 0; bucket < buckets; bucket++) {
     let floor = bottom;
-    // On whole pixels: edges between them would show as stripes.
+    // Snap to whole pixels to avoid stripes.
     const left = Math.round(area.left + bucket * width);
     const right = Math.round(area.left + (bucket + 1) * width);
     for (const outcome of [0, 1, 2]) {

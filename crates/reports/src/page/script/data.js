@@ -1,4 +1,4 @@
-// Reads what columns.rs wrote: numbers of seven bits a byte, in base64, one element a column.
+// Decodes the output of columns.rs: LEB128 numbers in base64, one element per column.
 
 const meta = JSON.parse(document.getElementById('run-data').textContent);
 const OUTCOMES = ['ok', 'fail', 'info'];
@@ -12,7 +12,7 @@ function eachNumber(name, put) {
   while (at < length) {
     let byte = text.charCodeAt(at++);
     let number = byte & 127;
-    // Not shifted: numbers may be longer than the 32 bits that shifts have.
+    // No shifts: they are limited to 32 bits.
     for (let scale = 128; byte > 127; scale *= 128) {
       byte = text.charCodeAt(at++);
       number += (byte & 127) * scale;

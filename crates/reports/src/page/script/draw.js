@@ -1,4 +1,4 @@
-// What all pictures have in common: a canvas as sharp as the screen, colours of the page, the time axis, faults.
+// Shared drawing code: a canvas at device resolution, page colours, the time axis, faults.
 
 const ROW_NAMES = 64;
 const RIGHT = 10;

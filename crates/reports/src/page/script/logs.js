@@ -1,10 +1,10 @@
-// Node logs, each scrolled to the moment that is chosen. Every line begins with its time in seconds.
+// Node logs, each scrolled to the selected time. Every line begins with its time in seconds.
 
 const logs = [...document.querySelectorAll('pre.log')].map((element) => {
   const lines = element.textContent.split('\n');
   if (lines[lines.length - 1] === '') lines.pop();
   const times = lines.map((line) => parseFloat(line) * 1e6);
-  // A line whose time cannot be read is of the time before it.
+  // A line without a valid time inherits the previous one.
   for (let at = 0; at < times.length; at++) if (!(times[at] >= 0)) times[at] = at ? times[at - 1] : 0;
   const mark = document.createElement('div');
   mark.className = 'now';

@@ -1,4 +1,4 @@
-// Brings the parts together: keys, pointer, filters, what is said in words.
+// Entry point: keys, pointer, filters and text descriptions.
 
 const form = document.getElementById('filters');
 const status = document.getElementById('status');
@@ -16,7 +16,7 @@ function redraw() {
 }
 
 function drawAll() {
-  // As in a frame that is not shown.
+  // For example in a hidden frame.
   if (overview.clientWidth <= ROW_NAMES + RIGHT) return;
   drawOverview();
   drawTimeline();
@@ -96,7 +96,7 @@ function options(name, names, prefix = '') {
   });
 }
 
-// Keys and buttons: the same words for both.
+// Actions shared by keys and buttons.
 
 const actions = {
   in: () => zoom(0.5, middle()),
@@ -305,7 +305,7 @@ function start() {
   options('node', meta.nodes);
   options('f', meta.functions);
   const keys = document.getElementById('keys');
-  // A list to pick from; any other key can be typed.
+  // Suggestions; any other key can be typed.
   for (const key of meta.keys.slice(0, 200)) keys.append(new Option(key, key));
   form.elements.proof.parentElement.hidden = !meta.violations.length;
   document.querySelector('.of-proofs').hidden = !meta.violations.length;

@@ -1,4 +1,4 @@
-// The operations: bars where there is room for each, else how many began in each column of pixels.
+// The operations: bars if they fit, otherwise the number of invocations per pixel column.
 
 /** Up to so many operations are drawn one by one: more would only hide each other. */
 const mostBars = (area) => Math.max(300, 2 * (area.right - area.left));
@@ -98,14 +98,14 @@ function drawBars(area, from, to) {
   const heights = lanes.map((ends) => Math.max(2, Math.min(18, (area.rowHeight - 4) / Math.max(1, ends.length))));
   for (const bar of bars) {
     const height = heights[bar.row];
-    // Lanes beyond the room there is begin again at the top.
+    // Lanes that do not fit wrap to the top.
     const fit = Math.max(1, Math.floor((area.rowHeight - 4) / height));
     const y = area.head + bar.row * area.rowHeight + 2 + (bar.lane % fit) * height;
     const thick = Math.max(1.5, height - 1);
     const outcome = OUTCOMES[ops.outcome[bar.op]];
     const width = bar.right - bar.left;
     context.fillStyle = colours[outcome];
-    // What nobody knows the end of is pale, with a frame: it may not have happened at all.
+    // Unknown outcomes are pale and outlined: they may not have taken effect.
     context.globalAlpha = outcome === 'info' ? 0.35 : 1;
     context.fillRect(bar.left, y, width, thick);
     context.globalAlpha = 1;
@@ -171,7 +171,7 @@ function drawCounts(area, from, to) {
         const cell = (row * columns + column) * 4;
         const number = counts[cell + outcome];
         if (!number) continue;
-        // From the floor: ok, then fail, then info. What there is of any is seen.
+        // Stacked bottom up: ok, fail, info, each with a minimum height.
         const below = outcome > 0 ? counts[cell] + (outcome > 1 ? counts[cell + 1] : 0) : 0;
         const foot = Math.min(high - 1.5, (below / most) * high);
         const height = Math.max(1.5, Math.min(high - foot, (number / most) * high));
@@ -179,7 +179,7 @@ function drawCounts(area, from, to) {
       }
     }
   }
-  // A column that was cut has a torn top.
+  // Mark clipped columns with a gap.
   context.fillStyle = colours.paper;
   for (let cell = 0; cell < counts.length / 4; cell++) {
     if (counts[cell * 4] + counts[cell * 4 + 1] + counts[cell * 4 + 2] <= most) continue;

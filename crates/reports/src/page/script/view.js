@@ -1,4 +1,4 @@
-// Which operations are shown, and which part of the run: all drawing goes by this.
+// The visible operations and time range, used by all drawing.
 
 const ops = decode();
 /** The run from end to end, µs; a little more, so that nothing sits on the edge. */
@@ -105,7 +105,7 @@ function orderOf(group) {
   if (!group.order) {
     group.order = group.names.map((_, place) => place);
     if (view.rows !== 'node') {
-      // A collator does the same, and takes seconds for as many names as there can be.
+      // Equivalent to a collator, which takes seconds for the maximum number of names.
       const parts = group.names.map((name) => {
         const [, text, number] = /^(.*?)(\d*)$/s.exec(name);
         return { text, number: Number(number) };
@@ -197,7 +197,7 @@ function lowerPlace(op) {
   return low;
 }
 
-// Words for people.
+// Formatting.
 
 function value(code) {
   if (code === 0) return 'nothing';
@@ -225,7 +225,7 @@ function count(number) {
 function what(op) {
   const key = ops.key[op] ? ' ' + meta.keys[ops.key[op] - 1] : '';
   const f = meta.functions[ops.f[op]];
-  // What did not end well has no answer; what was asked to be written is known all the same.
+  // An operation that is not ok has no result, but a write's value is still known.
   const unanswered = ops.outcome[op] !== 0 && ops.value[op] === 0;
   return f + key + (unanswered || (!key && ops.value[op] === 0) ? '' : ' = ' + value(ops.value[op]));
 }

@@ -85,7 +85,7 @@ fn claim_socket() -> io::Result<UnixStream> {
     Ok(stream)
 }
 
-/// Waits for the wardens that killed runs have left to this process, a subreaper (prctl(2)): until they end, nodes may live.
+/// Waits for wardens of killed runs, reparented to this subreaper (prctl(2)): until they exit, nodes may be alive.
 pub fn await_orphans() {
     let is_warden = |pid: &Pid| {
         std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name.trim_ascii_end() == NAME.to_bytes())
@@ -131,8 +131,8 @@ struct GuardedNode {
 }
 
 impl GuardedNode {
-    /// Whether the init of its namespace lives on after the process that the warden knows, and with it perhaps other processes
-    /// of the node ([`crate::sandbox`]). A node could delay that, to keep its memory beyond a kill.
+    /// Whether the init of its namespace, and perhaps other processes of the node, outlived the keeper ([`crate::sandbox`]).
+    /// A node could delay their exit to keep its memory across a kill.
     fn lingers(&self) -> bool {
         let group = |pid: Pid| nix::unistd::getpgid(Some(nix::unistd::Pid::from_raw(pid)));
         let is_rest = |pid: Pid| pid != self.pid && group(pid).is_ok_and(|group| group.as_raw() == self.pid);

@@ -12,7 +12,7 @@ use document::{Field, Key, key, table_schema};
 
 pub(super) static DELAY: FaultKind = FaultKind {
     name: "delay",
-    about: "What flows on the links arrives later by a fixed time, plus up to `jitter`, in order.",
+    about: "Data on the links is delayed by a fixed time, plus up to `jitter`, in order.",
     decode,
     schema,
     draw: |draw, target| {
@@ -30,7 +30,7 @@ const KEYS: &[Key] = &[
     FROM,
     TO,
     key("by", "how much later", duration_schema),
-    key("jitter", "up to so much later still, drawn for each chunk", duration_schema),
+    key("jitter", "the maximum random extra delay of each chunk", duration_schema),
 ];
 
 fn schema() -> Json {

@@ -12,14 +12,14 @@ use document::{Field, Key, key, table_schema};
 
 pub(super) static JITTER: FaultKind = FaultKind {
     name: "jitter",
-    about: "What flows on the links arrives later by a random time up to the one given, in order.",
+    about: "Data on the links is delayed by a random time up to the given one, in order.",
     decode,
     schema,
     draw: |draw, target| fault(Links::from_target(target), Duration::from_millis(draw.rng.between(20, 300))),
     absent_for: None,
 };
 
-const KEYS: &[Key] = &[FROM, TO, key("by", "up to so much later, drawn for each chunk", duration_schema)];
+const KEYS: &[Key] = &[FROM, TO, key("by", "the maximum random delay of each chunk", duration_schema)];
 
 fn schema() -> Json {
     json!({ "anyOf": [duration_schema(), table_schema(KEYS, &["by"])] })

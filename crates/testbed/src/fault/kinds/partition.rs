@@ -12,7 +12,7 @@ use document::{Field, Key, Val, key, table_schema};
 
 pub(super) static PARTITION: FaultKind = FaultKind {
     name: "partition",
-    about: "Links are cut: what is sent on them is held in silence, and arrives when it heals.",
+    about: "Links are cut: data sent on them is held without an error, and arrives after the heal.",
     decode,
     schema,
     draw: draw_any,
@@ -27,12 +27,12 @@ const KEYS: &[Key] = &[
     key("isolate", "these on one side, everyone else on the other", Target::schema),
     key(
         "with",
-        "minority: those isolated get company, as much as leaves a majority on the other side",
+        "minority: more nodes are isolated with them, as long as a majority remains",
         || json!({ "enum": COMPANY }),
     ),
-    key("from", "one-way: what these send is not heard …", Target::schema),
+    key("from", "one-way: what these send is not received …", Target::schema),
     key("to", "… by these", Target::schema),
-    key("bridge", "this node alone hears both halves of the rest", Target::schema),
+    key("bridge", "only this node stays connected to both halves of the rest", Target::schema),
 ];
 
 fn schema() -> Json {

@@ -10,7 +10,7 @@ use document::{Field, Key, key, table_schema};
 
 pub(super) static THROTTLE: FaultKind = FaultKind {
     name: "throttle",
-    about: "The links carry at most so many bytes a second.",
+    about: "The links carry at most the given number of bytes a second.",
     decode,
     schema,
     draw: |draw, target| fault(Links::from_target(target), draw.rng.between(2, 32) << 10),

@@ -540,7 +540,7 @@ fn faults_can_be_added_and_ended_by_messages() {
     wait_for("exited B Some(9) true");
     outbox.send(Message::End(1)).unwrap();
     wait_for("kill end true");
-    // It ends by itself, which no fault lifts.
+    // A crash: lifting a fault does not restart it.
     outbox.send(Message::Exited("B".into(), Exit { pid: 2, code: Some(7), ..Exit::default() })).unwrap();
     wait_for("exited B None false");
     outbox.send(Message::Start("B".into())).unwrap();

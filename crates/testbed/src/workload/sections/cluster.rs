@@ -294,7 +294,7 @@ pub(in crate::workload) fn cluster(
         ready_within: wait("ready-within").unwrap_or_default(),
         log_limit,
         limits,
-        // Last, so that the others are read whatever these are.
+        // Last, so that the other keys are validated too.
         nodes: nodes?,
         command: command?,
     })

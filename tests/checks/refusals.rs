@@ -37,6 +37,16 @@ fn is_violation(build: &Build, sent: &[u64]) -> bool {
 }
 
 #[test]
+fn a_changed_outcome_is_explained() {
+    let remarks = |role| {
+        let build = quorum("disk", 2, 2).status(9, "A", role, Some(1), [100, 105]);
+        Run::prepared(&mut refused(build, "status 503: not the leader").parse()).history.remarks.concat()
+    };
+    assert!(remarks("leader").contains("count as `info`, not `fail` as in the history: 1."));
+    assert_eq!(remarks("follower"), "");
+}
+
+#[test]
 fn a_deposed_leader_does_not_know_what_becomes_of_its_writes() {
     let said = |role| quorum("disk", 2, 2).status(9, "A", role, Some(1), [100, 105]);
     const DEPOSED: &str = "status 503: not the leader";

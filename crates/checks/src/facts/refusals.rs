@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use histories::history::{History, Op, Outcome, SentWrites};
 
-/// Gives such operations the outcome [`Outcome::Info`].
+/// Gives such operations the outcome [`Outcome::Info`], and says so in a remark.
 pub fn note(history: &mut History) {
     // Whether each node last said that it leads, and when, ns.
     let mut led: BTreeMap<Arc<str>, Vec<(u64, bool)>> = BTreeMap::new();
@@ -25,11 +25,19 @@ pub fn note(history: &mut History) {
         let before = said.partition_point(|(ns, _)| *ns <= op.invoked_ns);
         before.checked_sub(1).is_some_and(|last| said[last].1)
     };
+    let mut changed = 0;
     for op in &mut history.ops {
         let refused = op.changes() && op.outcome == Outcome::Fail;
         if refused && speaks_of_leader(op) && (had_led(op) || was_sent_on(history.sent.as_ref(), op)) {
             op.outcome = Outcome::Info;
+            changed += 1;
         }
+    }
+    if changed > 0 {
+        history.remarks.push(format!(
+            "refused writes that count as `info`, not `fail` as in the history: {changed}. Their node had been the leader or had sent \
+             them to another node, so they may still take effect"
+        ));
     }
 }
 

@@ -1,6 +1,6 @@
 //! `harness`: a Jepsen-style fault-injection test harness.
 //!
-//! Data flows one way, and imports have no cycles (`tests/tidy.rs` checks this within crates):
+//! Data flows one way, and imports have no cycles (`tests/tidy.rs` checks this):
 //!
 //! ```text
 //! workload ─► cluster ─► network ─► load ─┐

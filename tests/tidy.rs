@@ -14,18 +14,18 @@ const MAX_LINES: usize = 600;
 
 /// The crates whose modules are layers.
 const LAYERED: [&str; 3] = ["src/", "crates/testbed/src/", "crates/dataplane/src/"];
-/// What each module of `dataplane` and `testbed` may import from its crate. Imports are one-way, like the data flow.
+/// What each module of `dataplane` and `testbed` may import from these two crates and `document`.
 const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("machine", &[]),
     ("log", &[]),
-    ("client", &["machine"]),
+    ("client", &["document", "machine"]),
     ("network", &["machine"]),
-    ("load", &["client"]),
+    ("load", &["client", "document"]),
     ("traffic", &["load", "network"]),
-    ("sandbox", &[]),
-    ("fault", &[]),
-    ("workload", &["fault", "sandbox"]),
-    ("cluster", &["sandbox"]),
+    ("sandbox", &["machine"]),
+    ("fault", &["document", "network"]),
+    ("workload", &["client", "document", "fault", "load", "sandbox"]),
+    ("cluster", &["log", "machine", "sandbox"]),
 ];
 /// Modules of the harness itself: each may import those before it.
 const ON_TOP: [&str; 5] = ["grade", "run", "attach", "lab", "cli"];
@@ -247,14 +247,15 @@ fn module(path: &str) -> Option<&str> {
 
 /// Top-level modules that one line of code names: `crate::a::b`, `crate::{a, b::c}`, and `super` as far as the root.
 fn imports(path: &str, code: &str) -> Vec<(usize, String)> {
-    let one = Regex::new(r"\bcrate::([a-z_][a-z0-9_]*)").unwrap();
-    let group = Regex::new(r"\bcrate::\{([^;]*)\}").unwrap();
+    let one = Regex::new(r"\b(?:crate|dataplane)::([a-z_][a-z0-9_]*)").unwrap();
+    let group = Regex::new(r"\b(?:crate|dataplane)::\{([^;]*)\}").unwrap();
     let supers = Regex::new(r"((?:super::)+)([a-z_][a-z0-9_]*)").unwrap();
     let line = |at: usize| code[..at].matches('\n').count() + 1;
     let mut found = Vec::new();
     for hit in one.captures_iter(code) {
         found.push((line(hit.get(0).unwrap().start()), hit[1].to_owned()));
     }
+    found.extend(code.match_indices("document::").map(|(at, _)| (line(at), "document".to_owned())));
     for hit in group.captures_iter(code) {
         let mut depth = 0;
         for part in hit[1].split_inclusive([',', '{', '}']) {
@@ -279,7 +280,8 @@ fn imports(path: &str, code: &str) -> Vec<(usize, String)> {
 #[test]
 fn imports_flow_one_way() {
     let sources = sources();
-    let modules: Vec<&str> = sources.iter().filter_map(|source| module(&source.path)).collect();
+    let modules: Vec<&str> =
+        sources.iter().filter_map(|source| module(&source.path)).chain(["document"]).collect();
     let mut problems = Vec::new();
     for source in &sources {
         let Some(from) = module(&source.path) else { continue };

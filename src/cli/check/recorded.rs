@@ -13,6 +13,7 @@ use crate::check::{self, CHECKS, Check, CheckMode, Checked, Run, Verdict, Violat
 use crate::history::calls::Calls;
 use crate::history::import::Format;
 use crate::history::{Durability, History, SentWrites, Value, reader};
+use crate::report::results::CheckRow;
 use crate::report::style::{Paint, Style};
 use crate::report::verdict::beside_checks;
 use crate::report::{Results, RunFacts, plain as shown, table};
@@ -76,13 +77,10 @@ fn on_history(
     }
     let run = Run::prepared(&mut history);
     let checked = judge_all(plan(names, run.history), &run);
-    judged.checks = checked.iter().map(check_json).collect();
+    let violations: Vec<Json> = checked.iter().map(|(_, _, result)| json!(result.violations)).collect();
     let pictures = pictures(run.history, &checked, style);
     let results = Results::build(&run, checked, beside(file.name()));
-    // The results may turn a verdict into `unknown`, as they did in the run.
-    for (check, row) in judged.checks.iter_mut().zip(&results.checks) {
-        (check["verdict"], check["reason"]) = (json!(row.verdict), json!(row.reason));
-    }
+    judged.checks = results.checks.iter().zip(violations).map(check_json).collect();
     judged.verdict = results.verdict;
     judged.text = show_text(file.name(), &history, &results, style, args.verbose) + &pictures;
     for why in beside_checks(&results) {
@@ -175,16 +173,17 @@ fn proof(calls: &Calls, violation: &Violation) -> Option<PlainViolation> {
     })
 }
 
-fn check_json((name, mode, result): &Checked) -> Json {
+/// `violations`: as the check found them; those of `row` are prepared for display.
+fn check_json((row, violations): (&CheckRow, Json)) -> Json {
     json!({
-        "name": name,
-        "mode": mode,
-        "verdict": result.verdict,
-        "reason": result.reason,
-        "evidence": result.evidence,
-        "violations": result.violations,
-        "violations_total": result.violations_total,
-        "excused": result.excused,
-        "stats": result.stats,
+        "name": row.name,
+        "mode": row.mode,
+        "verdict": row.verdict,
+        "reason": row.reason,
+        "evidence": row.evidence,
+        "violations": violations,
+        "violations_total": row.violations_total,
+        "excused": row.excused,
+        "stats": row.stats,
     })
 }

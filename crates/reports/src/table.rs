@@ -47,8 +47,9 @@ pub fn render(results: &Results, style: &Style, verbose: bool) -> String {
 
 /// Formats the checks' results for an existing history, without information that is only available for runs.
 pub fn render_checks(results: &Results, style: &Style, verbose: bool) -> String {
+    let problems = problems::group(&results.checks);
     let parts = |more: bool| {
-        let mut parts = of_checks(results, &problems::group(&results.checks), style);
+        let mut parts = of_checks(results, &problems, style);
         let hint = if more { "\nMore with --verbose.\n" } else { "" };
         parts.push(ReportPart::fixed(hint.to_owned()));
         parts

@@ -116,9 +116,7 @@ fn every_mistake_is_shown_where_it_was_made() {
 
 #[test]
 fn shipped_rubrics_are_right_and_conform_to_the_schema() {
-    let schema = parse::schema();
-    jsonschema::draft202012::meta::validate(&schema).unwrap_or_else(|error| panic!("{error}"));
-    let validator = jsonschema::draft202012::new(&schema).unwrap();
+    let validator = crate::schema::Validator::new(parse::schema());
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/rubrics");
     let mut seen = 0;
     for entry in std::fs::read_dir(folder).unwrap() {
@@ -128,8 +126,7 @@ fn shipped_rubrics_are_right_and_conform_to_the_schema() {
         // A round total is easier to discuss.
         assert_eq!(rubric.points() % 10.0, 0.0, "{}", path.display());
         let json: serde_json::Value = toml::from_str(&text).unwrap();
-        let errors: Vec<String> = validator.iter_errors(&json).map(|error| error.to_string()).collect();
-        assert!(errors.is_empty(), "{}: {errors:?}", path.display());
+        assert_eq!(validator.error(&json), None, "{}", path.display());
         seen += 1;
     }
     assert!(seen >= 3);

@@ -1,14 +1,34 @@
 //! The JSON Schema accepts the shipped workloads and has exactly the decoder's keys.
 
 use harness::workload::schema::schema;
-use jsonschema::Validator;
 use serde_json::{Value as Json, json};
 
 use super::{BASE, parse, shipped};
 
+/// A compiled JSON Schema.
+pub struct Validator(boon::Schemas, boon::SchemaIndex);
+
+impl Validator {
+    /// Compiles `schema`, which also checks it against the meta-schema of its draft.
+    pub fn new(schema: Json) -> Self {
+        let (mut schemas, mut compiler) = (boon::Schemas::new(), boon::Compiler::new());
+        compiler.add_resource("schema.json", schema).unwrap();
+        let index = compiler.compile("schema.json", &mut schemas).unwrap_or_else(|error| panic!("{error:#}"));
+        Validator(schemas, index)
+    }
+
+    /// What is wrong with `document`, if anything.
+    pub fn error(&self, document: &Json) -> Option<String> {
+        self.0.validate(document, self.1).err().map(|error| format!("{error:#}"))
+    }
+
+    pub fn is_valid(&self, document: &Json) -> bool {
+        self.error(document).is_none()
+    }
+}
+
 fn validator() -> Validator {
-    jsonschema::draft202012::meta::validate(&schema()).unwrap_or_else(|error| panic!("{error}"));
-    jsonschema::draft202012::new(&schema()).unwrap()
+    Validator::new(schema())
 }
 
 fn json_of(text: &str) -> Json {
@@ -30,11 +50,7 @@ fn shipped_workloads_conform() {
     let validator = validator();
     for path in shipped() {
         let document = json_of(&std::fs::read_to_string(&path).unwrap());
-        let errors: Vec<String> = validator
-            .iter_errors(&document)
-            .map(|error| format!("{}: {error}", error.instance_path()))
-            .collect();
-        assert!(errors.is_empty(), "{}: {errors:#?}", path.display());
+        assert_eq!(validator.error(&document), None, "{}", path.display());
         let resolved = harness::workload::Workload::load(&path, &Default::default()).unwrap().resolved;
         assert!(validator.is_valid(&json_of(&resolved)), "{}, resolved", path.display());
     }

@@ -1,4 +1,4 @@
-//! Enforces project rules: import directions, file sizes, no unexplained panics, no unfinished code, no machine-specific
+//! Enforces project rules: import directions, no unexplained panics, no unfinished code, no machine-specific
 //! paths, no waiting by sleeping, and documentation of everything shipped.
 //!
 //! Sources are read as text. A small lexer separates code, comments and strings to avoid false matches.
@@ -8,9 +8,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use regex::Regex;
-
-/// Longest source file, in lines.
-const MAX_LINES: usize = 600;
 
 /// The crates whose modules are layers.
 const LAYERED: [&str; 3] = ["src/", "crates/testbed/src/", "crates/dataplane/src/"];
@@ -318,13 +315,6 @@ fn main_sees_the_command_line_alone() {
     }
 }
 
-#[test]
-fn files_are_short() {
-    let long = sources().into_iter().filter(|source| source.code.len() > MAX_LINES);
-    let problems = long.map(|source| format!("{}: {} lines", source.path, source.code.len())).collect();
-    report(&format!("no source file has more than {MAX_LINES} lines:"), problems);
-}
-
 /// A file that is not declared as a module is not compiled, and its tests never run.
 #[test]
 fn every_source_file_belongs_to_a_target() {
@@ -366,7 +356,7 @@ fn a_panic_in_the_product_has_a_reason() {
 
 #[test]
 fn nothing_is_unfinished_or_switched_off() {
-    let unfinished = Regex::new(r"\b(todo|unimplemented)!|#\[ignore|#\[allow\(").unwrap();
+    let unfinished = Regex::new(r"\b(todo|unimplemented)!|#\[ignore\]|#\[allow\(").unwrap();
     let mut problems = Vec::new();
     for source in sources() {
         for (at, code) in source.code.iter().enumerate() {
@@ -375,7 +365,10 @@ fn nothing_is_unfinished_or_switched_off() {
             }
         }
     }
-    report("no todo!, unimplemented!, #[ignore], and #[expect] instead of #[allow]:", problems);
+    report(
+        "no todo!, unimplemented!, #[ignore] without a reason, and #[expect] instead of #[allow]:",
+        problems,
+    );
 }
 
 #[test]

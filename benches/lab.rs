@@ -1,10 +1,10 @@
 //! `harness lab` in a browser: the time to a running cluster, then frames and memory of a long session.
 //! `cargo bench --bench lab -- 60` runs it for an hour, which makes over 1,000,000 operations; by default for a minute.
 
-#[path = "../tests/browser/cdp.rs"]
+#[path = "../tests/e2e/browser/cdp.rs"]
 #[expect(dead_code, reason = "only the tests use keys and the mouse")]
 mod cdp;
-#[path = "../tests/browser/lab_process.rs"]
+#[path = "../tests/e2e/browser/lab_process.rs"]
 mod lab_process;
 
 use std::time::Instant;

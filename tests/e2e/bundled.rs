@@ -303,7 +303,7 @@ fn the_soft_limit_of_open_files_is_raised_and_a_low_hard_limit_reported() {
         let lab = Spec::new("few-files").lab();
         let mut command = std::process::Command::new("sh");
         let script = format!("ulimit {limit} && exec \"$0\" run workload.toml --results results");
-        command.args(["-c", &script, env!("CARGO_BIN_EXE_harness")]).current_dir(lab.dir.path());
+        command.args(["-c", &script, crate::common::harness()]).current_dir(lab.dir.path());
         let ended = command.output().unwrap();
         lab.nothing_left();
         (ended.status.code(), String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap())

@@ -50,7 +50,7 @@ pub fn class_of(submissions: &[(&str, &str)]) -> Lab {
     let rubric = format!(
         "name = \"Small\"\nseed = 3\nrepeats = 1\ntimeout = \"100s\"\n[submission]\nnode = \"sh {{{{ dir }}}}/node.sh\"\n\
          requires = [\"node.sh\"]\nenv = {{ HARNESS = {:?}, E2E_MARK = {:?} }}\n[[item]]\nworkload = \"short.toml\"\nchecks = {{ convergence = 10, lww = 5 }}\n",
-        env!("CARGO_BIN_EXE_harness"),
+        crate::common::harness(),
         // Nodes get no other variables of the environment.
         lab.mark()
     );
@@ -177,7 +177,7 @@ fn runs_as_the_feedback_says(lab: &Lab, name: &str, feedback: &str) {
         let mut again = lab.command();
         again.current_dir(lab.dir.path().join("class").join(name)).args(shell_words::split(command).unwrap());
         again.args(["--quiet", "--results"]).arg(lab.dir.path().join("again"));
-        let ended = again.env("HARNESS", env!("CARGO_BIN_EXE_harness")).output().unwrap();
+        let ended = again.env("HARNESS", crate::common::harness()).output().unwrap();
         lab.nothing_left();
         ended
     };

@@ -30,7 +30,7 @@ fn later(name: &'static str) -> Spec {
         // Nodes do not inherit the environment.
         cluster: concat!(
             "env = { HARNESS = \"",
-            env!("CARGO_BIN_EXE_harness"),
+            crate::common::harness(),
             "\", WORST = \"",
             env!("CARGO_MANIFEST_DIR"),
             "/tests/nodes/hostile\" }"
@@ -51,12 +51,12 @@ fn with_script(spec: &Spec, script: &str) -> Lab {
 }
 
 fn bundled() -> String {
-    BUNDLED.replace("{{ harness }}", &format!("\"{}\"", env!("CARGO_BIN_EXE_harness")))
+    BUNDLED.replace("{{ harness }}", &format!("\"{}\"", crate::common::harness()))
 }
 
 /// Whether the harness can be run by another user.
 pub fn can_be_nobody() -> bool {
-    let binary = Path::new(env!("CARGO_BIN_EXE_harness"));
+    let binary = Path::new(crate::common::harness());
     let can = nix::unistd::geteuid().is_root() && harness::sandbox::closed_to_others(binary).is_none();
     if !can {
         eprintln!("skipped: this user can be nobody else, or nobody else can get to {}", binary.display());
@@ -359,7 +359,7 @@ fn sandboxes_need_no_privileges() {
     }
     let lab = lab_of(&Spec::new("as-nobody").fault("500ms", "500ms", "kill = \"B\""));
     std::os::unix::fs::chown(lab.dir.path(), Some(NOBODY), Some(NOBODY)).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_harness"));
+    let mut command = Command::new(crate::common::harness());
     command.uid(NOBODY).gid(NOBODY).env("HOME", lab.dir.path());
     let output = by(&lab, command, &["--isolation", "auto", "--set", "cluster.limits.processes=100"]);
     let said = String::from_utf8_lossy(&output.stderr);
@@ -393,9 +393,7 @@ fn nodes_share_the_network_if_a_user_namespace_gets_no_ids() {
         let lab = lab_of(&Spec::new("no-ids"));
         std::os::unix::fs::chown(lab.dir.path(), Some(NOBODY), Some(NOBODY)).unwrap();
         let mut command = Command::new("unshare");
-        command
-            .args(["-m", "sh", "-c", &refusing, env!("CARGO_BIN_EXE_harness")])
-            .env("HOME", lab.dir.path());
+        command.args(["-m", "sh", "-c", &refusing, crate::common::harness()]).env("HOME", lab.dir.path());
         let output = by(&lab, command, &["--isolation", isolation, "--set", "cluster.limits.processes=100"]);
         let said = String::from_utf8_lossy(&output.stderr);
         let results: Json =
@@ -411,7 +409,7 @@ fn missing_support_for_sandboxes_is_reported() {
     let forbidding = "echo 0 > /proc/sys/user/max_user_namespaces && exec \"$0\" \"$@\"";
     let wrapped = || {
         let mut command = Command::new("unshare");
-        command.args(["-U", "-r", "sh", "-c", forbidding, env!("CARGO_BIN_EXE_harness")]);
+        command.args(["-U", "-r", "sh", "-c", forbidding, crate::common::harness()]);
         command
     };
     if !wrapped().arg("--version").output().is_ok_and(|output| output.status.success()) {

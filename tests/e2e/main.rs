@@ -8,7 +8,10 @@
 mod all_languages;
 mod as_root;
 mod attacks;
+mod browser;
 mod bundled;
+#[path = "../common/mod.rs"]
+mod common;
 mod crash;
 mod datagrams;
 mod deliveries;

@@ -181,7 +181,7 @@ impl Lab {
 
     /// A command for the binary, with this lab's mark.
     pub fn command(&self) -> Command {
-        self.command_for(env!("CARGO_BIN_EXE_harness"))
+        self.command_for(crate::common::harness())
     }
 
     /// The same for another program.

@@ -30,7 +30,7 @@ fn later(name: &'static str) -> Spec {
         // Nodes do not inherit the environment.
         cluster: concat!(
             "env = { HARNESS = \"",
-            crate::common::harness(),
+            env!("CARGO_BIN_EXE_harness"),
             "\", WORST = \"",
             env!("CARGO_MANIFEST_DIR"),
             "/tests/nodes/hostile\" }"

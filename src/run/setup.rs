@@ -155,6 +155,14 @@ pub fn unstarted(workload: &Workload, options: &Options, folder: &Folder) -> Res
     assemble(workload, options, folder, &recorder, (addressing, machines))
 }
 
+/// What lets the harness create a network for each node, where that is commonly forbidden.
+const HOW_TO_ALLOW_NETWORKS: &str = if cfg!(target_os = "linux") {
+    "On Ubuntu 24.04 and on GitHub's runners, allow it with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`. In \
+     Docker, start the container with `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`. See docs/ci.md"
+} else {
+    "Only Linux has network namespaces"
+};
+
 /// Everything but the nodes' processes: ports, links, directories, clients.
 fn assemble(
     workload: &Workload,
@@ -172,8 +180,9 @@ fn assemble(
             PortBlock::unshared((0..ids.len()).map(|place| workload.cluster.port_of(place, first)).collect())
         }
         None if workload.cluster.same_port || !workload.cluster.own_ports.is_empty() => {
-            let why =
-                "same-port and a list of ports need a network for each node, which is not supported here";
+            let why = format!(
+                "same-port and a list of ports need a network for each node, which is not supported here. {HOW_TO_ALLOW_NETWORKS}"
+            );
             return Err(SetupError::harness(why));
         }
         None => ports::allocate_with(count, workload.cluster.port, &offsets).map_err(SetupError::harness)?,

@@ -29,17 +29,29 @@ pub struct Chaos {
 
 /// The keys of `[chaos]`.
 pub const KEYS: &[Key] = &[
-    key("faults", "the kinds to draw from", kinds_schema).or(r#"["kill", "pause", "partition", "delay"]"#),
-    key("every", "the mean time between the starts of two faults", duration_schema).or("2s"),
-    key("for", "how long each lasts: [shortest, longest]", lasting_schema).or(r#"["300ms", "2s"]"#),
+    key("faults", "the kinds to draw from; each is used once before any is repeated", kinds_schema)
+        .or(r#"["kill", "pause", "partition", "delay"]"#),
+    key(
+        "every",
+        "the mean time between the starts of two faults; each gap is drawn from 0.5 to 1.5 times this, and \
+         faults may overlap",
+        duration_schema,
+    )
+    .or("2s"),
+    key(
+        "for",
+        "how long each fault lasts: one duration, or the shortest and the longest to draw between",
+        lasting_schema,
+    )
+    .or(r#"["300ms", "2s"]"#),
     key(
         "targets",
-        "the target of each; a list of nodes and words: one of it. A majority stays up, unless \
-                majority, all or followers is asked for",
+        "which nodes a fault hits: a target, or a list of nodes and words from which one is drawn each time. \
+         Kills and pauses leave a majority running, unless `majority`, `all` or `followers` is among them",
         Target::schema,
     )
     .or("one"),
-    key("quiet", "the time without faults at the end of the load", duration_schema).or("1s"),
+    key("quiet", "the last part of the load, which has no drawn faults", duration_schema).or("1s"),
 ];
 
 fn kinds_schema() -> Json {

@@ -13,9 +13,9 @@ pub struct Links {
 }
 
 /// The keys that name links in a fault's table.
-pub const FROM: Key = key("from", "the sending nodes; absent: all", Target::schema);
+pub const FROM: Key = key("from", "the sending nodes (default: all)", Target::schema);
 /// See [`FROM`].
-pub const TO: Key = key("to", "the receiving nodes; absent: all", Target::schema);
+pub const TO: Key = key("to", "the receiving nodes (default: all)", Target::schema);
 
 impl Links {
     pub const ALL: Links = Links { from: Target::All, to: Target::All };

@@ -32,7 +32,7 @@ const WHENS: &[&str] = &["writing"];
 /// Keys for the timing of a `[[fault]]`.
 const TIMES: &[Key] = &[
     key("at", "when it begins, from the start of the load", duration_schema),
-    key("for", "how long it lasts; absent: until the heal at the end of the load", duration_schema),
+    key("for", "how long it lasts (default: until the heal at the end of the load)", duration_schema),
     key(
         "every",
         "the period with which it repeats until the end of the load; targets are drawn anew",

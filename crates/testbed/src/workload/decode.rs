@@ -21,41 +21,71 @@ use document::{
 pub(super) const KEYS: &[Key] = &[
     key(
         "name",
-        "the name, used for the results folder (default: the file's name)",
+        "the workload's name in reports and in the results folder (default: the file's name)",
         sections::plain_name_schema,
     ),
     key("about", "a description in a sentence", sections::text_schema),
     key(
         "seed",
-        "the seed of all random choices (default: random; it is printed and recorded)",
+        "the seed of all random choices: the same seed gives the same operations and faults (default: random; \
+         it is printed and recorded)",
         || json!({ "type": "integer", "minimum": 0, "maximum": i64::MAX }),
     ),
-    key("vars", "variables for templates; --var name=value changes them", || {
-        json!({ "type": "object", "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" },
+    key(
+        "vars",
+        "variables for templates; `--var name=value` changes one, and `--node CMD` is short for `--var \
+         node=CMD`",
+        || {
+            json!({ "type": "object", "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" },
                 "additionalProperties": { "type": ["string", "number", "boolean"] } })
+        },
+    ),
+    key("cluster", "the nodes, how they are started, and what the system promises", || {
+        table_schema(cluster::KEYS, &["nodes", "command"])
     }),
-    key("cluster", "the nodes", || table_schema(cluster::KEYS, &["nodes", "command"])),
     key(
         "setup",
-        "steps performed once when all nodes listen, each in its own [[setup]]",
+        "steps performed once, in order, when all nodes listen; each has either `run` or `request`",
         sections::setup::schema,
     ),
     key("client", "how clients communicate with nodes", || table_schema(client::KEYS, &["protocol"])),
     key("load", "what clients do", || table_schema(load::KEYS, &[])).or("{}"),
-    key("request", "single requests beside the load, each in its own [[request]]", super::request::schema),
-    key("fault", "the faults, each in its own [[fault]]", schedule::schema),
-    key("chaos", "random faults, determined by the seed", || table_schema(chaos::KEYS, &[])),
+    key(
+        "request",
+        "single requests beside the load, recorded and checked like all others",
+        super::request::schema,
+    ),
+    key(
+        "fault",
+        "faults at fixed times; each has `at` and exactly one kind, such as `kill`",
+        schedule::schema,
+    ),
+    key(
+        "chaos",
+        "a schedule of random faults, drawn from the seed, in addition to those at fixed times; `harness \
+         validate --schedule --seed N` prints it",
+        || table_schema(chaos::KEYS, &[]),
+    ),
     key(
         "matrix",
         "variables with a list of values each: the workload runs once per combination",
         sections::matrix::schema,
     ),
-    key("settle", "how long to wait after the heal", || table_schema(sections::SETTLE, &[])).or("{}"),
-    key("checks", "the checks and how each affects the verdict", || {
-        let mut table = table_schema(&sections::CHECKS, &[]);
-        table["minProperties"] = json!(1);
-        table
-    }),
+    key(
+        "settle",
+        "how long the run waits for the replicas to agree once the load has ended and all faults are healed",
+        || table_schema(sections::SETTLE, &[]),
+    )
+    .or("{}"),
+    key(
+        "checks",
+        "the checks to run, each with its mode: `required`, `optional`, `reported` or `expected-to-fail`",
+        || {
+            let mut table = table_schema(&sections::CHECKS, &[]);
+            table["minProperties"] = json!(1);
+            table
+        },
+    ),
 ];
 
 /// Keys that a document must have.

@@ -24,14 +24,14 @@ const COMPANY: &[&str] = &["minority"];
 const WORDS: &[&str] = &["halves", "random", "bridge", "ring"];
 
 const KEYS: &[Key] = &[
-    key("isolate", "these on one side, everyone else on the other", Target::schema),
+    key("isolate", "the nodes that are cut off from all others", Target::schema),
     key(
         "with",
         "minority: more nodes are isolated with them, as long as a majority remains",
         || json!({ "enum": COMPANY }),
     ),
-    key("from", "one-way: what these send is not received …", Target::schema),
-    key("to", "… by these", Target::schema),
+    key("from", "with `to`, a cut in one direction: the nodes whose messages do not arrive", Target::schema),
+    key("to", "the nodes that receive nothing from those in `from`", Target::schema),
     key("bridge", "only this node stays connected to both halves of the rest", Target::schema),
 ];
 

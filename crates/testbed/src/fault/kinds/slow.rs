@@ -22,7 +22,7 @@ const RUNNING: f64 = 0.2;
 const PERIOD: Duration = Duration::from_millis(100);
 
 const KEYS: &[Key] = &[
-    key("node", "whom it slows down", Target::schema),
+    key("node", "the nodes that are slowed down", Target::schema),
     key(
         "running",
         "the share of the time the node runs, 0.01 to 0.99 (default 0.2)",

@@ -16,10 +16,19 @@ pub(in crate::workload) const KEYS: &[Key] = &[
         "a built-in protocol or the path of a protocol file, relative to the workload file",
         text_schema,
     ),
-    key("timeout", "the timeout of an operation", duration_schema).or("1s"),
-    key("max-in-flight", "the most concurrent operations per node (default: no limit)", || {
-        whole_schema(1, 10_000)
-    }),
+    key(
+        "timeout",
+        "how long a client waits for a response; after that the outcome of a write is unknown",
+        duration_schema,
+    )
+    .or("1s"),
+    key(
+        "max-in-flight",
+        "the most requests that are open at one node at a time; further ones wait in the harness. It protects \
+         servers with a short queue of connections, such as Python's `http.server` with 5. Requests for a \
+         node's role do not count (default: no limit)",
+        || whole_schema(1, 10_000),
+    ),
     key(
         "version",
         "the names of a version's timestamp and origin in answers, such as \"clock of node\" (default: detected)",

@@ -33,7 +33,8 @@ pub(in crate::workload) const KEYS: &[Key] = &[
     ),
     key(
         "port",
-        "the first node's port; the others have the next ones (default 0: free ports), or a list with that of each node",
+        "the first node's port, with the next ones for the other nodes, or a list with the port of each node \
+         (default 0: the harness chooses)",
         provision::port_schema,
     ),
     key("ports", "further ports: names and offsets from the node's first port", provision::ports_schema),
@@ -49,19 +50,25 @@ pub(in crate::workload) const KEYS: &[Key] = &[
     ),
     key(
         "dir",
-        "where the nodes' directories are created (default: nodes/ in the results folder)",
+        "the folder in which the nodes' own directories are created (default: `nodes/` in the run's folder)",
         text_schema,
     ),
     key(
         "cwd",
-        "the working directory of all nodes, relative to the workload file (default: the node's own directory)",
+        "one working directory for all nodes, relative to the workload file, for a program that must start in \
+         its project's folder. `copy` and `files` still go to the node's own directory, `{{ dir }}` (default: \
+         the node's own directory)",
         text_schema,
     ),
-    key("durability", "which writes must survive crashes", || json!({ "enum": Durability::NAMES }))
+    key("durability", "what survives a crash. `disk`: every acknowledged write, whichever nodes are killed; `replicated`: a \
+         write that a node had which stayed up; `memory`: what only killed nodes had may be gone. Permitted \
+         losses are counted and shown", || json!({ "enum": Durability::NAMES }))
         .or("disk"),
     key(
         "tie",
-        "which of two writes with equal timestamps must win: that of the node with the \"higher\" or the \"lower\" name (default: either, if all nodes agree)",
+        "which of two writes with equal timestamps must win: that of the node with the higher or the lower \
+         name. Names that are numbers may be compared as numbers or as text (default: any rule, if all nodes \
+         agree)",
         || json!({ "enum": Tie::NAMES }),
     ),
     key("ready-within", "how long a node may take to become ready", duration_schema).or("10s"),
@@ -88,10 +95,11 @@ pub(in crate::workload) const KEYS: &[Key] = &[
     ),
     key(
         "keeps-clock",
-        "whether a node's timestamps continue to increase after a restart (default false)",
+        "whether a restarted node must issue timestamps above those that all others had seen from it, even if \
+         it has lost all other state (default false)",
         truth_schema,
     ),
-    key("views", "whether an unreachable node may be removed from the group (default false)", truth_schema),
+    key("views", "whether a broadcast group may remove an unreachable node and continue without it (default false)", truth_schema),
     key(
         "own-messages",
         "whether nodes of a chat print the messages that they send themselves (default true)",
@@ -99,12 +107,13 @@ pub(in crate::workload) const KEYS: &[Key] = &[
     ),
     key(
         "host-network",
-        "whether nodes use the network of this machine (default false: each node has an isolated network)",
+        "whether nodes use the network of this machine instead of one each (default false)",
         truth_schema,
     ),
     key(
         "same-port",
-        "whether all nodes have the same port (default false: they have successive ports)",
+        "whether all nodes have the same port instead of successive ones; it needs a network for each node \
+         (default false)",
         truth_schema,
     ),
     key(
@@ -112,7 +121,8 @@ pub(in crate::workload) const KEYS: &[Key] = &[
         "folders that all nodes can write to, relative to the workload file; other changes are visible only to the node",
         || json!({ "type": "array", "items": { "type": "string" } }),
     ),
-    key("limits", "resource limits of a node", || table_schema(LIMITS, &[])).or("{}"),
+    key("limits", "what a node may use; one that exceeds `memory`, `processes`, `file` or `disk` is killed, and the run \
+         ends with exit code 4", || table_schema(LIMITS, &[])).or("{}"),
 ];
 
 pub(in crate::workload) const LIMITS: &[Key] = &[
@@ -120,7 +130,7 @@ pub(in crate::workload) const LIMITS: &[Key] = &[
     key("memory", "memory of all processes of a node, \"512MiB\"", size_schema),
     key(
         "cpu",
-        "number of CPUs, may be a fraction",
+        "number of CPUs, may be a fraction; enforced only as root, by control groups",
         || json!({ "type": "number", "minimum": 0.01, "maximum": 1024 }),
     ),
     key("processes", "number of processes and threads", || json!({ "type": "integer", "minimum": 1 })),

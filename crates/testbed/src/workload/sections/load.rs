@@ -13,24 +13,44 @@ use document::{Field, Key, Section, Val, did_you_mean, key, list, nearest};
 use histories::history::{Keys, LoadKind, Sessions};
 
 pub(in crate::workload) const KEYS: &[Key] = &[
-    key("kind", "the kind of operations", || json!({ "enum": LoadKind::names() })).or("register"),
-    key("clients", "the number of clients", || whole_schema(1, MAX_CLIENTS)).or("6"),
+    key(
+        "kind",
+        "`register` reads and writes keys, `broadcast` sends messages to a group, `log` publishes to topics \
+         and reads them",
+        || json!({ "enum": LoadKind::names() }),
+    )
+    .or("register"),
+    key(
+        "clients",
+        "the number of clients, spread evenly over the nodes; each has one operation open at a time",
+        || whole_schema(1, MAX_CLIENTS),
+    )
+    .or("6"),
     key(
         "rate",
-        "operations per second of all clients together; 0: unlimited",
+        "operations per second of all clients together; 0: as fast as they are answered",
         || json!({ "type": "number", "minimum": 0, "maximum": MAX_RATE }),
     )
     .or("200"),
     key("duration", "the duration of the load", duration_schema).or("10s"),
-    key("keys", "the number of keys in use at a time (default 8)", || whole_schema(1, MAX_KEYS)),
+    key(
+        "keys",
+        "the number of keys in use at a time, or of topics in a log; fewer keys cause more conflicts (default \
+         8; in a log 2)",
+        || whole_schema(1, MAX_KEYS),
+    ),
     key(
         "rotate",
-        "the time after which a key is replaced by a new one, or \"never\" (default 1s)",
+        "how long a key is used before a fresh one takes its place. A retired key keeps its last write to the \
+         end, where a later write would hide that a replica missed it. Not for logs (default 1s)",
         || json!({ "anyOf": [{ "const": "never" }, duration_schema()] }),
     ),
-    key("burst", "the number of operations that start at the same time, on the same key", || {
-        whole_schema(1, MAX_BURST)
-    })
+    key(
+        "burst",
+        "how many clients send an operation on the same key at the same moment, at different nodes as far as \
+         there are enough. It provokes concurrent writes and equal timestamps. At most `clients`",
+        || whole_schema(1, MAX_BURST),
+    )
     .or("1"),
     key(
         "size",
@@ -39,7 +59,8 @@ pub(in crate::workload) const KEYS: &[Key] = &[
     ),
     key(
         "once",
-        "the share of writes to keys that are written only once, so that a lost write is detected (default 0)",
+        "the share of writes that go to a key that is never written again, so that a lost write is detected \
+         (default 0)",
         || json!({ "type": "number", "minimum": 0, "maximum": 1 }),
     ),
     key(
@@ -50,22 +71,28 @@ pub(in crate::workload) const KEYS: &[Key] = &[
     key("subscribers", "the number of subscribers per topic and node in a log (default 1)", || {
         whole_schema(0, MAX_SUBSCRIBERS)
     }),
-    key("mix", "operations and their weights (default read 1, write 1)", || {
-        let names = LoadKind::ALL.iter().flat_map(|kind| kind.operations);
-        let properties: serde_json::Map<String, Json> =
-            names.map(|name| ((*name).to_owned(), whole_schema(0, MAX_WEIGHT))).collect();
-        json!({ "type": "object", "minProperties": 1, "additionalProperties": false, "properties": properties })
-    }),
+    key(
+        "mix",
+        "the operations and their relative weights: `read`, `write`, `delete`, `strong-read`, `session-read` \
+         and `eventual-read`; `broadcast`; `publish` and `history` (default read 1, write 1; in a log publish \
+         4, history 1)",
+        || {
+            let names = LoadKind::ALL.iter().flat_map(|kind| kind.operations);
+            let properties: serde_json::Map<String, Json> =
+                names.map(|name| ((*name).to_owned(), whole_schema(0, MAX_WEIGHT))).collect();
+            json!({ "type": "object", "minProperties": 1, "additionalProperties": false, "properties": properties })
+        },
+    ),
     key(
         "sessions",
-        "sticky: a client stays on its node; roaming: it moves",
+        "`sticky`: a client stays with its node; `roaming`: it draws a node for each operation",
         || json!({ "enum": Sessions::NAMES }),
     )
     .or("sticky"),
     key(
         "route",
-        "the node for all operations or for each: leader, any (the next one if the connection is refused), sticky or \
-             roaming (default: as `sessions`)",
+        "where operations are sent, as one word for all or a table such as `{ write = \"leader\" }`. `any` is \
+         the client's own node, or the next one if that refuses the connection (default: as `sessions`)",
         || {
             let words = Route::NAMES;
             let names = LoadKind::ALL.iter().flat_map(|kind| kind.operations);

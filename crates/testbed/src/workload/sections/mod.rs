@@ -57,17 +57,13 @@ fn or_default<T>(
 pub(super) const SETTLE: &[Key] = &[
     key(
         "within",
-        "stop waiting for convergence when the replicas have not changed for this long",
+        "replicas that still differ after nothing has changed for this long count as diverged",
         duration_schema,
     )
     .or("10s"),
     key("at-most", "the longest time to wait while the replicas still change", duration_schema).or("10m"),
-    key(
-        "promised",
-        "whether the system promises to converge in the time `within`: then later is a violation",
-        truth_schema,
-    )
-    .or("false"),
+    key("promised", "whether `within` is a deadline, so that agreeing later is a violation", truth_schema)
+        .or("false"),
 ];
 
 pub(super) fn settle(section: &Section<'_>) -> Option<Settle> {

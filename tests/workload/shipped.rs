@@ -353,7 +353,11 @@ fn documented_commands(page: &str) -> Vec<String> {
         let line = line.strip_prefix("cargo run --release -- ").or_else(|| line.strip_prefix("harness "))?;
         ["run ", "try ", "lab "].into_iter().find_map(|command| line.strip_prefix(command))
     });
-    meant.filter(|rest| rest.starts_with("workloads/")).map(str::to_owned).collect()
+    // Other files are the reader's own.
+    let is_shipped = |first: &str| {
+        first.starts_with("workloads/") || !(first.starts_with('-') || first.ends_with(".toml"))
+    };
+    meant.filter(|rest| rest.split(' ').next().is_some_and(is_shipped)).map(str::to_owned).collect()
 }
 
 #[test]

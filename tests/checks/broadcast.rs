@@ -6,6 +6,7 @@ use harness::check::Verdict;
 use proptest::prelude::*;
 
 use crate::chat::{Chat, chat};
+use crate::tiers::{Size, in_both_tiers, seeded};
 
 #[test]
 fn one_order_is_fine() {
@@ -457,11 +458,8 @@ fn correct_group(draw: &[u64], views: bool, told: bool) -> Chat {
     if to_tell { group.removed(9_000, nodes[away]) } else { group }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 1_000, failure_persistence: None, ..ProptestConfig::default() })]
-
-    #[test]
-    fn correct_groups_are_not_blamed(draw in prop::collection::vec(any::<u64>(), 40), views in any::<bool>(), told in any::<bool>()) {
+fn correct_groups_are_not_blamed(size: Size) {
+    proptest!(seeded(size.pick(60, 1_000)), |(draw in prop::collection::vec(any::<u64>(), 40), views in any::<bool>(), told in any::<bool>())| {
         let group = correct_group(&draw, views, told);
         let result = group.judge();
         prop_assert_eq!(result.verdict, Verdict::Valid, "{:#?}\n{}", result.violations, group.text());
@@ -471,7 +469,7 @@ proptest! {
         }
         let hidden = Chat { contract, ..group }.without_own();
         prop_assert_eq!(hidden.kinds(), [""; 0], "{}", hidden.text());
-    }
+    });
 }
 
 /// A literal implementation of the definitions, for histories without faults.
@@ -526,14 +524,11 @@ fn literally(sent: &[(usize, u64)], orders: &[Vec<(usize, u64)>]) -> BTreeSet<&'
     kinds
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 10_000, failure_persistence: None, ..ProptestConfig::default() })]
-
-    #[test]
-    fn agrees_with_the_definitions(
+fn agrees_with_the_definitions(size: Size) {
+    proptest!(seeded(size.pick(400, 10_000)), |(
         sent in prop::collection::vec((0..3_usize, 10..60_u64), 1..5),
-        orders in prop::collection::vec(prop::collection::vec((0..5_usize, 10..90_u64), 0..6), 3),
-    ) {
+        orders in prop::collection::vec(prop::collection::vec((0..5_usize, 10..90_u64), 0..6), 3)
+    )| {
         let nodes = ["A", "B", "C"];
         let mut history = chat("");
         // Avoids equal times, whose order would be undefined.
@@ -579,5 +574,7 @@ proptest! {
             expected.remove("order");
         }
         prop_assert_eq!(found, expected, "{}", history.text());
-    }
+    });
 }
+
+in_both_tiers!(correct_groups_are_not_blamed, agrees_with_the_definitions);

@@ -17,7 +17,7 @@ fn harness(args: &[&str]) -> Said {
 }
 
 pub fn said(subcommand: &str, args: &[&str]) -> Said {
-    let output = Command::new(env!("CARGO_BIN_EXE_harness")).arg(subcommand).args(args).output().unwrap();
+    let output = Command::new(crate::common::harness()).arg(subcommand).args(args).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     Said { code: output.status.code().unwrap(), out: text(output.stdout), err: text(output.stderr) }
 }
@@ -41,7 +41,7 @@ fn the_input_of_a_pipe_is_read_to_the_end() {
     let edn = "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}\n\
                {:process 1, :type :invoke, :f :read, :value nil}\n{:process 1, :type :ok, :f :read, :value 2}\n";
     let pipe = |text: String, file: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_harness"));
+        let mut command = Command::new(crate::common::harness());
         let command = command
             .arg("check")
             .arg(file)

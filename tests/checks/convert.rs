@@ -9,21 +9,20 @@ use harness::history::import::{self, Options};
 
 use crate::build::history;
 use crate::cli::{Said, said};
-use crate::foreign::shared;
 
 fn convert(args: &[&str]) -> Said {
     said("convert", args)
 }
 
 /// Converts a file and returns the output; also tests standard output.
-fn converted(path: &Path, to: &str) -> (String, String) {
+pub fn converted(path: &Path, to: &str) -> (String, String) {
     let said = convert(&[path.to_str().unwrap(), "--to", to]);
     assert_eq!(said.code, 0, "{}: {}", path.display(), said.err);
     (said.out, said.err)
 }
 
 /// The events of EDN text, read and written by the other library.
-fn events(text: &str) -> Vec<BTreeMap<String, String>> {
+pub fn events(text: &str) -> Vec<BTreeMap<String, String>> {
     let mut found = Vec::new();
     let mut rest = text;
     while !rest.trim().is_empty() {
@@ -39,14 +38,14 @@ fn events(text: &str) -> Vec<BTreeMap<String, String>> {
     found
 }
 
-fn written(dir: &tempfile::TempDir, name: &str, text: &str) -> std::path::PathBuf {
+pub fn written(dir: &tempfile::TempDir, name: &str, text: &str) -> std::path::PathBuf {
     let path = dir.path().join(name);
     std::fs::write(&path, text).unwrap();
     path
 }
 
 /// Everything that a checker sees, as text: interned ids may differ between readings.
-fn told(calls: &Calls) -> Vec<String> {
+pub fn told(calls: &Calls) -> Vec<String> {
     let line = |call: &harness::history::calls::Call| {
         format!("{}-{} {:?} {}", call.invoke, call.ret, call.outcome, calls.describe(call))
     };
@@ -212,29 +211,4 @@ fn invalid_histories_are_not_converted_and_sources_not_overwritten() {
     assert_eq!(convert(&[fine_path, "--to", "jsonl", "-o", "/dev/null"]).code, 0);
     let said = convert(&[fine.to_str().unwrap(), "--to", "xml"]);
     assert!(said.code == 2 && said.err.contains("written as edn or jsonl, not as `xml`"), "{}", said.err);
-}
-
-#[test]
-fn shared_histories_can_be_converted_back() {
-    let Some(folder) = shared() else { return };
-    let dir = tempfile::tempdir().unwrap();
-    for name in [
-        "knossos/cas-register-bug.edn",
-        "knossos/multi-register.edn",
-        "knossos/mongodb-v0-ack-rollback-0.edn",
-        "porcupine/etcd_000.log",
-        "porcupine/c10-bad.txt",
-    ] {
-        let path = folder.join(name);
-        let same = told(&import::read(&path, Options::default()).unwrap());
-        for to in ["edn", "jsonl"] {
-            let (text, _) = converted(&path, to);
-            if to == "edn" {
-                let completed = same.len();
-                assert!(events(&text).len() >= completed, "{name}");
-            }
-            let back = written(&dir, &format!("back.{to}"), &text);
-            assert_eq!(told(&import::read(&back, Options::default()).unwrap()), same, "{name} as {to}");
-        }
-    }
 }

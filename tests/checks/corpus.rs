@@ -1,6 +1,6 @@
-//! Reading foreign histories, and the verdicts other projects reached on theirs.
+//! Recorded histories of other projects, and the verdicts that those projects reached on them.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use harness::check::Verdict;
@@ -8,327 +8,24 @@ use harness::check::budget::Budget;
 use harness::check::linearizability::{self, judge};
 use harness::check::models::{Initial, Model};
 use harness::check::plain::{self, CheckOptions};
-use harness::history::Outcome;
-use harness::history::Value;
-use harness::history::calls::{Calls, OPEN};
-use harness::history::import::{self, Format, Options};
-use harness::seed::Rng;
+use harness::history::import::{self, Options};
+use serde_json::Value as Json;
 
-fn read(text: &str) -> Result<Calls, String> {
-    import::read_from(text.as_bytes(), Path::new("h"), Options::default()).map_err(|error| error.to_string())
-}
+use crate::convert::{converted, events, told, written};
+use crate::foreign::check;
 
-fn told(calls: &Calls) -> Vec<String> {
-    calls.calls.iter().map(|call| format!("{}-{} {}", call.invoke, call.ret, calls.describe(call))).collect()
-}
-
-#[test]
-fn every_format_reads_the_same() {
-    let edn = "; a comment\n[{:process 0, :type :invoke, :f :write, :value 3, :time 5}\n\
-        {:process :nemesis :type :info :f :kill :value nil}\n\
-        #jepsen.history.Op{:process 1 :type :invoke :f :cas :value [3 4] :error #{:a \"b\"}},\n\
-        {:process 0 #_ {:x 1} :type :ok :f :write :value 3 :time 7}\n\
-        {:process 1, :type :fail, :f :cas :value [3 4] :at #inst \"2020-01-01\"} #_ {:process 7}\n\
-        {:process 2 :type :invoke :f :read :value nil}{:process 2 :type :ok :f :read :value 3}\n\
-        {:process 3 :type :invoke :f :read}]";
-    let one_after_another = edn.replacen('[', "", 1).replace("}]", "}");
-    let json = r#"[{"process":0,"type":"invoke","f":"write","value":3},
-        {"process":"nemesis","type":"info","f":"kill","value":null},
-        {"process":1,"type":"invoke","f":"cas","value":[3,4]},{"process":0,"type":"ok","f":"write","value":3},
-        {"process":1,"type":"fail","f":"cas","value":[3,4]},
-        {"process":2,"type":"invoke","f":"read","value":null,"extra":{"a":[1,{"b":"\u00e9\n"}]}},
-        {"process":2,"type":"ok","f":"read","value":3},{"process":3,"type":"invoke","f":"read"}]"#;
-    let lines =
-        json.trim_start_matches('[').trim_end_matches(']').replace("},", "}\n").replace("}}\n", "}},");
-    let lines = lines.replace("}]}},", "}]}}\n");
-    let log = "12:00 INFO [worker] jepsen.util: 0 :invoke :write 3\nINFO  jepsen.util - :nemesis :info :kill nil\n\
-        other things\n\
-        INFO  jepsen.util - 1\t:invoke\t:cas\t[3 4]\nINFO jepsen.util - 0 :ok :write 3\n\
-        INFO jepsen.util - 1 :fail :cas [3 4]\n\
-        INFO jepsen.util - 2 :invoke :read nil\nINFO jepsen.util - 2 :ok :read 3\n\
-        INFO jepsen.util - 3 :invoke :read nil";
-    let expected = [
-        "0-3 p0 write 3".to_owned(),
-        "2-4 p1 cas [3,4] (failed)".into(),
-        "5-6 p2 read 3".into(),
-        format!("7-{OPEN} p3 read nil (outcome unknown)"),
-    ];
-    for (text, format) in [
-        (edn, Format::JepsenEdn),
-        (&one_after_another, Format::JepsenEdn),
-        (json, Format::JepsenJson),
-        (&lines, Format::Jsonl),
-        (log, Format::PorcupineLog),
-    ] {
-        assert_eq!(Format::sniff(text.as_bytes()), Some(format));
-        assert_eq!(told(&read(text).unwrap()), expected, "{format}");
-    }
+/// The folder with the histories and their `EXPECTED.tsv`.
+fn shared() -> PathBuf {
+    let named = std::env::var_os("HARNESS_HISTORIES");
+    let folder = PathBuf::from(named.expect("HARNESS_HISTORIES must name the folder of the histories"));
+    assert!(folder.join("EXPECTED.tsv").is_file(), "{} has no EXPECTED.tsv", folder.display());
+    folder
 }
 
 #[test]
-fn keys_are_split_off() {
-    let keyed =
-        "{:process 0 :type :invoke :f :read :value [:x nil]} {:process 0 :type :ok :f :read :value [:x 4]}
-        {:process 0 :type :invoke :f :cas :value [\"y\" [1 2]]}";
-    let keyed = read(keyed).unwrap();
-    assert_eq!(keyed.keys, [Value::Nil, Value::Text("x".into()), Value::Text("y".into())]);
-    let second = format!("2-{OPEN} p0 cas [1,2] (outcome unknown) of \"y\"");
-    assert_eq!(told(&keyed), ["0-1 p0 read 4 of \"x\"", &second]);
-    let plain = "{:process 0 :type :invoke :f :cas :value [1 2]} {:process 0 :type :ok :f :cas :value [1 2]}";
-    assert_eq!(read(plain).unwrap().keys, [Value::Nil]);
-    let kv = read("{:process 0, :type :invoke, :f :append, :key \"7\", :value \"x\"}").unwrap();
-    assert_eq!(kv.keys[1], Value::Text("7".into()));
-    let mixed =
-        "{:process 0 :type :invoke :f :read :value [:x nil]}\n{:process 1 :type :invoke :f :read :value nil}";
-    assert_eq!(
-        read(mixed).unwrap_err(),
-        "h:2: this history is inconsistent: a value [key value] was expected, as on line 1"
-    );
-}
-
-#[test]
-fn broken_rules_are_named() {
-    let event = |process: &u32, kind: &&str, time: &u64| {
-        format!("{{:process {process} :type :{kind} :f :read :value nil :time {time}}}\n")
-    };
-    let case = |events: &[(u32, &str, u64)]| {
-        let text: String = events.iter().map(|(process, kind, time)| event(process, kind, time)).collect();
-        read(&text).unwrap_err()
-    };
-    assert_eq!(
-        case(&[(0, "invoke", 1), (1, "ok", 2)]),
-        "h:2: this history is inconsistent: process 1 completes an operation it never invoked"
-    );
-    assert_eq!(
-        case(&[(0, "invoke", 1), (0, "invoke", 2)]),
-        "h:2: this history is inconsistent: process 0 invokes while its operation of line 1 is still open"
-    );
-    assert_eq!(
-        case(&[(0, "invoke", 5), (0, "ok", 2)]),
-        "h:2: this history is inconsistent: \
-         time runs backwards: process 0 completes at 2 what it invoked at 5 on line 1"
-    );
-    let indices =
-        "{:process 0 :type :invoke :f :read :index 4}\n{:process 1 :type :invoke :f :read :index 4}";
-    assert_eq!(
-        read(indices).unwrap_err(),
-        "h:2: this history is inconsistent: index 4 comes after index 4: indices must increase"
-    );
-    let other = read("{:process 0 :type :invoke :f :read}\n{:process 0 :type :ok :f :write}");
-    assert_eq!(
-        other.unwrap_err(),
-        "h:2: this history is inconsistent: process 0 completes a write but had invoked a read on line 1"
-    );
-    let another =
-        read("{:process 0 :type :invoke :f :write :value 3}\n{:process 0 :type :ok :f :write :value 4}");
-    assert_eq!(
-        another.unwrap_err(),
-        "h:2: this history is inconsistent: process 0 completes its write of 3 with 4, invoked on line 1: \
-         a completion has the value again, or nil"
-    );
-    for answered in ["3", "nil"] {
-        let text = format!(
-            "{{:process 0 :type :invoke :f :write :value 3}}\n{{:process 0 :type :ok :f :write :value {answered}}}"
-        );
-        assert!(read(&text).is_ok(), "{answered}");
-    }
-    // Across processes the order of the file counts, and that is said.
-    let text = event(&0, &"invoke", &9) + &event(&1, &"invoke", &3);
-    assert!(read(&text).unwrap().notes[0].contains(
-        "time 3 is before 9 of line 1: process 1's invoke of read comes after process 0's invoke of read;"
-    ));
-}
-
-#[test]
-fn malformed_input_says_where_and_what() {
-    for (text, expected) in [
-        (
-            "{:process 0 :type :invok :f :read}",
-            "h:1: expected a :type of :invoke, :ok, :fail or :info, found `invok`",
-        ),
-        (
-            "{:process 0\n :type :ok",
-            "h:2: expected a keyword such as `:process`, or `}`, found the end of the file",
-        ),
-        (
-            "[{:process -4 :type :ok :f :read}",
-            "h:1: expected a process number from 0 to 4294967295, found -4",
-        ),
-        (
-            "[{:process 0 :type :invoke :f :read}\n)",
-            "h:2: expected an event, `{:process 0, :type :invoke, …}`, found `)`",
-        ),
-        ("{:process 0 :f :read}", "h:1: expected a field :type in this event"),
-        ("{:process 0 :value 12x}", "h:1: expected a number, found `12x`"),
-        ("{:process 0 :value \"abc}", "h:1: expected `\"` to close this string"),
-        ("{\"process\":0,\"type\":\"ok\" \"f\"}\n", "h:1: expected `,` or `}` after a field, found `\"`"),
-        (
-            "[{\"process\":0,\"type\":\"invoke\",\"f\":\"read\"}",
-            "h:1: expected `,` or `]` after an event, found the end of the file",
-        ),
-        (
-            "{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":[1,}\n",
-            "h:1: expected a value, found `}`",
-        ),
-        (
-            "{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":tru}\n",
-            "h:1: expected a value, found `tru`",
-        ),
-        ("jepsen.util - x :ok :read nil", "h:1: expected a process number after `jepsen.util -`, found `x`"),
-        (
-            "jepsen.util - 1 :oh :read nil",
-            "h:1: expected a type of :invoke, :ok, :fail or :info, found `:oh`",
-        ),
-    ] {
-        assert_eq!(read(text).unwrap_err(), expected, "{text}");
-    }
-    assert!(read("hello").unwrap_err().starts_with("h: the format is not recognised"));
-    let deep = format!("{{:process 0 :value {}", "[".repeat(100_000));
-    assert_eq!(read(&deep).unwrap_err(), "h:1: values are nested deeper than 64");
-    let error = "jepsen-json5".parse::<Format>().unwrap_err();
-    assert!(error.ends_with("did you mean `jepsen-json`?"), "{error}");
-}
-
-#[test]
-fn a_byte_order_mark_changes_nothing() {
-    let edn = "{:process 0 :type :invoke :f :write :value 3}";
-    let json = r#"{"process":0,"type":"invoke","f":"write","value":3}"#;
-    for text in [edn, json, "jepsen.util - 0 :invoke :write 3"] {
-        assert_eq!(
-            read(&format!("\u{feff}{text}")).map(|calls| told(&calls)),
-            read(text).map(|calls| told(&calls))
-        );
-    }
-    let ours = r#"{"index":0,"time":0,"process":"nemesis","type":"info","f":"run","value":{"nodes":["A"]}}"#;
-    let with_mark = format!("\u{feff}{ours}\n");
-    assert_eq!(import::sniff(with_mark.as_bytes(), Path::new("h")).unwrap(), (Some(Format::Jsonl), true));
-    let history = harness::history::reader::read_from(with_mark.as_bytes(), Path::new("h")).unwrap();
-    assert_eq!(history.contract.nodes, ["A"]);
-    let utf16: Vec<u8> = format!("\u{feff}{edn}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let error = import::read_from(&utf16[..], Path::new("h"), Options::default()).unwrap_err();
-    assert_eq!(error.to_string(), "h: the file is UTF-16: expected UTF-8");
-}
-
-#[test]
-fn a_torn_last_line_is_absent() {
-    let text =
-        "{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"key\":\"k\"}\n{\"process\":0,\"type\":\"o";
-    let calls = read(text).unwrap();
-    assert_eq!(calls.calls.len(), 1);
-    assert_eq!(calls.calls[0].outcome, Outcome::Info);
-    assert_eq!(calls.notes, ["line 2 is incomplete and was ignored"]);
-}
-
-#[test]
-fn reading_does_not_depend_on_where_the_window_ends() {
-    struct Drip<'a>(&'a [u8]);
-    impl std::io::Read for Drip<'_> {
-        fn read(&mut self, into: &mut [u8]) -> std::io::Result<usize> {
-            let count = self.0.len().min(1);
-            into[..count].copy_from_slice(&self.0[..count]);
-            self.0 = &self.0[count..];
-            Ok(count)
-        }
-    }
-    let mut text = String::new();
-    for process in 0..3000 {
-        text += &format!(
-            "{{:process {process} :type :invoke #_ 4 :f :write #_[1] :value [\"k\\u00e9\" {process}]}}\n"
-        );
-    }
-    let whole = told(&read(&text).unwrap());
-    assert!(text.len() > 2 * 64 * 1024);
-    let mut shifted = text.clone();
-    for _ in 0..12 {
-        shifted.insert(0, ' ');
-        assert_eq!(told(&read(&shifted).unwrap()), whole);
-    }
-    let dripped = import::read_from(Drip(text.as_bytes()), Path::new("h"), Options::default()).unwrap();
-    assert_eq!(told(&dripped), whole);
-}
-
-/// A key-value store with many clients and few keys, as students' Raft labs are tested: each operation takes effect at one moment.
-/// With `stale`, one get is answered from before an append that had been acknowledged.
-fn key_value(seed: u64, stale: bool) -> Calls {
-    const CLIENTS: u64 = 50;
-    let mut rng = Rng::new(seed, "key-value");
-    // When each begins, takes effect and ends; who, which key, and what.
-    let mut ops: Vec<([u64; 3], u64, u64, u64)> = Vec::new();
-    for client in 0..CLIENTS {
-        let mut now = rng.below(50);
-        for _ in 0..40 {
-            let (effect, end) = (now + 1 + rng.below(400), now + 402 + rng.below(400));
-            ops.push(([now, effect, end], client, rng.below(10), rng.below(8)));
-            now = end + 1 + rng.below(20);
-        }
-    }
-    ops.sort_by_key(|(times, ..)| times[1]);
-    let mut strings = vec![(String::new(), String::new(), u64::MAX); 10];
-    let mut events = Vec::new();
-    let mut to_break = stale;
-    for (at, ([began, _, ended], client, key, what)) in ops.iter().enumerate() {
-        let (now, before, appended) = &mut strings[*key as usize];
-        let text = format!("x {client} {at} y");
-        let (f, input, output) = match what {
-            0 => {
-                (*now, *appended) = (text.clone(), u64::MAX);
-                ("put", format!("{text:?}"), format!("{text:?}"))
-            }
-            1..4 => {
-                (*before, *appended) = (now.clone(), *ended);
-                now.push_str(&text);
-                ("append", format!("{text:?}"), format!("{text:?}"))
-            }
-            _ if to_break && at > 1000 && *appended < *began => {
-                to_break = false;
-                ("get", "nil".to_owned(), format!("{before:?}"))
-            }
-            _ => ("get", "nil".to_owned(), format!("{now:?}")),
-        };
-        for (when, kind, value) in [(began, "invoke", input), (ended, "ok", output)] {
-            let event =
-                format!("{{:process {client} :type :{kind} :f :{f} :key \"{key}\" :value {value}}}\n");
-            events.push((*when, at, event));
-        }
-    }
-    assert!(!to_break);
-    events.sort();
-    read(&events.into_iter().map(|(_, _, event)| event).collect::<String>()).unwrap()
-}
-
-/// Some twenty appends are open at once, in any order that nobody saw; and one stale read decides, whichever key it is of.
-#[test]
-fn many_clients_of_few_keys_are_judged_at_once() {
-    for seed in 0..8 {
-        for (stale, verdict) in [(false, Verdict::Valid), (true, Verdict::Invalid)] {
-            let calls = key_value(seed, stale);
-            let mut options = linearizability::Options::new(Model::KvAppend, Initial::Default);
-            options.proof_time = Duration::from_secs(300);
-            options.budget = Budget::new(options.proof_time, 1 << 30);
-            let judgement = judge(&calls, &options).unwrap();
-            assert_eq!(judgement.verdict, verdict, "seed {seed}: {:?}", judgement.reason);
-            assert!(judgement.steps < 100_000, "seed {seed}: {} configurations", judgement.steps);
-            if let Some(failure) = judgement.failure {
-                assert!(failure.minimal && failure.proof.len() <= 6, "seed {seed}: {failure:?}");
-            }
-        }
-    }
-}
-
-/// Where the recorded histories of other projects are, if they are there.
-fn shared() -> Option<PathBuf> {
-    let folder = std::env::var_os("HARNESS_HISTORIES")
-        .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/histories"), PathBuf::from);
-    if folder.join("EXPECTED.tsv").is_file() {
-        return Some(folder);
-    }
-    eprintln!("skipped: {} is absent; set HARNESS_HISTORIES to the recorded histories", folder.display());
-    None
-}
-
-#[test]
+#[ignore = "needs the histories that HARNESS_HISTORIES names"]
 fn every_shared_history_can_be_read() {
-    let Some(folder) = shared() else { return };
+    let folder = shared();
     let expected = std::fs::read_to_string(folder.join("EXPECTED.tsv")).unwrap();
     let mut count = 0;
     for line in expected.lines().filter(|line| !line.starts_with('#')) {
@@ -343,10 +40,9 @@ fn every_shared_history_can_be_read() {
 /// Transactions are strictly serializable when they are linearizable, and strong session serializable when they are sequential.
 /// What is known of a recorded history (`holds`, `violated`) binds; where nothing is, Elle's verdict without assumptions does.
 #[test]
+#[ignore = "needs the histories that HARNESS_HISTORIES names"]
 fn every_shared_transaction_history_is_judged_as_it_is_known() {
-    let Some(folder) = shared().map(|folder| folder.join("txn")).filter(|folder| folder.is_dir()) else {
-        return eprintln!("skipped: there are no recorded transactions");
-    };
+    let folder = shared().join("txn");
     let expected = std::fs::read_to_string(folder.join("EXPECTED.tsv")).unwrap();
     let mut rows = expected
         .lines()
@@ -360,7 +56,7 @@ fn every_shared_transaction_history_is_judged_as_it_is_known() {
         assert_eq!(Model::infer(&calls), Ok(Model::MultiRegister), "{}", row[0]);
         let question = || CheckOptions {
             model: Some(Model::MultiRegister),
-            budget: Budget::new(Duration::from_secs(20), 1 << 30),
+            budget: Budget::new(Duration::from_secs(120), 1 << 30),
             ..CheckOptions::default()
         };
         for (check, level) in
@@ -392,8 +88,9 @@ fn every_shared_transaction_history_is_judged_as_it_is_known() {
 }
 
 #[test]
+#[ignore = "needs the histories that HARNESS_HISTORIES names"]
 fn every_shared_verdict_is_reproduced() {
-    let Some(folder) = shared() else { return };
+    let folder = shared();
     let expected = std::fs::read_to_string(folder.join("EXPECTED.tsv")).unwrap();
     let mut wrong = Vec::new();
     let mut count = 0;
@@ -408,6 +105,7 @@ fn every_shared_verdict_is_reproduced() {
         let began = std::time::Instant::now();
         let mut options = linearizability::Options::new(model, initial);
         options.prove = false;
+        options.budget = Budget::new(Duration::from_secs(600), 2 << 30);
         let judgement = judge(&calls, &options).unwrap();
         let took = began.elapsed();
         let valid = if columns[3] == "true" { Verdict::Valid } else { Verdict::Invalid };
@@ -421,4 +119,90 @@ fn every_shared_verdict_is_reproduced() {
     }
     assert_eq!(wrong, Vec::<String>::new());
     assert_eq!(count, 107);
+}
+
+/// Without `--model`, every shared history has the expected verdict of its model.
+#[test]
+#[ignore = "needs the histories that HARNESS_HISTORIES names"]
+fn the_model_of_shared_histories_is_detected() {
+    let folder = shared();
+    let expected = std::fs::read_to_string(folder.join("EXPECTED.tsv")).unwrap();
+    let rows: Vec<Vec<&str>> = expected
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .map(|line| line.split('\t').collect())
+        .collect();
+    let (mut count, mut drawn) = (0, 0);
+    for initial in ["0", "nil", "x=0,y=0", "\"\" per key"] {
+        // Large ones take seconds without optimisation; `every_shared_verdict_is_reproduced` checks all of them.
+        let hard = |name: &str| name.contains("memstress3-53") || name.contains("cas-failure");
+        let these: Vec<_> = rows.iter().filter(|row| row[2] == initial && !hard(row[0])).step_by(4).collect();
+        let paths: Vec<String> =
+            these.iter().map(|row| folder.join(row[0]).to_str().unwrap().to_owned()).collect();
+        let mut args: Vec<&str> = paths.iter().map(String::as_str).collect();
+        args.extend(["--json", "--check", "linearizability"]);
+        if !initial.starts_with('"') {
+            args.extend(["--initial", initial]);
+        }
+        let said = check(&args);
+        assert_eq!(said.err, "");
+        for (row, line) in these.iter().zip(said.out.lines()) {
+            let report: Json = serde_json::from_str(line).unwrap();
+            // This one has only reads and writes, like a register.
+            let same = report["model"] == row[1]
+                || (row[1].ends_with("cas-register") && report["model"] == "register");
+            assert!(same, "{}: {}", row[0], report["model"]);
+            let verdict = if row[3] == "true" { "valid" } else { "invalid" };
+            let nothing_to_see =
+                report["checks"][0]["reason"] == "no completed read: nothing could have been found";
+            assert!(
+                report["verdict"] == verdict || (verdict == "valid" && nothing_to_see),
+                "{}: {line}",
+                row[0]
+            );
+            drawn += usize::from(verdict == "invalid");
+            count += 1;
+        }
+    }
+    assert!(count >= 26 && drawn >= 9, "{count} {drawn}");
+}
+
+#[test]
+#[ignore = "needs the histories that HARNESS_HISTORIES names"]
+fn diagrams_of_shared_histories_fit_eighty_columns() {
+    let folder = shared();
+    for name in ["porcupine/etcd_000.log", "porcupine/c10-bad.txt", "knossos/rethink-fail-minimal.edn"] {
+        let path = folder.join(name);
+        let said = check(&[path.to_str().unwrap()]);
+        assert_eq!(said.code, 1, "{name}: {}", said.err);
+        assert!(said.out.contains('✗'), "{name}: {}", said.out);
+        let wide = said.out.lines().skip(1).find(|line| line.chars().count() > 80);
+        assert_eq!(wide, None, "{name}");
+    }
+}
+
+#[test]
+#[ignore = "needs the histories that HARNESS_HISTORIES names"]
+fn shared_histories_can_be_converted_back() {
+    let folder = shared();
+    let dir = tempfile::tempdir().unwrap();
+    for name in [
+        "knossos/cas-register-bug.edn",
+        "knossos/multi-register.edn",
+        "knossos/mongodb-v0-ack-rollback-0.edn",
+        "porcupine/etcd_000.log",
+        "porcupine/c10-bad.txt",
+    ] {
+        let path = folder.join(name);
+        let same = told(&import::read(&path, Options::default()).unwrap());
+        for to in ["edn", "jsonl"] {
+            let (text, _) = converted(&path, to);
+            if to == "edn" {
+                let completed = same.len();
+                assert!(events(&text).len() >= completed, "{name}");
+            }
+            let back = written(&dir, &format!("back.{to}"), &text);
+            assert_eq!(told(&import::read(&back, Options::default()).unwrap()), same, "{name} as {to}");
+        }
+    }
 }

@@ -1,18 +1,18 @@
 //! `harness check` on histories from other tools.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use harness::check::ladder::LEVELS;
 use serde_json::Value as Json;
 
 use crate::cli::{Said, said};
 
-fn check(args: &[&str]) -> Said {
+pub fn check(args: &[&str]) -> Said {
     said("check", args)
 }
 
 /// Runs `harness check FILE args…` on this text.
-fn checked(text: &str, args: &[&str]) -> Said {
+pub fn checked(text: &str, args: &[&str]) -> Said {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("history");
     std::fs::write(&file, text).unwrap();
@@ -306,75 +306,6 @@ fn the_search_respects_its_budget() {
     assert!(memory.starts_with("key \"k\": the memory of 1 MiB was used up"), "{memory}");
     let said = checked(&text, &["--budget", "soon"]);
     assert!(said.code == 2 && said.err.contains("expected a duration such as"), "{}", said.err);
-}
-
-/// The folder with recorded histories of other projects, if it exists.
-pub fn shared() -> Option<PathBuf> {
-    let folder = std::env::var_os("HARNESS_HISTORIES")
-        .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/histories"), PathBuf::from);
-    if folder.join("EXPECTED.tsv").is_file() {
-        return Some(folder);
-    }
-    eprintln!("skipped: {} is absent; set HARNESS_HISTORIES to the recorded histories", folder.display());
-    None
-}
-
-/// Without `--model`, every shared history has the expected verdict of its model.
-#[test]
-fn the_model_of_shared_histories_is_detected() {
-    let Some(folder) = shared() else { return };
-    let expected = std::fs::read_to_string(folder.join("EXPECTED.tsv")).unwrap();
-    let rows: Vec<Vec<&str>> = expected
-        .lines()
-        .filter(|line| !line.starts_with('#'))
-        .map(|line| line.split('\t').collect())
-        .collect();
-    let (mut count, mut drawn) = (0, 0);
-    for initial in ["0", "nil", "x=0,y=0", "\"\" per key"] {
-        // Large ones take seconds without optimisation; `tests/histories.rs` checks all of them.
-        let hard = |name: &str| name.contains("memstress3-53") || name.contains("cas-failure");
-        let these: Vec<_> = rows.iter().filter(|row| row[2] == initial && !hard(row[0])).step_by(4).collect();
-        let paths: Vec<String> =
-            these.iter().map(|row| folder.join(row[0]).to_str().unwrap().to_owned()).collect();
-        let mut args: Vec<&str> = paths.iter().map(String::as_str).collect();
-        args.extend(["--json", "--check", "linearizability"]);
-        if !initial.starts_with('"') {
-            args.extend(["--initial", initial]);
-        }
-        let said = check(&args);
-        assert_eq!(said.err, "");
-        for (row, line) in these.iter().zip(said.out.lines()) {
-            let report: Json = serde_json::from_str(line).unwrap();
-            // This one has only reads and writes, like a register.
-            let same = report["model"] == row[1]
-                || (row[1].ends_with("cas-register") && report["model"] == "register");
-            assert!(same, "{}: {}", row[0], report["model"]);
-            let verdict = if row[3] == "true" { "valid" } else { "invalid" };
-            let nothing_to_see =
-                report["checks"][0]["reason"] == "no completed read: nothing could have been found";
-            assert!(
-                report["verdict"] == verdict || (verdict == "valid" && nothing_to_see),
-                "{}: {line}",
-                row[0]
-            );
-            drawn += usize::from(verdict == "invalid");
-            count += 1;
-        }
-    }
-    assert!(count >= 26 && drawn >= 9, "{count} {drawn}");
-}
-
-#[test]
-fn diagrams_of_shared_histories_fit_eighty_columns() {
-    let Some(folder) = shared() else { return };
-    for name in ["porcupine/etcd_000.log", "porcupine/c10-bad.txt", "knossos/rethink-fail-minimal.edn"] {
-        let path = folder.join(name);
-        let said = check(&[path.to_str().unwrap()]);
-        assert_eq!(said.code, 1, "{name}: {}", said.err);
-        assert!(said.out.contains('✗'), "{name}: {}", said.out);
-        let wide = said.out.lines().skip(1).find(|line| line.chars().count() > 80);
-        assert_eq!(wide, None, "{name}");
-    }
 }
 
 /// Compares the examples in the documentation with the output.

@@ -8,6 +8,8 @@ use harness::history::calls::{Call, Calls, OPEN, ValueId};
 use harness::history::{Outcome, Value};
 use harness::seed::Rng;
 
+use crate::tiers::{Size, in_both_tiers};
+
 /// A random history of a register: at most eight operations of three sessions, three values, two keys.
 fn random(rng: &mut Rng) -> Calls {
     let mut calls = Calls::new();
@@ -70,8 +72,7 @@ fn told(calls: &Calls) -> String {
     calls.calls.iter().map(line).collect()
 }
 
-#[test]
-fn verdicts_are_monotone() {
+fn verdicts_are_monotone(size: Size) {
     let mut rng = Rng::new(7, "ladder");
     let question = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };
     let levels: Vec<_> = LEVELS
@@ -81,9 +82,10 @@ fn verdicts_are_monotone() {
         .collect();
     assert!(!levels.is_empty());
     let mut seen = vec![[0_u32; 3]; levels.len()];
-    let enough = |seen: &[[u32; 3]]| seen.iter().all(|[valid, _, invalid]| *valid > 5 && *invalid > 5);
+    let enough =
+        |seen: &[[u32; 3]]| seen.iter().all(|[valid, _, invalid]| *valid.min(invalid) > size.pick(0, 5));
     for round in 0..4_000 {
-        if round >= 1_000 && enough(&seen) {
+        if round >= size.pick(100, 1_000) && enough(&seen) {
             break;
         }
         let calls = random(&mut rng);
@@ -116,13 +118,12 @@ fn verdicts_are_monotone() {
 }
 
 /// With a missing read or a missing answer to a write, a level may become unknown but not invalid.
-#[test]
-fn less_information_does_not_make_a_level_invalid() {
+fn less_information_does_not_make_a_level_invalid(size: Size) {
     let mut rng = Rng::new(8, "less");
     let question = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };
     let checks: Vec<_> = PLAIN.iter().filter(|check| judges(check, Model::Register)).collect();
     let mut held = 0;
-    for _ in 0..1_500 {
+    for _ in 0..size.pick(300, 1_500) {
         let calls = random(&mut rng);
         let mut less = calls.clone();
         let at = rng.below(less.calls.len() as u64) as usize;
@@ -154,5 +155,7 @@ fn less_information_does_not_make_a_level_invalid() {
             }
         }
     }
-    assert!(held > 1_000, "{held}");
+    assert!(held > size.pick(200, 1_000), "{held}");
 }
+
+in_both_tiers!(verdicts_are_monotone, less_information_does_not_make_a_level_invalid);

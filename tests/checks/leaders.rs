@@ -134,7 +134,7 @@ fn no_leader_although_a_majority_is_connected() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(crate::tiers::seeded(64))]
 
     /// Waits of nodes for a CPU excuse a late election only for a while, and no wait proves that it was in time.
     #[test]

@@ -14,6 +14,7 @@ use harness::history::{History, Op, Outcome, Version, reader};
 use harness::seed::Rng;
 
 use crate::sim::{lww, quorum};
+use crate::tiers::{Size, in_both_tiers, soak};
 
 /// The information that is hidden.
 pub struct Hiding {
@@ -140,11 +141,6 @@ const HIDINGS: &[Hiding] = &[
     },
 ];
 
-/// Takes some seconds; for a soak test set `HARNESS_SOAK` to the number of runs.
-pub fn soak(runs: u64) -> u64 {
-    std::env::var("HARNESS_SOAK").ok().and_then(|text| text.parse().ok()).unwrap_or(runs)
-}
-
 fn parse(text: &str) -> History {
     reader::read_from(text.as_bytes(), Path::new("simulated")).unwrap()
 }
@@ -192,10 +188,9 @@ pub fn contradictions(
     whole
 }
 
-#[test]
-fn less_information_contradicts_no_verdict_of_an_lww_store() {
+fn less_information_contradicts_no_verdict_of_an_lww_store(size: Size) {
     let mut found = BTreeMap::new();
-    for seed in 0..soak(30) {
+    for seed in 0..soak(size.pick(2, 30)) {
         let mut rng = Rng::new(seed, "less");
         let durability = [lww::Durability::Disk, lww::Durability::Replicated, lww::Durability::Memory];
         let config = lww::Config {
@@ -212,10 +207,9 @@ fn less_information_contradicts_no_verdict_of_an_lww_store() {
     assert!(found.is_empty(), "{found:#?}");
 }
 
-#[test]
-fn less_information_contradicts_no_verdict_of_a_quorum_store() {
+fn less_information_contradicts_no_verdict_of_a_quorum_store(size: Size) {
     let mut found = BTreeMap::new();
-    for seed in 0..soak(12) {
+    for seed in 0..soak(size.pick(1, 12)) {
         let mut rng = Rng::new(seed, "less");
         let config = quorum::Config {
             bug: rng.pick(&quorum::BUGS).copied().filter(|_| rng.below(4) > 0),
@@ -266,3 +260,8 @@ fn no_level_that_the_ladder_calls_invalid_is_valid() {
     }
     assert!(refuted > 10 && held > 10, "{refuted} refuted, {held} valid");
 }
+
+in_both_tiers!(
+    less_information_contradicts_no_verdict_of_an_lww_store,
+    less_information_contradicts_no_verdict_of_a_quorum_store
+);

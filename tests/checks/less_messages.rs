@@ -7,8 +7,9 @@ use harness::check::Verdict;
 use harness::history::{Entry, History, Op, Outcome, Phase, UnmatchedLine, Value};
 use harness::seed::Rng;
 
-use crate::less::{Hiding, contradictions, soak};
+use crate::less::{Hiding, contradictions};
 use crate::sim::chat::{Bug, Group, Order};
+use crate::tiers::{Size, in_both_tiers, soak};
 use crate::topics;
 
 const SOME_OUTCOMES: Hiding = Hiding {
@@ -215,10 +216,9 @@ fn assert_judged(verdicts: &[Verdict]) {
     }
 }
 
-#[test]
-fn less_information_contradicts_no_verdict_of_a_chat() {
+fn less_information_contradicts_no_verdict_of_a_chat(size: Size) {
     let (mut found, mut verdicts) = (BTreeMap::new(), Vec::new());
-    for seed in 0..soak(25) {
+    for seed in 0..soak(size.pick(8, 25)) {
         let mut rng = Rng::new(seed, "less");
         let order = *rng.pick(&[Order::Timestamps, Order::Sequencer]).unwrap();
         let bug = *rng.pick(&[Bug::OwnFirst, Bug::OnArrival]).unwrap();
@@ -239,10 +239,9 @@ fn less_information_contradicts_no_verdict_of_a_chat() {
     assert!(found.is_empty(), "{found:#?}");
 }
 
-#[test]
-fn less_information_contradicts_no_verdict_of_a_log() {
+fn less_information_contradicts_no_verdict_of_a_log(size: Size) {
     let (mut found, mut verdicts) = (BTreeMap::new(), Vec::new());
-    for seed in 0..soak(100) {
+    for seed in 0..soak(size.pick(15, 100)) {
         let mut rng = Rng::new(seed, "less");
         let draw: Vec<u64> = (0..40).map(|_| rng.bits()).collect();
         let mut history = topics::correct(&draw).0.history();
@@ -284,3 +283,8 @@ fn number(history: &mut History) {
         delivery.entry.offset = offsets.get(&delivery.entry.value).copied();
     }
 }
+
+in_both_tiers!(
+    less_information_contradicts_no_verdict_of_a_chat,
+    less_information_contradicts_no_verdict_of_a_log
+);

@@ -7,11 +7,15 @@ mod causes;
 mod chat;
 mod chat_restarts;
 mod cli;
+#[path = "../common/mod.rs"]
+#[expect(dead_code, reason = "these tests need no other program")]
+mod common;
 mod convert;
 mod corpus;
 mod counted;
 mod events;
 mod foreign;
+mod importing;
 mod innocent;
 mod ladder;
 mod leaders;
@@ -34,6 +38,7 @@ mod refusals;
 mod served;
 mod sim;
 mod spelling;
+mod tiers;
 mod topics;
 mod trace;
 mod unreplicated;

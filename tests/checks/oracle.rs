@@ -8,6 +8,8 @@ use harness::check::{Verdict, find};
 use harness::history::{Durability, History, Op, Value, Version, reader};
 use harness::seed::Rng;
 
+use crate::tiers::{Size, in_both_tiers};
+
 /// A random history, usually invalid: sequential processes, random versions, restarts.
 fn random(seed: u64) -> String {
     let mut rng = Rng::new(seed, "oracle");
@@ -224,10 +226,10 @@ impl<'h> Oracle<'h> {
     }
 }
 
-#[test]
-fn the_session_checks_agree_with_their_definitions() {
+fn the_session_checks_agree_with_their_definitions(size: Size) {
     let mut broken = [0_u64; 4];
-    for seed in 0..2_000 {
+    let histories = size.pick(200, 2_000);
+    for seed in 0..histories {
         let text = random(seed);
         let history = reader::read_from(text.as_bytes(), Path::new("random")).unwrap();
         let oracle = Oracle { history: &history, disk: history.contract.durability == Durability::Disk };
@@ -249,7 +251,9 @@ fn the_session_checks_agree_with_their_definitions() {
         }
     }
     assert!(
-        broken.iter().all(|times| (100..1_950).contains(times)),
+        broken.iter().all(|times| (histories / 20..histories * 39 / 40).contains(times)),
         "the histories are all alike: {broken:?}"
     );
 }
+
+in_both_tiers!(the_session_checks_agree_with_their_definitions);

@@ -10,8 +10,8 @@ use crate::build::history;
 use crate::build::quorum::{Said, quorum};
 use crate::chat::chat;
 use crate::sim::lww::{self, Bug, Config, Durability, Shown};
+use crate::tiers::{Size, in_both_tiers};
 
-const RUNS: u64 = 200;
 /// One of this many operations is affected.
 const ONE_IN: u64 = 50;
 
@@ -35,10 +35,10 @@ fn is_found(history: &History) -> bool {
     REQUIRED.into_iter().any(blames)
 }
 
-#[test]
-fn faults_are_found_as_often_as_the_power_predicts() {
+fn faults_are_found_as_often_as_the_power_predicts(size: Size) {
+    let runs = size.pick(20, 200);
     let (mut expected, mut found) = ([0.0; 2], [0.0; 2]);
-    for seed in 0..RUNS {
+    for seed in 0..runs {
         let correct = simulated(seed, None);
         assert!(!is_found(&correct), "seed {seed}");
         let power = Power::of(&Run::new(&correct), &REQUIRED).unwrap();
@@ -48,15 +48,18 @@ fn faults_are_found_as_often_as_the_power_predicts() {
                 .into_iter()
                 .enumerate()
         {
-            expected[at] += detection_probability(operations, share) / RUNS as f64;
+            expected[at] += detection_probability(operations, share) / runs as f64;
             // Another seed, as a drawn fault changes the following random numbers.
-            found[at] += f64::from(is_found(&simulated(RUNS + seed, Some(bug)))) / RUNS as f64;
+            found[at] += f64::from(is_found(&simulated(runs + seed, Some(bug)))) / runs as f64;
         }
     }
-    // Two standard deviations of the share are at most 0.07.
+    // Two standard deviations of the share are at most 0.07 in 200 runs, and 0.23 in 20.
     for (what, expected, found) in [("write", expected[0], found[0]), ("read", expected[1], found[1])] {
         assert!((0.1..0.99).contains(&expected), "{what}: {expected:.3} says little");
-        assert!((expected - found).abs() < 0.08, "{what}: {expected:.3} expected, {found:.3} found");
+        assert!(
+            (expected - found).abs() < size.pick(0.25, 0.08),
+            "{what}: {expected:.3} expected, {found:.3} found"
+        );
     }
 }
 
@@ -120,3 +123,5 @@ fn messages_that_two_nodes_have_count() {
     let both = chat("").sent(10, "A", "x").sent(11, "A", "y").all_got(20, &["x"]).got(30, "A", "y");
     assert_eq!(Power::of(&Run::new(&both.history()), &["total-order"]), Some(Power { writes: 1, reads: 0 }));
 }
+
+in_both_tiers!(faults_are_found_as_often_as_the_power_predicts);

@@ -8,6 +8,7 @@ use harness::history::{History, reader};
 use proptest::prelude::*;
 
 use crate::events;
+use crate::tiers::{Size, in_both_tiers, seeded};
 
 /// A history of nodes A, B and C with one topic; times are in milliseconds.
 #[derive(Clone, Default)]
@@ -517,19 +518,17 @@ pub fn correct(draw: &[u64]) -> (Topic, usize) {
     (history, early)
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 1_000, failure_persistence: None, ..ProptestConfig::default() })]
-
-    #[test]
-    fn correct_logs_have_no_violations(draw in prop::collection::vec(any::<u64>(), 40)) {
+fn correct_logs_have_no_violations(size: Size) {
+    proptest!(seeded(size.pick(60, 1_000)), |(draw in prop::collection::vec(any::<u64>(), 40))| {
         let (history, _) = correct(&draw);
         let result = history.judge();
         prop_assert_eq!(result.verdict, Verdict::Valid, "{:#?}\n{}", result.violations, history.text());
-    }
+    });
+}
 
-    /// One entry of the log is moved, removed, repeated or changed: each change must be detected.
-    #[test]
-    fn any_change_of_a_final_log_is_detected(draw in prop::collection::vec(any::<u64>(), 40), kind in 0..4_u8, at in any::<prop::sample::Index>()) {
+/// One entry of the log is moved, removed, repeated or changed: each change must be detected.
+fn any_change_of_a_final_log_is_detected(size: Size) {
+    proptest!(seeded(size.pick(60, 1_000)), |(draw in prop::collection::vec(any::<u64>(), 40), kind in 0..4_u8, at in any::<prop::sample::Index>())| {
         let (history, early) = correct(&draw);
         let mark = "\"f\":\"history\"";
         let last = history.events.iter().rposition(|(_, text)| text.contains(mark)).unwrap();
@@ -552,7 +551,7 @@ proptest! {
         let may_be_page = result.reason.as_ref().is_some_and(|reason| reason.contains("seem to be limited"));
         let expected = if may_be_page { Verdict::Unknown } else { Verdict::Invalid };
         prop_assert_eq!(result.verdict, expected, "{}", changed.text());
-    }
+    });
 }
 
 /// A duplicate has no position of its own, and an entry that is missing in one log is not a gap in another.
@@ -593,3 +592,5 @@ fn missing_messages_are_reported_with_the_right_range() {
         "B sent a subscriber b and then d (at 0.092 s), but never c, which A's log has between them."
     );
 }
+
+in_both_tiers!(correct_logs_have_no_violations, any_change_of_a_final_log_is_detected);

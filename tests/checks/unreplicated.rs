@@ -6,6 +6,7 @@ use harness::history::{History, SentWrites};
 use proptest::prelude::*;
 
 use crate::causes::sent::{answered, sent};
+use crate::tiers::{Size, in_both_tiers, seeded};
 use crate::topics::{Topic, topic};
 
 const NODES: [&str; 3] = ["A", "B", "C"];
@@ -107,15 +108,12 @@ fn can_be_confirmed(transfers: &[Transfer]) -> bool {
     })
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2_000))]
-
-    #[test]
-    fn it_is_reported_exactly_if_no_reply_can_have_come(random in prop::collection::vec((0..3_usize, 1..3_usize, 96..114_u64), 0..14)) {
+fn it_is_reported_exactly_if_no_reply_can_have_come(size: Size) {
+    proptest!(seeded(size.pick(200, 2_000)), |(random in prop::collection::vec((0..3_usize, 1..3_usize, 96..114_u64), 0..14))| {
         let transfers: Vec<Transfer> = random.iter().map(|(from, step, ms)| (NODES[*from], NODES[(from + step) % 3], *ms)).collect();
         let history = recorded(published().agree(&["m"]), &transfers, vec![answered(sent("A", "B", "m", 120), 125, "ok")]);
         prop_assert_eq!(violations(&history).is_empty(), can_be_confirmed(&transfers));
-    }
+    });
 }
 
 #[test]
@@ -124,3 +122,5 @@ fn of_many_lost_messages_the_first_is_told() {
         (0..50).fold(topic(), |log, at| log.publish([10 + 2 * at, 11 + 2 * at], "A", &format!("m{at}")));
     assert!(log.agree(&[]).judge().violations[0].story.starts_with("A acknowledged m0 at"));
 }
+
+in_both_tiers!(it_is_reported_exactly_if_no_reply_can_have_come);

@@ -1,5 +1,5 @@
-//! Fuzzes a parser with mutated texts and random bytes for `HARNESS_FUZZ_SECONDS`, starting at `HARNESS_FUZZ_SEED`: no
-//! panic, no hang. `.ci/soak` runs it for a minute with a seed from the clock.
+//! Fuzzes a parser with mutated texts and random bytes: no panic, no hang. The inputs are the same in every run, unless
+//! `HARNESS_FUZZ_SEED` asks for others or `HARNESS_FUZZ_SECONDS` for more, as `.ci/soak` does.
 
 use std::ops::Range;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -47,36 +47,35 @@ fn mutate(rng: &mut Rng, text: &mut Vec<u8>, other: &[u8], pieces: &[&str]) {
 }
 
 /// The input for seed `number`.
-pub fn text(number: u64, corpus: &[Vec<u8>], pieces: &[&str]) -> Vec<u8> {
+pub fn text(number: u64, samples: &[Vec<u8>], pieces: &[&str]) -> Vec<u8> {
     let rng = &mut Rng::new(number, "fuzz");
     if rng.below(16) == 0 {
         let length = rng.below(400);
         return (0..length).map(|_| rng.below(256) as u8).collect();
     }
-    let mut text = rng.pick(corpus).unwrap().clone();
-    let other = rng.pick(corpus).unwrap();
+    let mut text = rng.pick(samples).unwrap().clone();
+    let other = rng.pick(samples).unwrap();
     for _ in 0..=rng.below(8) {
         mutate(rng, &mut text, other, pieces);
     }
     text
 }
 
-/// Calls `judge` on inputs until time is up (by default `briefly_s` seconds). `judge` returns whether the input parsed.
+/// Calls `judge` on `count` mutations of `samples`. `judge` returns whether the input parsed.
 pub fn fuzz(
-    corpus: Vec<Vec<u8>>,
+    samples: Vec<Vec<u8>>,
     pieces: &'static [&'static str],
-    briefly_s: f64,
+    count: u64,
     judge: fn(&[u8], u64) -> bool,
 ) {
-    let seconds = environment("HARNESS_FUZZ_SECONDS").unwrap_or(briefly_s);
+    let seconds = environment("HARNESS_FUZZ_SECONDS").unwrap_or(0.0);
     let base: u64 = environment("HARNESS_FUZZ_SEED").unwrap_or(1);
     let (send, texts) = mpsc::channel();
     let fuzz = std::thread::spawn(move || {
         let began = Instant::now();
         let (mut number, mut accepted, mut slowest) = (0_u64, 0_u64, Duration::ZERO);
-        // Time itself is tested: runs for the requested duration.
-        while number == 0 || began.elapsed().as_secs_f64() < seconds {
-            let text = text(base.wrapping_add(number), &corpus, pieces);
+        while number < count || began.elapsed().as_secs_f64() < seconds {
+            let text = text(base.wrapping_add(number), &samples, pieces);
             send.send((number, text.clone())).unwrap();
             let begun = Instant::now();
             accepted += u64::from(judge(&text, number));

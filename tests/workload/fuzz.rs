@@ -9,8 +9,7 @@ use harness::workload::{Overrides, Workload};
 use super::mutation::fuzz;
 use super::shipped;
 
-/// Seconds to run without `HARNESS_FUZZ_SECONDS`.
-const BRIEFLY_S: f64 = 2.0;
+const INPUTS: u64 = 500;
 /// Tokens to insert.
 pub const PIECES: &[&str] = &[
     "\"",
@@ -149,19 +148,21 @@ fn judge_protocol(text: &[u8], _: u64) -> bool {
     }
 }
 
-fn corpus(files: &[PathBuf]) -> Vec<Vec<u8>> {
+fn samples(files: &[PathBuf]) -> Vec<Vec<u8>> {
     files.iter().map(|path| std::fs::read(path).unwrap()).collect()
 }
 
 #[test]
 fn nothing_in_a_file_panics_or_hangs() {
-    fuzz(corpus(&shipped()), PIECES, BRIEFLY_S, judge);
+    fuzz(samples(&shipped()), PIECES, INPUTS, judge);
 }
 
 #[test]
 fn nothing_in_a_protocol_panics_or_hangs() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/protocols");
-    let files: Vec<PathBuf> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut files: Vec<PathBuf> =
+        std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    files.sort();
     assert!(!files.is_empty());
-    fuzz(corpus(&files), PIECES, BRIEFLY_S / 2.0, judge_protocol);
+    fuzz(samples(&files), PIECES, INPUTS, judge_protocol);
 }

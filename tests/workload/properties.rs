@@ -109,7 +109,12 @@ fn chaos_cuts_links_in_one_direction_too() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 64,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..Default::default()
+    })]
 
     #[test]
     fn no_text_panics(text in "\\PC{0,200}", lines in "([a-z]{1,8} ?= ?[\"\\[{0-9a-z]{0,6}\n){0,8}") {

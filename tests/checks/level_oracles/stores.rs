@@ -7,7 +7,11 @@ use harness::check::generate::{
 use harness::check::plain::{self, CheckOptions, PlainResult};
 use harness::history::calls::Calls;
 
-const HISTORIES: u64 = 1000;
+use crate::tiers::{Size, in_both_tiers};
+
+fn histories(size: Size) -> u64 {
+    size.pick(50, 1_000)
+}
 
 fn answer(check: &str, calls: &Calls) -> PlainResult {
     plain::find(check).unwrap().judge(calls, &CheckOptions::default()).unwrap()
@@ -27,9 +31,9 @@ const SESSIONS: [&str; 4] =
     ["read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads"];
 
 /// Counts alarms per check on `made` histories; those in `holds` must raise none.
-fn no_false_alarm(made: &dyn Fn(u64) -> Calls, holds: &[&str], broken: &[&str]) {
+fn no_false_alarm(size: Size, made: &dyn Fn(u64) -> Calls, holds: &[&str], broken: &[&str]) {
     let mut alarms = vec![0; broken.len()];
-    for seed in 0..HISTORIES {
+    for seed in 0..histories(size) {
         let calls = made(seed);
         for check in holds {
             let answer = answer(check, &calls);
@@ -43,43 +47,44 @@ fn no_false_alarm(made: &dyn Fn(u64) -> Calls, holds: &[&str], broken: &[&str]) 
         }
     }
     for (check, alarms) in broken.iter().zip(alarms) {
-        assert!(alarms > HISTORIES / 50, "{check} found only {alarms} of what such a store does");
+        assert!(alarms > histories(size) / 50, "{check} found only {alarms} of what such a store does");
     }
 }
 
-#[test]
-fn a_linearizable_store_is_everything() {
+fn a_linearizable_store_is_everything(size: Size) {
     let below =
         ["linearizability", "sequential", "causal", "causal-convergence", "eventual", "regular", "safe"];
-    no_false_alarm(&linearizable, &[&below[..], &SESSIONS[..]].concat(), &[]);
+    no_false_alarm(size, &linearizable, &[&below[..], &SESSIONS[..]].concat(), &[]);
 }
 
-#[test]
-fn a_sequential_store_is_no_more_and_no_less() {
+fn a_sequential_store_is_no_more_and_no_less(size: Size) {
     let holds = [&["sequential", "causal", "causal-convergence", "eventual"][..], &SESSIONS[..]].concat();
-    no_false_alarm(&|seed| simulated(Store::Sequential, seed), &holds, &["linearizability", "regular"]);
+    no_false_alarm(size, &|seed| simulated(Store::Sequential, seed), &holds, &["linearizability", "regular"]);
 }
 
-#[test]
-fn a_causal_store_is_no_more_and_no_less() {
+fn a_causal_store_is_no_more_and_no_less(size: Size) {
     let holds = [&["causal", "causal-convergence", "eventual"][..], &SESSIONS[..]].concat();
-    no_false_alarm(&|seed| simulated(Store::Causal, seed), &holds, &["linearizability", "sequential"]);
+    no_false_alarm(size, &|seed| simulated(Store::Causal, seed), &holds, &["linearizability", "sequential"]);
 }
 
-#[test]
-fn an_eventual_store_is_no_more_and_no_less() {
+fn an_eventual_store_is_no_more_and_no_less(size: Size) {
     let sticky = |seed| simulated(Store::Eventual, seed);
     no_false_alarm(
+        size,
         &sticky,
         &["eventual", "read-your-writes", "monotonic-reads"],
         &["causal", "causal-convergence"],
     );
     let roaming = |seed| simulated(Store::EventualRoaming, seed);
-    no_false_alarm(&roaming, &["eventual"], &["causal-convergence", "read-your-writes", "monotonic-reads"]);
+    no_false_alarm(
+        size,
+        &roaming,
+        &["eventual"],
+        &["causal-convergence", "read-your-writes", "monotonic-reads"],
+    );
 }
 
-#[test]
-fn every_anomaly_is_found() {
+fn every_anomaly_is_found(size: Size) {
     let stale: &[&str] = &["linearizability", "regular"];
     for (anomaly, finders) in [
         (Anomaly::StaleRead, stale),
@@ -99,7 +104,7 @@ fn every_anomaly_is_found() {
         (Anomaly::CausalCycle, &["causal", "causal-convergence", "sequential", "linearizability"]),
     ] {
         let mut injected = 0;
-        for seed in 0..HISTORIES {
+        for seed in 0..histories(size) {
             let mut calls = match anomaly {
                 Anomaly::StaleRead => linearizable(seed),
                 _ => simulated(if seed % 2 == 0 { Store::Causal } else { Store::Sequential }, seed),
@@ -118,13 +123,14 @@ fn every_anomaly_is_found() {
                 }
             }
         }
-        assert!(injected >= HISTORIES / 2, "{anomaly:?} was put in only {injected} times");
+        assert!(injected >= histories(size) / 2, "{anomaly:?} was put in only {injected} times");
     }
 }
-/// Too long for a search, so the order must be guessed.
-#[test]
-fn long_histories_of_a_sequential_store_are_sequential() {
-    for (operations, sessions, keys) in [(1000, 10, 1), (2000, 20, 20), (3000, 50, 100)] {
+
+/// Too long for a search, so the order must be guessed. Guessing has a limit on its time, which the longer ones come close to.
+fn long_histories_of_a_sequential_store_are_sequential(size: Size) {
+    let shapes = [(1000, 10, 1), (2000, 20, 20), (3000, 50, 100)];
+    for (operations, sessions, keys) in shapes.into_iter().take(size.pick(1, 3)) {
         let wanted = SimulationConfig {
             store: Store::Sequential,
             operations,
@@ -139,3 +145,12 @@ fn long_histories_of_a_sequential_store_are_sequential() {
         assert_eq!(answer.verdict, Verdict::Valid, "{wanted:?}: {answer:#?}");
     }
 }
+
+in_both_tiers!(
+    a_linearizable_store_is_everything,
+    a_sequential_store_is_no_more_and_no_less,
+    a_causal_store_is_no_more_and_no_less,
+    an_eventual_store_is_no_more_and_no_less,
+    every_anomaly_is_found,
+    long_histories_of_a_sequential_store_are_sequential
+);

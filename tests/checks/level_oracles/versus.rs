@@ -10,10 +10,16 @@ use harness::seed::Rng;
 
 use crate::level_oracles::oracle::{self, Guarantee};
 use crate::level_oracles::small::{Op, Shape, What, compact, draw, relaxed};
+use crate::tiers::{Size, in_both_tiers};
 
-const CASES: u64 = 10_000;
+fn many(size: Size) -> u64 {
+    size.pick(1_000, 10_000)
+}
+
 /// Cases for shapes that a check is not mainly meant for.
-const FEWER: u64 = 3_000;
+fn fewer(size: Size) -> u64 {
+    size.pick(400, 3_000)
+}
 
 fn answer(check: &str, ops: &[Op]) -> PlainResult {
     let question = CheckOptions { model: Some(Model::EtcdCasRegister), ..CheckOptions::default() };
@@ -74,68 +80,58 @@ const ONE_KEY: Shape = Shape { keys: 1, distinct: true, cas: false };
 const REPEATED: Shape = Shape { keys: 2, distinct: false, cas: false };
 const CAS: Shape = Shape { keys: 1, distinct: false, cas: true };
 
-#[test]
-fn sequential() {
-    both_occur("sequential", DISTINCT, CASES, &oracle::sequential);
+fn sequential(size: Size) {
+    both_occur("sequential", DISTINCT, many(size), &oracle::sequential);
 }
 
-#[test]
-fn sequential_of_repeated_values() {
-    both_occur("sequential", REPEATED, FEWER, &oracle::sequential);
-    both_occur("sequential", CAS, FEWER, &oracle::sequential);
+fn sequential_of_repeated_values(size: Size) {
+    both_occur("sequential", REPEATED, fewer(size), &oracle::sequential);
+    both_occur("sequential", CAS, fewer(size), &oracle::sequential);
 }
 
-#[test]
-fn causal_convergence() {
-    both_occur("causal-convergence", DISTINCT, CASES, &oracle::causally_convergent);
+fn causal_convergence(size: Size) {
+    both_occur("causal-convergence", DISTINCT, many(size), &oracle::causally_convergent);
 }
 
-#[test]
-fn causal_convergence_of_repeated_values() {
-    both_occur("causal-convergence", REPEATED, FEWER, &oracle::causally_convergent);
-    both_occur("causal-convergence", CAS, FEWER, &oracle::causally_convergent);
+fn causal_convergence_of_repeated_values(size: Size) {
+    both_occur("causal-convergence", REPEATED, fewer(size), &oracle::causally_convergent);
+    both_occur("causal-convergence", CAS, fewer(size), &oracle::causally_convergent);
 }
 
-#[test]
-fn causal() {
-    both_occur("causal", DISTINCT, CASES, &oracle::causal);
-    both_occur("causal", REPEATED, FEWER, &oracle::causal);
-    both_occur("causal", CAS, FEWER, &oracle::causal);
+fn causal(size: Size) {
+    both_occur("causal", DISTINCT, many(size), &oracle::causal);
+    both_occur("causal", REPEATED, fewer(size), &oracle::causal);
+    both_occur("causal", CAS, fewer(size), &oracle::causal);
 }
 
 /// `least`: minimum number of violations on two keys.
-fn guarantee(check: &str, guarantee: Guarantee, least: u64) {
-    both_occur(check, ONE_KEY, CASES, &|ops| oracle::kept(ops, guarantee));
-    let two = compare(check, DISTINCT, FEWER, &|ops| oracle::kept(ops, guarantee));
-    assert!(two[&Verdict::Invalid] >= least, "{two:?}");
-    compare(check, REPEATED, FEWER / 3, &|ops| oracle::kept(ops, guarantee));
+fn guarantee(size: Size, check: &str, guarantee: Guarantee, least: u64) {
+    both_occur(check, ONE_KEY, many(size), &|ops| oracle::kept(ops, guarantee));
+    let two = compare(check, DISTINCT, fewer(size), &|ops| oracle::kept(ops, guarantee));
+    assert!(two[&Verdict::Invalid] >= size.pick(least / 20, least), "{two:?}");
+    compare(check, REPEATED, fewer(size) / 3, &|ops| oracle::kept(ops, guarantee));
 }
 
-#[test]
-fn read_your_writes() {
-    guarantee("read-your-writes", Guarantee::ReadYourWrites, 100);
+fn read_your_writes(size: Size) {
+    guarantee(size, "read-your-writes", Guarantee::ReadYourWrites, 100);
 }
 
-#[test]
-fn monotonic_reads() {
-    guarantee("monotonic-reads", Guarantee::MonotonicReads, 50);
+fn monotonic_reads(size: Size) {
+    guarantee(size, "monotonic-reads", Guarantee::MonotonicReads, 50);
 }
 
-#[test]
-fn monotonic_writes() {
-    guarantee("monotonic-writes", Guarantee::MonotonicWrites, 20);
+fn monotonic_writes(size: Size) {
+    guarantee(size, "monotonic-writes", Guarantee::MonotonicWrites, 20);
 }
 
-#[test]
-fn writes_follow_reads() {
-    guarantee("writes-follow-reads", Guarantee::WritesFollowReads, 20);
+fn writes_follow_reads(size: Size) {
+    guarantee(size, "writes-follow-reads", Guarantee::WritesFollowReads, 20);
 }
 
-#[test]
-fn regular_and_safe() {
+fn regular_and_safe(size: Size) {
     for (check, safe) in [("regular", false), ("safe", true)] {
-        both_occur(check, ONE_KEY, CASES, &|ops| oracle::regular(ops, safe));
-        both_occur(check, REPEATED, FEWER, &|ops| oracle::regular(ops, safe));
+        both_occur(check, ONE_KEY, many(size), &|ops| oracle::regular(ops, safe));
+        both_occur(check, REPEATED, fewer(size), &|ops| oracle::regular(ops, safe));
     }
 }
 
@@ -155,11 +151,10 @@ fn read_at_the_end(rng: &mut Rng, ops: &mut Vec<Op>) {
 }
 
 /// Most verdicts are `unknown`; the oracle determines the exceptions.
-#[test]
-fn eventual() {
+fn eventual(size: Size) {
     let mut rng = Rng::new(7, "eventual");
     let mut seen = BTreeMap::new();
-    for case in 0..CASES {
+    for case in 0..many(size) {
         let shape = [DISTINCT, ONE_KEY, REPEATED, CAS][case as usize % 4];
         let mut ops = draw(&mut rng, shape);
         if case % 8 < 4 {
@@ -184,12 +179,11 @@ fn eventual() {
         }
     }
     println!("eventual: {seen:?}");
-    assert!(seen.len() == 3 && seen.values().all(|count| *count >= CASES / 200), "{seen:?}");
+    assert!(seen.len() == 3 && seen.values().all(|count| *count >= many(size) / 200), "{seen:?}");
 }
 
 /// Violating a level violates all stronger ones.
-#[test]
-fn the_ladder_is_one() {
+fn the_ladder_is_one(size: Size) {
     let implies = [
         ("linearizability", "sequential"),
         ("sequential", "causal-convergence"),
@@ -204,7 +198,7 @@ fn the_ladder_is_one() {
     ];
     for shape in [DISTINCT, ONE_KEY, REPEATED, CAS] {
         let mut rng = Rng::new(11, "ladder");
-        for case in 0..250 {
+        for case in 0..size.pick(25, 250) {
             let ops = draw(&mut rng, shape);
             let verdicts: BTreeMap<&str, Verdict> = implies
                 .iter()
@@ -220,3 +214,18 @@ fn the_ladder_is_one() {
         }
     }
 }
+
+in_both_tiers!(
+    the_ladder_is_one,
+    sequential,
+    sequential_of_repeated_values,
+    causal_convergence,
+    causal_convergence_of_repeated_values,
+    causal,
+    read_your_writes,
+    monotonic_reads,
+    monotonic_writes,
+    writes_follow_reads,
+    regular_and_safe,
+    eventual
+);

@@ -15,7 +15,9 @@ use harness::check::models::{Initial, Model};
 use harness::history::calls::{Call, Calls, OPEN, ValueId};
 use harness::history::{Outcome, Value};
 use proptest::prelude::*;
-use proptest::test_runner::{Config, TestRunner};
+use proptest::test_runner::TestRunner;
+
+use crate::tiers::{Size, in_both_tiers, seeded};
 
 /// One random operation: where it begins, how long it takes, what it is, how it ends.
 #[derive(Clone, Debug)]
@@ -344,7 +346,7 @@ fn initial(model: Model) -> Initial {
 /// Compares on `cases` random histories; how many were valid and how many invalid.
 fn compare(model: Model, distinct: bool, search_only: bool, cases: u32) -> (u32, u32) {
     let (valid, invalid) = (Cell::new(0), Cell::new(0));
-    let mut runner = TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
+    let mut runner = TestRunner::new(seeded(cases));
     let result = runner.run(&draws(), |draws| {
         let history = history(model, &draws, distinct);
         let calls = compact(&history);
@@ -408,26 +410,26 @@ fn named(story: &str) -> Vec<u32> {
     words.filter_map(|word| word.strip_prefix('p')?.parse().ok()).collect()
 }
 
-fn both_occur(model: Model, distinct: bool, search_only: bool) {
-    let (valid, invalid) = compare(model, distinct, search_only, 10_000);
-    assert!(valid >= 1000 && invalid >= 1000, "{model}: {valid} valid, {invalid} invalid");
+fn both_occur(size: Size, model: Model, distinct: bool, search_only: bool) {
+    let cases = size.pick(400, 10_000);
+    let (valid, invalid) = compare(model, distinct, search_only, cases);
+    assert!(valid >= cases / 10 && invalid >= cases / 10, "{model}: {valid} valid, {invalid} invalid");
 }
 
-#[test]
-fn zones_of_distinct_values() {
-    both_occur(Model::Register, true, false);
+fn zones_of_distinct_values(size: Size) {
+    both_occur(size, Model::Register, true, false);
 }
 
-#[test]
-fn zones_where_nil_was_not_recorded() {
+fn zones_where_nil_was_not_recorded(size: Size) {
     // Compare-and-set is not for zones: only reads and writes are drawn, and `nil` says nothing.
-    let (valid, invalid) = compare_without_cas(10_000);
-    assert!(valid >= 1000 && invalid >= 1000, "{valid} valid, {invalid} invalid");
+    let cases = size.pick(400, 10_000);
+    let (valid, invalid) = compare_without_cas(cases);
+    assert!(valid >= cases / 10 && invalid >= cases / 10, "{valid} valid, {invalid} invalid");
 }
 
 fn compare_without_cas(cases: u32) -> (u32, u32) {
     let (valid, invalid) = (Cell::new(0), Cell::new(0));
-    let mut runner = TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
+    let mut runner = TestRunner::new(seeded(cases));
     let result = runner.run(&draws(), |draws| {
         let history = history(Model::Register, &draws, true);
         let judgement =
@@ -445,54 +447,44 @@ fn compare_without_cas(cases: u32) -> (u32, u32) {
     (valid.get(), invalid.get())
 }
 
-#[test]
-fn search_of_distinct_values() {
-    both_occur(Model::Register, true, true);
+fn search_of_distinct_values(size: Size) {
+    both_occur(size, Model::Register, true, true);
 }
 
-#[test]
-fn search_register() {
-    both_occur(Model::Register, false, false);
+fn search_register(size: Size) {
+    both_occur(size, Model::Register, false, false);
 }
 
-#[test]
-fn search_cas_register() {
-    both_occur(Model::CasRegister, false, false);
+fn search_cas_register(size: Size) {
+    both_occur(size, Model::CasRegister, false, false);
 }
 
-#[test]
-fn search_etcd_cas_register() {
-    both_occur(Model::EtcdCasRegister, false, false);
+fn search_etcd_cas_register(size: Size) {
+    both_occur(size, Model::EtcdCasRegister, false, false);
 }
 
-#[test]
-fn search_multi_register() {
-    both_occur(Model::MultiRegister, false, false);
+fn search_multi_register(size: Size) {
+    both_occur(size, Model::MultiRegister, false, false);
 }
 
-#[test]
-fn search_kv_append() {
-    both_occur(Model::KvAppend, false, false);
+fn search_kv_append(size: Size) {
+    both_occur(size, Model::KvAppend, false, false);
 }
 
-#[test]
-fn search_counter() {
-    both_occur(Model::Counter, false, false);
+fn search_counter(size: Size) {
+    both_occur(size, Model::Counter, false, false);
 }
 
-#[test]
-fn search_set() {
-    both_occur(Model::Set, false, false);
+fn search_set(size: Size) {
+    both_occur(size, Model::Set, false, false);
 }
 
-#[test]
-fn search_queue() {
-    both_occur(Model::Queue, false, false);
+fn search_queue(size: Size) {
+    both_occur(size, Model::Queue, false, false);
 }
 
-#[test]
-fn search_mutex() {
-    both_occur(Model::Mutex, false, false);
+fn search_mutex(size: Size) {
+    both_occur(size, Model::Mutex, false, false);
 }
 
 /// The calls with everything outside `kept` relaxed.
@@ -510,10 +502,9 @@ fn relaxed_calls(calls: &Calls, kept: &[u32]) -> Calls {
 
 /// With few values, nearly any old write of the stale value could explain the read if relaxed. So the minimal proof is
 /// large, and each write must be tested.
-#[test]
-fn proofs_with_few_values_are_minimal() {
+fn proofs_with_few_values_are_minimal(size: Size) {
     let mut proved = 0;
-    for (seed, unknown_percent) in [(1, 0), (2, 0), (3, 1), (5, 1)] {
+    for (seed, unknown_percent) in [(1, 0), (2, 0), (3, 1), (5, 1)].into_iter().take(size.pick(1, 4)) {
         let description = GeneratorConfig {
             values: Some(5),
             cas_percent: 20,
@@ -539,5 +530,21 @@ fn proofs_with_few_values_are_minimal() {
         println!("seed {seed}: a proof of {}", failure.proof.len());
         proved += 1;
     }
-    assert!(proved >= 3);
+    assert!(proved >= size.pick(1, 3));
 }
+
+in_both_tiers!(
+    proofs_with_few_values_are_minimal,
+    zones_of_distinct_values,
+    zones_where_nil_was_not_recorded,
+    search_of_distinct_values,
+    search_register,
+    search_cas_register,
+    search_etcd_cas_register,
+    search_multi_register,
+    search_kv_append,
+    search_counter,
+    search_set,
+    search_queue,
+    search_mutex
+);

@@ -1,5 +1,5 @@
 //! Sequential consistency of every model, against every order that agrees with each process's own; of registers see
-//! `tests/levels` as well.
+//! `level_oracles` as well.
 
 use std::cell::Cell;
 use std::collections::HashSet;
@@ -10,11 +10,10 @@ use harness::check::plain::{CheckOptions, find};
 use harness::history::Outcome;
 use harness::history::calls::Calls;
 use proptest::prelude::*;
-use proptest::test_runner::{Config, TestRunner};
+use proptest::test_runner::TestRunner;
 
 use super::{Plain, Small, State, apply, compact, draws, history, initial, put_plainly, relaxed, start};
-
-const CASES: u32 = 2000;
+use crate::tiers::{Size, in_both_tiers, seeded};
 
 /// Operations of at most two keys, each with its process.
 #[derive(Clone, Debug)]
@@ -108,9 +107,10 @@ impl Sessions {
     }
 }
 
-fn compare(model: Model) {
+fn compare(size: Size, model: Model) {
+    let cases = size.pick(150, 2_000);
     let (valid, invalid) = (Cell::new(0), Cell::new(0));
-    let mut runner = TestRunner::new(Config { cases: CASES, failure_persistence: None, ..Config::default() });
+    let mut runner = TestRunner::new(seeded(cases));
     let result = runner.run(&draws(), |draws| {
         let sessions = sessions(model, history(model, &draws, false));
         let question =
@@ -152,42 +152,37 @@ fn compare(model: Model) {
         panic!("{model}: {error}");
     }
     println!("{model}: {} valid, {} invalid", valid.get(), invalid.get());
-    assert!(valid.get() >= CASES / 20 && invalid.get() >= CASES / 20, "{model}");
+    assert!(valid.get() >= cases / 20 && invalid.get() >= cases / 20, "{model}");
 }
 
-#[test]
-fn of_registers() {
-    compare(Model::Register);
-    compare(Model::CasRegister);
-    compare(Model::EtcdCasRegister);
+fn of_registers(size: Size) {
+    compare(size, Model::Register);
+    compare(size, Model::CasRegister);
+    compare(size, Model::EtcdCasRegister);
 }
 
-#[test]
-fn of_multi_registers() {
-    compare(Model::MultiRegister);
+fn of_multi_registers(size: Size) {
+    compare(size, Model::MultiRegister);
 }
 
-#[test]
-fn of_strings() {
-    compare(Model::KvAppend);
+fn of_strings(size: Size) {
+    compare(size, Model::KvAppend);
 }
 
-#[test]
-fn of_counters() {
-    compare(Model::Counter);
+fn of_counters(size: Size) {
+    compare(size, Model::Counter);
 }
 
-#[test]
-fn of_sets() {
-    compare(Model::Set);
+fn of_sets(size: Size) {
+    compare(size, Model::Set);
 }
 
-#[test]
-fn of_queues() {
-    compare(Model::Queue);
+fn of_queues(size: Size) {
+    compare(size, Model::Queue);
 }
 
-#[test]
-fn of_locks() {
-    compare(Model::Mutex);
+fn of_locks(size: Size) {
+    compare(size, Model::Mutex);
 }
+
+in_both_tiers!(of_registers, of_multi_registers, of_strings, of_counters, of_sets, of_queues, of_locks);

@@ -10,8 +10,7 @@ use harness::history::reader;
 
 use super::mutation::fuzz;
 
-/// Default for `HARNESS_FUZZ_SECONDS`.
-const BRIEFLY_S: f64 = 1.5;
+const INPUTS: u64 = 1_000;
 /// Memory limit: a base for buffers and tables, plus a factor per input byte. A one-byte `[` makes a node of about 80.
 const BASE_BYTES: usize = 1 << 20;
 const BYTES_A_BYTE: usize = 200;
@@ -123,7 +122,7 @@ const PIECES: &[&str] = &[
     "#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_#_",
 ];
 
-fn corpus() -> Vec<Vec<u8>> {
+fn samples() -> Vec<Vec<u8>> {
     let texts = [
         "[{:process 0, :type :invoke, :f :write, :value 3, :time 5, :index 0}\n\
          {:process :nemesis :type :info :f :kill :value nil}\n\
@@ -199,7 +198,7 @@ fn within_bounds(text: &[u8], read: impl FnOnce()) {
 
 #[test]
 fn nothing_in_a_history_panics_hangs_or_takes_much_memory() {
-    fuzz(corpus(), PIECES, BRIEFLY_S, judge);
+    fuzz(samples(), PIECES, INPUTS, judge);
 }
 
 /// Highly repetitive inputs on a small stack, which mutations of small texts miss.

@@ -12,8 +12,8 @@ use harness::history::{Outcome, Value};
 use harness::seed::Rng;
 
 use super::{Small, check, compact, kinds, list, listed, stat, whole};
+use crate::tiers::{Size, in_both_tiers};
 
-const HISTORIES: u64 = 10_000;
 const VALUES: i64 = 3;
 
 /// Up to eight operations on a line of distinct positions; `say` gives each its function and values.
@@ -48,17 +48,22 @@ fn random(rng: &mut Rng, say: impl Fn(&mut Rng) -> (&'static str, Value, Value))
 
 /// Runs `compare` on many random histories; returns the verdict counts.
 fn compare(
+    size: Size,
     label: &str,
     say: impl Fn(&mut Rng) -> (&'static str, Value, Value) + Copy,
     compare: impl Fn(&[Small]) -> Verdict,
 ) {
     let mut verdicts = [0; 3];
-    for seed in 0..HISTORIES {
+    let histories = size.pick(1_000, 10_000);
+    for seed in 0..histories {
         let history = random(&mut Rng::new(seed, label), say);
         verdicts[compare(&history) as usize] += 1;
     }
     println!("{label}: {verdicts:?} valid, unknown, invalid");
-    assert!(verdicts.iter().all(|count| *count >= 300), "{label}: {verdicts:?} valid, unknown, invalid");
+    assert!(
+        verdicts.iter().all(|count| *count >= histories * 3 / 100),
+        "{label}: {verdicts:?} valid, unknown, invalid"
+    );
 }
 
 /// Whether a violation of `kind` remains with all but `kept` relaxed.
@@ -161,9 +166,8 @@ fn set_by_definition(history: &[Small]) -> (SetFound, Verdict) {
     (found, verdict)
 }
 
-#[test]
-fn set() {
-    compare("set", say_set, |history| {
+fn set(size: Size) {
+    compare(size, "set", say_set, |history| {
         let answer = check("set", history);
         let found = SetFound {
             lost: stat(&answer, "lost"),
@@ -215,9 +219,8 @@ fn amount(small: &Small) -> i64 {
     }
 }
 
-#[test]
-fn counter() {
-    compare("counter", say_counter, |history| {
+fn counter(size: Size) {
+    compare(size, "counter", say_counter, |history| {
         let answer = check("counter", history);
         let (mut low, mut high) = (0, 0);
         let additions: Vec<&Small> = history.iter().filter(|small| small.f != "read").collect();
@@ -262,10 +265,9 @@ fn counter() {
 
 // ---- unique ids ----
 
-#[test]
-fn unique_ids() {
+fn unique_ids(size: Size) {
     let say = |rng: &mut Rng| ("generate", Value::Nil, Value::int(rng.below(12) as i64));
-    compare("unique-ids", say, |history| {
+    compare(size, "unique-ids", say, |history| {
         let answer = check("unique-ids", history);
         let issued: Vec<&Small> = history.iter().filter(|small| small.ok("generate")).collect();
         let mut pairs = 0;
@@ -399,9 +401,8 @@ fn queue_by_definition(history: &[Small]) -> (QueueFound, Verdict) {
     (found, verdict)
 }
 
-#[test]
-fn queue() {
-    compare("queue", say_queue, |history| {
+fn queue(size: Size) {
+    compare(size, "queue", say_queue, |history| {
         let answer = check("queue", history);
         let found = QueueFound {
             lost: stat(&answer, "lost"),
@@ -437,3 +438,5 @@ fn queue() {
         answer.verdict
     });
 }
+
+in_both_tiers!(set, counter, unique_ids, queue);

@@ -8,8 +8,8 @@ use harness::history::{Outcome, Value};
 use harness::seed::Rng;
 
 use super::{Small, check, kinds, list, listed, whole};
+use crate::tiers::{Size, in_both_tiers};
 
-const HISTORIES: u64 = 1000;
 const OPERATIONS: usize = 60;
 const CLIENTS: usize = 5;
 
@@ -266,10 +266,10 @@ fn taken(history: &[Small]) -> Vec<usize> {
 /// Breaks a history; the kind of violation that must be found.
 type Break = fn(&mut Vec<Small>, &mut Rng) -> &'static str;
 
-/// 1000 histories: none is blamed, and whatever is broken is found.
-fn prove<T: Object>(name: &str, new: fn() -> T, unknown: u64, breaks: &[Break]) {
-    let mut undecided = 0;
-    for seed in 0..HISTORIES {
+/// No simulated history is blamed, and whatever is broken is found.
+fn prove<T: Object>(size: Size, name: &str, new: fn() -> T, unknown: u64, breaks: &[Break]) {
+    let (histories, mut undecided) = (size.pick(100, 1_000), 0);
+    for seed in 0..histories {
         let mut rng = Rng::new(seed, name);
         let unknown = if seed % 2 == 0 { unknown } else { 0 };
         let history = simulate(new(), &mut rng, unknown);
@@ -293,8 +293,8 @@ fn prove<T: Object>(name: &str, new: fn() -> T, unknown: u64, breaks: &[Break]) 
             assert!(kind == "lost" || proof.ops.iter().any(changed), "seed {seed}: {proof:?}");
         }
     }
-    println!("{name}: {undecided} of {HISTORIES} undecided");
-    assert!(undecided < HISTORIES / 2, "{name}: {undecided} undecided");
+    println!("{name}: {undecided} of {histories} undecided");
+    assert!(undecided < histories / 2, "{name}: {undecided} undecided");
 }
 
 fn change(small: &mut Small, change: impl FnOnce(&mut Vec<i64>)) {
@@ -303,8 +303,7 @@ fn change(small: &mut Small, change: impl FnOnce(&mut Vec<i64>)) {
     small.output = list(&elements);
 }
 
-#[test]
-fn sets() {
+fn sets(size: Size) {
     let lost: Break = |history, rng| {
         let add = pick(rng, &done(history, "add"));
         let (element, reads) = (whole(&history[add].input), done(history, "read"));
@@ -337,7 +336,7 @@ fn sets() {
         });
         "duplicated"
     };
-    prove("set", Sets::default, 5, &[lost, from_nowhere, before_its_time, twice]);
+    prove(size, "set", Sets::default, 5, &[lost, from_nowhere, before_its_time, twice]);
 }
 
 /// More than all additions of unknown outcome together can explain.
@@ -346,8 +345,7 @@ fn beyond(history: &[Small], rng: &mut Rng) -> i64 {
     1 + rng.below(3) as i64 + unknown.map(|small| whole(&small.input).abs()).sum::<i64>()
 }
 
-#[test]
-fn counters() {
+fn counters(size: Size) {
     let low: Break = |history, rng| {
         let by = beyond(history, rng);
         let last = history.last_mut().unwrap();
@@ -360,22 +358,20 @@ fn counters() {
         last.output = Value::int(whole(&last.output) + by);
         "too-high"
     };
-    prove("counter", Count::default, 5, &[low, high]);
+    prove(size, "counter", Count::default, 5, &[low, high]);
 }
 
-#[test]
-fn ids() {
+fn ids(size: Size) {
     let again: Break = |history, rng| {
         let all = done(history, "generate");
         let at = 1 + rng.below(all.len() as u64 - 1) as usize;
         history[all[at]].output = history[all[rng.below(at as u64) as usize]].output.clone();
         "duplicated"
     };
-    prove("unique-ids", Ids::default, 5, &[again]);
+    prove(size, "unique-ids", Ids::default, 5, &[again]);
 }
 
-#[test]
-fn queues() {
+fn queues(size: Size) {
     /// Takes away more dequeues than those of unknown outcome can account for.
     fn vanish(history: &mut Vec<Small>, taken: Vec<usize>, rng: &mut Rng) -> &'static str {
         // Where the enqueue was not acknowledged nothing is lost: take from those that were.
@@ -415,5 +411,7 @@ fn queues() {
         history[pick(rng, &taken)].output = Value::int(99_999);
         "phantom"
     };
-    prove("queue", Bag::default, 3, &[lost, again, from_nowhere]);
+    prove(size, "queue", Bag::default, 3, &[lost, again, from_nowhere]);
 }
+
+in_both_tiers!(sets, counters, ids, queues);

@@ -579,11 +579,9 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn a_full_disk_is_reported() {
-        // Writing to /dev/full always fails, on Linux.
-        if !Path::new("/dev/full").exists() {
-            return;
-        }
+        // Writing to /dev/full always fails.
         let recorder = Recorder::create("/dev/full").unwrap();
         assert!(!recorder.is_full());
         recorder.nemesis(None, &Event::Ready {});

@@ -9,6 +9,7 @@ use harness::seed::Rng;
 
 use super::{Bug, Config, Durability, Shown};
 use crate::build::of_stores;
+use crate::tiers::{Size, in_both_tiers, soak};
 
 fn parse(text: &str) -> History {
     reader::read_from(text.as_bytes(), Path::new("simulated")).unwrap()
@@ -30,26 +31,18 @@ fn correct(seed: u64) -> Config {
     }
 }
 
-#[test]
-fn a_correct_cluster_has_no_violations() {
-    never_blamed(0..CORRECT_RUNS / 2);
+fn a_correct_cluster_has_no_violations(size: Size) {
+    never_blamed(size, 0);
 }
 
-#[test]
-fn another_correct_cluster_has_no_violations() {
-    never_blamed(CORRECT_RUNS / 2..CORRECT_RUNS);
+fn another_correct_cluster_has_no_violations(size: Size) {
+    never_blamed(size, 1);
 }
 
-/// Takes some seconds; for a soak test set `HARNESS_SOAK` to the number of runs.
-const CORRECT_RUNS: u64 = 600;
-
-fn never_blamed(seeds: std::ops::Range<u64>) {
-    let soak = std::env::var("HARNESS_SOAK").ok().and_then(|text| text.parse::<u64>().ok());
-    let factor = soak.map_or(1, |runs| runs.div_ceil(CORRECT_RUNS));
-    let seeds = seeds.start * factor..seeds.end * factor;
-    let runs = seeds.end - seeds.start;
+fn never_blamed(size: Size, half: u64) {
+    let runs = soak(size.pick(40, 600)) / 2;
     let mut verdicts: BTreeMap<(&str, Verdict), u64> = BTreeMap::new();
-    for seed in seeds {
+    for seed in half * runs..(half + 1) * runs {
         let config = correct(seed);
         let run = super::run(seed, &config);
         let history = parse(&run.history);
@@ -153,10 +146,9 @@ fn bugs_are_found_without_versions_too() {
     }
 }
 
-#[test]
-fn losses_without_a_disk_are_excused_and_counted() {
+fn losses_without_a_disk_are_excused_and_counted(size: Size) {
     let (mut excused, mut blamed) = (0, 0);
-    for seed in 0..200 {
+    for seed in 0..size.pick(60, 200) {
         let config = Config::new(None, Durability::Memory, Shown::Full);
         let mut history = parse(&super::run(seed, &config).history);
         let result = find("durability").unwrap().check(&history);
@@ -170,16 +162,15 @@ fn losses_without_a_disk_are_excused_and_counted() {
         }
         blamed += u64::from(strict.verdict == Verdict::Invalid);
     }
-    assert!(excused > 2 && blamed > excused, "{excused} excused, {blamed} blamed");
+    assert!(excused >= size.pick(1, 3) && blamed > excused, "{excused} excused, {blamed} blamed");
 }
 
 /// Nodes that acknowledge first and replicate later, once, and read from their peers at the start: which nodes have the
 /// last write of a killed one is random. Losses allowed by the durability mode are excused with every seed.
-#[test]
-fn a_node_killed_after_an_acknowledgement_is_judged_by_its_durability() {
+fn a_node_killed_after_an_acknowledgement_is_judged_by_its_durability(size: Size) {
     for durability in [Durability::Memory, Durability::Replicated] {
         let mut excused = 0;
-        for seed in 0..150 {
+        for seed in 0..size.pick(20, 150) {
             let config = Config {
                 tells_once: true,
                 ..Config::new(None, durability, if seed % 3 == 0 { Shown::Nothing } else { Shown::Full })
@@ -198,6 +189,13 @@ fn a_node_killed_after_an_acknowledgement_is_judged_by_its_durability() {
                 excused += u64::from(check.name == "convergence" && result.excused > 0);
             }
         }
-        assert!(excused > 2, "{durability:?}: only {excused} runs had such a write");
+        assert!(excused >= size.pick(0, 3), "{durability:?}: only {excused} runs had such a write");
     }
 }
+
+in_both_tiers!(
+    losses_without_a_disk_are_excused_and_counted,
+    a_node_killed_after_an_acknowledgement_is_judged_by_its_durability,
+    a_correct_cluster_has_no_violations,
+    another_correct_cluster_has_no_violations
+);

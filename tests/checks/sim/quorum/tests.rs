@@ -8,6 +8,7 @@ use harness::history::{History, reader};
 use harness::seed::Rng;
 
 use super::{Bug, Config};
+use crate::tiers::{Size, in_both_tiers, soak};
 
 /// The checks that apply to a quorum store. `lww` and the other session guarantees need clocks, which it does not have.
 const CHECKS: [&str; 8] = [
@@ -20,9 +21,6 @@ const CHECKS: [&str; 8] = [
     "staleness",
     "linearizability",
 ];
-
-/// Takes some seconds; for a soak test set `HARNESS_SOAK` to the number of runs.
-const CORRECT_RUNS: u64 = 100;
 
 fn parse(text: &str) -> History {
     reader::read_from(text.as_bytes(), Path::new("simulated")).unwrap()
@@ -49,9 +47,8 @@ fn correct(seed: u64) -> Config {
     }
 }
 
-fn never_blamed(part: u64) {
-    let soak = std::env::var("HARNESS_SOAK").ok().and_then(|text| text.parse::<u64>().ok());
-    let runs = soak.unwrap_or(CORRECT_RUNS).max(CORRECT_RUNS) / 2;
+fn never_blamed(size: Size, part: u64) {
+    let runs = soak(size.pick(12, 100)) / 2;
     let mut verdicts: BTreeMap<(&str, Verdict), u64> = BTreeMap::new();
     let mut bites: BTreeMap<&str, u64> = BTreeMap::new();
     for seed in part * runs..(part + 1) * runs {
@@ -96,14 +93,12 @@ fn never_blamed(part: u64) {
     }
 }
 
-#[test]
-fn a_correct_quorum_store_has_no_violations() {
-    never_blamed(0);
+fn a_correct_quorum_store_has_no_violations(size: Size) {
+    never_blamed(size, 0);
 }
 
-#[test]
-fn another_correct_quorum_store_has_no_violations() {
-    never_blamed(1);
+fn another_correct_quorum_store_has_no_violations(size: Size) {
+    never_blamed(size, 1);
 }
 
 /// How many of `seeds` histories with `bug` are rejected, by `check/kind`.
@@ -201,3 +196,5 @@ fn quorum_bugs_are_found_without_versions_too() {
     ];
     are_found(cases, false);
 }
+
+in_both_tiers!(a_correct_quorum_store_has_no_violations, another_correct_quorum_store_has_no_violations);

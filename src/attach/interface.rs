@@ -15,7 +15,6 @@ use super::search::{
 };
 use super::usual::{COMMAND_PATHS, EMPTY_CONTEXT, GETS, IN_QUERY, KEYS, PAIRS, ROOTS, SETS, VALUES};
 use super::{RETRY_INTERVAL, Running, ask, logs, paths};
-use crate::client::protocol::BUILT_IN;
 use crate::client::{Protocol, Request};
 use crate::history::{Outcome, Value};
 use crate::workload::Workload;
@@ -39,13 +38,17 @@ const CRLF: &str = "request-end = \"\\r\\n\"\n";
 /// For programs that respond without a line ending, possibly only once.
 const UNFRAMED: &str = "line-end = false        # an answer ends with its connection\n";
 
+/// The built-in protocols that an unknown store is asked in, in this order. The others need a set-up or a gateway, or read
+/// more weakly than a workload may expect.
+const KNOWN: [&str; 5] = ["lab2", "quorum", "quorum-snake", "etcd", "redis"];
+
 /// The built-in protocol that the store supports, if any.
 fn built_in(workload: &Workload, system: &Running) -> Option<SupportedProtocol> {
     let mix = || workload.load.mix.iter().map(|(f, _)| f.as_str());
     let read = mix().find(|f| f.ends_with("read"))?;
     let own = system.shared.targets.protocol().name();
-    let others = BUILT_IN.iter().filter(|(name, _)| *name != own);
-    let known = others.filter_map(|(name, _)| Some((name, Protocol::load(name, Path::new(".")).ok()?)));
+    let others = KNOWN.into_iter().filter(|name| *name != own);
+    let known = others.filter_map(|name| Some((name, Protocol::load(name, Path::new(".")).ok()?)));
     let known: Vec<_> = known.filter(|(_, protocol)| mix().all(|f| protocol.has(f))).collect();
     for node in 0..workload.cluster.nodes.len() {
         let mut answers = false;

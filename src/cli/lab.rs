@@ -22,7 +22,7 @@ use crate::workload::{Overrides, Workload};
 /// Run a cluster and control it in the browser: kill nodes, cut links, send requests, check what happened
 #[derive(Args, Clone, Debug)]
 pub struct LabArgs {
-    /// A workload file. Its faults are left out
+    /// A workload: a file, or a name from `harness list`. Its faults are left out
     #[arg(value_name = "FILE", required_unless_present = "tour", conflicts_with = "tour")]
     file: Option<PathBuf>,
     /// Instead of a file: experiments with one of the bundled systems, step by step
@@ -49,8 +49,9 @@ pub fn main(args: &LabArgs) -> ExitCode {
     let tour = args.tour.as_deref().and_then(Tour::find);
     let overrides = args.overrides.overrides();
     let loaded = match (&args.file, tour) {
-        (Some(file), _) => Workload::load_cells(file, &overrides).map(|cells| cells.list.into_iter().next()),
-        (None, Some(tour)) => Workload::parse(tour.workload, Path::new(tour.name), &overrides)
+        (Some(file), _) => Workload::load_cells(&super::names::workload(file), &overrides)
+            .map(|cells| cells.list.into_iter().next()),
+        (None, Some(tour)) => Workload::parse(tour.workload(), Path::new(tour.name), &overrides)
             .map(|workload| Some((Vec::new(), workload))),
         // Excluded by the parser of the command line.
         (None, None) => return ExitCode::from(EXIT_USAGE),
@@ -122,7 +123,7 @@ pub fn main(args: &LabArgs) -> ExitCode {
         let overrides =
             Overrides { vars: [&overrides.vars[..], &vars].concat(), seed: Some(seed), ..overrides.clone() };
         // With fewer nodes by `--set`, some choices are not possible.
-        let workload = Workload::parse(tour.workload, Path::new(tour.name), &overrides).ok();
+        let workload = Workload::parse(tour.workload(), Path::new(tour.name), &overrides).ok();
         others.extend(workload.map(|workload| setup(workload, &overrides)));
     }
     match lab::serve(setup(workload, &overrides), others, tour, (listener, access), &mut show) {

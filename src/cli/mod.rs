@@ -4,7 +4,11 @@ mod check;
 mod client;
 mod convert;
 mod grade;
+mod init;
 mod lab;
+mod list;
+mod manual;
+mod names;
 mod node;
 mod overrides;
 mod report;
@@ -19,7 +23,7 @@ mod warden;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, Parser, Subcommand};
 
 pub use crate::report::verdict::{EXIT_BROKEN, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 
@@ -30,7 +34,7 @@ pub const EXIT_INTERRUPTED: u8 = 130;
 
 /// Test whether a distributed system keeps its guarantees when machines crash, hang or lose their connections.
 #[derive(Parser, Debug)]
-#[command(name = "harness", version, about, max_term_width = 100)]
+#[command(name = "harness", version = env!("HARNESS_VERSION"), about, max_term_width = 100)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -41,6 +45,8 @@ enum Command {
     Run(run::RunArgs),
     Try(try_out::TryArgs),
     Lab(lab::LabArgs),
+    List(list::ListArgs),
+    Init(init::InitArgs),
     /// Check recorded histories offline
     Check(check::Args),
     /// Write a history in another format: EDN for Jepsen, Knossos and Elle, or JSON lines
@@ -53,6 +59,8 @@ enum Command {
     Selftest(selftest::SelftestArgs),
     Node(node::NodeArgs),
     Client(client::ClientArgs),
+    Completions(manual::CompletionsArgs),
+    Man(manual::ManArgs),
     /// Supervise the processes of a run; started by the harness itself
     #[command(hide = true)]
     Warden,
@@ -64,6 +72,8 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Run(args) => run::main(&args),
         Command::Try(args) => try_out::main(&args),
         Command::Lab(args) => lab::main(&args),
+        Command::List(args) => list::main(&args),
+        Command::Init(args) => init::main(&args),
         Command::Check(args) => check::main(&args),
         Command::Convert(args) => convert::main(&args),
         Command::Grade(args) => grade::main(&args),
@@ -74,14 +84,14 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Schema(args) => schema::main(args),
         Command::Node(args) => node::main(args),
         Command::Client(args) => client::main(args),
+        Command::Completions(args) => manual::completions(&args, Cli::command()),
+        Command::Man(args) => manual::man(&args, Cli::command()),
         Command::Warden => warden::main(),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory as _;
-
     use super::*;
 
     #[test]

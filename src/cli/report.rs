@@ -162,7 +162,7 @@ fn of_history(file: &Path, folder: PathBuf) -> Result<LoadedRun, String> {
             "made from {} only: the command and failures of the harness are missing",
             file.display()
         )],
-        versions: Versions::here(),
+        versions: Versions::here(env!("HARNESS_COMMIT")),
         ..RunFacts::default()
     };
     let results = Results::build(&run, checked, facts);

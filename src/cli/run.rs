@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 
+use super::names::{self, Notes};
 use super::overrides::{OverrideArgs, flags, show_errors};
 use super::side_by_side::{self, Part};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
@@ -30,7 +31,7 @@ pub(super) const DEFAULT_RESULTS: &str = "results";
 /// Run workloads: start the nodes, inject faults, check the history
 #[derive(Args, Clone, Debug)]
 pub struct RunArgs {
-    /// Workload files
+    /// Workloads: files, or names from `harness list`, such as outage, lab2/outage or lab2 (all of that folder)
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
     #[command(flatten)]
@@ -87,7 +88,8 @@ pub enum IsolationMode {
 
 /// Runs `harness run`: validates all files, then runs them.
 pub fn main(args: &RunArgs) -> ExitCode {
-    let mut files = args.files.as_slice();
+    let files = names::workloads(&args.files, Notes::unless(args.quiet || args.part.is_some()));
+    let mut files = files.as_slice();
     if let Some(part) = args.part {
         part.begin();
         files = files.get(part.file..=part.file).unwrap_or_default();

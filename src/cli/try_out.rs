@@ -24,7 +24,7 @@ use crate::workload::{Overrides, Workload};
 /// Exit codes: 0 it can be run, 1 it cannot; the first line says why.
 #[derive(Args, Clone, Debug)]
 pub struct TryArgs {
-    /// A workload file for this kind of system
+    /// A workload for this kind of system: a file, or a name from `harness list`
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     #[command(flatten)]
@@ -49,6 +49,7 @@ const MAX_LINES: usize = 5;
 
 /// Runs `harness try`. Repeats the attempt with changed settings if it suggests some.
 pub fn main(args: &TryArgs) -> ExitCode {
+    let args = &TryArgs { file: super::names::workload(&args.file), ..args.clone() };
     // Before there is a second thread, as for a run.
     let _ = machine::prepare();
     let interrupt = match Interrupt::install() {

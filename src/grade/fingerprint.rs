@@ -47,7 +47,10 @@ impl Fingerprint {
 /// The fingerprint of a file's content.
 pub fn file(path: &Path) -> io::Result<String> {
     let mut print = Fingerprint::default();
-    add_file(&mut print, tree::open(path)?)?;
+    match crate::document::built_in::instead_of(path) {
+        Some((_, text)) => print.bytes(text.as_bytes()),
+        None => add_file(&mut print, tree::open(path)?)?,
+    }
     Ok(print.hex())
 }
 

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use super::rubric::{CheckPoints, Credit, DIR, Rubric, RubricItem, SubmissionRules};
 use crate::document::units::{show_duration, size};
-use crate::document::{self, Field, Problems, Section, Sink, Source, Table, Val, did_you_mean, list};
+use crate::document::{
+    self, Field, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list,
+};
 use crate::sandbox::Limits;
 use crate::workload::{Overrides, Workload};
 
@@ -170,7 +172,9 @@ fn item(
 ) -> Option<RubricItem> {
     let workload = section.required("workload", "workload = \"../lab2/outage.toml\"")?;
     let beside = rubric.parent().unwrap_or(Path::new("."));
-    let file = beside.join(workload.text()?);
+    let text = workload.text()?;
+    let is_name = built_in::text(text).is_some() && !beside.join(text).is_file();
+    let file = if is_name { built_in::path(text) } else { beside.join(text) };
     let stem = file.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
     let name = section.field("name").map_or(Some(stem), |field| named(&field))?;
     let repeats = section.field("repeats").map_or(Some(fallback.0), |field| field.whole(1..=MAX_REPEATS))?;

@@ -104,7 +104,7 @@ fn facts(lab: &Lab, session: &Session, history: &History) -> RunFacts {
         rerun: lab.setup().options.rerun.clone(),
         folder: Some(session.folder.display().to_string()),
         clients: u64::from(workload.load.clients),
-        versions: Versions::here(),
+        versions: Versions::here(env!("HARNESS_COMMIT")),
         ..RunFacts::default()
     }
 }

@@ -389,7 +389,7 @@ fn facts(
         failures: outcome.failures,
         notes: outcome.notes,
         isolation: options.isolation.as_ref().map(isolation_row),
-        versions: Versions::here(),
+        versions: Versions::here(env!("HARNESS_COMMIT")),
     }
 }
 

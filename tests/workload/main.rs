@@ -1,5 +1,6 @@
 //! Workload files: parsing, errors and agreement with the schema.
 
+mod built_in;
 mod errors;
 mod fuzz;
 mod key_table;

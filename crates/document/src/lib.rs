@@ -4,6 +4,7 @@
 //! with its [`Origin`] (a range of the file, or of a flag such as `--set`). It is decoded manually with [`Section`]
 //! and [`Field`], which collect all [`Problem`]s instead of stopping at the first.
 
+pub mod built_in;
 mod node;
 mod problem;
 mod read;

@@ -6,12 +6,12 @@ use std::path::Path;
 
 use toml::de::DeTable;
 
-use super::{Origin, Problem, Problems, Source, Table, nearest};
+use super::{Origin, Problem, Problems, Source, Table, built_in, nearest};
 
 /// The largest document that is read, in bytes.
 pub const MAX_FILE_BYTES: u64 = 1 << 20;
 
-/// Reads and parses the file at `path`. Reports errors of I/O, size, encoding and TOML syntax.
+/// Reads and parses the file at `path`, or the built-in one that stands in for it. Reports errors of I/O, size, encoding and TOML syntax.
 pub fn read(path: &Path) -> Result<(Source, Table), Problems> {
     read_as(path, "workload")
 }
@@ -74,6 +74,9 @@ pub fn parse(name: &str, text: String) -> Result<(Source, Table), Problems> {
 }
 
 fn read_bytes(path: &Path) -> std::io::Result<Vec<u8>> {
+    if let Some((_, text)) = built_in::instead_of(path) {
+        return Ok(text.into());
+    }
     let file = fs::File::open(path)?;
     if file.metadata()?.is_dir() {
         return Err(std::io::ErrorKind::IsADirectory.into());
@@ -101,6 +104,7 @@ fn unreadable(path: &Path, name: &str, what: &str, error: &std::io::Error) -> Pr
             let near = nearest(&with_ending, names.iter().map(String::as_str))
                 .or_else(|| nearest(wrong, names.iter().map(String::as_str)));
             let help = near.map(|near| format!("did you mean `{}`?", path.with_file_name(near).display()));
+            let help = help.or_else(|| built_in_hint(path, what));
             Problems::whole(name, "there is no such file".to_owned(), help)
         }
         std::io::ErrorKind::IsADirectory => {
@@ -110,5 +114,23 @@ fn unreadable(path: &Path, name: &str, what: &str, error: &std::io::Error) -> Pr
             Problems::whole(name, format!("this is a directory, not a {what} file"), help)
         }
         _ => Problems::whole(name, format!("the file cannot be read: {error}"), None),
+    }
+}
+
+/// Names the built-in file of the kind `what` that a missing `path` may be a misspelling of.
+fn built_in_hint(path: &Path, what: &str) -> Option<String> {
+    let below = built_in::below_folder(path);
+    let typed = below.as_deref().or(path.to_str())?;
+    let prefix = format!("{what}s/");
+    let names: Vec<&str> = match what {
+        "workload" => built_in::workloads().map(|(name, _)| name).collect(),
+        _ => built_in::within(&prefix).map(|(name, _)| name).collect(),
+    };
+    let folders = names.iter().filter_map(|name| Some(name.rsplit_once('/')?.0));
+    let wrong = typed.trim_start_matches(&prefix).trim_end_matches(".toml");
+    let all = "`harness list` shows what is built in";
+    match nearest(wrong, names.iter().copied().chain(folders)) {
+        Some(near) => Some(format!("did you mean the built-in `{near}`? {all}")),
+        None => (below.is_some() || path.extension().is_none()).then(|| all.to_owned()),
     }
 }

@@ -424,6 +424,8 @@ pub struct IsolationRow {
 pub struct Versions {
     /// Version of the harness.
     pub harness: String,
+    /// The commit that the harness was built from, if known.
+    pub commit: Option<String>,
     /// Operating system and architecture: `linux x86_64`.
     pub os: String,
     /// Kernel release, if known.
@@ -433,10 +435,12 @@ pub struct Versions {
 }
 
 impl Versions {
-    pub fn here() -> Self {
+    /// The versions on this machine. `commit` is empty if it is unknown.
+    pub fn here(commit: &str) -> Self {
         let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").ok();
         Versions {
             harness: env!("CARGO_PKG_VERSION").to_owned(),
+            commit: (!commit.is_empty()).then(|| commit.to_owned()),
             os: format!("{} {}", std::env::consts::OS, std::env::consts::ARCH),
             kernel: kernel.map(|release| release.trim().to_owned()),
             cpus: std::thread::available_parallelism().map_or(1, |count| count.get() as u64),

@@ -10,6 +10,7 @@ mod progress;
 
 use progress::Progress;
 
+use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::grade::class::{self, GradeError, Grading};
@@ -33,7 +34,7 @@ pub struct GradeArgs {
     /// A folder of submissions (folders, .zip, .tar, .tar.gz), or a file that lists them; with --merge: output folders
     #[arg(required = true, value_name = "DIR")]
     pub from: Vec<PathBuf>,
-    /// The rubric
+    /// The rubric: a file, or a name from `harness list`
     #[arg(long, value_name = "FILE")]
     pub rubric: PathBuf,
     /// The folder for grades, feedback and runs [default: results/grade-NAME]
@@ -85,6 +86,8 @@ fn partition(text: &str) -> Result<(usize, usize), String> {
 
 /// Runs `harness grade`. Exit codes: 0 if every check of every submission was decided, 3 if some need a review.
 pub fn main(args: &GradeArgs) -> ExitCode {
+    let notes = Notes::unless(args.quiet);
+    let args = &GradeArgs { rubric: names::rubric(&args.rubric, notes), ..args.clone() };
     let rubric = match parse::read(&args.rubric) {
         Ok(rubric) => rubric,
         Err(problems) => {
@@ -92,6 +95,9 @@ pub fn main(args: &GradeArgs) -> ExitCode {
             return ExitCode::from(EXIT_USAGE);
         }
     };
+    if args.rubric.exists() {
+        rubric.items.iter().for_each(|item| names::note_stand_in(&item.workload, notes));
+    }
     let out =
         args.out.clone().unwrap_or_else(|| PathBuf::from("results").join(format!("grade-{}", rubric.name)));
     let done = if args.merge { merge(args, &rubric, &out) } else { grade(args, &rubric, &out) };

@@ -47,34 +47,70 @@ const fn finds(bug: &'static str, workload: &'static str, proofs: &'static [Proo
 /// Used instead of a bug's name for a workload with guarantees that no node can keep.
 pub const PROMISES_TOO_MUCH: &str = "promises-too-much";
 
-macro_rules! shipped {
-    ($($name:literal)*) => {
-        &[$(($name, include_str!(concat!("../../../workloads/", $name)))),*]
-    };
-}
-
-/// The workloads of the self-test, embedded at build time.
-pub const SHIPPED: &[(&str, &str)] = shipped! {
-    "outage.toml" "delay.toml" "concurrent.toml" "partition.toml" "pause.toml" "restart.toml" "skew.toml" "chaos.toml"
-    "lab2/outage.toml" "lab2/delay.toml" "lab2/concurrent.toml" "lab2/partition.toml" "lab2/pause.toml"
-    "lab2/restart.toml" "lab2/chaos.toml"
-    "quorum/outage.toml" "quorum/leader-kill.toml" "quorum/leader-kill-mid-write.toml" "quorum/leader-pause.toml"
-    "quorum/isolate-leader.toml" "quorum/partition.toml" "quorum/two-down.toml" "quorum/pause.toml" "quorum/delete.toml"
-    "quorum/lag.toml" "quorum/chaos.toml" "quorum/weak.toml" "quorum/weak-promised.toml" "quorum/exercise1.toml"
-    "quorum/exercise2.toml" "quorum/exercise4.toml"
-    "quorum/lab/outage.toml" "quorum/lab/leader-kill.toml" "quorum/lab/leader-pause.toml" "quorum/lab/partition.toml"
-    "quorum/lab/two-down.toml" "quorum/lab/pause.toml" "quorum/lab/delete.toml" "quorum/lab/lag.toml"
-    "quorum/lab/chaos.toml"
-    "pubsub/steady.toml" "pubsub/leader-kill.toml" "pubsub/leader-pause.toml" "pubsub/follower-pause.toml"
-    "pubsub/rolling-restart.toml" "pubsub/partition.toml" "pubsub/duplicates.toml" "pubsub/restart-all.toml"
-    "pubsub/split-vote.toml" "pubsub/chaos.toml"
-    "broadcast/quiet.toml" "broadcast/concurrent.toml" "broadcast/slow-link.toml" "broadcast/lossy.toml"
-    "broadcast/deaf-peer.toml" "broadcast/silent-peer.toml" "broadcast/partition.toml" "broadcast/killed-sender.toml"
-    "broadcast/five-peers.toml" "broadcast/ten-peers.toml" "broadcast/chaos.toml"
-};
-
-/// The protocol files that these workloads use.
-pub const PROTOCOLS: &[(&str, &str)] = shipped! { "protocols/quorum-eventual.toml" };
+/// The built-in workloads that the self-test runs.
+pub const SHIPPED: &[&str] = &[
+    "outage.toml",
+    "delay.toml",
+    "concurrent.toml",
+    "partition.toml",
+    "pause.toml",
+    "restart.toml",
+    "skew.toml",
+    "chaos.toml",
+    "lab2/outage.toml",
+    "lab2/delay.toml",
+    "lab2/concurrent.toml",
+    "lab2/partition.toml",
+    "lab2/pause.toml",
+    "lab2/restart.toml",
+    "lab2/chaos.toml",
+    "quorum/outage.toml",
+    "quorum/leader-kill.toml",
+    "quorum/leader-kill-mid-write.toml",
+    "quorum/leader-pause.toml",
+    "quorum/isolate-leader.toml",
+    "quorum/partition.toml",
+    "quorum/two-down.toml",
+    "quorum/pause.toml",
+    "quorum/delete.toml",
+    "quorum/lag.toml",
+    "quorum/chaos.toml",
+    "quorum/weak.toml",
+    "quorum/weak-promised.toml",
+    "quorum/exercise1.toml",
+    "quorum/exercise2.toml",
+    "quorum/exercise4.toml",
+    "quorum/lab/outage.toml",
+    "quorum/lab/leader-kill.toml",
+    "quorum/lab/leader-pause.toml",
+    "quorum/lab/partition.toml",
+    "quorum/lab/two-down.toml",
+    "quorum/lab/pause.toml",
+    "quorum/lab/delete.toml",
+    "quorum/lab/lag.toml",
+    "quorum/lab/chaos.toml",
+    "pubsub/steady.toml",
+    "pubsub/leader-kill.toml",
+    "pubsub/leader-pause.toml",
+    "pubsub/follower-pause.toml",
+    "pubsub/rolling-restart.toml",
+    "pubsub/partition.toml",
+    "pubsub/duplicates.toml",
+    "pubsub/restart-all.toml",
+    "pubsub/split-vote.toml",
+    "pubsub/chaos.toml",
+    "broadcast/quiet.toml",
+    "broadcast/concurrent.toml",
+    "broadcast/slow-link.toml",
+    "broadcast/lossy.toml",
+    "broadcast/deaf-peer.toml",
+    "broadcast/silent-peer.toml",
+    "broadcast/partition.toml",
+    "broadcast/killed-sender.toml",
+    "broadcast/five-peers.toml",
+    "broadcast/ten-peers.toml",
+    "broadcast/chaos.toml",
+];
 
 /// Replicas with different final states.
 const DIVERGED: Proof = ("convergence", &["diverged"]);
@@ -141,7 +177,7 @@ pub static CASES: LazyLock<Vec<Case>> = LazyLock::new(|| {
     let is_wrong = |workload: &str| {
         BUGS.iter().any(|case| case.bug == Some(PROMISES_TOO_MUCH) && case.workload == workload)
     };
-    let correct = SHIPPED.iter().map(|(workload, _)| Case { bug: None, workload, proofs: &[] });
+    let correct = SHIPPED.iter().map(|workload| Case { bug: None, workload, proofs: &[] });
     let mut cases: Vec<Case> =
         correct.filter(|case| !is_wrong(case.workload)).chain(BUGS.iter().copied()).collect();
     cases.sort_by_key(|case| SYSTEMS.iter().position(|system| *system == case.system()));

@@ -13,10 +13,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use clap::Args;
 
-pub use cases::{CASES, Case, PROMISES_TOO_MUCH, PROTOCOLS, Proof, SHIPPED};
+pub use cases::{CASES, Case, PROMISES_TOO_MUCH, Proof, SHIPPED};
 
 use super::{EXIT_BROKEN, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
 use crate::check::{CheckMode, Verdict};
+use crate::document::built_in;
 use crate::document::did_you_mean;
 use crate::report::results::{CheckRow, Results};
 use crate::report::selftest::{self, SelftestRow};
@@ -121,11 +122,11 @@ fn bug_name(case: &Case) -> &'static str {
     case.bug.unwrap_or("correct")
 }
 
-/// Writes the shipped workloads and their protocols to the results folder, for the runs.
+/// Writes the built-in workloads to the results folder, so that the runs do not use edited copies.
 fn unpack(results: &Path) -> io::Result<PathBuf> {
     let dir = results.join("workloads");
-    for (name, text) in SHIPPED.iter().chain(PROTOCOLS) {
-        let file = dir.join(name);
+    for (name, text) in built_in::workloads() {
+        let file = dir.join(format!("{name}.toml"));
         std::fs::create_dir_all(file.parent().unwrap_or(&dir))?;
         std::fs::write(file, text)?;
     }

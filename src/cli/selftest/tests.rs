@@ -62,14 +62,14 @@ fn every_bug_has_a_workload_and_every_name_is_known() {
     assert_eq!(named("broadcast"), names::<broadcast::bug::Bug>());
     assert_eq!(named("pubsub"), names::<pubsub::bug::Bug>());
     for case in CASES.iter() {
-        assert!(SHIPPED.iter().any(|(name, _)| *name == case.workload), "{}", case.workload);
+        assert!(SHIPPED.contains(&case.workload), "{}", case.workload);
         assert_eq!(case.bug.is_some(), !case.proofs.is_empty(), "{}", bug_name(case));
         for (check, kinds) in case.proofs {
             assert!(crate::check::find(check).is_some(), "{check}");
             assert!(!kinds.is_empty());
         }
     }
-    for (name, _) in SHIPPED {
+    for name in SHIPPED {
         let correct = |bug: Option<&str>| bug.is_none_or(|bug| bug == PROMISES_TOO_MUCH);
         assert!(
             CASES.iter().any(|case| correct(case.bug) && case.workload == *name),
@@ -84,20 +84,16 @@ fn every_shipped_workload_is_there() {
     for prefix in ["", "lab2/", "quorum/", "quorum/lab/"] {
         for entry in std::fs::read_dir(folder.join(prefix)).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
-            let known = SHIPPED.iter().any(|(shipped, _)| *shipped == format!("{prefix}{name}"));
+            let known = SHIPPED.iter().any(|shipped| *shipped == format!("{prefix}{name}"));
             // Matrices have many runs; an end-to-end test covers them.
             let matrix =
                 || std::fs::read_to_string(folder.join(prefix).join(&name)).unwrap().contains("\n[matrix]\n");
             assert!(known || !name.ends_with(".toml") || matrix(), "{prefix}{name} is not in SHIPPED");
         }
     }
-    // Protocol files that they use must be shipped too.
-    let pointed: BTreeSet<&str> = SHIPPED
-        .iter()
-        .flat_map(|(_, text)| text.lines())
-        .filter_map(|line| line.strip_prefix("protocol = \"../")?.split('"').next())
-        .collect();
-    assert_eq!(pointed, PROTOCOLS.iter().map(|(name, _)| *name).collect());
+    // The self-test writes no protocol files beside them.
+    let texts = SHIPPED.iter().map(|name| built_in::text(name.trim_end_matches(".toml")).unwrap());
+    assert_eq!(texts.flat_map(str::lines).find(|line| line.starts_with("protocol = \"../")), None);
 }
 
 #[test]

@@ -7,19 +7,15 @@ use serde_json::Value as Json;
 pub struct Tour {
     /// Its name on the command line.
     pub name: &'static str,
-    /// The text of its workload.
-    pub workload: &'static str,
+    /// The name of its built-in workload.
+    workload: &'static str,
     /// Its steps in TOML: `title`, `text`, what to `do`, what to `watch`, and variables to `choose` among.
     steps: &'static str,
 }
 
 macro_rules! tour {
     ($name:literal, $workload:literal) => {
-        Tour {
-            name: $name,
-            workload: include_str!(concat!("../../../workloads/", $workload, ".toml")),
-            steps: include_str!(concat!($name, ".toml")),
-        }
+        Tour { name: $name, workload: $workload, steps: include_str!(concat!($name, ".toml")) }
     };
 }
 
@@ -34,6 +30,11 @@ impl Tour {
     /// The tour called `name`.
     pub fn find(name: &str) -> Option<&'static Self> {
         TOURS.iter().find(|tour| tour.name == name)
+    }
+
+    /// The text of its workload. The steps depend on it, so a user's edited copy is not used.
+    pub fn workload(&self) -> &'static str {
+        crate::document::built_in::text(self.workload).unwrap_or_default()
     }
 
     /// Each combination of the variables that its steps offer, as `NAME=VALUE`.

@@ -18,26 +18,18 @@
 //! An answer that is *not understood* is `info` for a write and `fail` for a read, and its body is recorded.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use super::answer::{AnswerFormat, Purpose, ValueKind};
 use super::decode;
 use super::lines::{LineCleaner, LineFormat, MessagePattern, ParsedMessage};
 use super::template::{Template, suggest};
-use document::Problems;
+use document::{Problems, built_in};
 use histories::history::Entry;
 
 /// The built-in protocols: name and content of the file.
-pub const BUILT_IN: &[(&str, &str)] = &[
-    ("lab2", include_str!("../../../../workloads/protocols/lab2.toml")),
-    ("quorum", include_str!("../../../../workloads/protocols/quorum.toml")),
-    ("broadcast", include_str!("../../../../workloads/protocols/broadcast.toml")),
-    ("isis-chat", include_str!("../../../../workloads/protocols/isis-chat.toml")),
-    ("pubsub", include_str!("../../../../workloads/protocols/pubsub.toml")),
-    ("quorum-snake", include_str!("../../../../workloads/protocols/quorum-snake.toml")),
-    ("etcd", include_str!("../../../../workloads/protocols/etcd.toml")),
-    ("redis", include_str!("../../../../workloads/protocols/redis.toml")),
-];
+pub static BUILT_IN: LazyLock<Vec<(&str, &str)>> =
+    LazyLock::new(|| built_in::within(built_in::PROTOCOLS).collect());
 
 /// The operations that a protocol file may define, with their names.
 pub(super) const OPERATIONS: [(&str, Purpose); 13] = [

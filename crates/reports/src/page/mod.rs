@@ -410,6 +410,7 @@ fn troubles(results: &Results) -> String {
 
 fn about(results: &Results, files: &RunFiles<'_>) -> String {
     let versions = &results.versions;
+    let commit = versions.commit.as_ref().map(|commit| format!(" ({commit:.7})")).unwrap_or_default();
     let kernel = versions.kernel.as_deref().unwrap_or("");
     let workload = match &files.workload {
         Some(text) => format!(
@@ -426,7 +427,7 @@ fn about(results: &Results, files: &RunFiles<'_>) -> String {
          <p class=\"faint\">{}</p></section>\n",
         shown(&results.rerun),
         shown(&format!(
-            "harness {} on {} {kernel}, {} CPUs. Everything is in results.json and history.jsonl beside this page.",
+            "harness {}{commit} on {} {kernel}, {} CPUs. Everything is in results.json and history.jsonl beside this page.",
             versions.harness, versions.os, versions.cpus
         ))
     )

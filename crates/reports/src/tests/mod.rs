@@ -136,6 +136,7 @@ fn facts() -> RunFacts {
         load_ms: 12_000,
         versions: Versions {
             harness: "0.1.0".into(),
+            commit: None,
             os: "linux x86_64".into(),
             kernel: Some("6.1.0".into()),
             cpus: 2,

@@ -210,8 +210,8 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         Some(((field, cluster), vars)) => sections::setup::setup(&field, cluster, vars, path),
         None => Some(Vec::new()),
     };
-    let client = section(&top, "client", client::KEYS, "protocol = \"lab2\"")
-        .and_then(|section| client::client(&section, workload_dir));
+    let client_section = section(&top, "client", client::KEYS, "protocol = \"lab2\"");
+    let client = client_section.as_ref().and_then(|section| client::client(section, workload_dir));
     let (mut client, protocol) = client.unzip();
     let protocol = protocol.as_deref();
     let load_section = section(&top, "load", load::KEYS, "");
@@ -245,6 +245,12 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         if let Some(chaos) = chaos {
             chaos.expand(nodes, duration, seed, &mut faults);
         }
+    }
+    if let Some(file) =
+        client.as_ref().and(client_section).and_then(|section| section.field("protocol")?.text())
+        && let Some(name) = client::stand_in(file, workload_dir)
+    {
+        warnings.push(format!("there is no file {file} here; using the built-in protocol {name}"));
     }
     let mut matrix = match top.field("matrix") {
         Some(field) => sections::matrix::matrix(&field, root),

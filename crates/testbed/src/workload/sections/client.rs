@@ -8,7 +8,7 @@ use super::{text_schema, whole_schema};
 use crate::fault::kinds::duration_schema;
 use crate::workload::ClientSpec;
 use dataplane::client::{Protocol, protocol::BUILT_IN};
-use document::{Field, Key, Section, key, nearest};
+use document::{Field, Key, Section, built_in, key, nearest};
 
 pub(in crate::workload) const KEYS: &[Key] = &[
     key(
@@ -97,8 +97,15 @@ fn version(field: &Field<'_>) -> Option<Vec<String>> {
     Some(names)
 }
 
+/// The name of the built-in protocol that stands in for `protocol`, if that is the path of a missing file.
+pub(in crate::workload) fn stand_in(protocol: &str, workload_dir: &Path) -> Option<&'static str> {
+    let path = Protocol::is_path(protocol).then(|| workload_dir.join(protocol))?;
+    built_in::instead_of(&path)?.0.strip_prefix(built_in::PROTOCOLS)
+}
+
 fn protocol(field: &Field<'_>, workload_dir: &Path) -> Option<(String, Arc<Protocol>)> {
     let name = field.text()?;
+    let name = stand_in(name, workload_dir).unwrap_or(name);
     let is_path = Protocol::is_path(name);
     if is_path && !workload_dir.join(name).is_file() {
         let title = format!("names no file: {}", workload_dir.join(name).display());

@@ -1,0 +1,114 @@
+//! `harness init`: writes the workloads of a course system and a node to start from.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::ValueEnum;
+
+use super::EXIT_BROKEN;
+use super::run::{command, print};
+use crate::document::built_in;
+
+/// The starter's file.
+const NODE: &str = "node.py";
+
+/// Write workloads and a starter node in Python to edit; existing files are kept
+#[derive(clap::Args, Debug)]
+pub struct InitArgs {
+    /// The system that you want to build
+    #[arg(value_enum)]
+    system: System,
+    /// The folder for the files
+    #[arg(value_name = "DIR", default_value = ".")]
+    folder: PathBuf,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum System {
+    /// A replicated key-value store with Lamport clocks, in which the last writer wins
+    #[value(alias = "lww")]
+    Lab2,
+    /// A key-value store with a leader and quorums
+    Quorum,
+    /// A chat in which everybody sees the same order
+    Broadcast,
+    /// A replicated publish/subscribe log
+    Pubsub,
+}
+
+impl System {
+    /// The built-in folder with its workloads for students' nodes, the name of its bundled node, and its starter.
+    fn parts(self) -> (&'static str, &'static str, &'static str) {
+        match self {
+            System::Lab2 => ("lab2", "lww", include_str!("lab2.py")),
+            System::Quorum => ("quorum/lab", "quorum", include_str!("quorum.py")),
+            System::Broadcast => ("broadcast", "broadcast", include_str!("broadcast.py")),
+            System::Pubsub => ("pubsub", "pubsub", include_str!("pubsub.py")),
+        }
+    }
+}
+
+pub fn main(args: &InitArgs) -> ExitCode {
+    let (set, bundled, starter) = args.system.parts();
+    let prefix = format!("{set}/");
+    let workloads = built_in::within(&prefix).map(|(name, text)| {
+        let name = format!("{prefix}{name}");
+        (built_in::path(&name), for_starter(&name, text, bundled))
+    });
+    let is_here = args.folder == Path::new(".");
+    for (file, text) in [(PathBuf::from(NODE), starter.to_owned())].into_iter().chain(workloads) {
+        let path = if is_here { file } else { args.folder.join(file) };
+        match write_new(&path, &text) {
+            Ok(true) => print(&format!("wrote {}", path.display())),
+            Ok(false) => print(&format!("kept  {}, which exists", path.display())),
+            Err(error) => {
+                eprintln!("error: cannot write {}: {error}", path.display());
+                return ExitCode::from(EXIT_BROKEN);
+            }
+        }
+    }
+    let next = |verb: &str| command(vec![verb.to_owned(), set.to_owned()]);
+    let enter = match is_here {
+        true => String::new(),
+        false => format!("    cd {}\n", shell_words::quote(&args.folder.to_string_lossy())),
+    };
+    print(&format!(
+        "\nThe starter has the right interface and lacks the algorithm, so it fails at first.\n\
+         Its comments say what to add. These commands try it, and then test it:\n\n{enter}    {}\n    {}",
+        next("try"),
+        next("run"),
+    ));
+    ExitCode::SUCCESS
+}
+
+/// The workload `name`, changed to start the user's node. Left as it is, it would pass, as it tests the bundled node.
+fn for_starter(name: &str, text: &str, bundled: &str) -> String {
+    let bundled = format!("{{{{ harness }}}} node {bundled}");
+    let lines = text.lines().map(|line| match line.starts_with("vars") && line.contains(&bundled) {
+        true => {
+            let vars = line.split('#').next().unwrap_or(line).trim_end();
+            let vars = vars.replace(&bundled, &format!("python3 {NODE}"));
+            format!("{vars}   # --node '{bundled}' runs a correct node\n")
+        }
+        false => format!("{line}\n"),
+    });
+    format!(
+        "# `harness run {name}` runs this file. After a change, `harness validate {name}` checks it.\n\
+         # `harness schema` describes every key.\n\n{}",
+        lines.collect::<String>()
+    )
+}
+
+/// Creates a file, and returns false if something of that name exists.
+fn write_new(path: &Path, text: &str) -> io::Result<bool> {
+    path.parent().map(fs::create_dir_all).transpose()?;
+    let mut file = match File::create_new(path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(false),
+        created => created?,
+    };
+    // Half a file would be kept by the next attempt.
+    file.write_all(text.as_bytes()).inspect_err(|_| drop(fs::remove_file(path)))?;
+    Ok(true)
+}

@@ -1,0 +1,93 @@
+//! Turns what users type for a workload or a rubric into files: a path, or the name of something built in.
+//!
+//! A name is short for a path below `workloads/`: `lab2/outage` for one file, `lab2` for all files of that folder.
+
+use std::path::{Path, PathBuf};
+
+use crate::document::built_in::{self, FOLDER, RUBRICS};
+
+/// The workload of a folder that a command takes if it can use only one. Each course system has one of these.
+const TYPICAL: [&str; 3] = ["outage", "concurrent", "steady"];
+
+/// Whether to tell the user on standard error when a built-in file stands in for one that they may have meant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Notes {
+    Print,
+    Omit,
+}
+
+impl Notes {
+    pub fn unless(quiet: bool) -> Self {
+        if quiet { Notes::Omit } else { Notes::Print }
+    }
+}
+
+/// The files that these arguments mean. An argument that means nothing is kept, so that reading it reports the mistake.
+pub fn workloads(arguments: &[PathBuf], notes: Notes) -> Vec<PathBuf> {
+    arguments.iter().flat_map(|argument| files(argument, "", notes)).collect()
+}
+
+/// The file for a command that takes one workload.
+pub fn workload(argument: &Path) -> PathBuf {
+    let files = files(argument, "", Notes::Print);
+    let named = |name: &&str| files.iter().find(|file| file.file_stem().is_some_and(|stem| stem == *name));
+    TYPICAL.iter().find_map(named).or(files.first()).map_or_else(|| argument.to_owned(), PathBuf::clone)
+}
+
+/// The file that `--rubric` means.
+pub fn rubric(argument: &Path, notes: Notes) -> PathBuf {
+    <[PathBuf; 1]>::try_from(files(argument, RUBRICS, notes))
+        .map_or_else(|_| argument.to_owned(), |[file]| file)
+}
+
+/// Tells the user if a built-in file stands in for `path`.
+pub fn note_stand_in(path: &Path, notes: Notes) {
+    if let (Some((name, _)), Notes::Print) = (built_in::instead_of(path), notes) {
+        eprintln!("note: there is no file {} here; using the built-in {name}", path.display());
+    }
+}
+
+/// The files that `argument` means, where names begin with `prefix`.
+fn files(argument: &Path, prefix: &str, notes: Notes) -> Vec<PathBuf> {
+    let as_typed = || vec![argument.to_owned()];
+    let is_folder = argument.is_dir();
+    if !is_folder && (argument.symlink_metadata().is_ok() || built_in::instead_of(argument).is_some()) {
+        note_stand_in(argument, notes);
+        return as_typed();
+    }
+    // Whoever has an `outage.toml` here and types `outage` does not mean the built-in workload, which tests another node.
+    let with_ending = PathBuf::from(format!("{}.toml", argument.display()));
+    if with_ending.is_file() {
+        return vec![with_ending];
+    }
+    let below = built_in::below_folder(argument);
+    let name = below.clone().unwrap_or_else(|| format!("{prefix}{}", argument.display()));
+    // The shell leaves the pattern as it is if the folder is missing.
+    let name = name.strip_suffix("/*.toml").unwrap_or(&name).trim_end_matches('/');
+    let found = match built_in::text(name) {
+        Some(_) => vec![built_in::path(name)],
+        None => folder(name),
+    };
+    let Some(first) = found.first() else { return as_typed() };
+    if notes == Notes::Print && built_in::instead_of(first).is_some() {
+        if below.is_some() {
+            eprintln!("note: there is no {} here; using the built-in {name}", argument.display());
+        } else if is_folder {
+            eprintln!("note: using the built-in {name}, not the files in the folder {}", argument.display());
+        }
+    }
+    found
+}
+
+/// The files of the built-in folder `name`: the user's, if they have such a folder with workloads, or else the built-in ones.
+fn folder(name: &str) -> Vec<PathBuf> {
+    let prefix = format!("{name}/");
+    let shipped: Vec<PathBuf> =
+        built_in::within(&prefix).map(|(file, _)| built_in::path(&format!("{prefix}{file}"))).collect();
+    let entries = std::fs::read_dir(Path::new(FOLDER).join(name)).into_iter().flatten().flatten();
+    let visible = entries.filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
+    let mut own: Vec<PathBuf> = visible.map(|entry| entry.path()).collect();
+    own.retain(|path| path.extension().is_some_and(|ending| ending == "toml"));
+    own.sort();
+    if shipped.is_empty() || own.is_empty() { shipped } else { own }
+}

@@ -1,7 +1,10 @@
-//! Checker speed, each figure relative to a baseline from the same run: `cargo bench --bench check`.
+//! The speed of the checkers as a library (`command.rs` times `harness check`), each figure
+//! relative to a baseline from the same run: `cargo bench --bench check`.
 //!
 //! `-- --huge` adds ten million operations; `--registers`, `--recorded`, `--reading`, `--general` select parts. Recorded
-//! histories are used if present (see `tests/histories.rs`). Times are median CPU time; peak memory excludes the history.
+//! histories are used if present (see `tests/checks/corpus.rs`). Times are median CPU time; peak memory excludes the history.
+
+mod json_lines;
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::path::Path;
@@ -215,32 +218,18 @@ fn recorded() {
 fn reading() {
     println!("\nreading history.jsonl (from memory)");
     let calls = generate(&GeneratorConfig { keys: 8, ..GeneratorConfig::register(500_000, 10, 7) });
-    let mut events: Vec<(u32, String)> = Vec::new();
-    for call in &calls.calls {
-        let f = &calls.functions[usize::from(call.f)];
-        let key = calls.keys[call.key as usize].to_json();
-        let line = |position: u32, kind: &str, value: serde_json::Value| {
-            let (process, time) = (call.process, u64::from(position) * 1731);
-            format!(
-                "{{\"index\":{position},\"time\":{time},\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"key\":{key},\"value\":{value},\"node\":\"B\"}}\n"
-            )
-        };
-        events.push((call.invoke, line(call.invoke, "invoke", calls.values.get(call.input).to_json())));
-        events.push((call.ret, line(call.ret, "ok", calls.values.get(call.output).to_json())));
-    }
-    events.sort_unstable_by_key(|(position, _)| *position);
-    let text: String = events.iter().map(|(_, line)| line.as_str()).collect();
+    let (text, events) = (json_lines::of(&calls), 2 * calls.calls.len());
     let read = || import::read_from(text.as_bytes(), Path::new("memory"), import::Options::default());
     let same = read().unwrap_or_else(|why| panic!("{why}"));
     assert_eq!(same.calls.len(), calls.calls.len());
     let took = median(|| drop(read()), 5);
-    let lines = median(|| assert_eq!(memchr::memchr_iter(b'\n', text.as_bytes()).count(), events.len()), 5);
+    let lines = median(|| assert_eq!(memchr::memchr_iter(b'\n', text.as_bytes()).count(), events), 5);
     println!(
         "{} events, {} MB: {:.0} MB/s, {:.2} M events/s; counting lines alone takes {:.3} of that",
-        events.len(),
+        events,
         text.len() / 1_000_000,
         text.len() as f64 / took.as_secs_f64() / 1e6,
-        events.len() as f64 / took.as_secs_f64() / 1e6,
+        events as f64 / took.as_secs_f64() / 1e6,
         lines.as_secs_f64() / took.as_secs_f64()
     );
 }

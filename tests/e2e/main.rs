@@ -6,6 +6,7 @@
 #![cfg(target_os = "linux")]
 
 mod all_languages;
+mod archive;
 mod as_root;
 mod attacks;
 mod browser;
@@ -36,4 +37,5 @@ mod reticent;
 mod settle;
 mod side_by_side;
 mod sql;
+mod starters;
 mod support;

@@ -216,8 +216,9 @@ fn a_run_of_the_lab_sees_what_hits_one_operation_in_a_hundred() {
     }
 }
 
-/// Takes seconds; for a soak set `HARNESS_SOAK` to the number of seeds.
+/// For a soak set `HARNESS_SOAK` to the number of seeds.
 #[test]
+#[ignore = "slow tier: judges sixty simulated runs"]
 fn such_faults_are_found_in_95_of_100_seeds() {
     let soak = std::env::var("HARNESS_SOAK").ok().and_then(|text| text.parse::<u64>().ok());
     let seeds = soak.unwrap_or(20);

@@ -320,7 +320,9 @@ fn who_promises_a_new_leader_takes_the_old_one_away_for_longer_than_an_election(
     let files = files.into_iter().flat_map(Result::unwrap).map(|entry| entry.unwrap().path());
     let mut checked = 0;
     for path in files.filter(|path| path.is_file()) {
-        let workload = load(&path);
+        // etcd need not be installed.
+        let vars = path.ends_with("etcd/outage.toml").then(|| "etcd=sh".to_owned()).into_iter().collect();
+        let workload = Workload::load(&path, &Overrides { vars, ..Overrides::default() }).unwrap();
         let text = std::fs::read_to_string(&path).unwrap();
         let promises = ["one within `elect-within`", "a new leader must be elected"]
             .iter()
@@ -350,7 +352,7 @@ fn documented_commands(page: &str) -> Vec<String> {
     let text = page.replace("\\\n", " ").replace('`', "\n");
     let lines = text.lines().map(str::trim);
     let meant = lines.filter_map(|line| {
-        let line = line.strip_prefix("cargo run --release -- ").or_else(|| line.strip_prefix("harness "))?;
+        let line = line.strip_prefix("cargo run -- ").or_else(|| line.strip_prefix("harness "))?;
         ["run ", "try ", "lab "].into_iter().find_map(|command| line.strip_prefix(command))
     });
     // Other files are the reader's own.
@@ -363,6 +365,12 @@ fn documented_commands(page: &str) -> Vec<String> {
 #[test]
 fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
+    // Validation looks for the programs that a workload starts, but does not run them.
+    let programs = tempfile::tempdir().unwrap();
+    for program in ["python3", "redis-server", "etcd"] {
+        std::os::unix::fs::symlink("/bin/sh", programs.path().join(program)).unwrap();
+    }
+    let path = format!("{}:{}", programs.path().display(), std::env::var("PATH").unwrap());
     let mut checked = 0;
     for page in pages() {
         for command in documented_commands(&std::fs::read_to_string(&page).unwrap()) {
@@ -378,6 +386,7 @@ fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
             let plain = plain.split(' ').map(own).collect::<Vec<_>>().join(" ");
             let output = Command::new("sh")
                 .current_dir(folder)
+                .env("PATH", &path)
                 .args(["-c", &format!("{:?} validate {plain}", env!("CARGO_BIN_EXE_harness"))])
                 .output()
                 .unwrap();
@@ -396,12 +405,14 @@ fn the_commands_in_the_documentation_have_flags_that_exist() {
         let text = std::fs::read_to_string(&page).unwrap().replace("\\\n", " ");
         // Not a synopsis with `[--flag]`.
         for line in text.lines().filter(|line| !line.contains(" [--")) {
-            let line = line.trim().trim_start_matches("$ ").replace("cargo run --release --", "harness");
+            let line = line.trim().trim_start_matches("$ ").replace("cargo run --", "harness");
             if !line.starts_with("harness ") {
                 continue;
             }
             let words = shell_words::split(&line.replace("$SLURM_ARRAY_TASK_ID", "1")).unwrap();
-            let parsed = harness::cli::Cli::try_parse_from(words.iter().take_while(|word| *word != "||"));
+            let parsed = harness::cli::Cli::try_parse_from(
+                words.iter().take_while(|word| !["||", ">"].contains(&word.as_str())),
+            );
             assert!(parsed.is_ok(), "{}: {line}\n{}", page.display(), parsed.unwrap_err());
             checked += 1;
         }
@@ -455,7 +466,7 @@ fn only_messages_with_an_id_are_repeated() {
     let file = root.join("workloads/pubsub/duplicates.toml");
     let parse = |protocol: Option<&str>| {
         let overrides = Overrides {
-            node: Some("node".into()),
+            node: Some("sh".into()),
             sets: protocol
                 .map(|name| format!("client.protocol=\"{}\"", root.join(name).display()))
                 .into_iter()

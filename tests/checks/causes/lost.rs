@@ -168,6 +168,18 @@ fn a_write_that_another_node_had_to_send_on() {
 }
 
 #[test]
+fn a_delay_is_not_blamed_for_connections_that_a_partition_stopped() {
+    let links = r#","evidence":{"links":{"A→B":{"lost_connects":2}}}"#;
+    let mut build = history("disk").write(0, "A", ("k", 1), "1A", [100, 110]);
+    build.events.extend(events::fault("delay", [20, 400], "[]", "delay A→B by 20ms", links));
+    build.events.extend(events::fault("partition", [50, 300], "[]", "partition A | B", links));
+    let messages = others("A", "B", 9).into_iter().chain([sent("A", "C", "1", 105)]).collect();
+    let held = [("k", 1, "1A")];
+    let told = cause(build.ends(&held, &[], &held).parse(), messages, ("convergence", "diverged"));
+    assert!(told.contains("A could not connect to B during \"partition A | B"), "{told}");
+}
+
+#[test]
 fn an_entry_that_others_took_late_was_not_lost_for_that() {
     let told = |answer: &str| {
         let log = topic().publish([10, 20], "A", "a").publish([30, 40], "A", "b").agree(&["a"]);

@@ -164,7 +164,9 @@ fn not_reached(history: &History, op: &Op, others: &[&str]) -> Option<String> {
     }
     let keeps_from = |fault: &&Fault, to: &str| {
         let is_down = fault.does(&[Impact::EndsProcess]) && fault.target.iter().any(|node| &**node == to);
-        is_down || fault.evidence.links.totals(from, to).is_some_and(|totals| totals.lost_connects > 0)
+        // A fault's evidence also counts the attempts that an overlapping cut of the same link has stopped.
+        let lost = fault.evidence.links.totals(from, to).is_some_and(|totals| totals.lost_connects > 0);
+        is_down || lost && fault.does(&[Impact::CutsLink])
     };
     let blocked = others.iter().filter_map(|to| {
         let faults = history.faults_on_the_way(from, to, op.invoked_ns, op.invoked_ns + TRIED_NS);

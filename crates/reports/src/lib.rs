@@ -27,6 +27,7 @@ pub mod verdict;
 
 mod evidence;
 mod figures;
+mod layout;
 mod load;
 mod power;
 pub mod problems;

@@ -70,7 +70,7 @@ pub fn to_json(rows: &[SelftestRow]) -> String {
 
 /// Formats as text, with a final newline.
 pub fn render(rows: &[SelftestRow], style: &Style) -> String {
-    let cells: Vec<Vec<String>> = rows
+    let mut cells: Vec<Vec<String>> = rows
         .iter()
         .map(|row| {
             let verdict = if row.passed() { "ok" } else { "MISSED" };
@@ -98,12 +98,19 @@ pub fn render(rows: &[SelftestRow], style: &Style) -> String {
             ]
         })
         .collect();
-    let table = style.table(&["", "bug", "workload", "found", "cause", "checks"], &cells, |column, text| {
-        match (column, text) {
-            (0, "ok") => Some(Paint::Good),
-            (0, "MISSED") => Some(Paint::Bad),
-            _ => None,
+    let mut headers = vec!["", "bug", "workload", "found", "cause", "checks"];
+    if !style.fits(&headers, &cells) {
+        // A second table could not be read by the first column, which only has the outcome.
+        headers.splice(1..3, ["bug, and workload"]);
+        for row in &mut cells {
+            let workload = row.remove(2);
+            let _ = write!(row[1], "\n{workload}");
         }
+    }
+    let table = style.table(&headers, &cells, |column, text| match (column, text) {
+        (0, "ok") => Some(Paint::Good),
+        (0, "MISSED") => Some(Paint::Bad),
+        _ => None,
     });
     let wrong = rows.iter().filter(|row| !row.passed()).count();
     let sentence = match (rows.len(), wrong) {

@@ -7,8 +7,9 @@ use std::env;
 use std::io::IsTerminal;
 use std::sync::OnceLock;
 
-use comfy_table::{Cell, CellAlignment, ColumnConstraint, ContentArrangement, Table, Width, presets};
+use comfy_table::{Cell, CellAlignment, ColumnConstraint, Table, Width, presets};
 
+use super::layout;
 use checks::Verdict;
 
 /// Width without a terminal, suitable for all log viewers.
@@ -154,70 +155,61 @@ impl Style {
         lines.join("\n")
     }
 
-    /// Formats a table that fits the width, with numeric columns right-aligned. `paint` selects a colour by
-    /// column and text of a cell; cells that are wrapped remain uncoloured. `headers` may be empty.
+    /// Formats a table that fits the width without breaking words, with numeric columns right-aligned. If its columns
+    /// are too many for that, it continues in further tables. `paint` selects a colour by column and text of a cell;
+    /// cells that are wrapped remain uncoloured. `headers` may be empty.
     pub fn table(
         &self,
         headers: &[&str],
         rows: &[Vec<String>],
         paint: impl Fn(usize, &str) -> Option<Paint>,
     ) -> String {
-        let mut table = Table::new();
-        table.load_style(if self.ascii {
-            presets::ASCII_FULL_CONDENSED
-        } else {
-            presets::UTF8_FULL_CONDENSED
-        });
-        table.set_content_arrangement(ContentArrangement::Dynamic);
-        table.set_width(self.width as u16);
-        let numeric: Vec<bool> = (0..columns(headers, rows)).map(|column| numbers(rows, column)).collect();
-        let cell = |(column, text): (usize, &str)| {
-            let cell = Cell::new(self.text(text));
-            if numeric[column] { cell.set_alignment(CellAlignment::Right) } else { cell }
-        };
-        if !headers.is_empty() {
-            table.set_header(headers.iter().copied().enumerate().map(cell));
-        }
-        for row in rows {
-            table.add_row(row.iter().map(String::as_str).enumerate().map(cell));
-        }
-        if self.fits(headers, rows) {
-            // Otherwise a long cell takes space from its neighbours, whose words would then be broken.
-            let words = self.word_widths(headers, rows);
-            for (column, width) in table.column_iter_mut().zip(words) {
-                let width = u16::try_from(width + PADDING).unwrap_or(u16::MAX);
-                column.set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(width)));
+        let cells = self.cells(headers, rows);
+        let draw = |columns: layout::Columns| {
+            let mut table = Table::new();
+            table.load_style(if self.ascii {
+                presets::ASCII_FULL_CONDENSED
+            } else {
+                presets::UTF8_FULL_CONDENSED
+            });
+            let numeric: Vec<bool> = columns.iter().map(|(column, _)| numbers(rows, *column)).collect();
+            for (at, row) in cells.iter().enumerate() {
+                let line = columns.iter().zip(&numeric).map(|((column, _), numeric)| {
+                    let cell = Cell::new(row.get(*column).map_or("", String::as_str));
+                    if *numeric { cell.set_alignment(CellAlignment::Right) } else { cell }
+                });
+                if at == 0 && !headers.is_empty() {
+                    table.set_header(line);
+                } else {
+                    table.add_row(line);
+                }
             }
-        }
-        let text = table.trim_fmt();
-        if self.colour { painted(self, &text, paint) } else { text }
-    }
-
-    /// Whether a table of these cells fits the width without breaking words.
-    pub fn fits(&self, headers: &[&str], rows: &[Vec<String>]) -> bool {
-        let words = self.word_widths(headers, rows);
-        words.iter().map(|width| width + PADDING + 1).sum::<usize>() < self.width
-    }
-
-    /// The length of the longest word in each column, in characters.
-    fn word_widths(&self, headers: &[&str], rows: &[Vec<String>]) -> Vec<usize> {
-        let longest = |text: &str| {
-            self.text(text).split_whitespace().map(|word| word.chars().count()).max().unwrap_or(0)
+            for (column, (_, width)) in table.column_iter_mut().zip(&columns) {
+                let width = u16::try_from(width + PADDING).unwrap_or(u16::MAX);
+                column.set_constraint(ColumnConstraint::Absolute(Width::Fixed(width)));
+            }
+            let text = table.trim_fmt();
+            let paint = |shown: usize, text: &str| paint(columns.get(shown)?.0, text);
+            if self.colour { painted(self, &text, paint) } else { text }
         };
-        let widths = (0..columns(headers, rows)).map(|column| {
-            let cells = rows.iter().filter_map(|row| row.get(column)).map(|text| longest(text));
-            cells.fold(headers.get(column).map_or(0, |header| longest(header)), usize::max)
-        });
-        widths.collect()
+        layout::tables(&cells, self.width).into_iter().map(draw).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Whether these cells fit the width in a single table, without breaking words.
+    pub fn fits(&self, headers: &[&str], rows: &[Vec<String>]) -> bool {
+        layout::fits(&self.cells(headers, rows), self.width)
+    }
+
+    /// The header, if there is one, and the rows, as they are shown.
+    fn cells(&self, headers: &[&str], rows: &[Vec<String>]) -> Vec<Vec<String>> {
+        let header = (!headers.is_empty()).then(|| headers.iter().map(|text| self.text(text)).collect());
+        let rows = rows.iter().map(|row| row.iter().map(|text| self.text(text)).collect());
+        header.into_iter().chain(rows).collect()
     }
 }
 
 /// Total padding of a cell, in columns.
 const PADDING: usize = 2;
-
-fn columns(headers: &[&str], rows: &[Vec<String>]) -> usize {
-    rows.iter().map(Vec::len).fold(headers.len(), usize::max)
-}
 
 /// Whether a column contains only numbers, dashes and empty cells.
 fn numbers(rows: &[Vec<String>], column: usize) -> bool {
@@ -285,6 +277,15 @@ pub fn one_line(text: &str, limit: usize) -> String {
     }
     let kept: String = flat.chars().take(limit.saturating_sub(1)).collect();
     format!("{kept}…")
+}
+
+/// Like [`one_line`], but truncated after a whole word if there is one.
+pub fn shortened(text: &str, limit: usize) -> String {
+    let (line, whole) = (one_line(text, limit), one_line(text, usize::MAX));
+    match line.rsplit_once(' ') {
+        Some((words, _)) if line != whole => format!("{words} …"),
+        _ => line,
+    }
 }
 
 /// The width of the terminal `fd`; `None` if unknown.
@@ -366,5 +367,12 @@ mod tests {
     fn lines_are_truncated_by_characters() {
         assert_eq!(one_line("ab\ncd", 10), "ab\\ncd");
         assert_eq!(one_line("äöüß", 3), "äö…");
+    }
+
+    #[test]
+    fn sentences_are_truncated_between_words() {
+        assert_eq!(shortened("17 of them stale", 16), "17 of them stale");
+        assert_eq!(shortened("17 of them stale", 15), "17 of them …");
+        assert_eq!(shortened("linearizability", 7), "linear…");
     }
 }

@@ -37,9 +37,7 @@ pub fn annotations(results: &Results) -> String {
     }
     for problem in problems::group(&results.checks).iter().filter(|problem| problem.mode.forbids_violations())
     {
-        let first = problem.first();
-        let story = format!("{} {}", violations::sentence(&first.story), first.why());
-        error(&problem.seen_by(), &format!("{}: {}", problem.title(), story.trim_end()));
+        error(&problem.seen_by(), &format!("{}: {}", problem.title(), violations::in_short(problem.first())));
     }
     for check in &results.checks {
         if let Some(message) = message(check, &results.checks) {

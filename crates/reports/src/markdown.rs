@@ -115,7 +115,7 @@ fn of_problem(results: &Results, problem: &Problem) -> Vec<String> {
             text,
             "**{}** {}\n",
             plain(&violations::title(violation)),
-            plain(&violations::sentence(&violation.story))
+            plain(&violations::in_short(violation))
         );
         let _ = writeln!(text, "{}", fenced(&violations::as_text(violation)));
         out.push(text);
@@ -141,7 +141,11 @@ fn faults(results: &Results) -> String {
             cell_of(&fault.label),
             seconds(fault.began_ms),
             fault.ended_ms.map_or_else(|| "the end".to_owned(), seconds),
-            if fault.took_effect { "yes" } else { "**no**" },
+            match fault.took_effect {
+                true => "yes",
+                false if fault.is_unobserved() => "unknown",
+                false => "**no**",
+            },
             fault.overlapping_ops,
             cell_of(&describe_fault(&fault.evidence)),
         );

@@ -254,6 +254,13 @@ pub struct FaultRow {
     pub overlapping_ops: u64,
 }
 
+impl FaultRow {
+    /// Whether it is unknown if it took effect: the evidence is collected when a fault ends, and the run ended first.
+    pub fn is_unobserved(&self) -> bool {
+        !self.took_effect && self.ended_ms.is_none() && self.evidence.why_not.is_none()
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeRow {
     pub id: String,

@@ -11,7 +11,7 @@ use super::problems::{self, Problem};
 use super::results::{CheckRow, ExitRow, FailureReason, FaultRow, LoadRow, Results};
 use super::screen::{self, ReportPart};
 use super::settled::settled;
-use super::style::{Paint, Style, one_line};
+use super::style::{Paint, Style, one_line, shortened};
 use super::violations;
 use checks::{CheckMode, Verdict};
 use histories::history::Outcome;
@@ -221,7 +221,7 @@ fn checks_table(results: &Results, style: &Style, width: usize) -> String {
         return String::new();
     }
     let row = |check: &CheckRow| {
-        let judged = one_line(&judged_text(check), width);
+        let judged = shortened(&judged_text(check), width);
         vec![check.name.clone(), mode(check.mode), check.verdict.name().into(), judged]
     };
     let rows: Vec<Vec<String>> = results.checks.iter().map(row).collect();
@@ -281,9 +281,8 @@ fn faults(results: &Results, style: &Style) -> String {
 
 /// Such as `2 faults took effect: kill B 3.0–7.0 s, pause A 8.0–9.0 s`.
 fn faults_in_a_line(results: &Results, style: &Style) -> String {
-    let list_faults = |took_effect: bool, what: &str| {
-        let faults: Vec<&FaultRow> =
-            results.faults.iter().filter(|fault| fault.took_effect == took_effect).collect();
+    let list_faults = |is_listed: fn(&FaultRow) -> bool, what: &str| {
+        let faults: Vec<&FaultRow> = results.faults.iter().filter(|fault| is_listed(fault)).collect();
         let plural = if faults.len() == 1 { "fault" } else { "faults" };
         let named: Vec<String> = faults
             .iter()
@@ -295,10 +294,12 @@ fn faults_in_a_line(results: &Results, style: &Style) -> String {
         let line = format!("{} {plural} {what}: {}", faults.len(), named.join(", "));
         (!faults.is_empty()).then(|| format!("{}\n", one_line(&style.text(&line), style.width)))
     };
-    let lines: String = [list_faults(false, "did NOT take effect"), list_faults(true, "took effect")]
-        .into_iter()
-        .flatten()
-        .collect();
+    let lines = [
+        list_faults(|fault| !fault.took_effect && !fault.is_unobserved(), "did NOT take effect"),
+        list_faults(FaultRow::is_unobserved, "still in force at the end"),
+        list_faults(|fault| fault.took_effect, "took effect"),
+    ];
+    let lines: String = lines.into_iter().flatten().collect();
     if lines.is_empty() { lines } else { format!("\n{lines}") }
 }
 
@@ -308,10 +309,11 @@ fn fault_cells(fault: &FaultRow) -> [String; 4] {
         Some(ended_ms) => format!("{:.1}–{:.1} s", seconds(fault.began_ms), seconds(ended_ms)),
         None => format!("from {:.1} s", seconds(fault.began_ms)),
     };
-    let evidence = one_line(&describe_fault(&fault.evidence), 160);
+    let evidence = shortened(&describe_fault(&fault.evidence), 160);
     let effect = match (fault.took_effect, evidence.is_empty()) {
         (true, true) => "yes".to_owned(),
         (true, false) => evidence,
+        (false, _) if fault.is_unobserved() => "unknown: the run ended first".to_owned(),
         (false, true) => "NO".to_owned(),
         (false, false) => format!("NO: {evidence}"),
     };

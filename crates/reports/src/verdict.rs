@@ -35,6 +35,8 @@ pub const EXIT_INVALID: u8 = 1;
 pub const EXIT_UNKNOWN: u8 = 3;
 /// Exit code: the system under test or the harness could not be run.
 pub const EXIT_BROKEN: u8 = 4;
+/// Exit code: ended by Ctrl-C or SIGTERM.
+pub const EXIT_INTERRUPTED: u8 = 130;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conclusion {
@@ -167,6 +169,9 @@ fn aimless(faults: &[FaultRow]) -> Vec<String> {
 
 fn without_effect(fault: &FaultRow) -> String {
     let at_s = fault.began_ms as f64 / 1e3;
+    if fault.is_unobserved() {
+        return format!("the fault \"{}\" at {at_s:.1} s was still in force when the run ended", fault.label);
+    }
     let why = fault.evidence.why_not.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
     format!("the fault \"{}\" at {at_s:.1} s did not take effect{why}", fault.label)
 }

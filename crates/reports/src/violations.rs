@@ -1,5 +1,5 @@
-//! Formats the problems of a run: what happened, where, under which fault, the operations that prove it,
-//! which nodes disagree at the end, and the cause, if known.
+//! Formats the problems of a run: the cause, if known, then what happened, where, under which fault, the
+//! operations that prove it, and which nodes disagree at the end.
 
 use std::fmt::Write as _;
 
@@ -51,10 +51,9 @@ pub fn of_problem(problem: &Problem, style: &Style) -> Vec<String> {
     }
     let first = problem.first();
     let table = |without: &[&str]| format!("\n{heading}\n{}\n", one(1, first, style, without));
-    let story = format!("{} {}", sentence(&first.story), first.why());
     let few = format!(
         "\n{heading}\n{}\n",
-        style.wrap(&format!("  {}", one_line(story.trim_end(), FEW_LINES * style.width)), 2)
+        style.wrap(&format!("  {}", one_line(&in_short(first), FEW_LINES * style.width)), 2)
     );
     vec![
         whole,
@@ -100,14 +99,14 @@ fn one(number: usize, violation: &ViolationRow, style: &Style, without: &[&str])
             rows.push(vec![label.to_owned(), text]);
         }
     };
+    row("cause", violation.cause.clone());
+    row("log", violation.logged.clone().unwrap_or_default());
     row("what", sentence(&violation.story));
     row("node", violation.nodes.join(", "));
     row("under", under(&violation.faults));
     row("proof", proof(violation));
     row("", violation.diagram.clone().unwrap_or_default());
     row("now", now(&violation.now));
-    row("cause", violation.cause.clone());
-    row("log", violation.logged.clone().unwrap_or_default());
     let title = title(violation);
     style.table(&[&format!("#{number}"), &title], &rows, |column, text| match (column, text) {
         (0, _) => Some(Paint::Faint),
@@ -116,10 +115,22 @@ fn one(number: usize, violation: &ViolationRow, style: &Style, without: &[&str])
     })
 }
 
-/// The same without a table: faults, proof, values held at the end, and cause.
+/// The known reasons and then the story, as one paragraph.
+pub(super) fn in_short(violation: &ViolationRow) -> String {
+    match (violation.why(), sentence(&violation.story)) {
+        (why, story) if why.is_empty() => story,
+        (why, story) if why.ends_with('.') => format!("{why} {story}"),
+        (why, story) => format!("{why}. {story}"),
+    }
+}
+
+/// The same as [`one`] without a table.
 pub(super) fn as_text(violation: &ViolationRow) -> String {
     let parts = [
-        format!("{}: {}", title(violation), sentence(&violation.story)),
+        title(violation),
+        if violation.cause.is_empty() { String::new() } else { format!("cause: {}", violation.cause) },
+        violation.logged.clone().unwrap_or_default(),
+        format!("what: {}", sentence(&violation.story)),
         if violation.faults.is_empty() {
             String::new()
         } else {
@@ -128,8 +139,6 @@ pub(super) fn as_text(violation: &ViolationRow) -> String {
         if violation.ops.is_empty() { String::new() } else { format!("proof:\n{}", proof(violation)) },
         violation.diagram.clone().unwrap_or_default(),
         if violation.now.is_empty() { String::new() } else { format!("now:\n{}", now(&violation.now)) },
-        if violation.cause.is_empty() { String::new() } else { format!("cause: {}", violation.cause) },
-        violation.logged.clone().unwrap_or_default(),
     ];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
 }

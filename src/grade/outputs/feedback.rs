@@ -151,15 +151,16 @@ fn of_check(unit: &UnitRecord, mark: &CheckMark, again: bool) -> String {
 }
 
 fn of_found(found: &FoundViolation) -> String {
-    let mut out = format!("**{}**: {}\n\n", plain(&found.kind), plain(&found.story));
+    let mut out = format!("**{}**: ", plain(&found.kind));
+    if !found.cause.is_empty() {
+        let _ = write!(out, "Where to look first: {}\n\nWhat happened: ", plain(&found.cause));
+    }
+    let _ = writeln!(out, "{}\n", plain(&found.story));
     if !found.proof.is_empty() {
         let _ = writeln!(out, "The operations that prove it:\n\n{}\n", fenced(&found.proof.join("\n")));
     }
     if !found.faults.is_empty() {
         let _ = writeln!(out, "Meanwhile: {}.\n", plain(&found.faults.join("; ")));
-    }
-    if !found.cause.is_empty() {
-        let _ = writeln!(out, "Where to look first: {}\n", plain(&found.cause));
     }
     out
 }

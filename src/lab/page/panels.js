@@ -5,19 +5,8 @@ function drawFaultList() {
   const lift = (fault) => make('button', { type: 'button', click: () => ask('DELETE', `/faults/${fault.id}`) }, 'Lift');
   const item = (fault) => make('li', {}, make('span', {}, fault.label), make('span', { class: 'faint' }, ` since ${seconds(fault.at_s)}`), lift(fault));
   $('faults').replaceChildren(...(faults.length ? faults.map(item) : [make('li', { class: 'faint' }, 'None.')]));
-  meta.faults = shades([...(state?.past ?? []), ...faults]);
-}
-
-/** When there was any fault: drawn one over the other, several would hide the curves. */
-function shades(faults) {
-  const shades = [];
-  for (const { at_s, ended_s } of faults.toSorted((one, other) => one.at_s - other.at_s)) {
-    const [from, to] = [at_s * 1e6, (ended_s ?? Infinity) * 1e6];
-    const last = shades.at(-1);
-    if (last && from <= last.to) last.to = Math.max(last.to, to);
-    else shades.push({ from, to });
-  }
-  return shades.map(({ from, to }) => ({ from, to: to === Infinity ? null : to }));
+  const span = ({ at_s, ended_s }) => ({ from: at_s * 1e6, to: ended_s === null ? null : ended_s * 1e6 });
+  meta.faults = [...(state?.past ?? []), ...faults].map(span);
 }
 
 const MOST_EVENTS = 300;
@@ -139,7 +128,7 @@ function drawVerdict(check) {
     make('li', {}, make('span', { class: check.verdict }, check.verdict), ` ${check.name}`, ...(check.reason ? [make('span', { class: 'faint' }, `: ${check.reason}`)] : [])));
   const found = check.violations.map((violation) =>
     make('div', { class: 'violation' }, make('b', {}, violation.key ? `${violation.kind}: ${violation.key}` : violation.kind),
-      make('p', {}, violation.story), ...(violation.cause ? [make('p', { class: 'faint' }, violation.cause)] : [])));
+      ...(violation.cause ? [make('p', { class: 'cause' }, make('b', {}, 'Cause:'), ` ${violation.cause}`)] : []), make('p', {}, violation.story)));
   const hint = check.when === 'so far' ? [make('p', { class: 'faint' }, 'Whether the replicas agree in the end is known after “Heal and check”.')] : [];
   $('findings').replaceChildren(...found.slice(0, 3), make('ul', { class: 'checks' }, ...names), ...hint);
   // Reloaded for each check, and only when viewed.

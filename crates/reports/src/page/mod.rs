@@ -49,6 +49,14 @@ struct Drawing {
     narrow: String,
 }
 
+/// Shades the times of faults, each given as `[x, y, width, height]`. They are one shape, which is filled once, so that
+/// the shade does not deepen where faults overlap.
+fn shaded(areas: impl Iterator<Item = [f64; 4]>) -> String {
+    let outline = |[x, y, width, height]: [f64; 4]| format!("M{x:.1} {y:.1}h{width:.1}v{height:.1}H{x:.1}z");
+    let outlines: String = areas.map(outline).collect();
+    if outlines.is_empty() { outlines } else { format!("<path class=\"during\" d=\"{outlines}\"/>") }
+}
+
 /// Breaks a text between words into rows of at most `letters` characters, as SVG does not. At most three rows.
 fn rows(text: &str, letters: usize) -> Vec<String> {
     let mut rows: Vec<String> = Vec::new();
@@ -268,11 +276,18 @@ fn of_violation(
     open: bool,
 ) -> String {
     let mut out = format!(
-        "<details class=\"violation\" data-violation=\"{number}\"{}><summary>{}</summary>\n<p class=\"story\">{}</p>\n",
+        "<details class=\"violation\" data-violation=\"{number}\"{}><summary>{}</summary>\n",
         if open { " open" } else { "" },
-        shown(&violations::title(violation)),
-        shown(&violations::sentence(&violation.story))
+        shown(&violations::title(violation))
     );
+    for (name, text) in
+        [("Cause", &*violation.cause), ("Log", violation.logged.as_deref().unwrap_or_default())]
+    {
+        if !text.is_empty() {
+            let _ = writeln!(out, "<p class=\"cause\"><b>{name}:</b> {}</p>", shown(text));
+        }
+    }
+    let _ = writeln!(out, "<p class=\"story\">{}</p>", shown(&violations::sentence(&violation.story)));
     if let Some(drawing) = diagram::draw(results, violation, files) {
         let arrows = if drawing.wide.contains("class=\"message") { ARROWS } else { "" };
         let caption = "What happened, in order; distances between moments are not to scale. Shaded, if any: faults in force.";
@@ -295,8 +310,6 @@ fn of_violation(
     fact("under", &violation.faults.join("\n"));
     let held = if violation.now.is_empty() { String::new() } else { violations::now(&violation.now) };
     fact("in the end", &held);
-    fact("cause", &violation.cause);
-    fact("log", violation.logged.as_deref().unwrap_or_default());
     let _ = writeln!(out, "<dl>{facts}</dl></details>");
     out
 }
@@ -311,7 +324,11 @@ fn faults(results: &Results) -> String {
         .iter()
         .enumerate()
         .map(|(at, fault)| {
-            let took = if fault.took_effect { ("valid", "yes") } else { ("invalid", "no") };
+            let took = match fault.took_effect {
+                true => ("valid", "yes"),
+                false if fault.is_unobserved() => ("unknown", "unknown"),
+                false => ("invalid", "no"),
+            };
             vec![
                 format!("<span data-fault=\"{at}\">{}</span>", shown(&fault.label)),
                 seconds(fault.began_ms),

@@ -8,6 +8,7 @@ use crate::results::Results;
 /// The page's styles for pictures, in colours suitable for paper.
 pub(super) const STYLE: &str = "svg{background:#fff}text{font:12px system-ui,sans-serif;fill:#1c2126}\
     .lane{stroke:#d5dae0}.lane-name{font-weight:600}.fault{fill:#b3261e;fill-opacity:.12}\
+    path.during{fill:#5b6570;fill-opacity:.11;stroke:none}\
     .fault-name{fill:#b3261e;font-size:11px}.tick{stroke:#5b6570}.tick-name{fill:#5b6570;text-anchor:middle;font-size:11px}\
     .level{fill:#5b6570;text-anchor:end;font-size:11px}.ok{fill:#2f6fde}.fail{fill:#8a929b}.info{fill:#c98a12}\
     .message line{stroke:#5b6570}.message polygon{fill:#5b6570}.message.lost line{stroke:#b3261e;stroke-dasharray:5 3}.message.lost text,.message.refused text{fill:#b3261e}.message text{font-size:10px}.held{font-weight:600}.missing{fill:#b3261e;font-size:11px}\

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::{escape, shown};
+use super::{escape, shaded, shown};
 use crate::style::{clean, one_line};
 use histories::history::{History, Op, Outcome, Phase};
 
@@ -46,8 +46,8 @@ struct Frame<'a> {
     to_ns: u64,
     top: f64,
     buckets: usize,
-    /// Fault names that fit: text, x coordinate, line.
-    names: Vec<(String, f64, usize)>,
+    /// Fault names that fit: text, x coordinate, line, and the two ends of the fault's bar.
+    names: Vec<(String, f64, usize, (f64, f64))>,
 }
 
 impl<'a> Frame<'a> {
@@ -74,7 +74,7 @@ impl<'a> Frame<'a> {
                 ends.push(0.0);
             }
             ends[line] = right.max(x + width);
-            frame.names.push((name, x, line));
+            frame.names.push((name, x, line, (left, right)));
         }
         frame.top += NAME * ends.len() as f64;
         Some(frame)
@@ -110,18 +110,19 @@ impl<'a> Frame<'a> {
             "<svg class=\"diagram\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" role=\"img\" aria-label=\"{}\">",
             escape(about)
         );
-        for fault in &self.history.faults {
+        out.push_str(&shaded(self.history.faults.iter().filter_map(|fault| {
             let (left, right) = self.of_fault(fault.began_ns, fault.ended_ns);
-            if fault.began_ns <= self.to_ns && right > LEFT {
-                let _ = write!(
-                    out,
-                    "<rect class=\"fault\" x=\"{left:.1}\" y=\"{LEGEND}\" width=\"{:.1}\" height=\"{:.1}\"/>",
-                    (right - left).max(2.0),
-                    floor - LEGEND
-                );
-            }
-        }
-        for (name, x, line) in &self.names {
+            let is_shown = fault.began_ns <= self.to_ns && right > LEFT;
+            is_shown.then_some([left, LEGEND, (right - left).max(2.0), floor - LEGEND])
+        })));
+        for (name, x, line, (left, right)) in &self.names {
+            let _ = write!(
+                out,
+                "<rect class=\"fault\" x=\"{left:.1}\" y=\"{:.1}\" width=\"{:.1}\" height=\"{:.1}\"/>",
+                LEGEND + 1.0 + NAME * *line as f64,
+                (right - left).max(2.0),
+                NAME - 1.0
+            );
             let _ = write!(
                 out,
                 "<text class=\"fault-name\" x=\"{:.1}\" y=\"{:.1}\">{}</text>",

@@ -196,7 +196,7 @@ fn a_suite_is_named_after_workload_cell_and_seed() {
 fn a_run_as_markdown() {
     insta::assert_snapshot!(markdown::render(&diverged_runs()));
     insta::assert_snapshot!(github::annotations(&diverged_runs()), @r#"
-    ::error file=workloads/outage.toml,title=outage%3A convergence (seed 42)::diverged: k3: After the heal all replicas must hold the same value under k3, but A and C hold 118 and B holds 97. "kill B 3.0–7.0 s" was in force when A took it, and B never showed it.
+    ::error file=workloads/outage.toml,title=outage%3A convergence (seed 42)::diverged: k3: "kill B 3.0–7.0 s" was in force when A took it, and B never showed it. After the heal all replicas must hold the same value under k3, but A and C hold 118 and B holds 97.
     ::error file=workloads/outage.toml,title=outage%3A lww (seed 42)::lost-update: Acknowledged write 1 is gone.
     "#);
     let valid_run = Results::build(&Run::new(&history()), vec![valid("lww", json!({"writes": 9}))], facts());

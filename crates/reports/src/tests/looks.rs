@@ -122,6 +122,8 @@ fn an_invalid_run() {
     ┌───────┬──────────────────────────────────────────────────────────────────────┐
     │ #1    ┆ diverged: k3                                                         │
     ╞═══════╪══════════════════════════════════════════════════════════════════════╡
+    │ cause ┆ "kill B 3.0–7.0 s" was in force when A took it, and B never showed   │
+    │       ┆ it.                                                                  │
     │ what  ┆ After the heal all replicas must hold the same value under k3, but A │
     │       ┆ and C hold 118 and B holds 97.                                       │
     │ node  ┆ B                                                                    │
@@ -134,8 +136,6 @@ fn an_invalid_run() {
     │       ┆ C ──────────────────────── holds 118 ─                               │
     │ now   ┆ A, C: 118 (ts 41 of A)                                               │
     │       ┆ B: 97 (ts 40 of B)                                                   │
-    │ cause ┆ "kill B 3.0–7.0 s" was in force when A took it, and B never showed   │
-    │       ┆ it.                                                                  │
     └───────┴──────────────────────────────────────────────────────────────────────┘
 
     lost-update; seen by lww
@@ -267,6 +267,17 @@ fn a_drawn_fault_that_found_nothing_is_not_counted() {
     assert_eq!(results.exit_code, 0);
     let text = plain(&results);
     assert!(text.contains("VALID the required check held, and 1 of 2 faults took effect"), "{text}");
+}
+
+#[test]
+fn a_fault_in_force_when_a_run_is_interrupted_is_not_said_to_have_had_no_effect() {
+    let mut history = history();
+    (history.faults[0].took_effect, history.faults[0].ended_ns) = (false, None);
+    let results = Results::build(&Run::new(&history), vec![valid("lww", json!({"writes": 1190}))], facts());
+    assert_eq!(results.verdict, Verdict::Unknown);
+    let text = plain(&results);
+    assert!(text.contains("\"kill B\" at 3.0 s was still in force when the run ended"), "{text}");
+    assert!(text.contains("unknown: the run ended first") && !text.contains("NO "), "{text}");
 }
 
 #[test]

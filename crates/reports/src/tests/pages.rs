@@ -211,3 +211,42 @@ fn without_scripts_the_page_has_static_pictures() {
     let html = page::render(&results, &RunFiles::default());
     assert!(html.contains("so it has no timeline") && !html.contains("<script"));
 }
+
+#[test]
+fn the_cause_of_a_violation_comes_before_its_story_in_every_form() {
+    let mut results = diverged_runs();
+    for violation in results.checks.iter_mut().flat_map(|check| &mut check.violations) {
+        (violation.cause, violation.story) = ("The-cause.".to_owned(), "The-story.".to_owned());
+    }
+    let problems = crate::problems::group(&results.checks);
+    let mut forms = crate::violations::of_problem(&problems[0], &Style::PLAIN);
+    // The shortest form is only the title.
+    forms.pop();
+    forms.push(page::render(&results, &RunFiles::default()));
+    forms.push(crate::markdown::render(&results));
+    forms.push(crate::github::annotations(&results));
+    forms.push(crate::violations::as_text(problems[0].first()));
+    for text in forms {
+        assert!(text.find("The-cause.").unwrap() < text.find("The-story.").unwrap(), "{text}");
+    }
+}
+
+#[test]
+fn overlapping_faults_are_shaded_once_and_each_has_a_bar_of_its_own() {
+    let (mut results, mut history) = (diverged_runs(), history());
+    results.faults = vec![results.faults[0].clone(); 3];
+    history.faults = vec![history.faults[0].clone(); 3];
+    let files = RunFiles { history: Some(&history), ..RunFiles::default() };
+    let mut shaded = 0;
+    for (name, svg) in page::pictures(&results, &files) {
+        let picture = roxmltree::Document::parse(&svg).unwrap();
+        let of_class =
+            |class| picture.descendants().filter(move |node| node.attribute("class") == Some(class));
+        let number = |node: roxmltree::Node, name| node.attribute(name).unwrap().parse::<f64>().unwrap();
+        let bars: Vec<_> = of_class("fault").map(|bar| (number(bar, "y"), number(bar, "height"))).collect();
+        assert!(bars.is_sorted_by(|(y, height), (below, _)| y + height <= *below), "{name}: {bars:?}");
+        assert_eq!(of_class("during").count(), usize::from(!bars.is_empty()), "{name}");
+        shaded += of_class("during").count();
+    }
+    assert!(shaded >= 3, "a violation, the latency and the rate");
+}

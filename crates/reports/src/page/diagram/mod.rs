@@ -8,7 +8,7 @@ mod text;
 
 use std::fmt::Write as _;
 
-use super::{Drawing, RunFiles, escape};
+use super::{Drawing, RunFiles, escape, shaded};
 use crate::results::{HeldRow, ProofRow, Results, ViolationRow};
 use crate::style::{clean, one_line};
 use crate::violations::{value, version};
@@ -66,8 +66,11 @@ fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
     let lanes = Lanes::new(story, HEAD + FAULT_ROW * faults.len() as f64);
     let floor = lanes.floor;
     let mut out = opening("diagram", violation, (WIDTH, floor + 30.0));
-    for (at, fault) in faults.iter().enumerate() {
-        let (from, to) = axis.span(fault, WIDTH - right);
+    let spans: Vec<(f64, f64)> = faults.iter().map(|fault| axis.span(fault, WIDTH - right)).collect();
+    let top = 4.0 + FAULT_ROW * faults.len() as f64;
+    out.push_str(&shaded(spans.iter().map(|(from, to)| [*from, top, (to - from).max(2.0), floor - top])));
+    // Each fault has a bar of its own above the lines, which shows when it began and ended.
+    for (at, (fault, (from, to))) in faults.iter().zip(spans).enumerate() {
         let y = 4.0 + FAULT_ROW * at as f64;
         let name = escape(&one_line(&clean(&fault.label), ((WIDTH - from) / LETTER).max(8.0) as usize));
         let _ = write!(
@@ -75,9 +78,9 @@ fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
             "<rect class=\"fault\" x=\"{from:.1}\" y=\"{y:.1}\" width=\"{:.1}\" height=\"{:.1}\"/>\
              <text class=\"fault-name\" x=\"{:.1}\" y=\"{:.1}\">{name}</text>",
             (to - from).max(2.0),
-            floor - y,
+            FAULT_ROW - 1.0,
             from + 4.0,
-            y + 12.0
+            y + 11.5
         );
     }
     for (lane, y) in &lanes.list {

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use super::axis::Axis;
 use super::story::Story;
 use super::{LETTER, THINNEST, arrow, holds, lane, op_class, op_label, opening};
-use crate::page::shown;
+use crate::page::{shaded, shown};
 use crate::results::{ProofRow, Results, ViolationRow};
 use crate::style::one_line;
 use histories::history::Value;
@@ -61,17 +61,11 @@ pub(super) fn draw(results: &Results, violation: &ViolationRow, story: &Story) -
     let axis = axis.downwards(TOP, |ms| height_at(ms) + if named_at(ms) { ROW } else { 0.0 });
     let floor = axis.last() + ROW;
 
-    let mut out = String::new();
-    for fault in axis.faults(results) {
+    let mut out = shaded(axis.faults(results).into_iter().map(|fault| {
         let (from, to) = axis.span(fault, floor);
         let from = from - height_at(axis.first_ms().max(fault.began_ms as f64)) - 3.0;
-        let _ = write!(
-            out,
-            "<rect class=\"fault\" x=\"{LEFT}\" y=\"{from:.1}\" width=\"{}\" height=\"{:.1}\"/>",
-            WIDTH - LEFT,
-            to - from
-        );
-    }
+        [LEFT, from, WIDTH - LEFT, to - from]
+    }));
     for node in &nodes {
         let _ = write!(
             out,

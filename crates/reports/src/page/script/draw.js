@@ -11,7 +11,7 @@ let colours = {};
 
 function readColours() {
   const style = getComputedStyle(document.documentElement);
-  for (const name of ['ink', 'faint', 'paper', 'line', 'soft', 'bad', 'shade', 'ok', 'info', 'fail', 'good']) {
+  for (const name of ['ink', 'faint', 'paper', 'line', 'soft', 'bad', 'shade', 'during', 'ok', 'info', 'fail', 'good']) {
     colours[name] = style.getPropertyValue('--' + name).trim();
   }
 }
@@ -62,25 +62,41 @@ const faultLines = (() => {
   return Math.min(FAULT_LINES, most + (meta.faults.length > 2 ? 1 : 0));
 })();
 
-/** Shades the faults, and the phases' beginnings as dashed lines. `names`: how high the room for names is; 0: none. */
-function drawFaults(area, top, bottom, names, part = view) {
-  const { context } = area;
-  const ends = [];
+/** The faults in force during `part` of the run, and where they are in `area`. */
+function faultSpans(area, part = view) {
+  const spans = [];
   for (const fault of meta.faults) {
-    const to = fault.to === null ? whole.to : fault.to;
+    const to = fault.to ?? whole.to;
     if (fault.from > part.to || to < part.from) continue;
     const left = Math.max(area.left, placeOf(area, fault.from, part));
     const right = Math.min(area.right, placeOf(area, to, part));
-    const width = Math.max(2, right - left);
-    context.fillStyle = colours.shade;
-    context.fillRect(left, top, width, bottom - top);
-    if (!names) continue;
+    spans.push({ fault, left, width: Math.max(2, right - left) });
+  }
+  return spans;
+}
+
+/** Fills rectangles, each `[x, y, width, height]`, as one shape, so that the shade does not deepen where they overlap. */
+function shade(context, colour, rectangles) {
+  context.fillStyle = colour;
+  context.beginPath();
+  for (const rectangle of rectangles) context.rect(...rectangle);
+  context.fill();
+}
+
+/** Shades the faults, and the phases' beginnings as dashed lines. `names`: how high the room for names is; 0: none. */
+function drawFaults(area, top, bottom, names, part = view) {
+  const { context } = area;
+  const spans = faultSpans(area, part);
+  shade(context, colours.during, spans.map(({ left, width }) => [left, top, width, bottom - top]));
+  const ends = [];
+  for (const { fault, left, width } of names ? spans : []) {
     let line = ends.findIndex((end) => end <= left);
     if (line < 0) line = ends.length;
     const room = Math.max(width, Math.min(150, area.right - left)) - 6;
     const name = line < faultLines ? fitted(context, fault.label, room) : '';
     if (!name) continue;
-    ends[line] = Math.max(right, left + context.measureText(name).width + 10);
+    ends[line] = left + Math.max(width, context.measureText(name).width + 10);
+    shade(context, colours.shade, [[left, top + 1 + line * FAULT_NAME, width, FAULT_NAME - 1]]);
     context.fillStyle = colours.bad;
     context.textAlign = 'left';
     context.fillText(name, left + 3, top + 8 + line * FAULT_NAME);

@@ -47,18 +47,11 @@ function drawTimeline() {
 /** Where rows are nodes, the row of a node that a fault was aimed at is shaded once more. */
 function drawTargets(area) {
   if (view.rows !== 'node') return;
-  area.context.fillStyle = colours.shade;
-  for (const fault of meta.faults) {
-    const to = fault.to === null ? whole.to : fault.to;
-    if (fault.from > view.to || to < view.from) continue;
-    const left = Math.max(area.left, placeOf(area, fault.from));
-    const right = Math.min(area.right, placeOf(area, to));
-    for (const node of fault.nodes) {
-      const row = rows.names.indexOf(node) - view.top;
-      if (row < 0 || row >= area.rows) continue;
-      area.context.fillRect(left, area.head + row * area.rowHeight, Math.max(2, right - left), area.rowHeight - 1);
-    }
-  }
+  const targets = faultSpans(area).flatMap(({ fault, left, width }) => {
+    const aimedAt = fault.nodes.map((node) => rows.names.indexOf(node) - view.top).filter((row) => row >= 0 && row < area.rows);
+    return aimedAt.map((row) => [left, area.head + row * area.rowHeight, width, area.rowHeight - 1]);
+  });
+  shade(area.context, colours.during, targets);
 }
 
 function drawRowNames(area) {

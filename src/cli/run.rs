@@ -15,6 +15,7 @@ use crate::grade::own_network;
 use crate::machine;
 use crate::report::github;
 use crate::report::matrix::{CellFiguresBuilder, MatrixAxis, MatrixCell, MatrixSummary};
+use crate::report::overview::{self, WorkloadRow};
 use crate::report::progress::ProgressMode;
 use crate::report::repeat::{RepeatSummary, rank};
 use crate::report::results::Results;
@@ -120,9 +121,10 @@ pub fn main(args: &RunArgs) -> ExitCode {
         None if workloads.len() > 1 && share_ports() => 1,
         None => side_by_side::default_jobs(),
     };
+    let mut rows: Vec<WorkloadRow> = workloads.iter().map(|cells| planned(args, cells)).collect();
     // `fail_fast` needs sequential runs.
     if workloads.len() > 1 && jobs > 1 && !args.fail_fast {
-        return run_side_by_side(&workloads, jobs);
+        return run_side_by_side(args, rows, jobs);
     }
     // Must happen before a second thread is started. If private networks are not permitted, the run reports that.
     if !workloads.iter().flat_map(|cells| &cells.list).any(|(_, workload)| workload.cluster.host_network) {
@@ -143,22 +145,41 @@ pub fn main(args: &RunArgs) -> ExitCode {
         }
     };
     let mut worst = EXIT_VALID;
-    for workload in &workloads {
-        let code = run_file(args, workload, &interrupt, isolation.as_ref());
+    for (workload, row) in workloads.iter().zip(&mut rows) {
+        let code = run_file(args, workload, (&interrupt, isolation.as_ref()), row);
         worst = worse(worst, code);
         if interrupt.asked() || (args.fail_fast && code != EXIT_VALID) {
             break;
         }
     }
-    ExitCode::from(worst)
+    conclude(args, &rows, worst)
 }
 
-fn run_side_by_side(workloads: &[Cells], jobs: usize) -> ExitCode {
-    let name =
-        |cells: &Cells| cells.list.first().map(|(_, workload)| workload.name.clone()).unwrap_or_default();
-    let names: Vec<String> = workloads.iter().map(name).collect();
+/// The row of a workload before its first run.
+fn planned(args: &RunArgs, cells: &Cells) -> WorkloadRow {
+    let name = cells.list.first().map_or("", |(_, workload)| &workload.name);
+    WorkloadRow::new(name, cells.list.len() as u64 * u64::from(args.repeat))
+}
+
+/// Ends the output of several workloads with one verdict for all, and returns the exit code.
+fn conclude(args: &RunArgs, rows: &[WorkloadRow], worst: u8) -> ExitCode {
+    // An interrupt between two runs leaves only valid ones behind, which say nothing about the rest.
+    let is_cut_short = worst == EXIT_VALID && !rows.iter().all(WorkloadRow::is_complete);
+    let code = if is_cut_short { EXIT_INTERRUPTED } else { worst };
+    if args.part.is_some() {
+        rows.iter().for_each(side_by_side::hand_over);
+    } else if rows.len() > 1 && !args.json && !args.quiet {
+        print(&overview::render(rows, code, &Style::stdout()));
+    }
+    ExitCode::from(code)
+}
+
+fn run_side_by_side(args: &RunArgs, mut rows: Vec<WorkloadRow>, jobs: usize) -> ExitCode {
     match Interrupt::install() {
-        Ok(interrupt) => side_by_side::run(&names, jobs, &|| interrupt.asked()),
+        Ok(interrupt) => {
+            let worst = side_by_side::run(&mut rows, jobs, &|| interrupt.asked());
+            conclude(args, &rows, worst)
+        }
         Err(error) => {
             eprintln!("error: cannot listen for signals: {error}");
             ExitCode::from(EXIT_BROKEN)
@@ -203,14 +224,19 @@ pub(super) fn worse(one: u8, other: u8) -> u8 {
 }
 
 /// All repeats of one file, in each cell of its matrix.
-fn run_file(args: &RunArgs, cells: &Cells, interrupt: &Interrupt, isolation: Option<&Isolation>) -> u8 {
+fn run_file(
+    args: &RunArgs,
+    cells: &Cells,
+    (interrupt, isolation): (&Interrupt, Option<&Isolation>),
+    row: &mut WorkloadRow,
+) -> u8 {
     if !cells.axes.is_empty() {
-        return run_matrix(args, cells, interrupt, isolation);
+        return run_matrix(args, cells, (interrupt, isolation), row);
     }
     let mut worst = EXIT_VALID;
     for (cell, workload) in &cells.list {
         let (summary, code) =
-            run_cell(args, cell, workload, (interrupt, isolation), &mut |finished| show(args, finished));
+            run_cell(args, cell, workload, (interrupt, isolation), row, &mut |finished| show(args, finished));
         worst = worse(worst, code);
         if args.repeat > 1 && !args.quiet {
             print(&if args.json { summary.to_json() } else { summary.render(&Style::stdout()) });
@@ -220,7 +246,12 @@ fn run_file(args: &RunArgs, cells: &Cells, interrupt: &Interrupt, isolation: Opt
 }
 
 /// Runs one cell after the other. The matrix is written after each, so that an interrupted run has partial results.
-fn run_matrix(args: &RunArgs, cells: &Cells, interrupt: &Interrupt, isolation: Option<&Isolation>) -> u8 {
+fn run_matrix(
+    args: &RunArgs,
+    cells: &Cells,
+    (interrupt, isolation): (&Interrupt, Option<&Isolation>),
+    row: &mut WorkloadRow,
+) -> u8 {
     let Some((_, first)) = cells.list.first() else { return EXIT_VALID };
     let axis = |axis: &Axis| MatrixAxis { name: axis.name.clone(), values: axis.values.clone() };
     let mut matrix = MatrixSummary::new(&first.name, cells.axes.iter().map(axis).collect());
@@ -231,7 +262,7 @@ fn run_matrix(args: &RunArgs, cells: &Cells, interrupt: &Interrupt, isolation: O
             eprintln!("cell {} of {}: {}", at + 1, cells.list.len(), named(cell));
         }
         let mut figures = CellFiguresBuilder::default();
-        let (summary, code) = run_cell(args, cell, workload, (interrupt, isolation), &mut |finished| {
+        let (summary, code) = run_cell(args, cell, workload, (interrupt, isolation), row, &mut |finished| {
             figures.push(&finished.results);
             if !args.json && !args.quiet {
                 print(&one_line(cell, &finished.results));
@@ -243,6 +274,7 @@ fn run_matrix(args: &RunArgs, cells: &Cells, interrupt: &Interrupt, isolation: O
             matrix.push(MatrixCell::new(cell, summary, figures.figures()));
             if let Err(error) = matrix.write(&path) {
                 eprintln!("error: {}: {error}", path.display());
+                row.fail(&format!("{}: {error}", path.display()));
                 worst = worse(worst, EXIT_BROKEN);
             }
         }
@@ -273,12 +305,14 @@ fn one_line(cell: &[(String, String)], results: &Results) -> String {
     style.paint(Paint::of(results.verdict), &style.wrap(&line, 2))
 }
 
-/// Runs all repeats of one cell, and calls `each` after each run. Returns their summary and the exit code.
+/// Runs all repeats of one cell, adds them to `row`, and calls `each` after each run. Returns their summary and the
+/// exit code.
 fn run_cell(
     args: &RunArgs,
     cell: &[(String, String)],
     first: &Workload,
     (interrupt, isolation): (&Interrupt, Option<&Isolation>),
+    row: &mut WorkloadRow,
     each: &mut dyn FnMut(&Finished),
 ) -> (RepeatSummary, u8) {
     let mut summary = RepeatSummary::new(&first.name);
@@ -293,6 +327,7 @@ fn run_cell(
                 Ok(workload) => again = Some(workload),
                 Err(errors) => {
                     show_errors(&errors);
+                    row.push_error("the workload file could not be loaded again", EXIT_USAGE);
                     return (summary, EXIT_USAGE);
                 }
             }
@@ -310,12 +345,14 @@ fn run_cell(
         let code = match engine::run(workload, &options) {
             Ok(finished) => {
                 summary.push(&finished.results);
+                row.push(&finished.results, exit_code(&finished));
                 each(&finished);
                 report_to_github(&finished.results, |name| std::env::var_os(name));
                 exit_code(&finished)
             }
             Err(error) => {
                 eprintln!("error: {error}");
+                row.push_error(&error.to_string(), EXIT_BROKEN);
                 EXIT_BROKEN
             }
         };

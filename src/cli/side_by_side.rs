@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read as _, Write as _};
 use std::os::unix::process::CommandExt as _;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -17,6 +17,7 @@ use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use super::run::{print, worse};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED};
 use crate::grade::child;
+use crate::report::overview::WorkloadRow;
 use crate::report::style::Style;
 
 /// The default number of runs for each CPU: a small cluster is idle most of the time.
@@ -51,8 +52,22 @@ impl Part {
     }
 }
 
-/// The output of a child process, and its exit code.
-type Outcome = (String, u8);
+/// Separates a child's output from its row of the overview. Reports and JSON never contain this character.
+const BEFORE_ROW: char = '\0';
+
+/// What a child process left.
+#[derive(Clone)]
+struct Outcome {
+    text: String,
+    /// Its row of the overview, or why there is none.
+    row: Result<WorkloadRow, String>,
+    code: u8,
+}
+
+/// In a child process: ends the output with the row for the parent's overview.
+pub fn hand_over(row: &WorkloadRow) {
+    print(&format!("{BEFORE_ROW}{}", serde_json::json!(row)));
+}
 
 /// The default number of parallel runs.
 pub fn default_jobs() -> usize {
@@ -90,10 +105,11 @@ impl ProgressDisplay {
     }
 }
 
-/// Runs the files with these names, `jobs` at a time, until `stop` returns true. Each child process is this command
-/// with a single file.
-pub fn run(names: &[String], jobs: usize, stop: &(dyn Fn() -> bool + Sync)) -> ExitCode {
-    let display = ProgressDisplay::new(names);
+/// Runs the files of `rows`, `jobs` at a time, until `stop` returns true, and fills in the rows. Each child process is
+/// this command with a single file. Returns the exit code for all.
+pub fn run(rows: &mut [WorkloadRow], jobs: usize, stop: &(dyn Fn() -> bool + Sync)) -> u8 {
+    let names: Vec<String> = rows.iter().map(|row| row.workload().to_owned()).collect();
+    let display = ProgressDisplay::new(&names);
     let next = AtomicUsize::new(0);
     // The outcome of each file, and how many have been printed.
     let done: Mutex<(Vec<Option<Outcome>>, usize)> = Mutex::new((vec![None; names.len()], 0));
@@ -101,11 +117,15 @@ pub fn run(names: &[String], jobs: usize, stop: &(dyn Fn() -> bool + Sync)) -> E
     let one = |file: usize, name: &str| {
         let outcome = run_file(file, name, &display, &running).unwrap_or_else(|error| {
             display.show(name, None, &format!("error: cannot run it: {error}"));
-            (String::new(), EXIT_BROKEN)
+            Outcome {
+                text: String::new(),
+                row: Err(format!("it could not be started: {error}")),
+                code: EXIT_BROKEN,
+            }
         });
         let (done, printed) = &mut *done.lock().unwrap_or_else(PoisonError::into_inner);
         done[file] = Some(outcome);
-        while let Some(Some((text, _))) = done.get(*printed) {
+        while let Some(Some(Outcome { text, .. })) = done.get(*printed) {
             match &display.terminal {
                 _ if text.is_empty() => {}
                 Some(terminal) => terminal.suspend(|| print(text)),
@@ -135,8 +155,15 @@ pub fn run(names: &[String], jobs: usize, stop: &(dyn Fn() -> bool + Sync)) -> E
         }
     });
     let (done, _) = done.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let codes = done.into_iter().map(|outcome| outcome.map_or(EXIT_INTERRUPTED, |(_, code)| code));
-    ExitCode::from(codes.reduce(worse).unwrap_or(EXIT_BROKEN))
+    let codes = done.into_iter().zip(rows).map(|(outcome, row)| {
+        let Some(outcome) = outcome else { return EXIT_INTERRUPTED };
+        match outcome.row {
+            Ok(filled) => *row = filled,
+            Err(why) => row.push_error(&why, outcome.code),
+        }
+        outcome.code
+    });
+    codes.reduce(worse).unwrap_or(EXIT_BROKEN)
 }
 
 fn run_file(
@@ -176,8 +203,11 @@ fn run_file(
     if let Some(bar) = bar {
         bar.finish_and_clear();
     }
-    Ok((
-        String::from_utf8_lossy(&text).into_owned(),
-        status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(EXIT_BROKEN),
-    ))
+    let output = String::from_utf8_lossy(&text);
+    let (text, row) = output.rsplit_once(BEFORE_ROW).unwrap_or((&output, ""));
+    Ok(Outcome {
+        text: text.to_owned(),
+        row: serde_json::from_str(row).map_err(|_| format!("it ended without a report ({status})")),
+        code: status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(EXIT_BROKEN),
+    })
 }

@@ -2,8 +2,8 @@
 //!
 //! [`results`] defines `results.json` as typed data. It is built once from a history and the checks' results
 //! ([`build`]), with the verdict computed in a single place ([`verdict`]). All other modules only render it:
-//! [`table`] for the terminal, [`repeat`] for several runs, [`matrix`] for those of a matrix, [`selftest`]
-//! for the bundled bugs. [`progress`] shows a run while it is in progress.
+//! [`table`] for the terminal, [`repeat`] for several runs, [`matrix`] for those of a matrix, [`overview`] for
+//! several workloads, [`selftest`] for the bundled bugs. [`progress`] shows a run while it is in progress.
 
 // `println!` panics if the reader has closed the pipe.
 #![cfg_attr(not(test), deny(clippy::print_stdout))]
@@ -14,6 +14,7 @@ mod isolation;
 pub mod junit;
 pub mod markdown;
 pub mod matrix;
+pub mod overview;
 pub mod page;
 pub mod plain;
 pub mod progress;

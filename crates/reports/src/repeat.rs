@@ -152,7 +152,9 @@ impl RepeatSummary {
                 let _ = writeln!(out, "Run it again with that seed:\n  {}", style.text(&first.rerun));
             }
         }
-        if self.verdict == Verdict::Valid {
+        if total == 0 {
+            let _ = writeln!(out, "{}", style.paint(Paint::Doubt, "no run could be started"));
+        } else if self.verdict == Verdict::Valid {
             let line = if total == 1 {
                 "the run was valid".to_owned()
             } else {

@@ -2,6 +2,7 @@
 
 use std::io::IsTerminal as _;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
@@ -12,10 +13,12 @@ use super::run::{command, print};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::lab::{self, Access, TOURS, Tour};
 use crate::machine;
+use crate::report::problems;
 use crate::report::progress::ProgressMode;
+use crate::report::results::Results;
 use crate::report::style::Style;
 use crate::report::table;
-use crate::run::engine::{Finished, Options};
+use crate::run::engine::{Finished, INTERRUPTED, Options};
 use crate::run::interrupt::Interrupt;
 use crate::workload::{Overrides, Workload};
 
@@ -127,7 +130,10 @@ pub fn main(args: &LabArgs) -> ExitCode {
         others.extend(workload.map(|workload| setup(workload, &overrides)));
     }
     match lab::serve(setup(workload, &overrides), others, tour, (listener, access), &mut show) {
-        Ok(()) => ExitCode::from(EXIT_VALID),
+        Ok(()) => {
+            print("\nThe lab has ended.");
+            ExitCode::from(EXIT_VALID)
+        }
         Err(error) => broken(&error.to_string()),
     }
 }
@@ -144,6 +150,8 @@ fn open(url: &str) {
     // If this fails, the user can open the printed URL.
     let _ = Command::new(program)
         .arg(url)
+        // Otherwise Ctrl-C would also end a browser that this starts.
+        .process_group(0)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
@@ -151,7 +159,30 @@ fn open(url: &str) {
 }
 
 fn show(finished: &Finished) {
-    print(&table::render(&finished.results, &Style::stdout(), false));
+    let (results, style) = (&finished.results, Style::stdout());
+    print(&if finished.interrupted { left(results, &style) } else { table::render(results, &style, false) });
+}
+
+/// What a session leaves that was ended with Ctrl-C. That is the usual way out and no failure, so there is no verdict,
+/// but whatever was found or went wrong is named.
+fn left(results: &Results, style: &Style) -> String {
+    let count = |count: u64, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
+    let operations = count(results.load.ok + results.load.fail + results.load.info, "operation");
+    let faults = count(results.faults.len() as u64, "fault");
+    let mut lines = vec![format!("The session recorded {operations} and {faults}.")];
+    let problems = problems::group(&results.checks);
+    let found = problems.iter().filter(|problem| problem.mode.forbids_violations());
+    lines.extend(found.map(|problem| format!("Found: {}; seen by {}", problem.title(), problem.seen_by())));
+    let failures = results.failures.iter().filter(|failure| failure.what != INTERRUPTED);
+    lines.extend(failures.map(|failure| format!("warning: {}", failure.what)));
+    lines.push("Its report lacks the replicas' final state, which Finish on the page adds.".to_owned());
+    // The first line is empty because the terminal has echoed `^C`.
+    let mut out: String = lines.iter().map(|line| format!("\n{}", style.wrap(line, 2))).collect();
+    if let Some(folder) = &results.folder {
+        // Not wrapped, so that it can be copied.
+        out.push_str(&format!("\nIts history, logs and report are in\n  {}", style.text(folder)));
+    }
+    out
 }
 
 fn broken(why: &str) -> ExitCode {

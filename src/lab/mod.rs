@@ -128,7 +128,10 @@ pub fn serve(
         let finished = engine::run_controlled(workload, options, Some(&mut |stage| lab.control(stage)));
         lock(&lab.session).take();
         let finished = finished?;
-        lab.note_end(&finished);
+        // Ctrl-C is the way out of the lab, so the page is not told of a failure.
+        if !finished.interrupted {
+            lab.note_end(&finished);
+        }
         each(&finished);
         while !interrupt.asked() && !lab.is_asked_to_start() {
             std::thread::sleep(POLL);

@@ -34,6 +34,9 @@ use crate::report::{junit, page};
 use crate::sandbox::{Isolation, walk};
 use crate::workload::Workload;
 
+/// The failure that is recorded for a run that the user stopped.
+pub const INTERRUPTED: &str = "the run was interrupted before its end";
+
 /// The options of a run that are not part of its workload.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -99,7 +102,7 @@ pub fn run_controlled(
     }
     let interrupted = options.interrupt.asked();
     if interrupted {
-        outcome.fail("the run was interrupted before its end");
+        outcome.fail(INTERRUPTED);
     }
     let mut history = read_history(&folder, &mut outcome);
     limits::add_file_size_failures(&mut history, &workload.cluster.limits, &mut outcome.exceeded);

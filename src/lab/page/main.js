@@ -6,6 +6,7 @@ const PHASES = {
   settling: 'healing, and waiting until the replicas agree …',
   ending: 'ending: healing, settling, checking …',
   ended: 'ended',
+  gone: 'harness lab has ended, or is out of reach',
 };
 
 /** The slider's steps are powers: 1 to 1000 operations per second. */
@@ -103,8 +104,9 @@ function listen() {
   on('replicas', drawReplicas);
   on('check', drawVerdict);
   events.addEventListener('error', () => {
-    $('phase').textContent = 'no connection to harness lab';
-    $('phase').className = 'ended';
+    // If the connection comes back, the snapshot sets the phase again.
+    phase = 'gone';
+    drawPhase();
   });
 }
 

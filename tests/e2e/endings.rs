@@ -1,0 +1,128 @@
+//! The last lines that a user reads: those of several workloads, and those of the lab.
+
+use nix::sys::signal::Signal;
+
+use crate::support::{Ended, Lab, Running, Spec};
+
+/// A workload that is valid however busy the machine is, as it requires nothing.
+fn fine(name: &'static str) -> Spec {
+    let load = "rate = 60\nduration = \"300ms\"";
+    Spec { load, checks: "availability = \"reported\"", ..Spec::new(name) }
+}
+
+/// A workload whose nodes end at once.
+fn broken(name: &'static str) -> Spec {
+    Spec { node: "false".to_owned(), ..fine(name) }
+}
+
+/// Starts `harness run` on a file for each of `specs`.
+fn start(specs: &[Spec], flags: &[&str]) -> (Lab, Running) {
+    let lab = Lab::new("several");
+    let mut command = lab.command();
+    command.arg("run").args(flags);
+    for spec in specs {
+        let file = format!("{}.toml", spec.name);
+        std::fs::copy(spec.lab().file(), lab.dir.path().join(&file)).unwrap();
+        command.arg(file);
+    }
+    let running = lab.start_command(command);
+    (lab, running)
+}
+
+fn run(specs: &[Spec], flags: &[&str]) -> (Lab, Ended) {
+    let (lab, running) = start(specs, flags);
+    (lab, running.wait())
+}
+
+/// The overview without its borders and line breaks.
+fn overview(ended: &Ended) -> String {
+    let (_, text) = ended.stdout.split_once("\nAll workloads\n").unwrap_or_else(|| panic!("{ended:?}"));
+    let words = text.split_whitespace().filter(|word| word.contains(char::is_alphanumeric));
+    words.collect::<Vec<_>>().join(" ")
+}
+
+fn last_line(ended: &Ended) -> &str {
+    ended.stdout.lines().last().unwrap_or_default()
+}
+
+fn has_begun(lab: &Lab, name: &str) -> bool {
+    let history = lab.results().join(name).join("latest/history.jsonl");
+    std::fs::read_to_string(history).is_ok_and(|text| text.contains("\"main\""))
+}
+
+#[test]
+fn a_valid_last_workload_does_not_hide_a_violation() {
+    // B is down while A acknowledges a write, which is never sent again.
+    let mut wrong = Spec {
+        load: "rate = 60\nduration = \"2s\"",
+        checks: "convergence = \"required\"",
+        settle: "2s",
+        ..Spec::new("wrong").bug("fire-and-forget").fault("0s", "2s", "kill = \"B\"")
+    };
+    wrong.faults +=
+        "[[request]]\nat = \"1s\"\nnode = \"A\"\nf = \"write\"\nkey = \"own\"\nvalue = \"word\"\n";
+    let (lab, ended) = run(&[wrong, fine("fine")], &["--jobs", "1"]);
+    assert_eq!(last_line(ended.expect_code(1)), "INVALID 2 workloads: 1 invalid, 1 valid");
+    let rows = "wrong invalid violated: convergence results/wrong/latest/report.html \
+                fine valid results/fine/latest/report.html";
+    assert!(overview(&ended).contains(rows), "{}", ended.stdout);
+    assert!(lab.results().join("wrong/latest/report.html").is_file());
+}
+
+#[test]
+fn side_by_side_the_rows_count_repeats_and_name_what_broke() {
+    let (_lab, ended) = run(&[broken("broken"), fine("fine")], &["--jobs", "2", "--repeat", "2"]);
+    assert_eq!(last_line(ended.expect_code(4)), "UNKNOWN 2 workloads: 1 unknown, 1 valid");
+    let rows = overview(&ended);
+    assert!(rows.contains("broken unknown ") && rows.contains("(in 2 of 2 runs)"), "{rows}");
+    assert!(rows.contains("fine valid all 2 runs"), "{rows}");
+    assert!(!ended.stdout.contains('\0'), "{}", ended.stdout);
+}
+
+#[test]
+fn workloads_after_the_first_failure_are_listed_as_not_run() {
+    let (_lab, ended) = run(&[broken("broken"), fine("fine")], &["--fail-fast"]);
+    assert_eq!(last_line(ended.expect_code(4)), "UNKNOWN 2 workloads: 1 unknown, 1 not run");
+}
+
+#[test]
+fn an_interrupted_command_says_so_last() {
+    let long = Spec { load: "rate = 20\nduration = \"10m\"", ..fine("long") };
+    let (lab, mut running) = start(&[long, fine("late")], &["--jobs", "1"]);
+    running.until("the load has begun", || has_begun(&lab, "long"));
+    running.signal(Signal::SIGINT);
+    let ended = running.wait();
+    assert_eq!(last_line(ended.expect_code(130)), "INTERRUPTED 2 workloads: 1 interrupted, 1 not run");
+}
+
+#[test]
+fn json_and_quiet_output_have_no_overview() {
+    for jobs in ["1", "2"] {
+        let specs = [broken("one"), broken("two")];
+        assert_eq!(run(&specs, &["--quiet", "--jobs", jobs]).1.expect_code(4).stdout, "");
+        let (_lab, ended) = run(&specs, &["--json", "--jobs", jobs]);
+        let printed = serde_json::Deserializer::from_str(&ended.expect_code(4).stdout).into_iter();
+        let names = printed.map(|results: Result<serde_json::Value, _>| results.unwrap()["workload"].clone());
+        assert_eq!(names.collect::<Vec<_>>(), ["one", "two"]);
+    }
+}
+
+#[test]
+fn ctrl_c_ends_the_lab_without_a_verdict_or_a_failure() {
+    let lab = Spec::new("calm").lab();
+    let mut command = lab.command();
+    command.arg("lab").arg(lab.file()).args(["--port", "0"]);
+    let mut running = lab.start_command(command);
+    running.until("the cluster is up", || has_begun(&lab, "calm"));
+    running.signal(Signal::SIGINT);
+    let ended = running.wait();
+    lab.nothing_left();
+    let said = &ended.expect_code(0).stdout;
+    assert!(said.contains("The session recorded 0 operations and 0 faults.\n"), "{said}");
+    assert!(said.contains("\n  results/calm/") && last_line(&ended) == "The lab has ended.", "{said}");
+    for alarm in ["unknown", "interrupted", "warning", "could not"] {
+        assert!(!said.to_lowercase().contains(alarm), "{said}");
+    }
+    assert_eq!(ended.stderr, "");
+    assert_eq!(lab.last_results()["verdict"], "unknown", "its files do not claim more than was checked");
+}

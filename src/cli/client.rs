@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
-use hyper::{Method, StatusCode};
+use reqwest::{Method, StatusCode};
 use serde_json::{Value as Json, json};
 
 use super::EXIT_USAGE;
-use crate::node::http::{Connection, HttpError, Url, escape};
+use crate::node::http::{Client, HttpError, Url, escape};
 
 /// The time between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -155,7 +155,7 @@ async fn send(
     path: &str,
     body: Option<Bytes>,
 ) -> Result<(StatusCode, Bytes), HttpError> {
-    Connection::open(node).await?.send(method, path, body).await
+    Client::new(node, 0)?.send(method, path, body).await
 }
 
 /// The method, path and body of the request.

@@ -1,19 +1,12 @@
-//! A small HTTP/1.1 client: explicit connections, without retries, redirects or a hidden pool.
+//! HTTP requests to a node. They go straight to it: without proxies, redirects or retries.
 
+use std::error::Error;
 use std::io;
-use std::pin::Pin;
-use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::body::Incoming;
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::{Method, Request, Response, StatusCode, header};
-use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
-use tokio::net::TcpStream;
-use tokio::task::AbortHandle;
-
-use crate::task;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::{Method, StatusCode, header, redirect, retry};
 
 /// The longest answer, in bytes. It must be enough for a peer's whole store.
 const MAX_ANSWER_BYTES: usize = 64 << 20;
@@ -49,12 +42,39 @@ impl Url {
         };
         let path = path.trim_end_matches('/');
         let prefix = if path.is_empty() { String::new() } else { format!("/{path}") };
+        if reqwest::Url::parse(&format!("http://{authority}")).is_err() {
+            return wrong("the host is missing or malformed");
+        }
         Ok(Url { text: text.to_owned(), authority, prefix })
     }
 
     /// The original text.
     pub fn as_str(&self) -> &str {
         &self.text
+    }
+
+    /// The URL of `path`, which may have a query. A path is refused if the request would go elsewhere.
+    fn of(&self, path: &str) -> Result<String, HttpError> {
+        let wrong = |why: &str| Err(HttpError::Broken(format!("cannot request {path:?}: {why}")));
+        if !path.starts_with('/') {
+            return wrong("a path begins with /");
+        }
+        let mut segments = path.split(['?', '#']).next().unwrap_or_default().split('/');
+        if segments.any(|segment| matches!(segment, "." | "..")) {
+            return wrong("a URL cannot have . or .. as a part of its path");
+        }
+        Ok(format!("http://{}{}{path}", self.authority, self.prefix))
+    }
+}
+
+/// Looks the host up as it was written. A URL has it in lower case, but nodes have names such as `A`, and musl
+/// tells cases apart in `/etc/hosts`.
+struct AsWritten(String);
+
+impl Resolve for AsWritten {
+    fn resolve(&self, _lower_case: Name) -> Resolving {
+        let authority = self.0.clone();
+        Box::pin(async move { Ok(Box::new(tokio::net::lookup_host(authority).await?) as Addrs) })
     }
 }
 
@@ -66,7 +86,7 @@ pub enum HttpError {
     Refused,
     /// The connection failed for another reason.
     #[error("cannot connect: {0}")]
-    Connect(io::Error),
+    Connect(String),
     /// The connection broke, or what came back was not HTTP.
     #[error("{0}")]
     Broken(String),
@@ -75,135 +95,89 @@ pub enum HttpError {
     TimedOut,
 }
 
-/// An open connection. Dropping it closes it at once, even while an answer is being received.
-#[derive(Debug)]
-pub struct Connection {
-    sender: SendRequest<Full<Bytes>>,
-    driver: AbortHandle,
+impl From<reqwest::Error> for HttpError {
+    fn from(error: reqwest::Error) -> Self {
+        // The outer errors only repeat the URL and name the step that failed.
+        let mut cause: &(dyn Error + 'static) = &error;
+        while let Some(deeper) = cause.source() {
+            cause = deeper;
+        }
+        match (error.is_connect(), cause.downcast_ref().map(io::Error::kind)) {
+            (true, Some(io::ErrorKind::ConnectionRefused)) => HttpError::Refused,
+            (true, _) => HttpError::Connect(cause.to_string()),
+            (false, _) => HttpError::Broken(cause.to_string()),
+        }
+    }
+}
+
+/// A client of one node. Clones share their connections, which are closed when the last clone is dropped.
+#[derive(Clone, Debug)]
+pub struct Client {
+    inner: reqwest::Client,
     url: Url,
 }
 
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.driver.abort();
-    }
-}
-
-impl Connection {
-    /// Connects to `url`. The caller must set a timeout.
+impl Client {
+    /// A client that keeps at most `keep` idle connections open. It connects with its first request.
     ///
     /// # Errors
-    /// [`HttpError::Refused`], [`HttpError::Connect`] or [`HttpError::Broken`].
-    pub async fn open(url: &Url) -> Result<Self, HttpError> {
-        let stream = TcpStream::connect(&url.authority).await.map_err(|error| match error.kind() {
-            io::ErrorKind::ConnectionRefused => HttpError::Refused,
-            _ => HttpError::Connect(error),
-        })?;
-        stream.set_nodelay(true).map_err(HttpError::Connect)?;
-        let (sender, driver) = handshake(Io(stream)).await.map_err(broken)?;
-        let driver = task::spawn(async move {
-            // The pending request reports the error.
-            let _ = driver.await;
-        });
-        Ok(Connection { sender, driver: driver.abort_handle(), url: url.clone() })
-    }
-
-    /// Whether it can be used for another request.
-    pub fn is_usable(&self) -> bool {
-        !self.sender.is_closed()
+    /// If reqwest cannot make a client.
+    pub fn new(url: &Url, keep: usize) -> Result<Self, HttpError> {
+        let inner = reqwest::Client::builder()
+            .no_proxy()
+            .redirect(redirect::Policy::none())
+            .retry(retry::never())
+            .dns_resolver(AsWritten(url.authority.clone()))
+            .pool_max_idle_per_host(keep)
+            .pool_idle_timeout(None)
+            .build()?;
+        Ok(Client { inner, url: url.clone() })
     }
 
     /// Sends one request (a `POST` of JSON if there is a body, else a `GET`) and reads the whole answer. The caller
     /// must set a timeout.
     ///
     /// # Errors
-    /// [`HttpError::Broken`], also for an answer longer than 64 MiB.
-    pub async fn call(&mut self, path: &str, body: Option<Bytes>) -> Result<(StatusCode, Bytes), HttpError> {
+    /// [`HttpError`]; an answer longer than 64 MiB is [`HttpError::Broken`].
+    pub async fn call(&self, path: &str, body: Option<Bytes>) -> Result<(StatusCode, Bytes), HttpError> {
         let method = if body.is_some() { Method::POST } else { Method::GET };
         self.send(method, path, body).await
     }
 
-    /// As [`Connection::call`], with another method.
+    /// As [`Client::call`], with another method.
     pub async fn send(
-        &mut self,
+        &self,
         method: Method,
         path: &str,
         body: Option<Bytes>,
     ) -> Result<(StatusCode, Bytes), HttpError> {
-        self.sender.ready().await.map_err(broken)?;
-        let mut request = Request::builder()
-            .method(method)
-            .uri(format!("{}{path}", self.url.prefix))
+        let mut request = self
+            .inner
+            .request(method, self.url.of(path)?)
             .header(header::HOST, &self.url.authority)
             .header(header::ACCEPT, "application/json");
-        if body.is_some() {
-            request = request.header(header::CONTENT_TYPE, "application/json");
+        if let Some(body) = body {
+            request = request.header(header::CONTENT_TYPE, "application/json").body(body);
         }
-        let request = request
-            .body(Full::new(body.unwrap_or_default()))
-            .map_err(|error| HttpError::Broken(format!("cannot form the request: {error}")))?;
-        let answer: Response<Incoming> = self.sender.send_request(request).await.map_err(broken)?;
-        let status = answer.status();
-        let body = Limited::new(answer.into_body(), MAX_ANSWER_BYTES)
-            .collect()
-            .await
-            .map_err(|error| HttpError::Broken(error.to_string()))?;
-        Ok((status, body.to_bytes()))
+        let mut answer = request.send().await?;
+        let mut body = Vec::new();
+        while let Some(chunk) = answer.chunk().await? {
+            if body.len() + chunk.len() > MAX_ANSWER_BYTES {
+                return Err(HttpError::Broken(format!(
+                    "an answer of more than {} MiB",
+                    MAX_ANSWER_BYTES >> 20
+                )));
+            }
+            body.extend_from_slice(&chunk);
+        }
+        Ok((answer.status(), body.into()))
     }
-}
-
-fn broken(error: hyper::Error) -> HttpError {
-    let mut text = error.to_string();
-    if let Some(source) = std::error::Error::source(&error) {
-        text = format!("{text}: {source}");
-    }
-    HttpError::Broken(text)
 }
 
 /// Percent-encodes everything but letters, digits and `-._~`.
 pub fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            escaped.push(char::from(byte));
-        } else {
-            escaped.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    escaped
-}
-
-/// Adapts a tokio socket to hyper's traits.
-struct Io(TcpStream);
-
-impl hyper::rt::Read for Io {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        mut cursor: hyper::rt::ReadBufCursor<'_>,
-    ) -> Poll<io::Result<()>> {
-        // Copying through the stack is cheap, and avoids hyper's unsafe buffer access.
-        let mut space = [std::mem::MaybeUninit::uninit(); 8 << 10];
-        let wanted = cursor.remaining().min(space.len());
-        let mut buffer = ReadBuf::uninit(&mut space[..wanted]);
-        ready!(Pin::new(&mut self.0).poll_read(cx, &mut buffer))?;
-        cursor.put_slice(buffer.filled());
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl hyper::rt::Write for Io {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, data)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
-    }
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 #[cfg(test)]
@@ -228,6 +202,15 @@ mod tests {
             Url::parse("h:eighty").unwrap_err(),
             "\"h:eighty\" is not a node address: the port is not a number from 0 to 65535, expected http://host:port"
         );
+    }
+
+    #[test]
+    fn a_path_cannot_lead_elsewhere() {
+        let url = Url::parse("h:1/api").unwrap();
+        assert_eq!(url.of("/key/a..b?from=/../").unwrap(), "http://h:1/api/key/a..b?from=/../");
+        for wrong in ["", "join", "@other/", "/key/..", "/key/.?consistency=strong"] {
+            assert!(url.of(wrong).is_err(), "{wrong:?}");
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::StatusCode;
+use reqwest::StatusCode;
 use serde_json::Value as Json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -14,7 +14,7 @@ use super::bug::Bug;
 use super::peer::Peer;
 use super::replica::Replica;
 use super::state::{MAX_TS, Write};
-use crate::http::{Connection, HttpError};
+use crate::http::Client;
 use crate::random;
 use crate::task;
 
@@ -75,12 +75,9 @@ enum Pulled {
 }
 
 async fn pull(peer: &Peer) -> Pulled {
-    let answer = async {
-        let mut connection = Connection::open(&peer.pool.url).await?;
-        connection.call("/status", None).await
-    };
-    let answer: Result<_, HttpError> = answer.await;
-    match answer {
+    // A connection of its own, which a partition cannot have left hanging.
+    let answer = async { Client::new(&peer.pool.url, 0)?.call("/status", None).await };
+    match answer.await {
         Ok((StatusCode::OK, body)) => match parse_store(&body) {
             Some(store) => Pulled::Store(store),
             None => Pulled::Failed(Some("its /status has no \"store\" as the lab defines it".into())),

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use hyper::StatusCode;
+use reqwest::StatusCode;
 use serde::Serialize;
 use tokio::sync::watch;
 use tokio::time::Instant;

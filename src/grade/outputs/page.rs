@@ -2,12 +2,16 @@
 
 use std::fmt::Write as _;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 use super::feedback::describe_result;
 use super::table::failures;
 use super::word;
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{ClassScore, SubmissionScore, show};
 use crate::report::page::{STYLE, shown};
+
+const ESCAPED_IN_LINKS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// Sorts the table when a column header is clicked. The page is complete without it.
 const SCRIPT: &str = "for (const head of document.querySelectorAll('th button')) head.onclick = () => {\
@@ -90,7 +94,7 @@ fn grades(rubric: &Rubric, class: &ClassScore) -> String {
 
 fn row(scored: &SubmissionScore) -> String {
     let (points, of) = scored.points();
-    let folder: String = scored.name.bytes().map(percent).collect();
+    let folder = utf8_percent_encode(&scored.name, ESCAPED_IN_LINKS);
     let mut out = format!(
         "<tr><td data-name=\"submission\"><a href=\"submissions/{folder}/feedback.md\">{}</a></td>\
          <td data-name=\"points\" data-value=\"{points}\">{} of {}{}</td>",
@@ -133,12 +137,4 @@ fn row(scored: &SubmissionScore) -> String {
     }
     out.push_str("</tr>\n");
     out
-}
-
-/// Percent-encodes a byte of a path.
-fn percent(byte: u8) -> String {
-    match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' => (byte as char).to_string(),
-        _ => format!("%{byte:02X}"),
-    }
 }

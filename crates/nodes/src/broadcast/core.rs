@@ -12,7 +12,6 @@ use super::channel::Channel;
 use super::first_view::Founding;
 use super::message::{Frame, Member, Message, Rank, Status};
 use super::order::{Delivery, Order};
-use crate::log::crc32;
 
 /// The interval between two statuses, in ms.
 const BEAT_MS: u64 = 100;
@@ -144,7 +143,7 @@ impl Core {
         let Settings { ids, me, inc, evict_after_ms, bug } = settings;
         let peers = ids.iter().map(|_| Peer::default()).collect();
         Core {
-            table: crc32(ids.join("\n").as_bytes()),
+            table: crc32fast::hash(ids.join("\n").as_bytes()),
             ids,
             me,
             inc,

@@ -4,8 +4,6 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::log::crc32;
-
 /// The longest message of a user, in bytes. It fits into a datagram even if each byte takes six in JSON.
 pub const MAX_TEXT_BYTES: usize = 8192;
 /// The longest frame, in bytes.
@@ -225,7 +223,7 @@ impl Frame {
     pub fn encode(&self) -> Vec<u8> {
         // Serializing a frame cannot fail.
         let body = serde_json::to_vec(self).unwrap_or_default();
-        let mut bytes = format!("{:08x} ", crc32(&body)).into_bytes();
+        let mut bytes = format!("{:08x} ", crc32fast::hash(&body)).into_bytes();
         bytes.extend_from_slice(&body);
         bytes
     }
@@ -234,7 +232,7 @@ impl Frame {
     pub fn decode(bytes: &[u8]) -> Option<Frame> {
         let (sum, body) = bytes.split_at_checked(9)?;
         let sum = std::str::from_utf8(sum).ok()?.strip_suffix(' ')?;
-        let intact = u32::from_str_radix(sum, 16).ok()? == crc32(body);
+        let intact = u32::from_str_radix(sum, 16).ok()? == crc32fast::hash(body);
         intact.then(|| serde_json::from_slice(body).ok()).flatten()
     }
 }

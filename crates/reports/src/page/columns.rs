@@ -8,6 +8,7 @@
 
 use std::fmt::Write as _;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Map, Value as Json, json};
 
 use crate::style::{clean, one_line};
@@ -258,7 +259,7 @@ pub(super) fn embed(history: &History, out: &mut String) -> Map<String, Json> {
         ("error", &columns.error),
     ] {
         let _ = write!(out, "<script type=\"text/plain\" id=\"column-{name}\">");
-        base64(&column.0, out);
+        BASE64_STANDARD.encode_string(&column.0, out);
         out.push_str("</script>\n");
     }
     let tables = json!({
@@ -277,34 +278,9 @@ pub(super) fn embed(history: &History, out: &mut String) -> Map<String, Json> {
     }
 }
 
-/// Encodes as in RFC 4648, section 4, with padding.
-fn base64(bytes: &[u8], out: &mut String) {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    out.reserve(bytes.len().div_ceil(3) * 4);
-    for chunk in bytes.chunks(3) {
-        let word =
-            chunk.iter().fold(0_u32, |word, byte| word << 8 | u32::from(*byte)) << (8 * (3 - chunk.len()));
-        for place in 0..4 {
-            let letter = LETTERS[(word >> (18 - 6 * place) & 63) as usize];
-            out.push(if place <= chunk.len() { char::from(letter) } else { '=' });
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn base64_matches_the_test_vectors_of_rfc_4648() {
-        // RFC 4648, section 10.
-        for (plain, coded) in [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foob", "Zm9vYg==")]
-        {
-            let mut out = String::new();
-            base64(plain.as_bytes(), &mut out);
-            assert_eq!(out, coded);
-        }
-    }
 
     #[test]
     fn numbers_are_encoded_with_variable_length() {

@@ -240,7 +240,7 @@ fn the_rules_detect_invalid_files() {
         ("timestamp=\"2026-01-31T10:15:00\"", "timestamp=\"2026-01-31T10:15:00Z\"", "timestamp="),
         ("timestamp=\"2026-01-31T10:15:00\"", "timestamp=\"\"", "lacks timestamp"),
         ("<testsuites>", "<testsuites name=\"all\">", "no attribute name"),
-        ("    <system-err/>\n", "", "0 <system-err>"),
+        ("<system-err></system-err>", "", "0 <system-err>"),
         ("    <properties>", "    <system-err/><properties>", "0 <properties>"),
         ("name=\"run\"", "name=\"run\" status=\"run\"", "no attribute status"),
         ("<testcase name=\"run\"", "<testcase name=\"lww / healthy\"", "2 cases are"),

@@ -44,7 +44,7 @@ fn a_valid_run_writes_all_results() {
     assert_eq!((&exit["signal"], &exit["expected"]), (&json!(9), &json!(true)), "{results}");
 
     let junit = std::fs::read_to_string(folder.join("junit.xml")).unwrap();
-    assert!(junit.contains("<testcase name=\"lww / under kill B\" classname=\"valid.seed7\""), "{junit}");
+    assert!(junit.contains("<testcase name=\"lww / under kill B\" classname=\"valid\""), "{junit}");
     let page = std::fs::read_to_string(folder.join("report.html")).unwrap();
     assert!(page.contains("<p class=\"verdict\">valid</p>") && page.ends_with("</html>\n"), "{page}");
     for part in ["id=\"column-begun\"", "<figcaption>nodes/C.log</figcaption>", "The workload as it was run"]

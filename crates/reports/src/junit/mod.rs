@@ -30,10 +30,12 @@ pub fn render(results: &Results) -> String {
     for check in &results.checks {
         cases.extend(check_cases(results, check));
     }
+    let class = class_name(results);
     file::write(&[Suite {
-        name: suite_name(results),
+        // The seed tells runs apart whose files are read together.
+        name: format!("{class}.seed{}", results.seed),
         package: "harness".to_owned(),
-        class: suite_name(results),
+        class,
         started: results.started.clone(),
         properties: properties(results),
         cases,
@@ -41,12 +43,12 @@ pub fn render(results: &Results) -> String {
     }])
 }
 
-/// `outage.W=2,R=3.seed42`: distinguishes runs of a workload whose files are read together. Readers of JUnit
-/// files treat dots as separators of packages.
-fn suite_name(results: &Results) -> String {
+/// `outage.W=2,R=3`: the same in every run, so that CI can follow a case over time. Readers of JUnit files treat
+/// dots as separators of packages.
+fn class_name(results: &Results) -> String {
     let cell: Vec<String> = results.cell.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let cell = if cell.is_empty() { String::new() } else { format!(".{}", cell.join(",")) };
-    format!("{}{cell}.seed{}", results.workload, results.seed)
+    format!("{}{cell}", results.workload)
 }
 
 fn properties(results: &Results) -> Vec<(String, String)> {

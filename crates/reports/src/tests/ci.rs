@@ -184,12 +184,14 @@ fn junit_is_valid_without_a_start_time() {
 }
 
 #[test]
-fn a_suite_is_named_after_workload_cell_and_seed() {
+fn the_seed_names_the_suite_but_not_its_cases() {
     let mut results = diverged_runs();
     results.cell = BTreeMap::from([("W".into(), "2".into()), ("R".into(), "3".into())]);
     let xml = junit::render(&results);
     check_schema(&xml);
-    assert_eq!(xml.matches("classname=\"outage.R=3,W=2.seed42\"").count(), xml.matches("<testcase").count());
+    assert!(xml.contains("<testsuite name=\"outage.R=3,W=2.seed42\""), "{xml}");
+    assert!(xml.contains("<property name=\"seed\" value=\"42\"/>"), "{xml}");
+    assert_eq!(xml.matches("classname=\"outage.R=3,W=2\"").count(), xml.matches("<testcase").count());
 }
 
 #[test]

@@ -367,7 +367,7 @@ fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
     // Validation looks for the programs that a workload starts, but does not run them.
     let programs = tempfile::tempdir().unwrap();
-    for program in ["python3", "redis-server", "etcd"] {
+    for program in ["python3", "redis-server", "etcd", "psql"] {
         std::os::unix::fs::symlink("/bin/sh", programs.path().join(program)).unwrap();
     }
     let path = format!("{}:{}", programs.path().display(), std::env::var("PATH").unwrap());

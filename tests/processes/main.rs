@@ -6,3 +6,5 @@ mod cluster;
 #[path = "../common/mod.rs"]
 mod common;
 mod links;
+mod ports;
+mod second;

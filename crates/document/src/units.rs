@@ -109,6 +109,7 @@ pub fn show_size(bytes: u64) -> String {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     #[test]
     fn durations_are_parsed() {
@@ -140,6 +141,12 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1),
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        })]
+
         #[test]
         fn formatted_values_are_parsed_back(ns in 0_u64..1_000_000_000_000, bytes in 0_u64..1_000_000_000_000) {
             prop_assert_eq!(duration(&show_duration(Duration::from_nanos(ns))), Ok(Duration::from_nanos(ns)));

@@ -168,6 +168,7 @@ impl SettleTimer {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -342,6 +343,12 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1),
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        })]
+
         #[test]
         fn it_never_ends_during_progress_and_always_before_the_limit(
             steps in prop::collection::vec((1_u64..8, 0_u64..4, 0_u64..50, 0_u64..6), 1..60),

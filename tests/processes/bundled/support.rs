@@ -1,31 +1,22 @@
-//! Node processes on free ports, and a minimal HTTP client.
+//! Node processes on free ports, and requests to them.
 
-use std::io::{self, Read as _, Write as _};
-use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::unistd::Pid;
+use reqwest::blocking::{Client, RequestBuilder};
 use serde_json::{Value as Json, json};
 
-pub const HARNESS: &str = env!("CARGO_BIN_EXE_harness");
+use crate::ports::free_port;
 
 /// Long enough for a machine that is also compiling.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// A port that is free for TCP and UDP on every address. It is outside the ephemeral range, so it stays free while a
-/// node is down.
-pub fn free_port() -> u16 {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    loop {
-        let draw = std::process::id().wrapping_mul(151) + NEXT.fetch_add(1, Ordering::Relaxed);
-        let port = (12_000 + draw % 18_000) as u16;
-        if TcpListener::bind(("0.0.0.0", port)).is_ok() && UdpSocket::bind(("0.0.0.0", port)).is_ok() {
-            return port;
-        }
-    }
-}
+pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Polls until `condition` is `Ok`; panics with its last error on timeout.
 pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Result<T, String>) -> T {
@@ -36,6 +27,15 @@ pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Result<T, String
             Err(last) => assert!(began.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}: {last}"),
         }
         std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+/// Sends a signal. After SIGSTOP it waits until all threads have stopped, which takes a while on a busy machine.
+pub fn send(child: &Child, signal: Signal) {
+    let pid = Pid::from_raw(child.id() as i32);
+    kill(pid, signal).unwrap();
+    if signal == Signal::SIGSTOP {
+        waitpid(pid, Some(WaitPidFlag::WUNTRACED)).unwrap();
     }
 }
 
@@ -97,9 +97,8 @@ impl Node {
         }
     }
 
-    pub fn signal(&self, signal: nix::sys::signal::Signal) {
-        let pid = self.child.as_ref().unwrap().id();
-        nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid as i32), signal).unwrap();
+    pub fn signal(&self, signal: Signal) {
+        send(self.child.as_ref().unwrap(), signal);
     }
 
     pub fn wait(&mut self) -> ExitStatus {
@@ -107,13 +106,9 @@ impl Node {
         eventually("it ends", || child.try_wait().unwrap().ok_or_else(|| "still runs".to_owned()))
     }
 
-    pub fn request(&self, text: &str) -> io::Result<(u16, String)> {
-        request(self.port, text)
-    }
-
     pub fn get_json(&self, path: &str) -> (u16, Json) {
-        let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-        parse(&self.request(&request).unwrap_or_else(|error| panic!("GET {path} of {}: {error}", self.id)))
+        let answer = answer(request(self.port, "GET", path));
+        parse(&answer.unwrap_or_else(|error| panic!("GET {path} of {}: {error:?}", self.id)))
     }
 
     pub fn post_json(&self, path: &str, body: &Json) -> (u16, Json) {
@@ -121,12 +116,9 @@ impl Node {
     }
 
     pub fn post_text(&self, path: &str, body: &str) -> (u16, String) {
-        let request = format!(
-            "POST {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Type: application/json\r\n\
-             Content-Length: {}\r\n\r\n{body}",
-            body.len()
-        );
-        self.request(&request).unwrap_or_else(|error| panic!("POST {path} to {}: {error}", self.id))
+        let post = request(self.port, "POST", path).header("Content-Type", "application/json");
+        answer(post.body(body.to_owned()))
+            .unwrap_or_else(|error| panic!("POST {path} to {}: {error:?}", self.id))
     }
 
     pub fn put(&self, key: &str, value: impl Into<Json>) -> Json {
@@ -157,20 +149,34 @@ impl Node {
     }
 }
 
-/// One request on a new connection; returns status and body. The server must close the connection.
-pub fn request(port: u16, text: &str) -> io::Result<(u16, String)> {
-    let mut stream = TcpStream::connect(("127.0.0.1", port))?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.write_all(text.as_bytes())?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer)?;
-    let answer = String::from_utf8(answer).map_err(io::Error::other)?;
-    let (head, body) = answer.split_once("\r\n\r\n").ok_or_else(|| io::Error::other(answer.clone()))?;
-    let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
-    Ok((status.ok_or_else(|| io::Error::other(head.to_owned()))?, body.to_owned()))
+/// A request on a connection of its own, since nodes are killed between requests. Header names are spelt as the nodes in Python
+/// expect them.
+pub fn request(port: u16, method: &str, path: &str) -> RequestBuilder {
+    static CLIENT: LazyLock<Client> = LazyLock::new(|| {
+        let client = Client::builder().no_proxy().pool_max_idle_per_host(0).http1_title_case_headers();
+        client.timeout(PATIENCE).build().unwrap()
+    });
+    CLIENT.request(method.parse().unwrap(), format!("http://127.0.0.1:{port}{path}"))
 }
 
-fn parse((status, body): &(u16, String)) -> (u16, Json) {
+/// Sends a request; returns status and body.
+pub fn answer(request: RequestBuilder) -> reqwest::Result<(u16, String)> {
+    let response = request.send()?;
+    Ok((response.status().as_u16(), response.text()?))
+}
+
+/// Sends `text` as it is, and reads until the connection is closed or has been idle for `patience`.
+pub fn raw_answer(port: u16, text: &str, patience: Duration) -> Vec<u8> {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    stream.set_read_timeout(Some(patience)).unwrap();
+    stream.write_all(text.as_bytes()).unwrap();
+    let mut answer = Vec::new();
+    // An error is the timeout.
+    let _ = stream.read_to_end(&mut answer);
+    answer
+}
+
+pub fn parse((status, body): &(u16, String)) -> (u16, Json) {
     (*status, serde_json::from_str(body).unwrap_or_else(|error| panic!("{error}: {body:?}")))
 }
 

@@ -5,7 +5,7 @@ use std::net::Shutdown;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 
-use harness::client::{Client, Protocol};
+use harness::client::{Client, Protocol, Request};
 use harness::history::{Outcome, Value};
 
 use crate::client::serve::{
@@ -101,7 +101,8 @@ async fn an_answer_too_late_is_not_taken_for_the_next() {
     let mut client = Client::new(lab2(), address, HASTY);
     assert_eq!(write(&mut client).await.outcome, Outcome::Info);
     send.send(()).unwrap();
-    assert_eq!(read(&mut client).await.value, Value::int(17));
+    let next = client.perform_within(&Request::new("read", "k1", &Value::Nil), PATIENT).await;
+    assert_eq!(next.value, Value::int(17));
 }
 
 #[tokio::test]
@@ -247,18 +248,10 @@ async fn the_ends_of_answers_are_understood_in_each_of_their_ways() {
 }
 
 #[tokio::test]
+#[ignore = "slow tier: needs IPv6"]
 async fn a_node_on_the_other_loopback_is_found() {
-    let Ok(listener) = std::net::TcpListener::bind("[::1]:0") else {
-        eprintln!("no IPv6 here: nothing to test");
-        return;
-    };
-    let port = listener.local_addr().unwrap().port();
-    // Bound but not listening: refuses connections and reserves the port.
-    let other = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
-    if other.bind(&std::net::SocketAddr::from(([127, 0, 0, 1], port)).into()).is_err() {
-        eprintln!("somebody has the port on 127.0.0.1: nothing to test");
-        return;
-    }
+    let address = nobody();
+    let listener = std::net::TcpListener::bind(("::1", address.port())).unwrap();
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
@@ -267,7 +260,6 @@ async fn a_node_on_the_other_loopback_is_found() {
             }
         }
     });
-    let address = std::net::SocketAddr::from(([127, 0, 0, 1], port));
     let mut client = Client::new(lab2(), address, PATIENT);
     assert_eq!(read(&mut client).await.value, Value::int(17));
 }

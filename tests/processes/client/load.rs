@@ -12,7 +12,7 @@ use harness::client::Protocol;
 use harness::history::recorder::Recorder;
 use harness::history::{Outcome, Value};
 use harness::load::LoadSpec;
-use harness::load::{self, LoadStats, Plan, Prober, Targets};
+use harness::load::{self, Live, LoadStats, Plan, Prober, Targets};
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -22,8 +22,13 @@ use crate::client::serve::{HASTY, PATIENT, answering, http, lab2, nobody, reques
 
 const OK: &str = r#"{"ok":true,"value":17,"ts":9,"origin":"B"}"#;
 
-pub fn spec(clients: u32, rate: f64, duration_ms: u64) -> LoadSpec {
-    LoadSpec { keys: 4, ..LoadSpec::of_registers(clients, rate, Duration::from_millis(duration_ms)) }
+/// A load that lasts until it is stopped, so that no test depends on how much a machine gets done in a given time.
+pub fn spec(clients: u32, rate: f64) -> LoadSpec {
+    lasting(clients, rate, 2 * PATIENT)
+}
+
+fn lasting(clients: u32, rate: f64, duration: Duration) -> LoadSpec {
+    LoadSpec { keys: 4, ..LoadSpec::of_registers(clients, rate, duration) }
 }
 
 /// The fixture for a load.
@@ -56,9 +61,30 @@ impl Stage {
         Self { _folder: folder, history, targets, plan }
     }
 
-    pub async fn run(&self) -> LoadStats {
+    /// Runs the load for its whole duration.
+    async fn run(&self) -> LoadStats {
         let (_stop, stopped) = watch::channel(false);
         load::run(Arc::clone(&self.plan), Arc::clone(&self.targets), Instant::now(), stopped).await
+    }
+
+    /// Runs the load, and stops it once `enough` holds.
+    pub async fn run_until(&self, enough: impl Fn(&Live) -> bool) -> LoadStats {
+        let (stop, stopped) = watch::channel(false);
+        let (begun, live) = (Instant::now(), self.targets.live());
+        let load = load::run(Arc::clone(&self.plan), Arc::clone(&self.targets), begun, stopped);
+        let watch_and_stop = async {
+            while !enough(live) {
+                assert!(begun.elapsed() < PATIENT, "not enough: {:?}", live.counts());
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            stop.send_replace(true);
+        };
+        tokio::join!(load, watch_and_stop).0
+    }
+
+    /// Runs the load until at least `count` operations have ended.
+    pub async fn perform(&self, count: u64) -> LoadStats {
+        self.run_until(|live| live.counts().total() >= count).await
     }
 
     pub fn events(&self) -> Vec<Json> {
@@ -81,11 +107,12 @@ fn by_process(events: &[Json]) -> BTreeMap<u64, Vec<&Json>> {
 
 #[tokio::test]
 async fn the_history_is_the_plan_carried_out() {
-    let spec = LoadSpec { rotate: Some(Duration::from_millis(200)), ..spec(6, 300.0, 600) };
+    let spec = LoadSpec { rotate: Some(Duration::from_millis(200)), ..spec(6, 300.0) };
     let stage = Stage::new(&spec, &three(), PATIENT, None);
-    let stats = stage.run().await;
+    let stats = stage
+        .run_until(|live| live.counts().total() >= 120 && live.scheduled_until() > Duration::from_millis(400))
+        .await;
     let events = stage.events();
-    assert_eq!(stats.counts.total() + stats.skipped_slots, 180, "slots that were used or missed: {stats:?}");
     assert_eq!(events.len() as u64, 2 * stats.counts.total());
     assert_eq!(stats.counts.ok, stats.counts.total(), "{stats:?}");
     assert_eq!(stats.nodes.iter().map(|node| node.counts.total()).sum::<u64>(), stats.counts.total());
@@ -95,7 +122,7 @@ async fn the_history_is_the_plan_carried_out() {
     for (process, own) in by_process(&events) {
         let planned: Vec<_> = {
             let mut stream = stage.plan.stream(u32::try_from(process).unwrap());
-            (0..200).map(|_| stream.next_planned()).collect()
+            (0..stats.counts.total() + stats.skipped_slots).map(|_| stream.next_planned()).collect()
         };
         for pair in own.chunks(2) {
             let [invoked, ended] = pair else { panic!("an invocation without an end: {pair:?}") };
@@ -118,10 +145,17 @@ async fn the_history_is_the_plan_carried_out() {
 }
 
 #[tokio::test]
+async fn every_slot_is_used_or_counted_as_missed() {
+    let stats =
+        Stage::new(&lasting(6, 300.0, Duration::from_millis(600)), &three(), PATIENT, None).run().await;
+    assert_eq!(stats.counts.total() + stats.skipped_slots, 180, "{stats:?}");
+}
+
+#[tokio::test]
 async fn without_a_rate_it_goes_as_fast_as_it_is_answered() {
-    let stage = Stage::new(&spec(6, 0.0, 200), &three(), PATIENT, None);
-    let stats = stage.run().await;
-    assert!(stats.counts.ok >= 6 && stats.skipped_slots == 0, "{stats:?}");
+    let stage = Stage::new(&spec(6, 0.0), &three(), PATIENT, None);
+    let stats = stage.perform(300).await;
+    assert!(stats.counts.ok >= 300 && stats.skipped_slots == 0, "{stats:?}");
     assert_eq!(stage.events().len() as u64, 2 * stats.counts.total());
 }
 
@@ -133,10 +167,10 @@ async fn a_late_client_skips_what_it_missed() {
             stream.write_all(&http(200, OK)).unwrap();
         }
     });
-    let stage = Stage::new(&spec(1, 100.0, 500), &[slow], PATIENT, None);
+    let stage = Stage::new(&lasting(1, 100.0, Duration::from_millis(500)), &[slow], PATIENT, None);
     let stats = stage.run().await;
     assert_eq!(stats.counts.total() + stats.skipped_slots, 50, "{stats:?}");
-    assert!((1..=5).contains(&stats.counts.ok), "{stats:?}");
+    assert!(stats.counts.ok <= 5 && stats.counts.ok == stats.counts.total(), "{stats:?}");
     assert!(stats.achieved_rate < 15.0 && stats.asked_rate == 100.0, "{stats:?}");
 }
 
@@ -149,8 +183,10 @@ async fn an_unknown_write_retires_its_process() {
             }
         }
     });
-    let stage = Stage::new(&spec(2, 0.0, 2500), &[mute], HASTY, None);
-    let stats = stage.run().await;
+    let stage = Stage::new(&spec(2, 0.0), &[mute], HASTY, None);
+    let have_retired =
+        |live: &Live| live.sessions().iter().filter(|session| session.process >= 3).count() == 2;
+    let stats = stage.run_until(|live| live.counts().ok > 0 && have_retired(live)).await;
     assert!(stats.counts.info >= 2 && stats.counts.ok > 0, "{stats:?}");
     let events = stage.events();
     let processes = by_process(&events);
@@ -168,8 +204,9 @@ async fn an_unknown_write_retires_its_process() {
 
 #[tokio::test]
 async fn nobody_there_is_failure_after_failure() {
-    let stage = Stage::new(&spec(3, 100.0, 600), &[nobody()], PATIENT, None);
-    let stats = stage.run().await;
+    let stage = Stage::new(&spec(3, 100.0), &[nobody()], PATIENT, None);
+    let stats =
+        stage.run_until(|live| live.counts().total() >= 9 && by_process(&stage.events()).len() >= 3).await;
     assert!(stats.counts.fail > 0 && stats.counts.fail == stats.counts.total(), "{stats:?}");
     assert_eq!(by_process(&stage.events()).len(), 3);
 }
@@ -186,25 +223,20 @@ async fn no_more_than_so_many_in_flight_at_a_node() {
             stream.write_all(&http(200, OK)).unwrap();
         }
     });
-    let stage = Stage::new(&spec(8, 0.0, 400), &[busy], PATIENT, Some(2));
-    let stats = stage.run().await;
+    let stage = Stage::new(&spec(8, 0.0), &[busy], PATIENT, Some(2));
+    let stats = stage.run_until(|live| live.counts().ok >= 100 && seen.load(Ordering::SeqCst) >= 2).await;
     assert!(stats.counts.ok > 8, "{stats:?}");
     assert_eq!(seen.load(Ordering::SeqCst), 2);
 }
 
 #[tokio::test]
 async fn a_load_can_be_stopped() {
-    let stage = Stage::new(&spec(3, 50.0, 600_000), &three(), PATIENT, None);
-    let (stop, stopped) = watch::channel(false);
-    let load = load::run(Arc::clone(&stage.plan), Arc::clone(&stage.targets), Instant::now(), stopped);
-    let watch_and_stop = async {
-        while stage.targets.live().counts().ok == 0 {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-        stop.send(true).unwrap();
-    };
-    let (stats, ()) = tokio::join!(load, watch_and_stop);
-    assert!(stats.counts.ok > 0 && stats.counts.total() < 30_000, "{stats:?}");
+    let stage = Stage::new(&spec(3, 50.0), &three(), PATIENT, None);
+    let stats = stage.perform(1).await;
+    assert!(
+        stats.counts.ok > 0 && stats.counts.total() + stats.skipped_slots < 50 * PATIENT.as_secs(),
+        "{stats:?}"
+    );
     assert_eq!(stage.events().len() as u64, 2 * stats.counts.total());
 }
 
@@ -215,15 +247,17 @@ async fn a_full_disk_ends_the_load() {
     let nodes = [("A".to_owned(), answering(http(200, OK)))];
     let targets = Targets::new(lab2(), Arc::clone(&recorder), &nodes, PATIENT, None);
     let (_stop, stopped) = watch::channel(false);
-    let plan = Arc::new(Plan::new(&spec(2, 0.0, 600_000), 42, 1));
+    let plan = Arc::new(Plan::new(&spec(2, 0.0), 42, 1));
     let stats = load::run(plan, targets, Instant::now(), stopped).await;
     assert!(recorder.is_full() && stats.counts.total() <= 4, "{stats:?}");
 }
 
 #[tokio::test]
 async fn what_was_not_understood_is_counted_and_shown() {
-    let stage = Stage::new(&spec(2, 100.0, 300), &[answering(http(200, "<html>hi"))], PATIENT, None);
-    let stats = stage.run().await;
+    let stage = Stage::new(&spec(2, 100.0), &[answering(http(200, "<html>hi"))], PATIENT, None);
+    let stats = stage
+        .run_until(|_| ["read", "write"].iter().all(|f| stage.events().iter().any(|event| event["f"] == *f)))
+        .await;
     let node = &stats.nodes[0];
     assert_eq!((node.node.as_str(), node.not_understood), ("A", stats.counts.total()));
     let samples: BTreeSet<_> = node.samples.iter().map(|sample| (&*sample.f, &*sample.raw)).collect();
@@ -254,7 +288,7 @@ async fn a_node_without_snapshots_is_read_key_by_key() {
     let keys: Vec<Arc<str>> = ["k1", "k2", "k3", "k4"].map(Arc::from).into();
     for ill in [false, true] {
         let (address, asked) = by_key(ill);
-        let stage = Stage::new(&spec(2, 0.0, 100), &[nobody(), address], PATIENT, Some(1));
+        let stage = Stage::new(&spec(2, 0.0), &[nobody(), address], PATIENT, Some(1));
         let mut prober = Prober::new(&stage.targets, 2, 1).unwrap();
         assert_eq!(prober.ready().await, Ok(()));
         let answer = prober.snapshot(&keys).await;
@@ -278,7 +312,7 @@ async fn a_protocol_without_snapshots_reads_key_by_key_at_once() {
     let text = "[read]\npath = '/get?key={{ key }}'\nvalue = '/value'\n[[read.answer]]\nstatus = 404\noutcome = 'miss'\n";
     let protocol = Arc::new(Protocol::parse(text, Path::new("bare.toml"), "bare").unwrap());
     let (address, asked) = by_key(false);
-    let stage = Stage::speaking(protocol, &spec(1, 0.0, 100), &[address], PATIENT, None);
+    let stage = Stage::speaking(protocol, &spec(1, 0.0), &[address], PATIENT, None);
     let answer =
         Prober::new(&stage.targets, 1, 0).unwrap().snapshot(&[Arc::from("k1"), Arc::from("k2")]).await;
     assert_eq!(answer.snapshot.unwrap().keys().map(|key| &**key).collect::<Vec<_>>(), ["k1"]);
@@ -289,7 +323,7 @@ async fn a_protocol_without_snapshots_reads_key_by_key_at_once() {
 async fn a_refused_key_does_not_hide_the_others() {
     let text = "[read]\npath = '/get?key={{ key }}'\nvalue = '/value'\n";
     let protocol = Arc::new(Protocol::parse(text, Path::new("bare.toml"), "bare").unwrap());
-    let stage = Stage::speaking(protocol, &spec(1, 0.0, 100), &[by_key(true).0], PATIENT, None);
+    let stage = Stage::speaking(protocol, &spec(1, 0.0), &[by_key(true).0], PATIENT, None);
     let mut prober = Prober::new(&stage.targets, 1, 0).unwrap();
     let answer = prober.snapshot(&["k1", "k2", "k3"].map(Arc::from)).await;
     assert_eq!(answer.snapshot.unwrap().keys().map(|key| &**key).collect::<Vec<_>>(), ["k1", "k3"]);
@@ -310,7 +344,7 @@ async fn a_state_with_other_names_for_the_keys_is_not_used() {
             stream.write_all(&http(200, if is_read { OK } else { r#"{"store":{"/kv/k1":17}}"# })).unwrap();
         }
     });
-    let stage = Stage::new(&spec(1, 0.0, 100), &[address], PATIENT, None);
+    let stage = Stage::new(&spec(1, 0.0), &[address], PATIENT, None);
     let answer = Prober::new(&stage.targets, 1, 0).unwrap().snapshot(&[Arc::from("k1")]).await;
     assert_eq!(answer.snapshot.unwrap().keys().map(|key| &**key).collect::<Vec<_>>(), ["k1"]);
 }
@@ -318,7 +352,7 @@ async fn a_state_with_other_names_for_the_keys_is_not_used() {
 #[tokio::test]
 async fn a_snapshot_is_one_request_where_there_is_one() {
     let body = r#"{"node":"A","store":{"k1":{"value":17,"ts":9,"origin":"B"}}}"#;
-    let stage = Stage::new(&spec(1, 0.0, 100), &[answering(http(200, body)), nobody()], PATIENT, None);
+    let stage = Stage::new(&spec(1, 0.0), &[answering(http(200, body)), nobody()], PATIENT, None);
     let answer = Prober::new(&stage.targets, 1, 0).unwrap().snapshot(&[]).await;
     assert_eq!(answer.snapshot.unwrap().len(), 1);
     let refused = Prober::new(&stage.targets, 1, 1).unwrap().snapshot(&[Arc::from("k1")]).await;
@@ -343,7 +377,7 @@ async fn who_leads_is_asked_while_others_wait_for_their_answers() {
     let text =
         "[read]\npath = '/get?key={{ key }}'\nvalue = '/value'\n[status]\npath = '/status'\nrole = '/role'\n";
     let protocol = Arc::new(Protocol::parse(text, Path::new("role.toml"), "role").unwrap());
-    let spec = LoadSpec { mix: vec![("read".into(), 1)], ..spec(2, 0.0, 100) };
+    let spec = LoadSpec { mix: vec![("read".into(), 1)], ..spec(2, 0.0) };
     let stage = Stage::speaking(protocol, &spec, &[address], PATIENT, Some(2));
     let ask = async {
         while stuck.load(Ordering::SeqCst) < 2 {

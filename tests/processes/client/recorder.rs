@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 
 use harness::history::model::Held;
@@ -12,6 +12,8 @@ use harness::history::nemesis::{
 use harness::history::recorder::{Completion, RecordedRequest, Recorder};
 use harness::history::{Number, Outcome, Phase, Value, Version, reader};
 use serde_json::{Value as Json, json};
+
+use crate::second;
 
 /// All events of a history; panics on invalid JSON or wrong order.
 pub fn events(path: &Path) -> Vec<Json> {
@@ -170,47 +172,28 @@ fn record(recorder: &Recorder, process: u64, operations: i64) {
     }
 }
 
-const CHILD_PATH: &str = "HARNESS_TEST_RECORD_TO";
-const CHILD_EVENTS: &str = "HARNESS_TEST_RECORD_OPERATIONS";
-
-/// The child process of the two tests below: this binary, controlled by environment variables.
-#[test]
-fn child() {
-    let Ok(path) = std::env::var(CHILD_PATH) else { return };
+/// Records until the process is killed. Events are reported only after they are recorded.
+fn record_for_ever(path: &str) -> ! {
     let recorder = Recorder::create(path).unwrap();
-    if let Ok(operations) = std::env::var(CHILD_EVENTS) {
-        record(&recorder, 0, 1000);
-        let before = resident_bytes();
-        record(&recorder, 0, operations.parse().unwrap());
-        eprintln!("grown {}", resident_bytes().saturating_sub(before));
-        return;
-    }
-    // Runs until killed. Events are reported only after they are recorded.
     let mut err = std::io::stderr().lock();
     let value = Value::int(1);
-    for process in 0.. {
-        let asked = RecordedRequest { process, f: "write", key: Some("k1"), value: &value, node: "A" };
+    let asked = RecordedRequest { process: 0, f: "write", key: Some("k1"), value: &value, node: "A" };
+    loop {
         let index = recorder.invoke(asked);
         writeln!(err, "recorded {index}").unwrap();
         recorder.complete(asked, Completion { outcome: Outcome::Ok, ..Completion::default() });
     }
 }
 
-fn spawn_child(path: &Path, operations: Option<u64>) -> Child {
-    let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", "recorder::child", "--nocapture"]).env(CHILD_PATH, path);
-    if let Some(operations) = operations {
-        command.env(CHILD_EVENTS, operations.to_string());
-    }
-    command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap()
-}
-
 #[test]
 fn a_kill_loses_nothing_that_happened() {
+    if let Some(path) = second::order() {
+        record_for_ever(&path);
+    }
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("history.jsonl");
     for round in 1..=10 {
-        let mut child = spawn_child(&path, None);
+        let mut child = second::command(&path).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
         let mut told = BufReader::new(child.stderr.take().unwrap()).lines();
         // The last line may be truncated, to no number or a smaller one.
         let recorded = |line: String| line.strip_prefix("recorded ")?.parse::<usize>().ok();
@@ -235,23 +218,22 @@ fn a_kill_loses_nothing_that_happened() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow tier: writes a million events"]
 fn memory_stays_flat() {
-    let folder = tempfile::tempdir().unwrap();
-    let child = spawn_child(&folder.path().join("history.jsonl"), Some(500_000));
-    let output = child.wait_with_output().unwrap();
-    let told = String::from_utf8(output.stderr).unwrap();
-    let grown: u64 = told.lines().find_map(|line| line.strip_prefix("grown ")?.parse().ok()).unwrap();
-    // A million events are 100 MB on disk.
-    assert!(grown < 1 << 20, "a million events took {grown} bytes of memory");
+    second::alone(|| {
+        let folder = tempfile::tempdir().unwrap();
+        let recorder = Recorder::create(folder.path().join("history.jsonl")).unwrap();
+        record(&recorder, 0, 1000);
+        let before = resident_bytes();
+        record(&recorder, 0, 500_000);
+        let grown = resident_bytes().saturating_sub(before);
+        // A million events are 100 MB on disk.
+        assert!(grown < 1 << 20, "a million events took {grown} bytes of memory");
+    });
 }
 
 #[cfg(target_os = "linux")]
 fn resident_bytes() -> u64 {
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap();
     statm.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() * 4096
-}
-
-#[cfg(not(target_os = "linux"))]
-fn resident_bytes() -> u64 {
-    0
 }

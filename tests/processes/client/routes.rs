@@ -15,7 +15,7 @@ use harness::load::{Prober, StatusWatch};
 use serde_json::{Value as Json, json};
 
 use crate::client::load::{Stage, spec};
-use crate::client::serve::{HASTY, PATIENT, http, nobody, request, server};
+use crate::client::serve::{PATIENT, http, nobody, request, server};
 
 const DONE: &str = r#"{"success":true,"achievedQuorum":true,"acks":2,"term":1,"version":1000000001}"#;
 
@@ -24,11 +24,11 @@ fn quorum() -> Arc<Protocol> {
 }
 
 /// A write-only load over `route`.
-fn writes(clients: u32, duration_ms: u64, route: Route) -> LoadSpec {
+fn writes(clients: u32, route: Route) -> LoadSpec {
     LoadSpec {
         mix: vec![("write".into(), 1)],
         routes: BTreeMap::from([("write".to_owned(), route)]),
-        ..spec(clients, 100.0, duration_ms)
+        ..spec(clients, 100.0)
     }
 }
 
@@ -79,8 +79,8 @@ fn operations(stage: &Stage) -> Vec<(Json, Json)> {
 async fn a_hint_is_followed_within_the_operation() {
     let (a, asked_a) = node(|_| follower("B"));
     let (b, asked_b) = node(|_| http(200, DONE));
-    let stage = stage(&writes(1, 300, Route::Leader), &[a, b], PATIENT);
-    let stats = stage.run().await;
+    let stage = stage(&writes(1, Route::Leader), &[a, b], PATIENT);
+    let stats = stage.perform(8).await;
     assert!(stats.counts.ok > 2 && stats.counts.ok == stats.counts.total(), "{stats:?}");
     assert_eq!(count(&asked_a), 1, "once it is known who leads, nobody else is asked");
     assert_eq!(count(&asked_b) as u64, stats.counts.ok);
@@ -107,8 +107,8 @@ async fn a_leader_may_be_named_by_its_address() {
     let (b, _) = node(|_| http(200, DONE));
     let hint = json!({"error": "not the leader", "leaderId": "x", "leaderUrl": format!("http://127.9.9.9:{}/", b.port())});
     let (a, _) = node(move |_| http(503, hint.to_string()));
-    let stage = stage(&writes(1, 100, Route::Leader), &[a, b], PATIENT);
-    let stats = stage.run().await;
+    let stage = stage(&writes(1, Route::Leader), &[a, b], PATIENT);
+    let stats = stage.perform(8).await;
     assert_eq!(stats.counts.ok, stats.counts.total());
     assert!(stats.counts.ok > 0);
     let targets = &stage.targets;
@@ -127,8 +127,8 @@ async fn a_redirect_is_a_hint() {
         b.port()
     );
     let (a, _) = node(move |_| moved.clone().into_bytes());
-    let stage = stage(&writes(1, 300, Route::Leader), &[a, b], PATIENT);
-    stage.run().await;
+    let stage = stage(&writes(1, Route::Leader), &[a, b], PATIENT);
+    stage.perform(8).await;
     let operations = operations(&stage);
     assert!(!operations.is_empty());
     assert!(
@@ -141,8 +141,8 @@ async fn a_redirect_is_a_hint() {
 async fn hints_in_a_circle_end() {
     let (a, asked_a) = node(|_| follower("B"));
     let (b, asked_b) = node(|_| follower("A"));
-    let stage = stage(&writes(1, 200, Route::Leader), &[a, b], PATIENT);
-    let stats = stage.run().await;
+    let stage = stage(&writes(1, Route::Leader), &[a, b], PATIENT);
+    let stats = stage.perform(8).await;
     assert!(stats.counts.fail > 0 && stats.counts.fail == stats.counts.total(), "{stats:?}");
     assert_eq!((count(&asked_a) + count(&asked_b)) as u64, 3 * stats.counts.fail);
 }
@@ -154,8 +154,8 @@ async fn what_may_have_happened_is_never_sent_on() {
         let maybe = maybe.clone();
         let (a, _) = node(move |_| http(status, &maybe));
         let (b, asked_b) = node(|_| http(200, DONE));
-        let stage = stage(&writes(1, 100, Route::Leader), &[a, b], PATIENT);
-        let stats = stage.run().await;
+        let stage = stage(&writes(1, Route::Leader), &[a, b], PATIENT);
+        let stats = stage.perform(8).await;
         assert!(stats.counts.info > 0 && stats.counts.info == stats.counts.total(), "{stats:?}");
         assert_eq!(count(&asked_b), 0);
     }
@@ -165,42 +165,46 @@ async fn what_may_have_happened_is_never_sent_on() {
 async fn hints_are_followed_on_the_way_to_the_leader_only() {
     let (a, _) = node(|_| follower("B"));
     let (b, asked_b) = node(|_| http(200, DONE));
-    let stage = stage(&writes(1, 100, Route::Sticky), &[a, b], PATIENT);
-    let stats = stage.run().await;
+    let stage = stage(&writes(1, Route::Sticky), &[a, b], PATIENT);
+    let stats = stage.perform(8).await;
     assert!(stats.counts.fail > 0 && stats.counts.fail == stats.counts.total(), "{stats:?}");
     assert_eq!(count(&asked_b), 0);
 }
 
 #[tokio::test]
 async fn a_hop_has_the_time_that_is_left() {
-    let (a, _) = node(|_| follower("B"));
+    let (timeout, spent) = (Duration::from_secs(3), Duration::from_millis(100));
+    let (a, _) = node(move |_| {
+        // time itself is tested: the error names whole milliseconds, so a quick refusal would seem to leave all of the timeout.
+        std::thread::sleep(spent);
+        follower("B")
+    });
     let b = server(|_, mut stream| while request(&mut stream).is_some() {});
-    let stage = stage(&writes(1, 100, Route::Leader), &[a, b], HASTY);
-    let stats = stage.run().await;
+    let stage = stage(&writes(1, Route::Leader), &[a, b], timeout);
+    let stats = stage.run_until(|live| live.in_flight(1) + live.counts().total() > 0).await;
     assert!(stats.counts.info == 1, "{stats:?}");
     let (invoked, ended) = &operations(&stage)[0];
     assert_eq!(
         (&invoked["node"], &ended["node"], &ended["type"]),
         (&json!("A"), &json!("B"), &json!("info"))
     );
-    let error = ended["error"].as_str().unwrap();
-    let whole = error.contains("300ms") || !error.starts_with("no answer within ");
-    assert!(!whole, "less than the whole 300 ms were left: {error}");
+    let left = ended["error"].as_str().unwrap().strip_prefix("no answer within ").unwrap();
+    assert!(humantime::parse_duration(left).unwrap() <= timeout - spent, "{left}");
 }
 
 #[tokio::test]
 async fn any_goes_on_where_nobody_listens_and_nowhere_else() {
     let (c, asked_c) = node(|_| http(200, DONE));
-    let any = stage(&writes(1, 200, Route::Any), &[nobody(), nobody(), c], PATIENT);
-    let stats = any.run().await;
+    let any = stage(&writes(1, Route::Any), &[nobody(), nobody(), c], PATIENT);
+    let stats = any.perform(8).await;
     assert!(stats.counts.ok > 0 && stats.counts.ok == stats.counts.total(), "{stats:?}");
     assert!(operations(&any).iter().all(|(invoked, ended)| invoked["node"] == "A" && ended["node"] == "C"));
 
     let before = count(&asked_c);
     let (a, _) = node(|_| http(503, ""));
-    let stats = stage(&writes(1, 200, Route::Any), &[a, c, c], PATIENT).run().await;
+    let stats = stage(&writes(1, Route::Any), &[a, c, c], PATIENT).perform(8).await;
     assert_eq!(stats.counts.ok, 0, "{stats:?}");
-    let none = stage(&writes(1, 200, Route::Any), &[nobody(), nobody(), nobody()], PATIENT).run().await;
+    let none = stage(&writes(1, Route::Any), &[nobody(), nobody(), nobody()], PATIENT).perform(8).await;
     assert_eq!((none.counts.fail, none.counts.ok), (none.counts.total(), 0));
     assert_eq!(count(&asked_c), before);
 }
@@ -209,8 +213,8 @@ async fn any_goes_on_where_nobody_listens_and_nowhere_else() {
 async fn a_leader_that_is_gone_is_forgotten() {
     // A keeps redirecting to B, which is down.
     let (a, asked_a) = node(|_| follower("B"));
-    let stage = stage(&writes(1, 200, Route::Leader), &[a, nobody()], PATIENT);
-    let stats = stage.run().await;
+    let stage = stage(&writes(1, Route::Leader), &[a, nobody()], PATIENT);
+    let stats = stage.perform(8).await;
     assert!(stats.counts.fail > 0 && stats.counts.fail == stats.counts.total(), "{stats:?}");
     let asked = count(&asked_a) as u64;
     assert!((stats.counts.fail..=2 * stats.counts.fail).contains(&asked), "{asked} for {stats:?}");
@@ -219,9 +223,9 @@ async fn a_leader_that_is_gone_is_forgotten() {
 #[tokio::test]
 async fn no_other_node_replaces_the_leader_that_the_workload_names() {
     let (a, asked_a) = node(|_| http(200, r#"{"success":true}"#));
-    let stage = stage(&writes(2, 200, Route::Leader), &[a, nobody()], PATIENT);
+    let stage = stage(&writes(2, Route::Leader), &[a, nobody()], PATIENT);
     stage.targets.leaders().fix(1);
-    let stats = stage.run().await;
+    let stats = stage.perform(8).await;
     assert!(stats.counts.fail > 0 && stats.counts.fail == stats.counts.total(), "{stats:?}");
     assert_eq!(count(&asked_a), 0);
 }
@@ -247,7 +251,7 @@ fn tokens(asked: &Mutex<Vec<String>>) -> Vec<String> {
 #[tokio::test]
 async fn a_token_is_carried_on_until_the_session_ends() {
     let (a, asked) = counting("t", Some(3));
-    let stats = stage(&writes(1, 2_000, Route::Sticky), &[a], PATIENT).run().await;
+    let stats = stage(&writes(1, Route::Sticky), &[a], PATIENT).perform(8).await;
     assert!(stats.counts.info == 1 && stats.counts.total() > 6, "{stats:?}");
     assert_eq!(tokens(&asked)[..6], ["", "t0", "t1", "t2", "", "t4"]);
 }
@@ -256,8 +260,8 @@ async fn a_token_is_carried_on_until_the_session_ends() {
 async fn a_token_goes_with_the_client_from_node_to_node() {
     let nodes = [counting("a", None), counting("b", None)];
     let addresses = [nodes[0].0, nodes[1].0];
-    let spec = LoadSpec { sessions: Sessions::Roaming, ..writes(1, 400, Route::Roaming) };
-    stage(&spec, &addresses, PATIENT).run().await;
+    let spec = LoadSpec { sessions: Sessions::Roaming, ..writes(1, Route::Roaming) };
+    stage(&spec, &addresses, PATIENT).perform(40).await;
     let seen: BTreeSet<String> = nodes.iter().flat_map(|(_, asked)| tokens(asked)).collect();
     for (place, other) in [(0, "b"), (1, "a")] {
         let shown = tokens(&nodes[place].1);
@@ -275,7 +279,7 @@ fn with_role(role: &'static str, term: u64) -> (SocketAddr, Arc<Mutex<Vec<String
 async fn whoever_leads_is_found_out_by_asking_and_it_is_recorded() {
     let nodes = [with_role("leader", 1), with_role("leader", 2), with_role("follower", 2)];
     let addresses = [nodes[0].0, nodes[1].0, nodes[2].0];
-    let stage = stage(&writes(2, 100, Route::Leader), &addresses, PATIENT);
+    let stage = stage(&writes(2, Route::Leader), &addresses, PATIENT);
     let runtime = tokio::runtime::Handle::current();
     let watch = StatusWatch::start(&runtime, &stage.targets, 2, Duration::from_millis(10));
     let leaders = stage.targets.leaders();
@@ -312,7 +316,7 @@ async fn what_a_node_holds_is_its_own_copy() {
         "/key/k1?consistency=eventual" => http(200, r#"{"key":"k1","value":17}"#),
         _ => http(404, ""),
     });
-    let stage = stage(&writes(1, 100, Route::Leader), &[a], PATIENT);
+    let stage = stage(&writes(1, Route::Leader), &[a], PATIENT);
     let answer = Prober::new(&stage.targets, 1, 0).unwrap().snapshot(&["k1".into(), "k2".into()]).await;
     assert_eq!(answer.snapshot.unwrap().keys().map(|key| &**key).collect::<Vec<_>>(), ["k1"]);
     let paths: Vec<String> =

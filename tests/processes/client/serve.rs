@@ -7,15 +7,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use harness::client::{Answer, Client, Protocol, Request};
+use harness::cluster::files;
 use harness::history::Value;
 
+use crate::ports::free_port;
+
 /// Longer than any operation here should take, also on a busy machine.
-pub const PATIENT: Duration = Duration::from_secs(20);
+pub const PATIENT: Duration = Duration::from_secs(60);
 /// For operations that must time out.
 pub const HASTY: Duration = Duration::from_millis(300);
 
 /// Serves each connection on its own thread; `serve` gets its index, from 0.
 pub fn server(serve: impl Fn(usize, TcpStream) + Send + Sync + 'static) -> SocketAddr {
+    // Servers last as long as the process.
+    files::raise().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let serve = Arc::new(serve);
@@ -63,7 +68,7 @@ pub fn http(status: u16, body: impl AsRef<[u8]>) -> Vec<u8> {
 
 /// An address with no listener.
 pub fn nobody() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+    SocketAddr::from(([127, 0, 0, 1], free_port()))
 }
 
 pub fn lab2() -> Arc<Protocol> {

@@ -1,4 +1,4 @@
-//! HTTPS, against Python's server with a certificate made by `openssl`. Skipped where one of them is missing.
+//! HTTPS, against Python's server with a certificate made by `openssl`.
 
 use std::io::{BufRead, BufReader, Read as _, Write as _};
 use std::net::SocketAddr;
@@ -9,6 +9,7 @@ use harness::client::{Client, Protocol};
 use harness::history::{Outcome, Value};
 
 use crate::client::serve::{PATIENT, http, read, server, write};
+use crate::common::require;
 
 /// Answers each read with its connection count. Exits when stdin closes.
 const SERVER: &str = r#"
@@ -44,29 +45,33 @@ fn protocol() -> Arc<Protocol> {
 }
 
 #[tokio::test]
-async fn a_node_with_a_self_signed_certificate_is_read() {
-    for key in ["rsa:2048", "ec -pkeyopt ec_paramgen_curve:P-521"] {
-        read_twice(key).await;
-    }
+#[ignore = "slow tier: needs openssl and python3"]
+async fn a_node_with_a_self_signed_rsa_certificate_is_read() {
+    read_twice("rsa:2048").await;
+}
+
+#[tokio::test]
+#[ignore = "slow tier: needs openssl and python3"]
+async fn a_node_with_a_self_signed_p521_certificate_is_read() {
+    read_twice("ec -pkeyopt ec_paramgen_curve:P-521").await;
 }
 
 async fn read_twice(key: &str) {
     let folder = tempfile::tempdir().unwrap();
     let arguments =
         format!("req -x509 -newkey {key} -nodes -subj /CN=node -keyout key.pem -out certificate.pem");
-    let made = Command::new("openssl").args(arguments.split(' ')).current_dir(&folder).output();
-    if !made.is_ok_and(|made| made.status.success()) {
-        return eprintln!("skipped: there is no openssl");
-    }
+    let made =
+        Command::new(require("openssl")).args(arguments.split(' ')).current_dir(&folder).output().unwrap();
+    assert!(made.status.success(), "{made:?}");
     // HTTP/1.0 ends a response by closing the connection, without `close_notify`.
     for (version, connections) in [("HTTP/1.1", [1, 1]), ("HTTP/1.0", [1, 2])] {
-        let mut python = Command::new("python3");
+        let mut python = Command::new(require("python3"));
         python
             .args(["-c", SERVER, version])
             .current_dir(&folder)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped());
-        let Ok(mut node) = python.spawn() else { return eprintln!("skipped: there is no python3") };
+        let mut node = python.spawn().unwrap();
         let address = BufReader::new(node.stdout.take().unwrap()).lines().next().unwrap().unwrap();
         let mut client = Client::new(protocol(), address.parse::<SocketAddr>().unwrap(), PATIENT);
         for expected in connections {

@@ -2,11 +2,12 @@
 
 use std::io::Read as _;
 use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::process::Command;
 
-use harness::cluster::{NodeEvent, NodeState, Signal, ports};
+use harness::cluster::{NodeEvent, NodeState, Signal};
 
 use super::{eventually, launch, python, soon, spec};
+use crate::common::require;
+use crate::ports::free_ports;
 
 /// Binds in threads, to test calls that do not come from the main thread.
 const BINDER: &str = r#"
@@ -49,28 +50,14 @@ print("done")
 threading.Event().wait()
 "#;
 
-/// Tested without the code under test, which has a silent fallback.
-fn kernel_can_guard() -> bool {
-    let actions = std::fs::read_to_string("/proc/sys/kernel/seccomp/actions_avail").unwrap_or_default();
-    // SAFETY: both calls take only integers; the descriptors remain open until the test process ends.
-    let borrowed = unsafe {
-        let own = libc::syscall(libc::SYS_pidfd_open, std::process::id(), 0);
-        libc::syscall(libc::SYS_pidfd_getfd, own, libc::STDERR_FILENO, 0)
-    };
-    actions.split_whitespace().any(|action| action == "user_notif") && borrowed >= 0
-}
-
 #[test]
+#[ignore = "slow tier: needs python3 and seccomp user notification"]
 fn wildcard_binds_are_narrowed_to_loopback() {
-    let block = ports::allocate(5, None).unwrap();
-    let ports: Vec<u16> = block.ports().collect();
-    let Some(fixture) = python(BINDER, &ports) else { return };
+    let ports = free_ports(5);
+    let fixture = python(BINDER, &ports);
     fixture.cluster.start("A").unwrap();
     fixture.wait_line("done");
-    if !kernel_can_guard() {
-        return eprintln!("skipped: seccomp user notification or pidfd_getfd is not to be had here");
-    }
-    assert!(fixture.cluster.is_guarded("A"));
+    assert!(fixture.cluster.is_guarded("A"), "this test needs seccomp user notification and pidfd_getfd");
     let expected = [
         "any 127.0.0.1",
         "empty 127.0.0.1",
@@ -96,12 +83,12 @@ fn wildcard_binds_are_narrowed_to_loopback() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3 and seccomp user notification"]
 fn a_guarded_node_can_be_killed_and_restarted_during_a_bind() {
     let script = "import socket, os\nprint('up')\n\
                   while True:\n s = socket.socket(); s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)\n \
                   s.bind(('', int(os.environ['PORTS']))); s.close()";
-    let block = ports::allocate(1, None).unwrap();
-    let Some(fixture) = python(script, &[block.first()]) else { return };
+    let fixture = python(script, &free_ports(1));
     for round in 1..21 {
         fixture.cluster.start("A").unwrap();
         eventually("up", || fixture.cluster.log_stats("A").lines == round);
@@ -151,18 +138,16 @@ import time; time.sleep(60)
 "#;
 
 #[test]
+#[ignore = "slow tier: needs python3 and seccomp user notification"]
 fn connections_that_bypass_the_links_are_reported() {
-    let block = ports::allocate(4, None).unwrap();
-    let ports: Vec<u16> = block.ports().collect();
+    let ports = free_ports(4);
     let other = ports[1];
     let real = TcpListener::bind(("127.0.0.1", other)).unwrap();
     let link = TcpListener::bind(("127.77.3.1", other)).unwrap();
     let foreign_link = TcpListener::bind(("127.77.3.2", other)).unwrap();
     // Otherwise a datagram to the link would be refused.
     let _receives = UdpSocket::bind(("127.77.3.1", other)).unwrap();
-    if Command::new("python3").arg("-V").output().is_err() {
-        return eprintln!("skipped: there is no python3");
-    }
+    require("python3");
     let fixture = launch(|dir| {
         let mut walker = spec(dir, "A", &["python3", "-c", WALKER]);
         walker.ports = ports[..3].to_vec();
@@ -172,9 +157,6 @@ fn connections_that_bypass_the_links_are_reported() {
         vec![walker]
     });
     fixture.cluster.start("A").unwrap();
-    if !kernel_can_guard() {
-        return eprintln!("skipped: seccomp user notification or pidfd_getfd is not to be had here");
-    }
     let past_by = |host: &str, port: u16, datagrams| (String::from("A"), format!("{host}:{port}"), datagrams);
     let past = |host, port| past_by(host, port, false);
     let expected = [

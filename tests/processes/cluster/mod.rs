@@ -1,6 +1,4 @@
 //! Node processes, including hostile ones, with a real warden.
-//!
-//! Tests with Python nodes are skipped with a message if python3 is not installed.
 #![cfg(target_os = "linux")]
 
 mod guard;
@@ -9,6 +7,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -18,8 +17,11 @@ use harness::cluster::{
     Cluster, ClusterError, CpuWaits, ExitStatus, Launch, NodeEvent, NodeSpec, NodeState, Signal,
 };
 
+use crate::common::require;
+use crate::second;
+
 /// The timeout for expected events.
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(60);
 /// How long processes may outlive a run.
 const AFTERLIFE: Duration = Duration::from_secs(2);
 
@@ -74,19 +76,16 @@ fn sh(script: &str) -> Fixture {
     launch(|dir| vec![spec(dir, "A", &["/bin/sh", "-c", script])])
 }
 
-/// A node in Python, with its ports in the variable PORTS; `None` with a message if python3 is not installed.
-fn python(script: &str, ports: &[u16]) -> Option<Fixture> {
-    if Command::new("python3").arg("-V").output().is_err() {
-        eprintln!("skipped: there is no python3");
-        return None;
-    }
-    Some(launch(|dir| {
+/// A node in Python, with its ports in the variable PORTS.
+fn python(script: &str, ports: &[u16]) -> Fixture {
+    require("python3");
+    launch(|dir| {
         let mut spec = spec(dir, "A", &["python3", "-c", script]);
         spec.ports = ports.to_vec();
         let listed: Vec<String> = ports.iter().map(u16::to_string).collect();
         spec.env.insert("PORTS".into(), listed.join(" "));
         vec![spec]
-    }))
+    })
 }
 
 impl Fixture {
@@ -126,9 +125,8 @@ fn exists(pid: u32) -> bool {
 }
 
 /// Sends a signal without the harness.
-fn send(signal: &str, pid: u32) {
-    let sent = Command::new("kill").args([&format!("-{signal}"), &pid.to_string()]).status().unwrap();
-    assert!(sent.success(), "kill -{signal} {pid}");
+fn send(signal: Signal, pid: u32) {
+    nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid as i32), signal).unwrap();
 }
 
 #[test]
@@ -203,6 +201,7 @@ impl Console for Reader {
 
 /// Python would otherwise write each argument of `print` separately.
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn lines_of_several_threads_do_not_run_together() {
     const LINES: usize = 2_000;
     let script = format!(
@@ -215,10 +214,8 @@ fn lines_of_several_threads_do_not_run_together() {
         let console: Arc<dyn Console> = Arc::new(Reader::default());
         vec![NodeSpec { console: Some(console), ..spec(dir, "A", &["python3", "-c", &script]) }]
     });
-    if fixture.cluster.start("A").is_err() {
-        eprintln!("skipped: there is no python3");
-        return;
-    }
+    require("python3");
+    fixture.cluster.start("A").unwrap();
     fixture.wait_line("all");
     let log = fixture.log();
     let is_whole =
@@ -258,6 +255,7 @@ fn a_node_that_waits_for_messages_is_idle() {
 }
 
 #[test]
+#[ignore = "slow tier: measures time"]
 fn signals_are_sent_without_delay() {
     let fixture = sh("exec sleep 1000");
     fixture.cluster.start("A").unwrap();
@@ -272,8 +270,9 @@ fn signals_are_sent_without_delay() {
     assert!(taken[25] < Duration::from_millis(2), "{taken:?}");
 }
 
-/// Slow work is deferred until after the last signal. A busy machine may hide this in some rounds.
+/// Slow work is deferred until after the last signal. Medians are compared, as the machine may be busy.
 #[test]
+#[ignore = "slow tier: measures time"]
 fn several_nodes_are_killed_at_the_same_time() {
     let ids = ["A", "B", "C", "D", "E"];
     let spreads = [(); 5].map(|()| {
@@ -284,17 +283,19 @@ fn several_nodes_are_killed_at_the_same_time() {
         let sent = fixture.cluster.signal_together(&ids.map(|id| (id, Signal::SIGKILL)));
         let over = Instant::now();
         let at: Vec<_> = sent.into_iter().map(|sent| sent.unwrap().at).collect();
-        let deaths = ids.map(|_| match fixture.event() {
-            NodeEvent::Exited { at, asked: true, .. } => at,
-            other => panic!("{other:?}"),
-        });
-        let spread = |at: &[Instant]| *at.iter().max().unwrap() - *at.iter().min().unwrap();
-        (spread(&at), over - at[ids.len() - 1], spread(&deaths))
+        for _ in ids {
+            let event = fixture.event();
+            assert!(matches!(event, NodeEvent::Exited { asked: true, .. }), "{event:?}");
+        }
+        (at[ids.len() - 1] - at[0], over - at[ids.len() - 1])
     });
-    eprintln!(
-        "from the first signal to the last, from there to the end, from the first death known to the last: {spreads:?}"
+    let (mut signals, mut rest): (Vec<_>, Vec<_>) = spreads.into_iter().unzip();
+    signals.sort();
+    rest.sort();
+    assert!(
+        signals[2] < rest[2],
+        "from the first signal to the last {signals:?}, from there to the end {rest:?}"
     );
-    assert!(spreads.iter().any(|(signals, rest, _)| signals < rest), "{spreads:?}");
 }
 
 #[test]
@@ -307,10 +308,10 @@ fn a_child_that_ignores_signals_is_killed_with_its_node() {
         match how {
             "kill" => drop(fixture.cluster.kill("A").unwrap()),
             "stop" => {
-                let evidence = fixture.cluster.stop("A", Duration::from_secs(10)).unwrap();
+                let evidence = fixture.cluster.stop("A", PATIENCE).unwrap();
                 assert_eq!((evidence.kill, evidence.status.unwrap().signal), (None, Some(15)));
             }
-            _ => send("KILL", leader),
+            _ => send(Signal::SIGKILL, leader),
         }
         let NodeEvent::Exited { asked, left_behind, .. } = fixture.event() else { panic!("an exit") };
         assert_eq!((asked, left_behind > 0), (how != "by itself", how == "by itself"));
@@ -351,6 +352,7 @@ fn a_pause_is_confirmed_and_a_paused_node_can_be_killed() {
 
 /// As `script` and `sudo` do.
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_process_that_stops_itself_with_its_child_is_continued_again() {
     let script = "import os, signal, subprocess\n\
                   signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD})\n\
@@ -359,7 +361,7 @@ fn a_process_that_stops_itself_with_its_child_is_continued_again() {
                   CLD_STOPPED = 5\n\
                   while signal.sigwaitinfo({signal.SIGCHLD}).si_code != CLD_STOPPED: pass\n\
                   os.kill(os.getpid(), signal.SIGSTOP); print('continued', flush=True)";
-    let Some(fixture) = python(script, &[]) else { return };
+    let fixture = python(script, &[]);
     fixture.cluster.start("A").unwrap();
     fixture.wait_line("up");
     fixture.cluster.signal("A", Signal::SIGSTOP).unwrap();
@@ -381,9 +383,10 @@ def daemonise(clean):
 "#;
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_daemon_is_paused_and_killed_with_its_node() {
     let script = format!("{DAEMON}\ndaemonise(False)\nprint('up')\ntime.sleep(1000)");
-    let Some(fixture) = python(&script, &[]) else { return };
+    let fixture = python(&script, &[]);
     for round in 1..4 {
         let leader = fixture.cluster.start("A").unwrap();
         eventually("up", || fixture.cluster.log_stats("A").lines == round);
@@ -399,11 +402,12 @@ fn a_daemon_is_paused_and_killed_with_its_node() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_child_with_a_session_and_environment_of_its_own_is_killed_with_its_parent() {
     let script = "import subprocess, time\n\
                   subprocess.Popen(['/bin/sleep', '1000'], env={}, start_new_session=True)\n\
                   print('up')\ntime.sleep(1000)";
-    let Some(fixture) = python(script, &[]) else { return };
+    let fixture = python(script, &[]);
     let leader = fixture.cluster.start("A").unwrap();
     fixture.wait_line("up");
     let child = fixture.wait_processes(2).into_iter().find(|pid| *pid != leader).unwrap();
@@ -433,6 +437,7 @@ fn a_hundred_megabytes_of_output_are_handled_quickly() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow tier: keeps all cores busy"]
 fn time_waiting_for_a_cpu_is_measured() {
     let crowd = 3 * std::thread::available_parallelism().map_or(1, usize::from);
     let ids: Vec<String> = (0..crowd).map(|number| format!("n{number}")).collect();
@@ -460,9 +465,10 @@ fn below(root: u32) -> Vec<u32> {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn shutdown_leaves_nothing_alive() {
     let script = format!("{DAEMON}\ndaemonise(True)\ndaemonise(False)\nprint('up')\ntime.sleep(1000)");
-    let Some(fixture) = python(&script, &[]) else { return };
+    let fixture = python(&script, &[]);
     let leader = fixture.cluster.start("A").unwrap();
     fixture.wait_line("up");
     let warden = fixture.cluster.warden_pid();
@@ -480,7 +486,7 @@ fn shutdown_leaves_nothing_alive() {
 
 #[test]
 fn a_panic_leaves_nothing_alive() {
-    let fixture = sh("sleep 1000 & sleep 1000");
+    let fixture = sh("sleep 1000 & sleep 1000 & wait");
     fixture.cluster.start("A").unwrap();
     let pids = fixture.wait_processes(3);
     let panicked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(move || {
@@ -490,17 +496,16 @@ fn a_panic_leaves_nothing_alive() {
     assert!(panicked.is_err() && !pids.into_iter().any(exists));
 }
 
-#[test]
-fn the_loss_of_the_warden_is_an_event_and_leaves_nothing_alive() {
-    for round in 0..20 {
-        let fixture =
-            sh("(trap '' TERM HUP; while :; do sleep 0.1; done) & (setsid sleep 1000 &); sleep 1000");
+/// Kills the warden of a node that runs `script`, `rounds` times. Nothing may be left after `limit`.
+fn lose_the_warden(script: &str, rounds: u64, limit: Duration) {
+    for round in 0..rounds {
+        let fixture = sh(script);
         fixture.cluster.start("A").unwrap();
         // At a different time during the node's start in each iteration: time itself is tested.
         std::thread::sleep(Duration::from_millis(round));
         let mark = fixture.cluster.run_mark().to_owned();
-        send("KILL", fixture.cluster.warden_pid());
-        within(AFTERLIFE, "nothing left", || alive(&mark).is_empty());
+        send(Signal::SIGKILL, fixture.cluster.warden_pid());
+        within(limit, "nothing left", || alive(&mark).is_empty());
         loop {
             match fixture.event() {
                 NodeEvent::WardenLost { status, survivors, .. } => {
@@ -519,11 +524,28 @@ fn the_loss_of_the_warden_is_an_event_and_leaves_nothing_alive() {
 }
 
 #[test]
+fn the_loss_of_the_warden_is_an_event_and_leaves_nothing_alive() {
+    lose_the_warden(
+        "(trap '' TERM HUP; while :; do sleep 0.1; done) & (sleep 1000 &); sleep 1000",
+        8,
+        PATIENCE,
+    );
+}
+
+#[test]
+#[ignore = "slow tier: needs setsid, and limits the time"]
+fn no_daemon_outlives_the_warden_for_long() {
+    require("setsid");
+    let script = "(trap '' TERM HUP; while :; do sleep 0.1; done) & (setsid sleep 1000 &); sleep 1000";
+    lose_the_warden(script, 20, AFTERLIFE);
+}
+
+#[test]
 fn the_warden_ignores_signals_of_a_terminal_and_is_not_named_harness() {
     let fixture = sh("exec sleep 1000");
     fixture.cluster.start("A").unwrap();
     let warden = fixture.cluster.warden_pid();
-    for signal in ["INT", "TERM", "HUP", "QUIT", "TSTP"] {
+    for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT, Signal::SIGTSTP] {
         send(signal, warden);
     }
     let read = |file: &str| std::fs::read_to_string(format!("/proc/{warden}/{file}")).unwrap();
@@ -542,19 +564,15 @@ fn the_warden_cannot_be_started_by_users() {
     assert!(String::from_utf8_lossy(&output.stderr).contains("nothing to do by hand"));
 }
 
-const DRIVER: &str = "HARNESS_TEST_DRIVER";
-
-/// The other process of [`nothing_outlives_a_kill_of_the_harness`]. Does nothing when run alone.
-#[test]
-fn driver() {
-    let Ok(token) = std::env::var(DRIVER) else { return };
+/// Starts and kills nodes until this process is killed. They sleep for `1000.{token}` seconds, and start their daemons by `detach`.
+fn drive(token: &str, detach: &str) -> ! {
     let quiet = format!("exec sleep 1000.{token}");
     let forks = format!(
-        "(trap '' TERM HUP INT; while :; do sleep 0.05; done) & (setsid sleep 1000.{token} &); \
+        "(trap '' TERM HUP INT; while :; do sleep 0.05; done) & ({detach} sleep 1000.{token} &); \
          sleep 1000.{token} & wait"
     );
     let dodges =
-        format!("env -i setsid sh -c '(sleep 1000.{token} &); exec sleep 1000.{token}' & kill -STOP $$");
+        format!("env -i {detach} sh -c '(sleep 1000.{token} &); exec sleep 1000.{token}' & kill -STOP $$");
     let scripts = [quiet, forks, dodges];
     let fixture = launch(|dir| {
         let nodes = ["A", "B", "C"].iter().zip(&scripts);
@@ -572,17 +590,17 @@ fn driver() {
     }
 }
 
-#[test]
-fn nothing_outlives_a_kill_of_the_harness() {
-    for round in 0..30_u64 {
-        let token = format!("{}{round:02}", std::process::id());
-        let mut driver = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "driver", "--nocapture"])
-            .env(DRIVER, &token)
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
+/// Kills a process that runs [`drive`], `rounds` times. Nothing may be left after `limit`.
+fn kill_the_harness(detach: &str, rounds: u64, limit: Duration) {
+    if let Some(token) = second::order() {
+        drive(&token, detach);
+    }
+    // Tests of one process must not take each other's nodes for their own.
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    for round in 0..rounds {
+        let token = format!("{:07}{:03}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+        let mut driver =
+            second::command(&token).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         let mut lines = BufReader::new(driver.stdout.take().unwrap()).lines().map_while(Result::ok);
         let line = lines.find(|line| line.contains("driving ")).unwrap();
         let (_, said) = line.split_once("driving ").unwrap();
@@ -592,8 +610,20 @@ fn nothing_outlives_a_kill_of_the_harness() {
         driver.kill().unwrap();
         driver.wait().unwrap();
         let (warden, needle) = (warden.parse().unwrap(), format!("1000.{token}"));
-        within(AFTERLIFE, "nothing left", || {
+        within(limit, "nothing left", || {
             !exists(warden) && alive(mark).is_empty() && alive(&needle).is_empty()
         });
     }
+}
+
+#[test]
+fn nothing_outlives_a_kill_of_the_harness() {
+    kill_the_harness("", 13, PATIENCE);
+}
+
+#[test]
+#[ignore = "slow tier: needs setsid, and limits the time"]
+fn no_daemon_outlives_a_kill_of_the_harness_for_long() {
+    require("setsid");
+    kill_the_harness("setsid", 30, AFTERLIFE);
 }

@@ -28,6 +28,7 @@ fn a_cut_holds_data_until_the_heal() {
     bench.set("A", "B", PLAIN);
     opener.write_all(b"after").unwrap();
     expect_bytes(&mut node, b"during after");
+    wait_until("the count", || bench.out().held_bytes_now == 0);
     let counters = bench.out();
     assert_eq!((counters.held_bytes, counters.held_bytes_now, counters.held_connections), (7, 0, 1));
     assert_eq!(bench.back().held_bytes, 0);
@@ -134,13 +135,14 @@ fn a_cut_holds_a_limited_amount_and_loses_nothing() {
     let bench = bench_with(&options, "127.0.0.1");
     let (mut opener, mut node) = bench.pair();
     bench.set("A", "B", CUT);
-    let data = random_bytes(64 << 20);
+    let data = random_bytes(1_000_000).repeat(64);
     opener.set_write_timeout(Some(Duration::from_millis(300))).unwrap();
     let mut sent = 0;
     while let Ok(more) = opener.write(&data[sent..]) {
         sent += more;
         assert!(sent < data.len(), "the sender is not to get rid of all in a cut");
     }
+    wait_until("bytes to be held", || bench.out().held_bytes > 0);
     // It reads up to 64 KiB at a time, so it may exceed the limit by less than that.
     let held = bench.out().held_bytes;
     assert!((1..128 * 1024).contains(&held), "{held} bytes held");
@@ -155,7 +157,7 @@ fn a_delay_holds_a_limited_amount_on_all_connections_together() {
     const MOST: u64 = 70 << 20;
     let bench = bench();
     let mut pairs: Vec<_> = (0..4).map(|_| bench.pair()).collect();
-    bench.set("A", "B", LinkPolicy { delay: LONG, ..PLAIN });
+    bench.set("A", "B", LinkPolicy { delay: 60 * LONG, ..PLAIN });
     let data = random_bytes(1 << 20);
     for (opener, _) in &mut pairs {
         opener.set_write_timeout(Some(Duration::from_millis(300))).unwrap();
@@ -195,14 +197,16 @@ fn a_connection_is_not_established_before_the_heal() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_connection_that_is_given_up_during_a_cut_never_arrives() {
-    let bench = bench();
-    bench.set("A", "B", CUT);
-    let given_up = TcpStream::connect_timeout(&bench.link, Duration::from_millis(100)).unwrap_err();
-    assert_eq!(given_up.kind(), ErrorKind::TimedOut);
-    bench.set("A", "B", PLAIN);
-    // The first connection that arrives was opened later.
-    let mut opener = bench.connect();
-    opener.write_all(b"now").unwrap();
-    expect_bytes(&mut bench.accept(), b"now");
-    assert!(bench.nothing_to_accept());
+    alone(|| {
+        let bench = bench();
+        bench.set("A", "B", CUT);
+        let given_up = TcpStream::connect_timeout(&bench.link, Duration::from_millis(100)).unwrap_err();
+        assert_eq!(given_up.kind(), ErrorKind::TimedOut);
+        bench.set("A", "B", PLAIN);
+        // The first connection that arrives was opened later.
+        let mut opener = bench.connect();
+        opener.write_all(b"now").unwrap();
+        expect_bytes(&mut bench.accept(), b"now");
+        assert!(bench.nothing_to_accept());
+    });
 }

@@ -29,8 +29,7 @@ fn talk() -> Talk {
 }
 
 fn talk_with(options: &Options) -> Talk {
-    // Ephemeral ports, unlike those of real nodes: these sockets stay open.
-    let (a, b) = (socket(0), socket(0));
+    let (a, b) = (socket(free_port()), socket(free_port()));
     let [port_a, port_b] = [&a, &b].map(|socket| socket.local_addr().unwrap().port());
     let nodes =
         [Endpoint { id: "A".into(), ports: vec![port_a] }, Endpoint { id: "B".into(), ports: vec![port_b] }];
@@ -202,13 +201,13 @@ fn a_delay_starts_when_a_datagram_is_received() {
     let took = begun.elapsed();
     assert_eq!(order, [b"1", b"2", b"3"]);
     assert!(took >= delay, "{took:?}");
-    assert!(took < Duration::from_secs(30), "one after the other: {took:?}");
     wait_until("the count", || talk.out().delayed_datagrams == 3);
     assert!(talk.out().max_delay_added_ns >= delay.as_nanos() as u64);
 
     talk.set(LinkPolicy { delay: Duration::from_secs(3600), ..PLAIN });
     talk.send(b"late");
-    wait_until("it to be delayed", || talk.out().delayed_datagrams == 4);
+    talk.send(b"later");
+    wait_until("both to be delayed at once, not one after the other", || talk.out().delayed_datagrams == 5);
     talk.set(PLAIN);
     assert_eq!(receive(&talk.b).0, b"late", "a shorter delay holds for what is on its way");
 }
@@ -339,7 +338,7 @@ fn a_share_is_corrupted_with_the_same_length() {
 }
 
 #[test]
-fn a_rate_limit_delays_datagrams_and_then_drops_them() {
+fn a_rate_limit_delays_datagrams() {
     let talk = talk();
     talk.set(LinkPolicy { rate: Some(20_000), ..PLAIN });
     // time itself is tested
@@ -353,74 +352,83 @@ fn a_rate_limit_delays_datagrams_and_then_drops_them() {
     // The first is sent at once.
     assert!(begun.elapsed() >= Duration::from_millis(240), "{:?}", begun.elapsed());
     wait_until("the count", || talk.out().datagrams == 6);
-    assert!(talk.out().throttled_datagrams >= 4);
+}
+
+#[test]
+fn a_rate_limit_queues_datagrams_and_then_drops_them() {
+    let talk = talk();
     talk.set(LinkPolicy { rate: Some(1), ..PLAIN });
     for sent in 0..40 {
         talk.send(&[7; 10_000]);
         wait_until("it to be taken in", || {
             let out = talk.out();
-            out.throttled_datagrams + out.overflowed_datagrams + out.datagrams > sent + 10
+            out.throttled_datagrams + out.overflowed_datagrams + out.datagrams > sent
         });
     }
-    assert!(talk.out().overflowed_datagrams >= 10, "{:?}", talk.out());
+    let out = talk.out();
+    assert!(out.throttled_datagrams >= 4 && out.overflowed_datagrams >= 10, "{out:?}");
 }
 
 #[cfg(target_os = "linux")]
 #[test]
 fn a_reopened_socket_receives_datagrams() {
-    let (port, asker_port) = (free_port(), free_port());
-    let nodes = [
-        Endpoint { id: "A".into(), ports: vec![asker_port] },
-        Endpoint { id: "B".into(), ports: vec![port] },
-    ];
-    let network = Network::start(&nodes, &Options::default()).unwrap();
-    let asker = socket(asker_port);
-    asker.connect(network.address("A", "B", port).unwrap()).unwrap();
-    for round in 0..3 {
-        let node = socket(port);
-        node.set_nonblocking(true).unwrap();
-        // Datagrams are lost until the link has noticed the socket.
-        wait_until(&format!("something to arrive in round {round}"), || {
-            let _ = asker.send(b"hello");
-            node.recv(&mut [0; 5]).is_ok()
-        });
-        drop(node);
-        wait_until("a refusal", || asker.send(b"anybody?").is_err());
-    }
+    alone(|| {
+        let (port, asker_port) = (free_port(), free_port());
+        let nodes = [
+            Endpoint { id: "A".into(), ports: vec![asker_port] },
+            Endpoint { id: "B".into(), ports: vec![port] },
+        ];
+        let network = Network::start(&nodes, &Options::default()).unwrap();
+        let asker = socket(asker_port);
+        asker.connect(network.address("A", "B", port).unwrap()).unwrap();
+        for round in 0..3 {
+            let node = socket(port);
+            node.set_nonblocking(true).unwrap();
+            // Datagrams are lost until the link has noticed the socket.
+            wait_until(&format!("something to arrive in round {round}"), || {
+                let _ = asker.send(b"hello");
+                node.recv(&mut [0; 5]).is_ok()
+            });
+            drop(node);
+            wait_until("a refusal", || asker.send(b"anybody?").is_err());
+        }
+    });
 }
 
 #[cfg(target_os = "linux")]
 #[test]
 fn datagrams_to_a_closed_port_are_refused() {
-    let port = free_port();
-    let asker_port = free_port();
-    let nodes = [
-        Endpoint { id: "A".into(), ports: vec![asker_port] },
-        Endpoint { id: "B".into(), ports: vec![port] },
-    ];
-    let network = Network::start(&nodes, &Options::default()).unwrap();
-    let link = network.address("A", "B", port).unwrap();
-    let asker = socket(asker_port);
-    asker.connect(link).unwrap();
-    let refused = || {
-        let sent = asker.send(b"anybody?");
-        sent.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
-    };
-    wait_until("a refusal", refused);
-    let node = socket(port);
-    network.node_up("B").unwrap();
-    // The last refusal may still be reported.
-    wait_until("it to be sent", || asker.send(b"hello").is_ok());
-    assert_eq!(receive(&node), (b"hello".to_vec(), network.address("B", "A", asker_port).unwrap()));
-    // A cut drops refusals too.
-    network.set("B", "A", CUT).unwrap();
-    drop(node);
-    network.node_down("B").unwrap();
-    asker.send(b"in silence").unwrap();
-    wait_until("it to pass", || network.counters("A", "B").unwrap().datagrams == 2);
-    asker.send(b"in silence").unwrap();
-    network.set("B", "A", PLAIN).unwrap();
-    wait_until("a refusal", refused);
+    alone(|| {
+        let port = free_port();
+        let asker_port = free_port();
+        let nodes = [
+            Endpoint { id: "A".into(), ports: vec![asker_port] },
+            Endpoint { id: "B".into(), ports: vec![port] },
+        ];
+        let network = Network::start(&nodes, &Options::default()).unwrap();
+        let link = network.address("A", "B", port).unwrap();
+        let asker = socket(asker_port);
+        asker.connect(link).unwrap();
+        let refused = || {
+            let sent = asker.send(b"anybody?");
+            sent.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+        };
+        wait_until("a refusal", refused);
+        let node = socket(port);
+        network.node_up("B").unwrap();
+        // The last refusal may still be reported.
+        wait_until("it to be sent", || asker.send(b"hello").is_ok());
+        assert_eq!(receive(&node), (b"hello".to_vec(), network.address("B", "A", asker_port).unwrap()));
+        // A cut drops refusals too.
+        network.set("B", "A", CUT).unwrap();
+        drop(node);
+        network.node_down("B").unwrap();
+        asker.send(b"in silence").unwrap();
+        wait_until("it to pass", || network.counters("A", "B").unwrap().datagrams == 2);
+        asker.send(b"in silence").unwrap();
+        network.set("B", "A", PLAIN).unwrap();
+        wait_until("a refusal", refused);
+    });
 }
 
 #[cfg(target_os = "linux")]
@@ -439,31 +447,33 @@ fn datagrams_of_a_dead_node_still_arrive_from_its_address() {
 
 #[test]
 fn a_new_socket_for_each_datagram_does_not_leak() {
-    let talk = talk();
-    let asker = socket(0);
-    asker.send_to(b"first", talk.b_for_a).unwrap();
-    receive(&talk.b);
-    let mut held = Vec::new();
-    for number in 0..1_200_u32 {
+    alone(|| {
+        let talk = talk();
         let asker = socket(0);
-        asker.send_to(&number.to_be_bytes(), talk.b_for_a).unwrap();
+        asker.send_to(b"first", talk.b_for_a).unwrap();
+        receive(&talk.b);
+        let mut held = Vec::new();
+        for number in 0..1_200_u32 {
+            let asker = socket(0);
+            asker.send_to(&number.to_be_bytes(), talk.b_for_a).unwrap();
+            let (text, from) = receive(&talk.b);
+            assert_eq!(numbers(&[text]), [number]);
+            talk.b.send_to(b"yes", from).unwrap();
+            receive(&asker);
+            // Kept open, so that each gets a different port.
+            held.push(asker);
+        }
+        #[cfg(target_os = "linux")]
+        {
+            let open = std::fs::read_dir("/proc/self/fd").unwrap().count();
+            assert!(open < held.len() + 512 + 100, "{open} descriptors");
+        }
+        asker.send_to(b"still here", talk.b_for_a).unwrap();
         let (text, from) = receive(&talk.b);
-        assert_eq!(numbers(&[text]), [number]);
+        assert_eq!(text, b"still here");
         talk.b.send_to(b"yes", from).unwrap();
         receive(&asker);
-        // Kept open, so that each gets a different port.
-        held.push(asker);
-    }
-    #[cfg(target_os = "linux")]
-    {
-        let open = std::fs::read_dir("/proc/self/fd").unwrap().count();
-        assert!(open < held.len() + 512 + 400, "{open} descriptors, other tests' included");
-    }
-    asker.send_to(b"still here", talk.b_for_a).unwrap();
-    let (text, from) = receive(&talk.b);
-    assert_eq!(text, b"still here");
-    talk.b.send_to(b"yes", from).unwrap();
-    receive(&asker);
+    });
 }
 
 #[test]

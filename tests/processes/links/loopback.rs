@@ -21,6 +21,7 @@ fn connections() -> u64 {
 }
 
 #[test]
+#[ignore = "slow tier: compares with what races on loopback show"]
 fn programs_observe_only_what_is_possible_without_a_link() {
     const TIMES: u64 = 12;
     let bench = bench();
@@ -103,24 +104,42 @@ fn send_messages(address: SocketAddr, listener: &TcpListener, senders: u64, each
     arrived
 }
 
-#[test]
-fn messages_on_successive_connections_arrive_in_order() {
-    for (backlog, senders) in [(1, 1), (5, 1), (1, 30), (5, 300), (128, 8)] {
-        let bench = bench();
-        listen_anew(&bench.listener, backlog);
-        let each = connections().div_ceil(5 * senders);
-        let arrived = send_messages(bench.link, &bench.listener, senders, each);
-        let mut next = BTreeMap::new();
-        for (sender, number) in arrived {
-            let next = next.entry(sender).or_insert(0);
-            assert_eq!(
-                number, *next,
-                "of sender {sender}, with a backlog of {backlog} and {senders} senders"
-            );
-            *next += 1;
-        }
-        assert_eq!(next.len() as u64, senders);
+fn successive_connections_keep_their_order(backlog: i32, senders: u64) {
+    let bench = bench();
+    listen_anew(&bench.listener, backlog);
+    let each = connections().div_ceil(5 * senders);
+    let mut next = BTreeMap::new();
+    for (sender, number) in send_messages(bench.link, &bench.listener, senders, each) {
+        let next = next.entry(sender).or_insert(0);
+        assert_eq!(number, *next, "of sender {sender}");
+        *next += 1;
     }
+    assert_eq!(next.len() as u64, senders);
+}
+
+#[test]
+fn messages_of_one_sender_keep_their_order_with_a_backlog_of_1() {
+    successive_connections_keep_their_order(1, 1);
+}
+
+#[test]
+fn messages_of_one_sender_keep_their_order_with_a_backlog_of_5() {
+    successive_connections_keep_their_order(5, 1);
+}
+
+#[test]
+fn messages_of_8_senders_keep_their_order_with_a_backlog_of_128() {
+    successive_connections_keep_their_order(128, 8);
+}
+
+#[test]
+fn messages_of_30_senders_keep_their_order_with_a_backlog_of_1() {
+    successive_connections_keep_their_order(1, 30);
+}
+
+#[test]
+fn messages_of_300_senders_keep_their_order_with_a_backlog_of_5() {
+    successive_connections_keep_their_order(5, 300);
 }
 
 /// Changes the backlog of a listener.
@@ -165,23 +184,24 @@ fn messages_sent_before_a_cut_arrive_after_it() {
 
 #[test]
 fn a_node_that_connects_can_be_connected_to_immediately() {
-    let _no_forks = FORKS.read();
-    let (known, late) = (free_port(), free_port());
-    let listener = bind(known);
-    let nodes =
-        [Endpoint { id: "A".into(), ports: vec![known] }, Endpoint { id: "B".into(), ports: vec![late] }];
-    let network = Network::start(&nodes, &Options::default()).unwrap();
-    let to_a = network.address("B", "A", known).unwrap();
-    let to_b = network.address("A", "B", late).unwrap();
-    for round in 0..40 {
-        let begun = bind(late);
-        drop(TcpStream::connect(to_a).unwrap());
-        listener.accept().unwrap();
-        assert_eq!(connect_error(to_b), None, "in round {round}");
-        begun.accept().unwrap();
-        drop(begun);
-        wait_until("the link to close", || connect_error(to_b) == Some(ErrorKind::ConnectionRefused));
-    }
+    alone(|| {
+        let (known, late) = (free_port(), free_port());
+        let listener = bind(known);
+        let nodes =
+            [Endpoint { id: "A".into(), ports: vec![known] }, Endpoint { id: "B".into(), ports: vec![late] }];
+        let network = Network::start(&nodes, &Options::default()).unwrap();
+        let to_a = network.address("B", "A", known).unwrap();
+        let to_b = network.address("A", "B", late).unwrap();
+        for round in 0..40 {
+            let begun = bind(late);
+            drop(TcpStream::connect(to_a).unwrap());
+            listener.accept().unwrap();
+            assert_eq!(connect_error(to_b), None, "in round {round}");
+            begun.accept().unwrap();
+            drop(begun);
+            wait_until("the link to close", || connect_error(to_b) == Some(ErrorKind::ConnectionRefused));
+        }
+    });
 }
 
 #[test]
@@ -191,8 +211,7 @@ fn a_burst_of_datagrams_that_fits_a_socket_buffer_arrives_in_order() {
         socket.recv(&mut buffer).ok().map(|length| (length, buffer[0]))
     };
     for length in [1, 100, 2_000] {
-        let (sender, receiver) =
-            (UdpSocket::bind("127.0.0.1:0").unwrap(), UdpSocket::bind("127.0.0.1:0").unwrap());
+        let [sender, receiver] = [(); 2].map(|()| UdpSocket::bind(("127.0.0.1", free_port())).unwrap());
         let direct = receiver.local_addr().unwrap();
         let burst = |to: SocketAddr, count: usize| {
             for number in 0..count {

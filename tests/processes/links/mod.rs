@@ -10,7 +10,7 @@ mod support;
 mod traffic;
 
 use std::io::{ErrorKind, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{Shutdown, TcpStream};
 
 use harness::network::{Endpoint, LinkCounters, Network, NetworkError, Options};
 
@@ -35,8 +35,7 @@ fn bytes_pass_both_ways_and_are_counted() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_link_has_the_port_of_its_node_and_a_different_address() {
-    let (first, second) =
-        (TcpListener::bind("127.0.0.1:0").unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let (first, second) = (bind(free_port()), bind(free_port()));
     let ports = [&first, &second].map(|listener| listener.local_addr().unwrap().port());
     let nodes = [
         Endpoint { id: "A".into(), ports: vec![] },
@@ -123,33 +122,35 @@ fn a_reset_policy_resets_what_is_open_and_what_comes() {
 
 #[test]
 fn connections_do_not_leak() {
-    let _no_forks = FORKS.read();
-    let bench = bench();
-    for round in 0..20 {
-        let pairs: Vec<_> = (0..10).map(|_| bench.pair()).collect();
-        for (at, (mut opener, mut node)) in pairs.into_iter().enumerate() {
-            opener.write_all(b"x").unwrap();
-            expect_bytes(&mut node, b"x");
-            match at % 4 {
-                0 => drop(opener),
-                1 => reset(opener),
-                2 => drop(node),
-                _ => reset(node),
+    alone(|| {
+        let bench = bench();
+        for round in 0..20 {
+            let pairs: Vec<_> = (0..10).map(|_| bench.pair()).collect();
+            for (at, (mut opener, mut node)) in pairs.into_iter().enumerate() {
+                opener.write_all(b"x").unwrap();
+                expect_bytes(&mut node, b"x");
+                match at % 4 {
+                    0 => drop(opener),
+                    1 => reset(opener),
+                    2 => drop(node),
+                    _ => reset(node),
+                }
             }
+            wait_until("all to be over", || bench.network.open_connections("A", "B").unwrap() == 0);
+            assert_eq!(bench.out().connections, (round + 1) * 10);
         }
-        wait_until("all to be over", || bench.network.open_connections("A", "B").unwrap() == 0);
-        assert_eq!(bench.out().connections, (round + 1) * 10);
-    }
-    let (mut opener, mut node) = bench.pair();
-    let link = bench.link;
-    bench.network.shutdown();
-    assert_eq!(connect_error(link), Some(ErrorKind::ConnectionRefused));
-    for end in [&mut opener, &mut node] {
-        let ended = end.read(&mut [0; 1]);
-        assert!(
-            matches!(ended, Ok(0)) || ended.is_err_and(|error| error.kind() == ErrorKind::ConnectionReset)
-        );
-    }
+        let (mut opener, mut node) = bench.pair();
+        let link = bench.link;
+        bench.network.shutdown();
+        assert_eq!(connect_error(link), Some(ErrorKind::ConnectionRefused));
+        for end in [&mut opener, &mut node] {
+            let ended = end.read(&mut [0; 1]);
+            assert!(
+                matches!(ended, Ok(0))
+                    || ended.is_err_and(|error| error.kind() == ErrorKind::ConnectionReset)
+            );
+        }
+    });
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Links of nodes that are down, paused, listen on other addresses, or bypass their links.
 
 use std::io::{ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 #[cfg(target_os = "linux")]
 use std::thread;
 
@@ -13,33 +13,34 @@ use super::support::*;
 
 #[test]
 fn a_link_refuses_while_its_node_is_down_and_accepts_once_it_is_up() {
-    let _no_forks = FORKS.read();
-    let port = free_port();
-    for addressing in [Addressing::default(), Addressing::Ports] {
-        let network =
-            Network::start(&endpoints(port), &Options { addressing, ..Options::default() }).unwrap();
-        let link = network.address("A", "B", port).unwrap();
-        assert_eq!(connect_error(link), Some(ErrorKind::ConnectionRefused));
-        for _ in 0..3 {
-            let listener = bind(port);
-            network.node_up("B").unwrap();
-            // Takes effect immediately because of the hint.
-            let opener = TcpStream::connect(link).unwrap();
-            let (mut node, _) = listener.accept().unwrap();
-            network.node_down("B").unwrap();
+    alone(|| {
+        let port = free_port();
+        for addressing in [Addressing::default(), Addressing::Ports] {
+            let network =
+                Network::start(&endpoints(port), &Options { addressing, ..Options::default() }).unwrap();
+            let link = network.address("A", "B", port).unwrap();
             assert_eq!(connect_error(link), Some(ErrorKind::ConnectionRefused));
-            // Open connections are closed by the node itself.
-            (&opener).write_all(b"go on").unwrap();
-            expect_bytes(&mut node, b"go on");
+            for _ in 0..3 {
+                let listener = bind(port);
+                network.node_up("B").unwrap();
+                // Takes effect immediately because of the hint.
+                let opener = TcpStream::connect(link).unwrap();
+                let (mut node, _) = listener.accept().unwrap();
+                network.node_down("B").unwrap();
+                assert_eq!(connect_error(link), Some(ErrorKind::ConnectionRefused));
+                // Open connections are closed by the node itself.
+                (&opener).write_all(b"go on").unwrap();
+                expect_bytes(&mut node, b"go on");
+            }
+            // Detected without hints.
+            network.node_up("B").unwrap();
+            let listener = bind(port);
+            wait_until("the link to open", || connect_error(link).is_none());
+            drop(listener);
+            wait_until("the link to close", || connect_error(link) == Some(ErrorKind::ConnectionRefused));
+            assert_eq!(network.link_problems(), []);
         }
-        // Detected without hints.
-        network.node_up("B").unwrap();
-        let listener = bind(port);
-        wait_until("the link to open", || connect_error(link).is_none());
-        drop(listener);
-        wait_until("the link to close", || connect_error(link) == Some(ErrorKind::ConnectionRefused));
-        assert_eq!(network.link_problems(), []);
-    }
+    });
 }
 
 #[test]
@@ -54,42 +55,39 @@ fn connections_to_a_paused_node_are_accepted_by_the_kernel() {
 }
 
 #[cfg(target_os = "linux")]
-#[cfg(target_os = "linux")]
 #[test]
 fn a_node_that_is_down_behind_a_cut_is_silent_not_refusing() {
-    let _no_forks = FORKS.read();
-    let Bench { network, listener, link } = bench();
-    let port = listener.local_addr().unwrap().port();
-    network.set("A", "B", CUT).unwrap();
-    network.node_down("B").unwrap();
-    drop(listener);
-    let connect = || thread::spawn(move || TcpStream::connect(link));
-    let asked = || network.counters("A", "B").unwrap().lost_connects;
-    let opener = connect();
-    wait_until("it to ask", || asked() > 0);
-    // If it restarts before the heal, it gets the waiting connections.
-    let listener = bind(port);
-    network.node_up("B").unwrap();
-    network.set("A", "B", PLAIN).unwrap();
-    listener.accept().unwrap();
-    opener.join().unwrap().unwrap();
-    // Otherwise they are refused after the heal.
-    network.set("A", "B", CUT).unwrap();
-    network.node_down("B").unwrap();
-    drop(listener);
-    let before = asked();
-    let opener = connect();
-    wait_until("it to ask", || asked() > before);
-    network.set("A", "B", PLAIN).unwrap();
-    assert_eq!(opener.join().unwrap().unwrap_err().kind(), ErrorKind::ConnectionRefused);
+    alone(|| {
+        let Bench { network, listener, link } = bench();
+        let port = listener.local_addr().unwrap().port();
+        network.set("A", "B", CUT).unwrap();
+        network.node_down("B").unwrap();
+        drop(listener);
+        let connect = || thread::spawn(move || TcpStream::connect(link));
+        let asked = || network.counters("A", "B").unwrap().lost_connects;
+        let opener = connect();
+        wait_until("it to ask", || asked() > 0);
+        // If it restarts before the heal, it gets the waiting connections.
+        let listener = bind(port);
+        network.node_up("B").unwrap();
+        network.set("A", "B", PLAIN).unwrap();
+        listener.accept().unwrap();
+        opener.join().unwrap().unwrap();
+        // Otherwise they are refused after the heal.
+        network.set("A", "B", CUT).unwrap();
+        network.node_down("B").unwrap();
+        drop(listener);
+        let before = asked();
+        let opener = connect();
+        wait_until("it to ask", || asked() > before);
+        network.set("A", "B", PLAIN).unwrap();
+        assert_eq!(opener.join().unwrap().unwrap_err().kind(), ErrorKind::ConnectionRefused);
+    });
 }
 
 #[test]
+#[ignore = "slow tier: needs IPv6"]
 fn a_node_on_the_other_loopback_address_is_reached() {
-    if TcpListener::bind("[::1]:0").is_err() {
-        eprintln!("no IPv6 here: nothing to reach");
-        return;
-    }
     let bench = bench_with(&Options::default(), "::1");
     let (mut opener, mut node) = bench.pair();
     opener.write_all(b"six").unwrap();
@@ -113,10 +111,11 @@ fn a_node_that_listens_on_all_addresses_is_reported() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow tier: needs bash"]
 fn a_node_that_bypasses_its_link_is_reported() {
     use std::process::{Command, Stdio};
 
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = bind(free_port());
     let real = listener.local_addr().unwrap();
     let nodes = [
         Endpoint { id: "A".into(), ports: vec![] },
@@ -128,11 +127,9 @@ fn a_node_that_bypasses_its_link_is_reported() {
     let mut bypass = network.bypass().unwrap();
     let mut look_at = |id: &str, address: SocketAddr, expected: bool| {
         let script = format!("exec 3<>/dev/tcp/{}/{}; echo open; read line", address.ip(), address.port());
-        let mut command = Command::new("bash");
+        let mut command = Command::new(crate::common::require("bash"));
         let command = command.args(["-c", &script]).stdin(Stdio::piped()).stdout(Stdio::piped());
-        let forking = FORKS.write();
         let mut node = command.spawn().unwrap();
-        drop(forking);
         let mut open = [0; 5];
         node.stdout.take().unwrap().read_exact(&mut open).unwrap();
         let before = bypass.reports().iter().map(|report| report.connections).sum::<u64>();

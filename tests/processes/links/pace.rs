@@ -75,9 +75,11 @@ fn data_held_by_a_cut_is_delayed_after_the_heal() {
     assert!(healed.elapsed() >= delay);
 }
 
-#[test]
-fn a_rate_limit_is_shared_by_all_connections() {
-    let bench = bench();
+/// The least time for [`share_a_rate`]. Each connection may exceed the limit by the amount for 10 ms.
+const AT_THE_RATE: Duration = Duration::from_millis(450);
+
+/// Two connections send half a second's worth of a rate together. Returns how long they took, the faster one first.
+fn share_a_rate(bench: &Bench) -> [Duration; 2] {
     let rate = 400_000;
     let pairs = [bench.pair(), bench.pair()];
     bench.set("A", "B", LinkPolicy { rate: Some(rate), ..PLAIN });
@@ -90,14 +92,25 @@ fn a_rate_limit_is_shared_by_all_connections() {
             begun.elapsed()
         })
     });
-    let took = transfers.map(|transfer| transfer.join().unwrap());
-    let longest = took.into_iter().max().unwrap();
-    // Each connection may exceed the limit by the amount for 10 ms.
-    let least = Duration::from_secs_f64(2.0 * half as f64 / rate as f64 - 0.05);
-    assert!(longest >= least, "{took:?}: faster than the rate");
-    assert!(longest < least * 3, "{took:?}: far slower than the rate");
-    let shortest = took.into_iter().min().unwrap();
-    assert!(shortest > longest.mul_f64(0.7), "{took:?}: not shared evenly");
+    let mut took = transfers.map(|transfer| transfer.join().unwrap());
+    took.sort();
+    took
+}
+
+#[test]
+fn a_rate_limit_is_shared_by_all_connections() {
+    let bench = bench();
+    let took = share_a_rate(&bench);
+    assert!(took[1] >= AT_THE_RATE, "{took:?}: faster than the rate");
+}
+
+#[test]
+#[ignore = "slow tier: measures time"]
+fn a_rate_limit_is_reached_and_shared_evenly() {
+    let bench = bench();
+    let took = share_a_rate(&bench);
+    assert!(took[1] < AT_THE_RATE * 3, "{took:?}: far slower than the rate");
+    assert!(took[0] > took[1].mul_f64(0.7), "{took:?}: not shared evenly");
     assert!(bench.out().throttled_bytes > 100_000);
 }
 
@@ -161,6 +174,7 @@ fn nothing_is_lost_or_changed_under_changing_policies() {
 }
 
 #[test]
+#[ignore = "slow tier: measures time"]
 fn a_delay_does_not_lower_the_throughput() {
     let bench = bench();
     let (mut opener, mut node) = bench.pair();

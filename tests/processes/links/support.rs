@@ -2,14 +2,15 @@
 
 use std::io::{ErrorKind, Read};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::{Mutex, RwLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use harness::cluster::ports::{self, PortBlock};
 use harness::network::{DatagramFaults, Endpoint, LinkCounters, LinkPolicy, Network, Options};
 use harness::seed::Rng;
 use socket2::SockRef;
+
+pub use crate::ports::free_port;
+pub use crate::second::alone;
 
 pub const LONG: Duration = Duration::from_secs(60);
 
@@ -47,19 +48,6 @@ pub fn bench_with(options: &Options, host: &str) -> Bench {
 /// B at `port`. A's port is not used.
 pub fn endpoints(port: u16) -> [Endpoint; 2] {
     [Endpoint { id: "A".into(), ports: vec![free_port()] }, Endpoint { id: "B".into(), ports: vec![port] }]
-}
-
-/// Between fork and exec, a new process has a copy of every socket, so that a closed listener still accepts connections.
-/// Tests that start processes take the lock for writing; tests that need a closed listener to be gone, for reading.
-pub static FORKS: RwLock<()> = RwLock::new(());
-
-/// Reserved for this test until it ends, even if a harness runs at the same time.
-pub fn free_port() -> u16 {
-    static KEPT: Mutex<Vec<PortBlock>> = Mutex::new(Vec::new());
-    let block = ports::allocate(1, None).unwrap();
-    let port = block.first();
-    KEPT.lock().unwrap().push(block);
-    port
 }
 
 impl Bench {
@@ -167,6 +155,8 @@ pub struct Stream(pub Rng);
 
 impl Stream {
     pub fn piece(&mut self, length: usize) -> Vec<u8> {
-        (0..length / 8).flat_map(|_| self.0.bits().to_le_bytes()).collect()
+        let mut piece = vec![[0; 8]; length / 8];
+        piece.fill_with(|| self.0.bits().to_le_bytes());
+        piece.into_flattened()
     }
 }

@@ -101,25 +101,16 @@ pub fn prepare() -> io::Result<()> {
 }
 
 #[cfg(all(test, target_os = "linux"))]
-mod tests {
+mod as_root {
     use std::io::{Read as _, Write as _};
     use std::net::{TcpListener, TcpStream, UdpSocket};
 
     use super::*;
 
-    fn machines() -> Option<Vec<Machine>> {
-        match build(3) {
-            Ok(machines) => Some(machines),
-            Err(error) => {
-                eprintln!("skipped: private networks are not supported here: {error}");
-                None
-            }
-        }
-    }
-
     #[test]
+    #[ignore = "slow tier: needs root and network namespaces"]
     fn a_node_reaches_only_the_addresses_of_its_peers() {
-        let Some(machines) = machines() else { return };
+        let machines = build(3).unwrap();
         let [a, b, _] = &machines[..] else { panic!("three machines") };
         // The node binds all addresses, and a peer's address has the same port.
         let everywhere = a.inside.run(|| TcpListener::bind("0.0.0.0:8000")).unwrap();
@@ -145,8 +136,9 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier: needs root and network namespaces"]
     fn datagrams_of_any_length_pass() {
-        let Some(machines) = machines() else { return };
+        let machines = build(3).unwrap();
         let [a, b, _] = &machines[..] else { panic!("three machines") };
         let node = a.inside.run(|| UdpSocket::bind("0.0.0.0:9000")).unwrap();
         let peer = a.around.run(|| UdpSocket::bind((b.address, 9000))).unwrap();
@@ -158,7 +150,7 @@ mod tests {
         }
         // The usual way for a program to find out its own address.
         let probe = a.inside.run(|| UdpSocket::bind("0.0.0.0:0")).unwrap();
-        probe.connect("8.8.8.8:80").unwrap();
+        probe.connect("192.0.2.1:80").unwrap();
         assert_eq!(probe.local_addr().unwrap().ip(), a.address);
     }
 }

@@ -211,13 +211,14 @@ mod tests {
         let held = udp::bound(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).unwrap();
         let address = held.local_addr().unwrap().as_socket().unwrap();
         assert_eq!(udp::bound(&address.into()).unwrap_err().kind(), ErrorKind::AddrInUse);
-        let holder = thread::spawn(move || {
-            // time itself is tested
-            thread::sleep(FREED_WITHIN / 10);
-            drop(held);
-        });
-        once_free(|| udp::bound(&address.into())).unwrap();
-        holder.join().unwrap();
+        let held = std::cell::Cell::new(Some(held));
+        let bind = || {
+            let bound = udp::bound(&address.into());
+            // Released after the first refusal.
+            drop(held.take());
+            bound
+        };
+        once_free(bind).unwrap();
     }
 
     #[test]

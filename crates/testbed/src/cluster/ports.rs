@@ -201,15 +201,41 @@ fn listening_inode(line: &str, port: u16) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use std::net::TcpListener;
+    use std::process::Command;
 
     use super::*;
 
     /// Tests of one process start their search at the same block and would take ports that another has just released.
     static TURN: std::sync::Mutex<()> = std::sync::Mutex::new(());
 
+    /// The argument that [`again`] was called with, in the process that it starts.
+    const ARGUMENT: &str = "HARNESS_TEST_ARGUMENT";
+
+    /// The command that runs only the calling test in a second process.
+    fn again(argument: u16) -> Command {
+        let test = std::thread::current().name().unwrap().to_owned();
+        let mut command = Command::new(std::env::current_exe().unwrap());
+        command.args([&test, "--exact", "--include-ignored"]).env(ARGUMENT, argument.to_string());
+        command
+    }
+
+    fn assert_passes(command: &mut Command) {
+        let output = command.output().unwrap();
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success() && said.contains(" 1 passed"), "{said}");
+    }
+
+    /// In a second process: one that another test starts would keep the closed sockets open from fork to exec.
     #[test]
     fn blocks_do_not_overlap_and_are_released_on_drop() {
         let _turn = TURN.lock();
+        match std::env::var(ARGUMENT) {
+            Ok(_) => take_and_release_blocks(),
+            Err(_) => assert_passes(&mut again(0)),
+        }
+    }
+
+    fn take_and_release_blocks() {
         let first = allocate(3, None).unwrap();
         let second = allocate(3, Some(0)).unwrap();
         let ports: Vec<u16> = first.ports().collect();
@@ -241,6 +267,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier: needs a child that ends within a second"]
     fn a_fixed_port_is_available_although_a_forked_child_still_holds_its_claim() {
         use std::io::{Read as _, Write as _};
         use std::os::unix::process::CommandExt as _;
@@ -249,7 +276,7 @@ mod tests {
         let held = allocate(1, None).unwrap();
         let first = held.first();
         let (mut forked, mut here) = std::io::pipe().unwrap();
-        let mut command = std::process::Command::new("true");
+        let mut command = Command::new("true");
         let slowly = move || {
             here.write_all(b"x")?;
             // SAFETY: only sleeps; time itself is tested.
@@ -267,27 +294,19 @@ mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
+    #[ignore = "slow tier: needs network namespaces"]
     fn a_port_claimed_in_one_network_namespace_is_free_in_another() {
         use std::os::unix::process::CommandExt as _;
 
-        const PORT: &str = "PORT_TO_TAKE_IN_ANOTHER_NETWORK";
-        if let Ok(port) = std::env::var(PORT) {
+        if let Ok(port) = std::env::var(ARGUMENT) {
             allocate(1, Some(port.parse().unwrap())).unwrap();
-            return;
-        }
-        let _turn = TURN.lock();
-        let held = allocate(1, None).unwrap();
-        let test = std::thread::current().name().unwrap().to_owned();
-        let mut command = std::process::Command::new(std::env::current_exe().unwrap());
-        command.args([&test, "--exact"]).env(PORT, held.first().to_string());
-        // SAFETY: only system calls are made between fork and exec.
-        unsafe { command.pre_exec(dataplane::machine::leave) };
-        match command.output() {
-            Ok(output) => {
-                let said = String::from_utf8_lossy(&output.stdout);
-                assert!(output.status.success() && said.contains("1 passed"), "{said}");
-            }
-            Err(error) => eprintln!("skipped: no other network can be made here ({error})"),
+        } else {
+            let _turn = TURN.lock();
+            let held = allocate(1, None).unwrap();
+            let mut command = again(held.first());
+            // SAFETY: only system calls are made between fork and exec.
+            unsafe { command.pre_exec(dataplane::machine::leave) };
+            assert_passes(&mut command);
         }
     }
 

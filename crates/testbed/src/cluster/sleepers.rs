@@ -188,19 +188,25 @@ mod tests {
         }
     }
 
+    fn about(seconds: u64) -> impl Fn(Option<Duration>) -> bool {
+        move |sleep| {
+            sleep.is_some_and(|sleep| {
+                sleep.as_secs_f64().ceil() as u64 <= seconds && sleep.as_secs() + 60 > seconds
+            })
+        }
+    }
+
     #[test]
     fn sleeps_with_a_timeout_are_found_and_other_waits_are_not() {
-        let about = |seconds: u64| {
-            move |sleep: Option<Duration>| {
-                sleep.is_some_and(|sleep| {
-                    sleep.as_secs_f64().ceil() as u64 <= seconds && sleep.as_secs() + 60 > seconds
-                })
-            }
-        };
         seen(Command::new("sleep").arg("200"), about(200));
         seen(&mut Command::new("cat"), |sleep| sleep.is_none());
         // Longer than a program would wait before a retry.
         seen(Command::new("sleep").arg("5000"), |sleep| sleep.is_none());
+    }
+
+    #[test]
+    #[ignore = "slow tier: needs python3"]
+    fn each_way_to_sleep_in_python_is_found() {
         let ways = [
             "import time; time.sleep(200)",
             "import threading; threading.Event().wait(200)",
@@ -211,21 +217,14 @@ mod tests {
             "import queue; queue.Queue().get(timeout=200)",
             "import threading; threading.Timer(200, print).start()",
         ];
-        if Command::new("python3").arg("-V").output().is_err() {
-            eprintln!("skipped: there is no python3");
-            return;
-        }
         for way in ways {
             seen(Command::new("python3").args(["-c", way]), about(200));
         }
     }
 
     #[test]
+    #[ignore = "slow tier: needs Node.js"]
     fn timers_of_a_runtime_are_not_the_program_s() {
-        if Command::new("node").arg("-v").output().is_err() {
-            eprintln!("skipped: there is no Node.js");
-            return;
-        }
         // After work, the runtime schedules a garbage collection for seconds later.
         let busy = "setInterval(() => { let s = []; for (let i = 0; i < 1e5; i++) s.push({ i }) }, 500)";
         let mut command = Command::new("node");

@@ -233,12 +233,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_of_killed_processes_are_removed() {
+    #[ignore = "slow tier: needs root and control groups"]
+    fn as_root_groups_of_killed_processes_are_removed() {
         let name = format!("harness-test-{}-0", std::process::id());
         let limits = Limits { processes: Some(9), ..Limits::default() };
-        let Some(group) = Group::create(&name, &limits) else {
-            return eprintln!("skipped: no control groups");
-        };
+        let group = Group::create(&name, &limits).expect("this test needs to create a control group");
         // SAFETY: the child only forks once more, and is killed.
         match unsafe { fork() }.unwrap() {
             ForkResult::Child => {

@@ -75,6 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "slow tier: needs Landlock"]
     fn only_the_given_directories_are_writable() {
         let dir = tempfile::tempdir().unwrap();
         let (own, other) = (dir.path().join("own"), dir.path().join("other"));
@@ -82,24 +83,18 @@ mod tests {
         std::fs::write(&other, "mine").unwrap();
         let (inside, theirs) = (own.clone(), other.clone());
         let tried = std::thread::spawn(move || {
-            if restrict(std::slice::from_ref(&inside)).is_err() {
-                return None;
-            }
+            restrict(std::slice::from_ref(&inside)).expect("this test needs Landlock");
             let wrote = std::fs::write(inside.join("a"), "a")
                 .and_then(|()| std::fs::rename(inside.join("a"), inside.join("b")));
             let kept = std::fs::write(&theirs, "x").is_err() && std::fs::remove_file(&theirs).is_err();
-            Some((
+            (
                 wrote.is_ok(),
                 kept,
                 std::fs::read_to_string(&theirs).is_ok(),
                 std::fs::write("/dev/null", "x").is_ok(),
-            ))
+            )
         });
-        let Some(tried) = tried.join().unwrap() else {
-            eprintln!("skipped: this kernel has no Landlock");
-            return;
-        };
-        assert_eq!(tried, (true, true, true, true));
+        assert_eq!(tried.join().unwrap(), (true, true, true, true));
         assert_eq!(std::fs::read_to_string(&other).unwrap(), "mine");
         assert!(probe(&other).unwrap().0);
     }

@@ -411,7 +411,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_trial_finds_restrictions_only_in_a_jail() {
+    fn a_trial_finds_no_restrictions_without_a_jail() {
         let test_files = TestFiles::prepare().unwrap();
         let open = test_files.trial(&Jail::default(), None).unwrap().unwrap();
         assert!(open[OWN_IS_WRITABLE] || test_files.user.is_some());
@@ -420,21 +420,18 @@ mod tests {
         {
             assert!(!open[question], "{question} holds without a jail");
         }
-        drop(test_files);
+    }
 
+    #[test]
+    #[ignore = "slow tier: needs namespaces"]
+    fn a_trial_finds_the_restrictions_of_a_room() {
         let test_files = TestFiles::prepare().unwrap();
         let jail = test_files.jail((false, false), true);
-        match test_files.trial(&jail, None).unwrap() {
-            Ok(found) => {
-                for question in
-                    (0..QUESTIONS).filter(|question| ![OWN_USER, FEW_PROCESSES].contains(question))
-                {
-                    assert!(found[question], "{question} does not hold in a room");
-                }
-                assert!(found[FEW_PROCESSES] || test_files.user.is_none());
-                assert_eq!(fs::read_to_string(test_files.path("other")).unwrap(), "theirs");
-            }
-            Err(why) => eprintln!("skipped: {why}"),
+        let found = test_files.trial(&jail, None).unwrap().unwrap();
+        for question in (0..QUESTIONS).filter(|question| ![OWN_USER, FEW_PROCESSES].contains(question)) {
+            assert!(found[question], "{question} does not hold in a room");
         }
+        assert!(found[FEW_PROCESSES] || test_files.user.is_none());
+        assert_eq!(fs::read_to_string(test_files.path("other")).unwrap(), "theirs");
     }
 }

@@ -64,39 +64,57 @@ fn overtaken(heard: &[Vec<String>]) -> bool {
     })
 }
 
-/// A bug, lines per process, and a test for its violation.
-type Case = (&'static str, usize, fn(&[Vec<String>]) -> bool);
-
-#[test]
-fn each_bug_shows_and_the_correct_node_shows_none() {
-    let cases: [Case; 4] = [
-        ("deliver-on-arrival", 200, differ),
-        ("no-sender-tie-break", 200, differ),
-        ("min-proposal", 200, differ),
-        ("not-fifo", 50, overtaken),
-    ];
-    std::thread::scope(|scope| {
-        for (bug, rounds, breaks) in cases {
-            scope.spawn(move || assert!(breaks(&talk(bug, 0, rounds, |_, _| {})), "{bug}"));
-        }
-        // One at a time: a burst fits in so few datagrams that possibly none is lost.
-        let one_by_one = |chat: &Chat, round: usize| {
-            if let Some(before) = round.checked_sub(1) {
-                chat.processes[0].hears(&format!("p1 {before:03}"));
-            }
-        };
-        scope.spawn(move || assert!(lacks(&talk("no-retransmit", 400, 25, one_by_one)), "no-retransmit"));
-        scope.spawn(move || {
-            assert!(doubled(&talk("duplicates-on-retry", 400, 25, one_by_one)), "duplicates-on-retry");
-        });
-        scope.spawn(|| {
-            let heard = talk("", 200, 100, |_, _| {});
-            assert!(!differ(&heard) && !doubled(&heard) && !lacks(&heard) && !overtaken(&heard), "{heard:?}");
-        });
-    });
+/// Lets p1 speak one line at a time: a burst fits in so few datagrams that possibly none is lost.
+fn one_by_one(chat: &Chat, round: usize) {
+    if let Some(before) = round.checked_sub(1) {
+        chat.processes[0].hears(&format!("p1 {before:03}"));
+    }
 }
 
 #[test]
+#[ignore = "slow tier: needs messages that race"]
+fn delivery_on_arrival_tears_the_order() {
+    assert!(differ(&talk("deliver-on-arrival", 0, 200, |_, _| {})));
+}
+
+#[test]
+#[ignore = "slow tier: needs messages that race"]
+fn a_missing_tie_break_tears_the_order() {
+    assert!(differ(&talk("no-sender-tie-break", 0, 200, |_, _| {})));
+}
+
+#[test]
+#[ignore = "slow tier: needs messages that race"]
+fn the_lowest_proposal_tears_the_order() {
+    assert!(differ(&talk("min-proposal", 0, 200, |_, _| {})));
+}
+
+#[test]
+#[ignore = "slow tier: needs messages that race"]
+fn a_message_overtakes_another_of_its_sender() {
+    assert!(overtaken(&talk("not-fifo", 0, 50, |_, _| {})));
+}
+
+#[test]
+#[ignore = "slow tier: needs messages that race"]
+fn a_message_that_is_not_sent_again_is_missed() {
+    assert!(lacks(&talk("no-retransmit", 400, 25, one_by_one)));
+}
+
+#[test]
+#[ignore = "slow tier: needs messages that race"]
+fn a_message_that_is_sent_again_is_doubled() {
+    assert!(doubled(&talk("duplicates-on-retry", 400, 25, one_by_one)));
+}
+
+#[test]
+fn the_correct_node_shows_no_bug_under_loss() {
+    let heard = talk("", 200, 100, |_, _| {});
+    assert!(!differ(&heard) && !doubled(&heard) && !lacks(&heard) && !overtaken(&heard), "{heard:?}");
+}
+
+#[test]
+#[ignore = "slow tier: needs messages that race"]
 fn a_fallback_after_a_timeout_tears_the_order() {
     // A partition longer than the fallback timeout, while all send.
     let cut = |chat: &Chat, round: usize| {
@@ -121,6 +139,7 @@ fn a_fallback_after_a_timeout_tears_the_order() {
 }
 
 #[test]
+#[ignore = "slow tier: needs messages that race"]
 fn a_fallback_shows_under_a_pause_too() {
     let pause = |chat: &Chat, round: usize| {
         if round % 20 == 10 {
@@ -137,6 +156,7 @@ fn a_fallback_shows_under_a_pause_too() {
 }
 
 #[test]
+#[ignore = "slow tier: needs messages that race"]
 fn a_reply_comes_before_what_it_answers() {
     let replies = |bug: &str, rounds: usize| {
         let root = tempfile::tempdir().unwrap();

@@ -5,31 +5,36 @@ use nix::sys::signal::Signal;
 use super::support::{Chat, Process};
 use crate::bundled::support::eventually;
 
+fn a_killed_process_is_removed_and_its_next_life_let_in(flags: &[&str]) {
+    let root = tempfile::tempdir().unwrap();
+    let mut chat = Chat::start(3, flags, root.path());
+    chat.processes[1].say("before");
+    chat.agree(&[0, 1, 2], 1);
+    chat.processes[1].kill();
+    chat.processes[0].say("while it is dead");
+    chat.view(&[0, 2], "p1,p3");
+    chat.agree(&[0, 2], 2);
+    chat.processes[1].start();
+    chat.whole();
+    chat.processes[1].say("back");
+    chat.processes[2].hears("back");
+    let texts = chat.agree(&[0, 2], 3);
+    assert_eq!(texts, ["before", "while it is dead", "back"]);
+    chat.processes[1].hears("back");
+    assert_eq!(chat.processes[1].texts(), ["back"], "it begins where its view begins");
+    assert!(chat.processes[1].told("DELIVER")[0].starts_with("3 p2 "), "at the same position");
+}
+
 #[test]
-fn a_killed_process_is_removed_by_a_majority_and_its_next_life_let_in() {
-    std::thread::scope(|scope| {
-        for flags in [&["--evict-after", "1000"][..], &["--evict-after", "1000", "--tcp"]] {
-            scope.spawn(move || {
-                let root = tempfile::tempdir().unwrap();
-                let mut chat = Chat::start(3, flags, root.path());
-                chat.processes[1].say("before");
-                chat.agree(&[0, 1, 2], 1);
-                chat.processes[1].kill();
-                chat.processes[0].say("while it is dead");
-                chat.view(&[0, 2], "p1,p3");
-                chat.agree(&[0, 2], 2);
-                chat.processes[1].start();
-                chat.whole();
-                chat.processes[1].say("back");
-                chat.processes[2].hears("back");
-                let texts = chat.agree(&[0, 2], 3);
-                assert_eq!(texts, ["before", "while it is dead", "back"]);
-                chat.processes[1].hears("back");
-                assert_eq!(chat.processes[1].texts(), ["back"], "it begins where its view begins");
-                assert!(chat.processes[1].told("DELIVER")[0].starts_with("3 p2 "), "at the same position");
-            });
-        }
-    });
+#[ignore = "slow tier: needs answers before the eviction timeout"]
+fn a_killed_process_is_removed_and_its_next_life_let_in_over_udp() {
+    a_killed_process_is_removed_and_its_next_life_let_in(&["--evict-after", "1000"]);
+}
+
+#[test]
+#[ignore = "slow tier: needs answers before the eviction timeout"]
+fn a_killed_process_is_removed_and_its_next_life_let_in_over_tcp() {
+    a_killed_process_is_removed_and_its_next_life_let_in(&["--evict-after", "1000", "--tcp"]);
 }
 
 #[test]
@@ -79,16 +84,26 @@ fn left_behind(flags: &[&str], leave: impl Fn(&Chat, bool)) {
     assert!(!texts.contains(&"together".to_owned()), "{texts:?}");
 }
 
+fn freeze(chat: &Chat, frozen: bool) {
+    chat.processes[2].signal(if frozen { Signal::SIGSTOP } else { Signal::SIGCONT });
+}
+
 #[test]
-fn a_process_that_was_left_behind_learns_it_and_is_let_in_again() {
-    std::thread::scope(|scope| {
-        let freeze = |chat: &Chat, frozen| {
-            chat.processes[2].signal(if frozen { Signal::SIGSTOP } else { Signal::SIGCONT });
-        };
-        scope.spawn(move || left_behind(&["--evict-after", "1000"], freeze));
-        scope.spawn(move || left_behind(&["--evict-after", "1000", "--tcp"], freeze));
-        scope.spawn(|| left_behind(&["--evict-after", "1000"], |chat, cut| chat.isolate(2, cut)));
-    });
+#[ignore = "slow tier: needs answers before the eviction timeout"]
+fn a_paused_process_learns_of_its_eviction_and_is_let_in_again_over_udp() {
+    left_behind(&["--evict-after", "1000"], freeze);
+}
+
+#[test]
+#[ignore = "slow tier: needs answers before the eviction timeout"]
+fn a_paused_process_learns_of_its_eviction_and_is_let_in_again_over_tcp() {
+    left_behind(&["--evict-after", "1000", "--tcp"], freeze);
+}
+
+#[test]
+#[ignore = "slow tier: needs answers before the eviction timeout"]
+fn an_isolated_process_learns_of_its_eviction_and_is_let_in_again() {
+    left_behind(&["--evict-after", "1000"], |chat, cut| chat.isolate(2, cut));
 }
 
 #[test]
@@ -109,6 +124,7 @@ fn a_pause_shorter_than_the_patience_costs_nothing() {
 }
 
 #[test]
+#[ignore = "slow tier: needs answers before the eviction timeout"]
 fn half_of_four_cannot_go_on_and_do_not() {
     let root = tempfile::tempdir().unwrap();
     let mut chat = Chat::start(4, &["--evict-after", "300"], root.path());
@@ -128,6 +144,7 @@ fn half_of_four_cannot_go_on_and_do_not() {
 }
 
 #[test]
+#[ignore = "slow tier: needs answers before the eviction timeout"]
 fn when_a_majority_dies_the_rest_say_so_and_all_begin_again() {
     let root = tempfile::tempdir().unwrap();
     let mut chat = Chat::start(3, &["--evict-after", "500"], root.path());
@@ -153,6 +170,7 @@ fn when_a_majority_dies_the_rest_say_so_and_all_begin_again() {
 }
 
 #[test]
+#[ignore = "slow tier: needs answers before the eviction timeout"]
 fn two_go_on_when_one_was_killed_and_is_back() {
     let root = tempfile::tempdir().unwrap();
     let mut chat = Chat::start(2, &[], root.path());

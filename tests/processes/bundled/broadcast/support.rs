@@ -9,7 +9,9 @@ use std::sync::{Arc, Mutex};
 
 use nix::sys::signal::Signal;
 
-use crate::bundled::support::{HARNESS, eventually, free_port};
+use crate::bundled::support::{eventually, send};
+use crate::common::harness;
+use crate::ports::free_port;
 
 /// One process of a chat. Killed when dropped.
 pub struct Process {
@@ -31,7 +33,7 @@ impl Drop for Process {
 impl Process {
     pub fn start(&mut self) {
         let log = std::fs::File::options().create(true).append(true).open(self.dir.join("stderr")).unwrap();
-        let mut child = Command::new(HARNESS)
+        let mut child = Command::new(harness())
             .args(["node", "broadcast", "--id", &self.id, "--config", "peers"])
             .args(&self.command)
             .current_dir(&self.dir)
@@ -112,8 +114,7 @@ impl Process {
     }
 
     pub fn signal(&self, signal: Signal) {
-        let pid = self.child.as_ref().unwrap().id();
-        nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid as i32), signal).unwrap();
+        send(self.child.as_ref().unwrap(), signal);
     }
 
     pub fn wait(&mut self) -> ExitStatus {

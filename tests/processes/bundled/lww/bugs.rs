@@ -5,11 +5,12 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
-use super::LWW;
-use crate::bundled::support::{Node, eventually, free_port, three};
+use super::lww;
+use crate::bundled::support::{Node, eventually, three};
+use crate::ports::free_port;
 
 fn with_bug(bug: &str) -> Vec<&str> {
-    let mut command = LWW.to_vec();
+    let mut command = lww().to_vec();
     if !bug.is_empty() {
         command.extend(["--bug", bug]);
     }
@@ -94,6 +95,7 @@ fn bugs_in_the_clock() {
 }
 
 #[test]
+#[ignore = "slow tier: needs threads that race"]
 fn racing_writes_share_a_version() {
     let distinct = |node: &mut Node| {
         let node = &*node;
@@ -123,7 +125,10 @@ fn bugs_in_reading() {
         node.get("k2").unwrap()
     };
     assert_eq!(compare("key-collision", other_key), (json!("two"), json!("three")));
-    // At least one read in five is stale.
+}
+
+/// At least one read in five is stale.
+fn own_writes_are_missed(bug: &str) {
     let own_writes = |node: &mut Node| {
         let stale = |n: &i32| {
             node.put("k", *n);
@@ -131,10 +136,24 @@ fn bugs_in_reading() {
         };
         (0..20).filter(stale).count()
     };
-    for bug in ["cached-reads", "ack-before-apply"] {
-        let (correct, stale) = compare(bug, own_writes);
-        assert!(correct == 0 && stale > 0, "{bug}: {correct} {stale}");
-    }
+    let (correct, stale) = compare(bug, own_writes);
+    assert!(correct == 0 && stale > 0, "{correct} {stale}");
+}
+
+#[test]
+#[ignore = "slow tier: needs a read soon after a write"]
+fn cached_reads_miss_own_writes() {
+    own_writes_are_missed("cached-reads");
+}
+
+#[test]
+#[ignore = "slow tier: needs a read soon after a write"]
+fn reads_miss_writes_that_are_acknowledged_early() {
+    own_writes_are_missed("ack-before-apply");
+}
+
+#[test]
+fn a_write_that_is_acknowledged_early_is_applied_in_the_end() {
     let (_, applied_in_the_end) = compare("ack-before-apply", |node| {
         node.put("k", 1);
         eventually("it is applied", || node.get("k").ok_or_else(|| "not yet".to_owned()))
@@ -143,6 +162,7 @@ fn bugs_in_reading() {
 }
 
 #[test]
+#[ignore = "slow tier: waits for a random event"]
 fn some_show_rarely() {
     let root = tempfile::tempdir().unwrap();
     // The number of writes until one is not read back. The limit is far above the expected number.
@@ -171,8 +191,7 @@ fn the_disk_is_forgotten() {
     assert_eq!(compare("forgets-on-crash", after_crash), (Some(json!(1)), None));
 }
 
-#[test]
-fn what_a_down_node_missed_is_lost() {
+fn what_a_down_node_missed_is_lost(bug: &str) {
     let catches_up = |nodes: &mut Vec<Node>, correct: bool| {
         nodes[1].kill();
         nodes[0].put("missed", 1);
@@ -183,12 +202,23 @@ fn what_a_down_node_missed_is_lost() {
         nodes[1].start();
         arrives(&nodes[1], "missed", correct)
     };
-    for bug in ["no-catch-up", "fire-and-forget"] {
-        assert_eq!(compare_three(bug, catches_up), (true, false), "{bug}");
-    }
+    assert_eq!(compare_three(bug, catches_up), (true, false));
 }
 
 #[test]
+#[ignore = "slow tier: waits for what does not arrive"]
+fn without_catching_up_missed_writes_are_lost() {
+    what_a_down_node_missed_is_lost("no-catch-up");
+}
+
+#[test]
+#[ignore = "slow tier: waits for what does not arrive"]
+fn writes_that_are_sent_once_are_lost() {
+    what_a_down_node_missed_is_lost("fire-and-forget");
+}
+
+#[test]
+#[ignore = "slow tier: waits for what does not arrive"]
 fn a_full_queue_drops_and_nothing_heals_it() {
     let catches_up = |nodes: &mut Vec<Node>, correct: bool| {
         nodes[1].signal(Signal::SIGSTOP);

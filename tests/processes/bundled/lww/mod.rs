@@ -11,12 +11,16 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
-use crate::bundled::support::{HARNESS, Node, eventually, free_port, three};
+use crate::bundled::support::{Node, PATIENCE, answer, eventually, raw_answer, request, three};
+use crate::common::harness;
+use crate::ports::{free_port, wait_until_closed};
 
-const LWW: [&str; 3] = [HARNESS, "node", "lww"];
+fn lww() -> [&'static str; 3] {
+    [harness(), "node", "lww"]
+}
 
 fn single(root: &tempfile::TempDir) -> Node {
-    let mut node = Node::new(&LWW, "A", free_port(), &[], root.path());
+    let mut node = Node::new(&lww(), "A", free_port(), &[], root.path());
     node.start();
     node
 }
@@ -35,8 +39,8 @@ fn agreed(nodes: &[Node]) -> Json {
 #[test]
 fn the_interface_is_the_lab_s() {
     let root = tempfile::tempdir().unwrap();
-    let port = free_port();
-    let mut node = Node::new(&LWW, "A", port, &[1, 2], root.path());
+    let peers = [free_port(), free_port()];
+    let mut node = Node::new(&lww(), "A", free_port(), &peers, root.path());
     node.start();
 
     let put = node.post_json("/put", &json!({"key": "k 1", "value": {"a": [1, null]}}));
@@ -58,7 +62,7 @@ fn the_interface_is_the_lab_s() {
     let status = node.get_json("/status");
     let expected = json!({"ok": true, "node": "A", "lamport": 11,
         "store": {"k 1": {"value": {"a": [1, null]}, "ts": 1, "origin": "A"}, "r": {"value": 7, "ts": 9, "origin": "B"}},
-        "peers": ["http://127.0.0.1:1", "http://127.0.0.1:2"]});
+        "peers": peers.map(|port| format!("http://127.0.0.1:{port}"))});
     assert_eq!(status, (200, expected));
     let (status, missing) = node.get_json("/get?key=nope");
     assert_eq!((status, &missing["ok"], &missing["error"]), (404, &json!(false), &json!("not found")));
@@ -106,21 +110,25 @@ fn what_is_not_understood_is_refused_with_a_reason() {
 fn clients_of_any_age_are_served() {
     let root = tempfile::tempdir().unwrap();
     let node = single(&root);
+    let status = |text: &str| {
+        let answer = String::from_utf8(raw_answer(node.port, text, PATIENCE)).unwrap();
+        answer.split(' ').nth(1).unwrap().to_owned()
+    };
     let body = r#"{"key":"k","value":1}"#;
     let old = format!("POST /put HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-    assert_eq!(node.request(&old).unwrap().0, 200);
-    assert_eq!(node.request("GET /get?key=k HTTP/1.0\r\n\r\n").unwrap().0, 200);
+    assert_eq!(status(&old), "200");
+    assert_eq!(status("GET /get?key=k HTTP/1.0\r\n\r\n"), "200");
     let chunked = format!(
         "POST /put HTTP/1.1\r\nHost: x\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n{:x}\r\n{body}\r\n0\r\n\r\n",
         body.len()
     );
-    assert_eq!(node.request(&chunked).unwrap().0, 200);
+    assert_eq!(status(&chunked), "200");
 }
 
 #[test]
 fn three_nodes_converge_on_the_highest_version() {
     let root = tempfile::tempdir().unwrap();
-    let mut nodes = three(&LWW, root.path());
+    let mut nodes = three(&lww(), root.path());
     nodes.iter_mut().for_each(Node::start);
     let acked: Vec<Json> = std::thread::scope(|scope| {
         let writers: Vec<_> = nodes
@@ -163,11 +171,9 @@ fn a_killed_node_keeps_what_it_acknowledged_and_its_clock() {
                     for n in 0.. {
                         let key = format!("r{round}w{writer}n{n}");
                         let body = json!({"key": key, "value": n}).to_string();
-                        let text = format!(
-                            "POST /put HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
-                            body.len()
-                        );
-                        let Ok((200, answer)) = crate::bundled::support::request(port, &text) else { return };
+                        let Ok((200, answer)) = answer(request(port, "POST", "/put").body(body)) else {
+                            break;
+                        };
                         let answer: Json = serde_json::from_str(&answer).unwrap();
                         acked.lock().unwrap().push((key, n, answer["ts"].as_u64().unwrap()));
                     }
@@ -193,7 +199,7 @@ fn a_killed_node_keeps_what_it_acknowledged_and_its_clock() {
 #[test]
 fn a_restarted_node_catches_up_and_others_learn_what_it_had_yet_to_tell() {
     let root = tempfile::tempdir().unwrap();
-    let mut nodes = three(&LWW, root.path());
+    let mut nodes = three(&lww(), root.path());
     nodes[0].start();
     // No peer is up yet: A must remember both across its crash.
     nodes[0].put("early", 1);
@@ -225,9 +231,10 @@ fn agreed_on(nodes: &[Node], key: &str) -> Json {
 }
 
 #[test]
+#[ignore = "slow tier: waits for timeouts, and limits the time to catch up"]
 fn a_peer_that_accepts_and_never_answers_holds_up_nobody_and_is_told_when_it_is_back() {
     let root = tempfile::tempdir().unwrap();
-    let mut nodes = three(&LWW, root.path());
+    let mut nodes = three(&lww(), root.path());
     let silent = TcpListener::bind(("127.0.0.1", nodes[2].port)).unwrap();
     nodes[0].start();
     nodes[1].start();
@@ -242,16 +249,11 @@ fn a_peer_that_accepts_and_never_answers_holds_up_nobody_and_is_told_when_it_is_
         held.push(silent.accept().unwrap());
     }
     drop((silent, held));
-    // A process forked by another test holds the listener until exec; `start` would mistake it for the node.
-    eventually("the port is closed", || match std::net::TcpStream::connect(("127.0.0.1", nodes[2].port)) {
-        Ok(_) => Err("it still accepts".to_owned()),
-        Err(_) => Ok(()),
-    });
+    wait_until_closed(nodes[2].port);
     nodes[2].start();
     let healed = Instant::now();
     assert_eq!(agreed(&nodes).as_object().unwrap().len(), 20);
     // 1.5 s on an idle machine; the bound distinguishes retries from a hang.
-    println!("caught up {:?} after the heal", healed.elapsed());
     assert!(healed.elapsed() < Duration::from_secs(8), "{:?}", healed.elapsed());
 }
 
@@ -306,7 +308,7 @@ fn it_ends_as_asked_and_says_why_it_cannot_start() {
     let root = tempfile::tempdir().unwrap();
     let mut node = single(&root);
     node.put("k", 1);
-    let mut second = Node::new(&LWW, "B", node.port, &[], root.path());
+    let mut second = Node::new(&lww(), "B", node.port, &[], root.path());
     let output = second.command().output().unwrap();
     let message = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1));
@@ -314,7 +316,7 @@ fn it_ends_as_asked_and_says_why_it_cannot_start() {
         message.starts_with(&format!("B: cannot listen on 127.0.0.1:{}: Address already in use", node.port))
     );
 
-    second = Node::new(&LWW, "A", free_port(), &[], root.path());
+    second = Node::new(&lww(), "A", free_port(), &[], root.path());
     let output = second.command().output().unwrap();
     let message = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1));
@@ -323,7 +325,7 @@ fn it_ends_as_asked_and_says_why_it_cannot_start() {
     node.signal(Signal::SIGTERM);
     assert_eq!(node.wait().code(), Some(0), "{}", node.log());
 
-    let output = Command::new(HARNESS)
+    let output = Command::new(harness())
         .args(["node", "lww", "--id", "A", "--port", "1", "--bug", "no-tie-brek"])
         .output()
         .unwrap();
@@ -331,7 +333,7 @@ fn it_ends_as_asked_and_says_why_it_cannot_start() {
     assert_eq!(output.status.code(), Some(2));
     assert!(message.contains("a similar value exists: 'no-tie-break'"), "{message}");
     let wrong_peer = ["node", "lww", "--id", "A", "--port", "1", "--peers", "http://h:1,https://h:2"];
-    let output = Command::new(HARNESS).args(wrong_peer).output().unwrap();
+    let output = Command::new(harness()).args(wrong_peer).output().unwrap();
     assert_eq!(output.status.code(), Some(2));
     assert!(String::from_utf8(output.stderr).unwrap().contains("its scheme is not http"));
 }
@@ -342,7 +344,7 @@ fn the_client_prints_the_answer_and_exits_by_it() {
     let node = single(&root);
     let url = format!("http://127.0.0.1:{}", node.port);
     let ask = |words: &[&str]| {
-        let output = Command::new(HARNESS).args(["client", "--node", &url]).args(words).output().unwrap();
+        let output = Command::new(harness()).args(["client", "--node", &url]).args(words).output().unwrap();
         let text = |bytes| String::from_utf8(bytes).unwrap();
         (output.status.code(), text(output.stdout), text(output.stderr))
     };

@@ -1,6 +1,5 @@
 //! Each node in `tests/nodes/` behaves as its header says, so that verdicts on it can be checked.
 
-use std::io::Read as _;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
@@ -8,7 +7,9 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
-use crate::bundled::support::{Node, eventually, free_port, request, three};
+use crate::bundled::support::{Node, PATIENCE, answer, eventually, raw_answer, request, three};
+use crate::common::require;
+use crate::ports::free_port;
 
 fn script(name: &str) -> String {
     let path: PathBuf = [env!("CARGO_MANIFEST_DIR"), "tests/nodes", name].iter().collect();
@@ -16,6 +17,7 @@ fn script(name: &str) -> String {
 }
 
 fn python(name: &str) -> [String; 3] {
+    require("python3");
     // -B: no bytecode files beside the scripts.
     ["python3".into(), "-B".into(), script(name)]
 }
@@ -36,8 +38,7 @@ fn start_one(name: &str, root: &tempfile::TempDir) -> Node {
 
 /// The part of a read response that is common to these nodes.
 fn read(node: &Node, key: &str) -> Option<Json> {
-    let text = format!("GET /get?key={key} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-    let (status, body) = node.request(&text).ok()?;
+    let (status, body) = answer(request(node.port, "GET", &format!("/get?key={key}"))).ok()?;
     let answer: Json = if status == 200 { serde_json::from_str(&body).unwrap() } else { return None };
     answer.get("value").cloned()
 }
@@ -102,21 +103,25 @@ fn holds_its_word(name: &str) {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn threading_ok() {
     holds_its_word("threading_ok.py");
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn single_threaded() {
     holds_its_word("single_threaded.py");
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn asyncio_node() {
     holds_its_word("asyncio_node.py");
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn plaintext_put() {
     holds_its_word("plaintext_put.py");
     let root = tempfile::tempdir().unwrap();
@@ -125,11 +130,13 @@ fn plaintext_put() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn by_port() {
     holds_its_word("by_port.py");
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn flasklike_sends_once() {
     let root = tempfile::tempdir().unwrap();
     let mut nodes = start_three("flasklike.py", &root);
@@ -146,6 +153,7 @@ fn flasklike_sends_once() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn nostatus_miss200_keeps_the_last_of_a_tie() {
     let root = tempfile::tempdir().unwrap();
     let node = start_one("nostatus_miss200.py", &root);
@@ -161,6 +169,7 @@ fn nostatus_miss200_keeps_the_last_of_a_tie() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn no_receive_rule_loses_its_own_writes() {
     let root = tempfile::tempdir().unwrap();
     let node = start_one("no_receive_rule.py", &root);
@@ -169,72 +178,100 @@ fn no_receive_rule_loses_its_own_writes() {
     assert_eq!((&put["ts"], read(&node, "k")), (&json!(1), Some(json!("theirs"))));
 }
 
-#[test]
-fn hostile_nodes_answer_as_badly_as_they_say() {
+/// The bytes of a hostile node's answer.
+fn hostile_answer(name: &str, patience: Duration) -> Vec<u8> {
     let root = tempfile::tempdir().unwrap();
-    let ask = |name: &str| {
-        let node = start_one(&format!("hostile/{name}"), &root);
-        let text = "GET /status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
-        let answer = request_bytes(node.port, text, Duration::from_secs(10));
-        (node, answer)
-    };
-    let (_, answer) = ask("html_page.py");
+    let node = start_one(&format!("hostile/{name}"), &root);
+    raw_answer(node.port, "GET /status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", patience)
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn html_page() {
+    let answer = hostile_answer("html_page.py", PATIENCE);
     assert!(answer.starts_with(b"HTTP/1.0 200") && answer.ends_with(b"</html>"));
-    let (_, answer) = ask("invalid_utf8.py");
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn invalid_utf8() {
+    let answer = hostile_answer("invalid_utf8.py", PATIENCE);
     assert!(answer.starts_with(b"HTTP/1.0 200") && String::from_utf8(answer).is_err());
-    let (_, answer) = ask("redirect_loop.py");
-    let answer = String::from_utf8(answer).unwrap();
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn redirect_loop() {
+    let answer = String::from_utf8(hostile_answer("redirect_loop.py", PATIENCE)).unwrap();
     assert!(answer.starts_with("HTTP/1.0 307") && answer.contains("Location: /status\r\n"), "{answer}");
-    let (node, answer) = ask("closes_mid_answer.py");
-    let answer = String::from_utf8(answer).unwrap();
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn closes_mid_answer() {
+    let answer = String::from_utf8(hostile_answer("closes_mid_answer.py", PATIENCE)).unwrap();
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     let announced = head.split("Content-Length: ").nth(1).unwrap().trim().parse::<usize>().unwrap();
     assert!(body.len() < announced && !body.is_empty(), "{answer}");
-    drop(node);
-    let (node, answer) = ask("big_answer.py");
-    assert!(answer.len() > 10_000_000);
-    assert_eq!(node.put("k", 1)["applied"], true, "it works all the same");
-    for name in ["never_ready.py", "slow_30s.py"] {
-        let node = start_one(&format!("hostile/{name}"), &root);
-        let text = "GET /status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
-        assert_eq!(request_bytes(node.port, text, Duration::from_millis(500)), b"", "{name}");
-    }
-}
-
-/// Reads until the connection closes or is idle for `patience`.
-fn request_bytes(port: u16, text: &str, patience: Duration) -> Vec<u8> {
-    use std::io::Write as _;
-    let mut stream = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
-    stream.set_read_timeout(Some(patience)).unwrap();
-    stream.write_all(text.as_bytes()).unwrap();
-    let mut answer = Vec::new();
-    // An error is the timeout.
-    let _ = stream.read_to_end(&mut answer);
-    answer
 }
 
 #[test]
-fn hostile_nodes_start_as_badly_as_they_say() {
+#[ignore = "slow tier: needs python3"]
+fn big_answer() {
     let root = tempfile::tempdir().unwrap();
-    let node = |name: &str| {
-        let command = python(&format!("hostile/{name}"));
-        Node::new(&command.each_ref().map(String::as_str), "B", free_port(), &[], root.path())
-    };
-    let output = node("exits_at_once.py").command().output().unwrap();
+    let node = start_one("hostile/big_answer.py", &root);
+    assert!(answer(request(node.port, "GET", "/status")).unwrap().1.len() > 10_000_000);
+    assert_eq!(node.put("k", 1)["applied"], true, "it works all the same");
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn never_ready() {
+    assert_eq!(hostile_answer("never_ready.py", Duration::from_millis(500)), b"");
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn slow_30s() {
+    assert_eq!(hostile_answer("slow_30s.py", Duration::from_millis(500)), b"");
+}
+
+/// A hostile node that is not started yet.
+fn hostile(name: &str, root: &tempfile::TempDir) -> Node {
+    let command = python(&format!("hostile/{name}"));
+    Node::new(&command.each_ref().map(String::as_str), "B", free_port(), &[], root.path())
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn exits_at_once() {
+    let root = tempfile::tempdir().unwrap();
+    let output = hostile("exits_at_once.py", &root).command().output().unwrap();
     let message = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.code() == Some(3) && message.starts_with("Traceback"), "{message}");
-    let output = node("port_taken.py").command().output().unwrap();
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn port_taken() {
+    let root = tempfile::tempdir().unwrap();
+    let output = hostile("port_taken.py", &root).command().output().unwrap();
     let message = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.code() == Some(1) && message.contains("Address already in use"), "{message}");
+}
 
-    let floods = node("floods.py");
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn floods() {
+    let root = tempfile::tempdir().unwrap();
+    let floods = hostile("floods.py", &root);
     let mut child = floods.command().stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut stderr = child.stderr.take().unwrap();
     let errors = std::thread::spawn(move || std::io::copy(&mut stderr, &mut std::io::sink()).unwrap());
     let mut stdout = child.stdout.take().unwrap();
     let output = std::thread::spawn(move || std::io::copy(&mut stdout, &mut std::io::sink()).unwrap());
     eventually("it works after the flood", || {
-        request(floods.port, "GET /status HTTP/1.0\r\n\r\n").map_err(|e| e.to_string())
+        answer(request(floods.port, "GET", "/status")).map_err(|e| e.to_string())
     });
     child.kill().unwrap();
     child.wait().unwrap();
@@ -244,6 +281,7 @@ fn hostile_nodes_start_as_badly_as_they_say() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn hostile_nodes_leave_the_processes_they_say() {
     let root = tempfile::tempdir().unwrap();
     // Only their processes have this port in the command line.
@@ -271,11 +309,10 @@ fn hostile_nodes_leave_the_processes_they_say() {
     assert_eq!(left.len(), 1);
     left.iter().for_each(|pid| kill(*pid).unwrap());
 
-    let command = python("hostile/daemonises.py");
-    let node = Node::new(&command.each_ref().map(String::as_str), "D", free_port(), &[], root.path());
+    let node = hostile("daemonises.py", &root);
     assert!(node.command().status().unwrap().success());
     eventually("the daemon works", || {
-        request(node.port, "GET /status HTTP/1.0\r\n\r\n").map_err(|e| e.to_string())
+        answer(request(node.port, "GET", "/status")).map_err(|e| e.to_string())
     });
     let left = alive(node.port);
     assert_eq!(left.len(), 1);

@@ -6,19 +6,14 @@ use super::support::{Client, Cluster, Message, ids};
 use crate::bundled::support::eventually;
 
 /// Runs `act` on a cluster without the bug (`true`) and with it.
-fn compare<T: Send>(bug: &str, act: impl Fn(&mut Cluster, bool) -> T + Sync) -> (T, T) {
+fn compare<T>(bug: &str, act: impl Fn(&mut Cluster, bool) -> T) -> (T, T) {
     let root = tempfile::tempdir().unwrap();
     let run = |words: &[&str]| {
         let mut cluster = Cluster::start(3, words, &root.path().join(words.len().to_string()));
         cluster.leader();
         act(&mut cluster, words.is_empty())
     };
-    // In parallel: both mostly wait for elections.
-    std::thread::scope(|scope| {
-        let correct = scope.spawn(|| run(&[]));
-        let wrong = run(&["--bug", bug]);
-        (correct.join().unwrap(), wrong)
-    })
+    (run(&[]), run(&["--bug", bug]))
 }
 
 /// Makes logs diverge: the isolated leader appends `cut-0` …, a new leader commits `new-0` ….
@@ -56,6 +51,7 @@ fn shown(cluster: &Cluster, node: usize, last: &str) -> Vec<String> {
 const AGREED: [&str; 4] = ["first", "new-0", "new-1", "new-2"];
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn acknowledged_before_it_is_committed() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (old, mut waiting) = two_logs(cluster);
@@ -70,6 +66,7 @@ fn acknowledged_before_it_is_committed() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_crash_of_all_loses_what_was_not_synced() {
     let act = |cluster: &mut Cluster, _: bool| {
         for n in 0..20 {
@@ -86,6 +83,7 @@ fn a_crash_of_all_loses_what_was_not_synced() {
 
 /// The followers restart before their leader, having forgotten their votes.
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_term_has_two_leaders() {
     let act = |cluster: &mut Cluster, _: bool| {
         let old = cluster.leader();
@@ -101,6 +99,7 @@ fn a_term_has_two_leaders() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn older_entries_count_as_committed() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (old, _waiting) = two_logs(cluster);
@@ -113,6 +112,7 @@ fn older_entries_count_as_committed() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn one_entry_too_many_is_kept() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (old, _waiting) = two_logs(cluster);
@@ -127,6 +127,7 @@ fn one_entry_too_many_is_kept() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn history_shows_what_is_not_committed() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (old, _waiting) = two_logs(cluster);
@@ -141,30 +142,49 @@ fn history_shows_what_is_not_committed() {
     assert_eq!(compare("dirty-history", act), ((1, true), (4, true)));
 }
 
-#[test]
-fn ids_are_forgotten() {
-    let again = |between: usize, kill: bool| {
-        move |cluster: &mut Cluster, _: bool| {
-            cluster.publish("t", "first");
-            for n in 0..between {
-                cluster.publish("t", &format!("m{n}"));
-            }
-            let leader = cluster.leader();
-            if kill {
-                cluster.nodes[leader].kill();
-                cluster.leader_among(&cluster.others(leader));
-            }
-            let answer = cluster.publish("t", "first");
-            cluster.nodes[leader].kill();
-            cluster.nodes[leader].start();
-            let messages = cluster.agree("t");
-            let times = ids(&messages).iter().filter(|id| **id == "first").count();
-            (times, answer == "OK duplicate first")
+/// Publishes an id again after `between` others, at a new leader if `kill`. Returns how often it is in the log, and whether it was
+/// called a duplicate.
+fn again(between: usize, kill: bool) -> impl Fn(&mut Cluster, bool) -> (usize, bool) {
+    move |cluster, _| {
+        cluster.publish("t", "first");
+        for n in 0..between {
+            cluster.publish("t", &format!("m{n}"));
         }
-    };
-    assert_eq!(compare("dedup-evicts", again(99, false)), ((1, true), (1, true)), "it remembers a hundred");
+        let leader = cluster.leader();
+        if kill {
+            cluster.nodes[leader].kill();
+            cluster.leader_among(&cluster.others(leader));
+        }
+        let answer = cluster.publish("t", "first");
+        cluster.nodes[leader].kill();
+        cluster.nodes[leader].start();
+        let messages = cluster.agree("t");
+        let times = ids(&messages).iter().filter(|id| **id == "first").count();
+        (times, answer == "OK duplicate first")
+    }
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn a_node_that_evicts_ids_remembers_a_hundred() {
+    assert_eq!(compare("dedup-evicts", again(99, false)), ((1, true), (1, true)));
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn an_evicted_id_is_published_again() {
     assert_eq!(compare("dedup-evicts", again(100, false)), ((1, true), (2, false)));
-    assert_eq!(compare("dedup-local", again(3, false)), ((1, true), (1, true)), "the leader remembers");
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn a_leader_remembers_its_local_ids() {
+    assert_eq!(compare("dedup-local", again(3, false)), ((1, true), (1, true)));
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn local_ids_are_lost_with_their_leader() {
     assert_eq!(compare("dedup-local", again(3, true)), ((1, true), (2, false)));
 }
 
@@ -193,6 +213,7 @@ fn caught_up(cluster: &Cluster) -> (Client, Vec<Message>) {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_subscriber_misses_what_its_node_caught_up_on() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (mut subscriber, held) = caught_up(cluster);
@@ -208,6 +229,7 @@ fn a_subscriber_misses_what_its_node_caught_up_on() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn neighbours_in_a_topic_swap() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (_, held) = caught_up(cluster);

@@ -55,6 +55,7 @@ fn all_of_it_survives_a_restart_of_all() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_leader_in_the_minority_acknowledges_nothing_and_shows_nothing_uncommitted() {
     let root = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(3, &[], root.path());
@@ -87,6 +88,7 @@ fn a_leader_in_the_minority_acknowledges_nothing_and_shows_nothing_uncommitted()
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_leader_that_slept_through_an_election_acknowledges_nothing() {
     let root = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(3, &[], root.path());
@@ -118,42 +120,52 @@ fn a_leader_that_slept_through_an_election_acknowledges_nothing() {
 }
 
 /// A subscriber gets every offset, whether its node catches up by delayed entries or by state transfer.
-#[test]
-fn a_subscriber_misses_nothing_while_its_node_catches_up() {
+fn a_subscriber_misses_nothing(words: &[&str], behind_by: usize, by_state: bool) {
     let root = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(3, words, root.path());
+    let leader = cluster.leader();
+    let behind = cluster.others(leader)[0];
+    let mut subscriber = cluster.nodes[behind].client();
+    assert_eq!(subscriber.ask("SUB t"), "OK subscribed t");
+    let mut producer = cluster.nodes[leader].client();
+    let mut count = 0;
+    let mut publish = |more: usize| {
+        for n in count..count + more {
+            assert_eq!(producer.ask(&format!("PUB t --id m{n} text")), format!("OK published m{n}"));
+        }
+        count += more;
+    };
+    publish(SOME);
+    cluster.isolate(behind, true);
+    publish(behind_by);
+    cluster.isolate(behind, false);
+    cluster.nodes[behind].signal(Signal::SIGSTOP);
+    publish(SOME);
+    cluster.nodes[behind].signal(Signal::SIGCONT);
+    let expected: Vec<String> = (0..count).map(|n| format!("m{n}")).collect();
+    let seen: Vec<_> = (0..count).map(|_| subscriber.message()).collect();
+    assert_eq!(ids(&seen), expected);
+    assert!(seen.iter().zip(0..).all(|(message, offset)| message.offset == offset));
+    assert_eq!(cluster.nodes[behind].log().contains("installs the state"), by_state);
+    expect_all(&cluster, count);
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn a_subscriber_misses_nothing_while_its_node_catches_up_by_entries() {
+    a_subscriber_misses_nothing(&[], SOME, false);
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn a_subscriber_misses_nothing_while_its_node_catches_up_by_state() {
     // More entries than a leader sends without acknowledgement.
-    for (words, behind_by, by_state) in [(&[][..], SOME, false), (&["--keep-entries", "5"], 300, true)] {
-        let cluster = Cluster::start(3, words, &root.path().join(by_state.to_string()));
-        let leader = cluster.leader();
-        let behind = cluster.others(leader)[0];
-        let mut subscriber = cluster.nodes[behind].client();
-        assert_eq!(subscriber.ask("SUB t"), "OK subscribed t");
-        let mut producer = cluster.nodes[leader].client();
-        let mut count = 0;
-        let mut publish = |more: usize| {
-            for n in count..count + more {
-                assert_eq!(producer.ask(&format!("PUB t --id m{n} text")), format!("OK published m{n}"));
-            }
-            count += more;
-        };
-        publish(SOME);
-        cluster.isolate(behind, true);
-        publish(behind_by);
-        cluster.isolate(behind, false);
-        cluster.nodes[behind].signal(Signal::SIGSTOP);
-        publish(SOME);
-        cluster.nodes[behind].signal(Signal::SIGCONT);
-        let expected: Vec<String> = (0..count).map(|n| format!("m{n}")).collect();
-        let seen: Vec<_> = (0..count).map(|_| subscriber.message()).collect();
-        assert_eq!(ids(&seen), expected);
-        assert!(seen.iter().zip(0..).all(|(message, offset)| message.offset == offset));
-        assert_eq!(cluster.nodes[behind].log().contains("installs the state"), by_state);
-        expect_all(&cluster, count);
-    }
+    a_subscriber_misses_nothing(&["--keep-entries", "5"], 300, true);
 }
 
 /// Nodes are killed in turn while producers retry publishes with unknown outcomes.
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn rolling_restarts_under_load() {
     let root = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(3, &["--keep-entries", "20"], root.path());

@@ -6,10 +6,12 @@ mod support;
 
 use std::process::{Command, Stdio};
 
-use crate::bundled::support::{HARNESS, eventually};
+use crate::bundled::support::eventually;
+use crate::common::harness;
 use support::{Client, Cluster, ids};
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn the_interface_is_as_told() {
     let root = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(3, &[], root.path());
@@ -83,7 +85,7 @@ fn a_table_without_the_node_is_bad_usage() {
     let root = tempfile::tempdir().unwrap();
     let run = |table: &str| {
         std::fs::write(root.path().join("t.yaml"), table).unwrap();
-        let run = Command::new(HARNESS)
+        let run = Command::new(harness())
             .args(["node", "pubsub", "--id", "n9", "--config", "t.yaml"])
             .current_dir(root.path())
             .stdin(Stdio::null())
@@ -98,6 +100,7 @@ fn a_table_without_the_node_is_bad_usage() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn corrected_time_is_the_cluster_s() {
     let root = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::new(3, &[], root.path());

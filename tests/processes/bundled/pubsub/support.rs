@@ -7,12 +7,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use serde_json::Value as Json;
 
 use crate::bundled::quorum::support::Link;
-use crate::bundled::support::{HARNESS, eventually, free_port};
+use crate::bundled::support::{eventually, send};
+use crate::common::harness;
+use crate::ports::free_port;
 
 /// A line of HISTORY or MSG.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,7 +105,7 @@ impl Drop for Node {
 impl Node {
     pub fn start(&mut self) {
         let log = File::options().create(true).append(true).open(self.dir.join("stderr")).unwrap();
-        let child = Command::new(HARNESS)
+        let child = Command::new(harness())
             .args(["node", "pubsub", "--id", &self.id, "--config", "cluster.yaml", "--data-root", "data"])
             .args(&self.words)
             .env("NODE_CLOCK_SKEW_MS", self.skew_ms.to_string())
@@ -136,7 +137,7 @@ impl Node {
     }
 
     pub fn signal(&self, signal: Signal) {
-        kill(Pid::from_raw(self.child.as_ref().unwrap().id() as i32), signal).unwrap();
+        send(self.child.as_ref().unwrap(), signal);
     }
 
     pub fn client(&self) -> Client {
@@ -234,7 +235,7 @@ impl Cluster {
         self.nodes[0].client().history(&format!("{topic} 1000000")).unwrap()
     }
 
-    /// Retries a publish at each node until it succeeds; returns the response.
+    /// Publishes as a producer does: with the same id at each node, until one acknowledges it. Returns the response.
     pub fn publish(&self, topic: &str, id: &str) -> String {
         eventually("a message is published", || {
             let mut last = String::new();

@@ -8,77 +8,64 @@ use serde_json::{Value as Json, json};
 use super::support::{
     Cluster, Linked, ask, command, internal, put, put_ok, put_somewhere, read, repair, status, store, value,
 };
-use crate::bundled::support::{Node, eventually, free_port};
+use super::voter;
+use crate::bundled::support::{Node, eventually};
+use crate::ports::free_port;
 
-/// Runs `act` on a cluster without the bug (`true`) and with it.
-fn compare<T: Send>(w: &str, bug: &str, act: impl Fn(&mut Cluster, bool) -> T + Sync) -> (T, T) {
-    let root = tempfile::tempdir().unwrap();
-    both(bug, |bug| {
-        let mut cluster = Cluster::start(&command(w, "2", bug), &root.path().join(bug));
-        act(&mut cluster, bug.is_empty())
-    })
+/// Runs `act` on a cluster without the bug (`true`) and then with it.
+fn compare<T>(w: &str, bug: &str, act: impl Fn(&mut Cluster, bool) -> T) -> (T, T) {
+    let run = |bug: &str| {
+        let root = tempfile::tempdir().unwrap();
+        act(&mut Cluster::start(&command(w, "2", bug), root.path()), bug.is_empty())
+    };
+    (run(""), run(bug))
 }
 
 /// [`compare`] with links that can be cut.
-fn compare_linked<T: Send>(bug: &str, act: impl Fn(&Linked, bool) -> T + Sync) -> (T, T) {
-    let root = tempfile::tempdir().unwrap();
-    both(bug, |bug| {
-        let linked = Linked::start(&command("2", "2", bug), &root.path().join(bug));
-        act(&linked, bug.is_empty())
-    })
+fn compare_linked<T>(bug: &str, act: impl Fn(&Linked, bool) -> T) -> (T, T) {
+    let run = |bug: &str| {
+        let root = tempfile::tempdir().unwrap();
+        act(&Linked::start(&command("2", "2", bug), root.path()), bug.is_empty())
+    };
+    (run(""), run(bug))
 }
 
-/// Runs both in parallel: they mostly wait for elections.
-fn both<T: Send>(bug: &str, run: impl Fn(&str) -> T + Sync) -> (T, T) {
-    std::thread::scope(|scope| {
-        let correct = scope.spawn(|| run(""));
-        let wrong = run(bug);
-        (correct.join().unwrap(), wrong)
-    })
+/// The response to a write at the leader, right after `down` other nodes were killed.
+fn put_without(cluster: &mut Cluster, down: usize) -> (u16, Json) {
+    let leader = cluster.leader();
+    for other in cluster.others(leader).into_iter().take(down) {
+        cluster.nodes[other].kill();
+    }
+    let (code, answer) = put(&cluster.nodes[leader], "k", 1);
+    assert_ne!(code, 503, "the leader has changed: {answer}");
+    (code, answer)
 }
 
-/// Like [`compare`], but retries with a new cluster if the leader changed (`None`), as it may under load.
-fn compare_led<T: Send>(w: &str, bug: &str, act: impl Fn(&mut Cluster) -> Option<T> + Sync) -> (T, T) {
-    both(bug, |bug| {
-        eventually("a leader keeps leading", || {
-            let root = tempfile::tempdir().unwrap();
-            let mut cluster = Cluster::start(&command(w, "2", bug), root.path());
-            act(&mut cluster).ok_or_else(|| "there was another leader".to_owned())
-        })
-    })
-}
-
-/// The response to a write; `None` if `node` is not the leader.
-fn put_at_leader(node: &Node) -> Option<(u16, Json)> {
-    Some(put(node, "k", 1)).filter(|(status, _)| *status != 503)
+fn a_lone_leader_claims_a_quorum(bug: &str) {
+    let claims = compare("2", bug, |cluster, _| put_without(cluster, 2).1["achievedQuorum"].clone());
+    assert_eq!(claims, (json!(false), json!(true)));
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_quorum_is_claimed() {
-    let alone = |cluster: &mut Cluster| {
-        let leader = cluster.leader();
-        for other in cluster.others(leader) {
-            cluster.nodes[other].kill();
-        }
-        Some(put_at_leader(&cluster.nodes[leader])?.1["achievedQuorum"].clone())
-    };
-    let one_down = |cluster: &mut Cluster| {
-        let leader = cluster.leader();
-        let [down, _] = cluster.others(leader);
-        cluster.nodes[down].kill();
-        Some(put_at_leader(&cluster.nodes[leader])?.0)
-    };
-    std::thread::scope(|scope| {
-        for bug in ["claims-quorum", "counts-itself-twice"] {
-            scope.spawn(move || {
-                assert_eq!(compare_led("2", bug, alone), (json!(false), json!(true)), "{bug}")
-            });
-        }
-        scope.spawn(|| assert_eq!(compare_led("3", "counts-itself-twice", one_down), (500, 200)));
-    });
+    a_lone_leader_claims_a_quorum("claims-quorum");
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn a_leader_that_counts_itself_twice_is_a_quorum_of_two() {
+    a_lone_leader_claims_a_quorum("counts-itself-twice");
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn a_leader_that_counts_itself_twice_and_one_more_are_a_quorum_of_three() {
+    assert_eq!(compare("3", "counts-itself-twice", |cluster, _| put_without(cluster, 1).0), (500, 200));
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_write_is_refused_although_a_quorum_is_there() {
     // With the bug, the write times out until the dead node is detected, and is refused after that.
     let writes = |cluster: &mut Cluster, correct: bool| {
@@ -116,23 +103,31 @@ fn misses(cluster: &mut Cluster, query: &str) -> usize {
     (1..=12).filter(miss).count()
 }
 
-#[test]
-fn reads_are_stale() {
-    std::thread::scope(|scope| {
-        for (bug, query) in [
-            ("local-strong-read", "consistency=strong"),
-            ("first-answer-wins", "consistency=strong"),
-            ("unread-pending", "consistency=read_your_writes"),
-        ] {
-            scope.spawn(move || {
-                let (correct, stale) = compare("2", bug, |cluster, _| misses(cluster, query));
-                assert!(correct == 0 && stale > 0, "{bug}: {correct} {stale}");
-            });
-        }
-    });
+fn reads_are_stale(bug: &str, query: &str) {
+    let (correct, stale) = compare("2", bug, |cluster, _| misses(cluster, query));
+    assert!(correct == 0 && stale > 0, "{correct} {stale}");
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn a_local_strong_read_is_stale() {
+    reads_are_stale("local-strong-read", "consistency=strong");
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn the_first_answer_is_stale() {
+    reads_are_stale("first-answer-wins", "consistency=strong");
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn a_session_does_not_read_its_pending_write() {
+    reads_are_stale("unread-pending", "consistency=read_your_writes");
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn the_first_answer_may_be_null() {
     // A node without a local value uses another replica's.
     let root = tempfile::tempdir().unwrap();
@@ -153,8 +148,11 @@ fn old_and_new_are_mixed_up() {
         value(&node, "k", "consistency=eventual").unwrap()
     };
     assert_eq!((held(""), held("no-versions")), (json!("new"), json!("old")));
+}
 
-    // A read treats the last response as the newest and propagates it.
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn a_read_takes_the_last_answer_for_the_newest_and_spreads_it() {
     let read_and_spread = |cluster: &mut Cluster, _: bool| {
         cluster.leader();
         repair(&cluster.nodes[1], "k", "old", 1_000_000_001);
@@ -170,6 +168,7 @@ fn old_and_new_are_mixed_up() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_delete_stays_with_the_leader() {
     let deleted = |cluster: &mut Cluster, correct: bool| {
         let leader = cluster.leader();
@@ -193,6 +192,7 @@ fn a_delete_stays_with_the_leader() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_deposed_leader_goes_on() {
     let goes_on = |cluster: &mut Cluster, correct: bool| {
         let old = cluster.leader();
@@ -212,10 +212,12 @@ fn a_deposed_leader_goes_on() {
     let (correct, bug) = compare("2", "no-term-check", goes_on);
     assert_eq!(correct, (false, false, json!("new")));
     assert_eq!(bug, (true, true, json!("new")));
+}
 
+#[test]
+fn a_write_of_an_old_term_is_taken() {
     let root = tempfile::tempdir().unwrap();
-    let mut node = Node::new(&command("2", "2", "no-term-check"), "n1", free_port(), &[1, 2], root.path());
-    node.start();
+    let node = voter(&root, "no-term-check");
     internal(&node, "heartbeat", &json!({"term": 9, "leaderId": "n2"}));
     let late =
         json!({"term": 7, "leaderId": "n3", "item": {"key": "k", "value": 1, "version": 7_000_000_001_u64}});
@@ -226,6 +228,7 @@ fn a_deposed_leader_goes_on() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn each_side_has_a_leader() {
     let both_sides = |linked: &Linked, correct: bool| {
         let cluster = &linked.cluster;
@@ -250,6 +253,7 @@ fn each_side_has_a_leader() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn nobody_leads() {
     let root = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(&command("2", "2", "url-sorts-first"), root.path());
@@ -264,6 +268,7 @@ fn nobody_leads() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn an_acknowledged_write_is_nowhere_yet() {
     let at_once = |cluster: &mut Cluster, _: bool| {
         let (leader, _) = put_somewhere(cluster, "k", 1);
@@ -281,6 +286,7 @@ fn an_acknowledged_write_is_nowhere_yet() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_healed_leader_pushes_its_old_map() {
     let after_heal = |linked: &Linked, correct: bool| {
         let cluster = &linked.cluster;

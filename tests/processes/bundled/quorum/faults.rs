@@ -6,9 +6,10 @@ use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
 use super::support::{Cluster, Linked, ask, command, put, put_ok, put_somewhere, read, status, store, value};
-use crate::bundled::support::{Node, eventually};
+use crate::bundled::support::{Node, answer, eventually, parse, request};
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn another_leads_when_the_leader_dies_and_nothing_acknowledged_is_lost() {
     let root = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(&command("2", "2", ""), root.path());
@@ -40,54 +41,50 @@ fn another_leads_when_the_leader_dies_and_nothing_acknowledged_is_lost() {
     assert_eq!(cluster.agree(|_| true), before);
 }
 
-/// Runs the cases in parallel: they mostly wait for elections.
-fn each<T: Copy + Send>(cases: [T; 2], run: impl Fn(T) + Sync) {
-    let run = &run;
-    std::thread::scope(|scope| {
-        for case in cases {
-            scope.spawn(move || run(case));
-        }
+fn without_a_majority_nothing_is_acknowledged(w: &str) {
+    let root = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(&command(w, "2", ""), root.path());
+    let leader = cluster.leader();
+    put_ok(&cluster.nodes[leader], "k", "before");
+    for other in cluster.others(leader) {
+        cluster.nodes[other].kill();
+    }
+    let node = &cluster.nodes[leader];
+    let (code, answer) = put(node, "k", "alone");
+    assert_eq!((&answer["success"], &answer["achievedQuorum"]), (&json!(false), &json!(false)), "{answer}");
+    // 503 if it had already stepped down and never started the write.
+    assert!(code == 500 || code == 503, "{code} {answer}");
+    assert_eq!(read(node, "k", "consistency=strong").0, 503);
+    assert_eq!(read(node, "k", "consistency=eventual").0, 200);
+    eventually("the lonely leader steps down", || {
+        let status = status(node);
+        let follows = status["role"] != "leader" && status["leaderId"].is_null();
+        if follows { Ok(()) } else { Err(status.to_string()) }
     });
+    assert_eq!(put(node, "k", "nobody leads").0, 503);
+    let node = cluster.others(leader)[0];
+    cluster.nodes[node].start();
+    put_somewhere(&cluster, "k", "after");
+    assert_eq!(value(&cluster.nodes[leader], "k", "consistency=strong"), Some(json!("after")));
 }
 
 #[test]
-fn without_a_majority_nothing_is_acknowledged() {
-    let root = tempfile::tempdir().unwrap();
-    each(["1", "2"], |w| {
-        let mut cluster = Cluster::start(&command(w, "2", ""), &root.path().join(w));
-        let leader = cluster.leader();
-        put_ok(&cluster.nodes[leader], "k", "before");
-        for other in cluster.others(leader) {
-            cluster.nodes[other].kill();
-        }
-        let node = &cluster.nodes[leader];
-        let (code, answer) = put(node, "k", "alone");
-        assert_eq!(
-            (&answer["success"], &answer["achievedQuorum"]),
-            (&json!(false), &json!(false)),
-            "{answer}"
-        );
-        // 503 if it had already stepped down and never started the write.
-        assert!(code == 500 || code == 503, "{code} {answer}");
-        assert_eq!(read(node, "k", "consistency=strong").0, 503);
-        assert_eq!(read(node, "k", "consistency=eventual").0, 200);
-        eventually("the lonely leader steps down", || {
-            let status = status(node);
-            let follows = status["role"] != "leader" && status["leaderId"].is_null();
-            if follows { Ok(()) } else { Err(status.to_string()) }
-        });
-        assert_eq!(put(node, "k", "nobody leads").0, 503);
-        let node = cluster.others(leader)[0];
-        cluster.nodes[node].start();
-        put_somewhere(&cluster, "k", "after");
-        assert_eq!(value(&cluster.nodes[leader], "k", "consistency=strong"), Some(json!("after")));
-    });
+#[ignore = "slow tier: needs elections and answers in time"]
+fn without_a_majority_nothing_is_acknowledged_with_w_1() {
+    without_a_majority_nothing_is_acknowledged("1");
 }
 
 #[test]
-fn w_and_r_are_what_they_say() {
+#[ignore = "slow tier: needs elections and answers in time"]
+fn without_a_majority_nothing_is_acknowledged_with_w_2() {
+    without_a_majority_nothing_is_acknowledged("2");
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn w_is_what_it_says() {
     let root = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start(&command("3", "1", ""), &root.path().join("w3"));
+    let mut cluster = Cluster::start(&command("3", "1", ""), root.path());
     let leader = cluster.leader();
     put_ok(&cluster.nodes[leader], "k", "everywhere");
     for node in &cluster.nodes {
@@ -112,8 +109,13 @@ fn w_and_r_are_what_they_say() {
         });
     assert_eq!(shown, "not everywhere");
     assert_eq!(value(&cluster.nodes[down], "k", "consistency=eventual"), Some(shown), "read repair");
+}
 
-    let mut cluster = Cluster::start(&command("1", "3", ""), &root.path().join("r3"));
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn r_is_what_it_says() {
+    let root = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(&command("1", "3", ""), root.path());
     let leader = cluster.leader();
     let [down, up] = cluster.others(leader);
     cluster.nodes[down].kill();
@@ -128,9 +130,10 @@ fn w_and_r_are_what_they_say() {
 
 /// With W = 1 and R = 1, an isolated replica serves stale reads, as theory predicts.
 #[test]
-fn few_replicas_read_stale_and_many_do_not() {
+#[ignore = "slow tier: needs elections and answers in time"]
+fn few_replicas_read_stale() {
     let root = tempfile::tempdir().unwrap();
-    let linked = Linked::start(&command("1", "1", ""), &root.path().join("few"));
+    let linked = Linked::start(&command("1", "1", ""), root.path());
     let leader = linked.cluster.leader();
     let [lonely, other] = linked.cluster.others(leader);
     let nodes = &linked.cluster.nodes;
@@ -142,8 +145,13 @@ fn few_replicas_read_stale_and_many_do_not() {
     linked.isolate(lonely, false);
     linked.cluster.agree(|store| store["store"]["k"]["value"] == "new");
     assert_eq!(value(&nodes[other], "k", "consistency=strong"), Some(json!("new")));
+}
 
-    let linked = Linked::start(&command("2", "2", ""), &root.path().join("many"));
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn many_replicas_do_not_read_stale() {
+    let root = tempfile::tempdir().unwrap();
+    let linked = Linked::start(&command("2", "2", ""), root.path());
     let leader = linked.cluster.leader();
     let [lonely, other] = linked.cluster.others(leader);
     let nodes = &linked.cluster.nodes;
@@ -161,6 +169,7 @@ fn few_replicas_read_stale_and_many_do_not() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_leader_that_slept_through_an_election_acknowledges_nothing() {
     let root = tempfile::tempdir().unwrap();
     // W = 1: its own copy would suffice, but a majority has a newer term.
@@ -189,6 +198,7 @@ fn a_leader_that_slept_through_an_election_acknowledges_nothing() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_delete_is_not_undone_by_whoever_missed_it() {
     let root = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(&command("2", "2", ""), root.path());
@@ -207,6 +217,7 @@ fn a_delete_is_not_undone_by_whoever_missed_it() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn a_token_makes_any_node_answer_as_new_as_the_session() {
     let root = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(&command("2", "2", ""), root.path());
@@ -226,73 +237,79 @@ fn a_token_makes_any_node_answer_as_new_as_the_session() {
             read(&cluster.nodes[behind], "other", &format!("consistency=read_your_writes&token={token}"));
         assert_eq!((code, &answer["value"], &answer["token"]), (200, &json!("untouched"), &json!(token)));
     }
-    let request = "GET /key/k?consistency=read_your_writes HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\
-                   X-Session-Token: 8000000000\r\n\r\n";
-    let (code, body) = cluster.nodes[behind].request(request).unwrap();
-    let answer: Json = serde_json::from_str(&body).unwrap();
+    let get = request(cluster.nodes[behind].port, "GET", "/key/k?consistency=read_your_writes");
+    let (code, answer) = parse(&answer(get.header("X-Session-Token", "8000000000")).unwrap());
     assert_eq!((code, &answer["token"]), (200, &json!(8_000_000_000_u64)), "in a header it is as good");
 }
 
 /// One writer of increasing numbers, readers at every node, and leader faults: a strong read never returns less than
 /// a value acknowledged or read before it began.
-#[test]
-fn strong_reads_never_go_back() {
+fn strong_reads_never_go_back(w: &str, r: &str) {
     let root = tempfile::tempdir().unwrap();
-    each([("2", "2"), ("1", "3")], |(w, r)| {
-        let mut cluster = Cluster::start(&command(w, r, ""), &root.path().join(w));
-        cluster.leader();
-        let (floor, reads, done) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
-        let ports: Vec<u16> = cluster.nodes.iter().map(|node| node.port).collect();
-        std::thread::scope(|scope| {
-            let (floor, reads, done) = (&floor, &reads, &done);
-            for &port in &ports {
-                scope.spawn(move || {
-                    while !done.load(Ordering::SeqCst) {
-                        let before = floor.load(Ordering::SeqCst);
-                        let text = "GET /key/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
-                        let Ok((200, body)) = crate::bundled::support::request(port, text) else { continue };
-                        let answer: Json = serde_json::from_str(&body).unwrap();
-                        let shown = answer["value"].as_u64().unwrap();
-                        assert!(shown >= before, "{answer} after {before}");
-                        floor.fetch_max(shown, Ordering::SeqCst);
-                        reads.fetch_add(1, Ordering::SeqCst);
-                    }
-                });
-            }
-            // Stops the readers on a panic too.
-            struct End<'a>(&'a AtomicBool);
-            impl Drop for End<'_> {
-                fn drop(&mut self) {
-                    self.0.store(true, Ordering::SeqCst);
+    let mut cluster = Cluster::start(&command(w, r, ""), root.path());
+    cluster.leader();
+    let (floor, reads, done) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
+    let ports: Vec<u16> = cluster.nodes.iter().map(|node| node.port).collect();
+    std::thread::scope(|scope| {
+        let (floor, reads, done) = (&floor, &reads, &done);
+        for &port in &ports {
+            scope.spawn(move || {
+                while !done.load(Ordering::SeqCst) {
+                    let before = floor.load(Ordering::SeqCst);
+                    let Ok((200, body)) = answer(request(port, "GET", "/key/k")) else { continue };
+                    let answer: Json = serde_json::from_str(&body).unwrap();
+                    let shown = answer["value"].as_u64().unwrap();
+                    assert!(shown >= before, "{answer} after {before}");
+                    floor.fetch_max(shown, Ordering::SeqCst);
+                    reads.fetch_add(1, Ordering::SeqCst);
                 }
-            }
-            let _end = End(done);
-            let mut number = 0;
-            let mut write = |cluster: &Cluster, times: u64| {
-                for _ in 0..times {
-                    number += 1;
-                    put_somewhere(cluster, "k", number);
-                    floor.fetch_max(number, Ordering::SeqCst);
-                }
-            };
-            write(&cluster, 12);
-            let old = cluster.leader();
-            cluster.nodes[old].kill();
-            if w == "2" {
-                write(&cluster, 12);
-            }
-            cluster.nodes[old].start();
-            write(&cluster, 12);
-            let old = cluster.leader();
-            cluster.nodes[old].signal(Signal::SIGSTOP);
-            cluster.leader_among(&cluster.others(old));
-            cluster.nodes[old].signal(Signal::SIGCONT);
-            write(&cluster, 12);
-            let enough = reads.load(Ordering::SeqCst) + 30;
-            eventually("readers read", || {
-                let count = reads.load(Ordering::SeqCst);
-                if count >= enough { Ok(()) } else { Err(count.to_string()) }
             });
+        }
+        // Stops the readers on a panic too.
+        struct End<'a>(&'a AtomicBool);
+        impl Drop for End<'_> {
+            fn drop(&mut self) {
+                self.0.store(true, Ordering::SeqCst);
+            }
+        }
+        let _end = End(done);
+        let mut number = 0;
+        let mut write = |cluster: &Cluster, times: u64| {
+            for _ in 0..times {
+                number += 1;
+                put_somewhere(cluster, "k", number);
+                floor.fetch_max(number, Ordering::SeqCst);
+            }
+        };
+        write(&cluster, 12);
+        let old = cluster.leader();
+        cluster.nodes[old].kill();
+        if w == "2" {
+            write(&cluster, 12);
+        }
+        cluster.nodes[old].start();
+        write(&cluster, 12);
+        let old = cluster.leader();
+        cluster.nodes[old].signal(Signal::SIGSTOP);
+        cluster.leader_among(&cluster.others(old));
+        cluster.nodes[old].signal(Signal::SIGCONT);
+        write(&cluster, 12);
+        let enough = reads.load(Ordering::SeqCst) + 30;
+        eventually("readers read", || {
+            let count = reads.load(Ordering::SeqCst);
+            if count >= enough { Ok(()) } else { Err(count.to_string()) }
         });
     });
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn strong_reads_never_go_back_with_w_2_and_r_2() {
+    strong_reads_never_go_back("2", "2");
+}
+
+#[test]
+#[ignore = "slow tier: needs elections and answers in time"]
+fn strong_reads_never_go_back_with_w_1_and_r_3() {
+    strong_reads_never_go_back("1", "3");
 }

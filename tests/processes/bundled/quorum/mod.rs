@@ -9,10 +9,13 @@ use std::process::{Command, Stdio};
 use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
-use crate::bundled::support::{HARNESS, Node, eventually, free_port};
+use crate::bundled::support::{Node, eventually};
+use crate::common::harness;
+use crate::ports::free_port;
 use support::{Cluster, ask, command, internal, put, put_ok, read, repair, status, store, value};
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn the_interface_is_the_course_s() {
     let root = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(&command("2", "2", ""), root.path());
@@ -73,7 +76,7 @@ fn it_is_started_by_the_environment_and_spells_as_asked() {
     let root = tempfile::tempdir().unwrap();
     let port = free_port();
     let mut node = Node::new(&[], "solo", port, &[], root.path());
-    let mut child = Command::new(HARNESS)
+    let mut child = Command::new(harness())
         .args(["node", "quorum", "--spelling", "snake"])
         .envs([("NODE_ID", "solo"), ("PEERS", ""), ("WRITE_QUORUM", "1"), ("READ_QUORUM", "1")])
         .env("PORT", port.to_string())
@@ -178,7 +181,7 @@ fn what_is_not_understood_is_refused_with_a_reason() {
 fn what_cannot_be_started_says_why() {
     let run = |flags: &[&str]| {
         let words = ["node", "quorum", "--id", "n1", "--port", "0"];
-        let output = Command::new(HARNESS).args(words).args(flags).output().unwrap();
+        let output = Command::new(harness()).args(words).args(flags).output().unwrap();
         (output.status.code(), String::from_utf8(output.stderr).unwrap())
     };
     let (code, message) = run(&["--peers", "http://h:1,http://h:2", "--write-quorum", "4"]);
@@ -195,17 +198,36 @@ fn what_cannot_be_started_says_why() {
     assert!(message.contains("a similar value exists: 'no-versions'"), "{message}");
 }
 
+/// A node whose peers do not exist, so it never leads and only starts pre-votes, which change no state.
+fn voter(root: &tempfile::TempDir, bug: &str) -> Node {
+    let mut node =
+        Node::new(&command("2", "2", bug), "n1", free_port(), &[free_port(), free_port()], root.path());
+    node.start();
+    node
+}
+
+/// Whether the vote is granted, and the node's term.
+fn vote(node: &Node, candidate: &str, term: u64, pre: bool) -> (bool, u64) {
+    let request = json!({"term": term, "candidateId": candidate, "pre": pre});
+    let answer = internal(node, "vote", &request).1;
+    (answer["granted"].as_bool().unwrap(), answer["term"].as_u64().unwrap())
+}
+
+#[test]
+#[ignore = "slow tier: must ask before the election timeout"]
+fn a_pre_vote_is_refused_while_the_leader_lives() {
+    let root = tempfile::tempdir().unwrap();
+    let node = voter(&root, "");
+    internal(&node, "heartbeat", &json!({"term": 50, "leaderId": "n2"}));
+    assert_eq!(status(&node)["leaderId"], "n2");
+    assert_eq!(vote(&node, "n3", 51, true), (false, 50));
+    assert_eq!(vote(&node, "n3", 51, false), (true, 51));
+}
+
 #[test]
 fn a_vote_is_given_once_a_term_and_survives_a_crash() {
     let root = tempfile::tempdir().unwrap();
-    // Its peers do not exist, so it never leads and only starts pre-votes, which change no state.
-    let mut node = Node::new(&command("2", "2", ""), "n1", free_port(), &[1, 2], root.path());
-    node.start();
-    let vote = |node: &Node, candidate: &str, term: u64, pre: bool| {
-        let request = json!({"term": term, "candidateId": candidate, "pre": pre});
-        let answer = internal(node, "vote", &request).1;
-        (answer["granted"].as_bool().unwrap(), answer["term"].as_u64().unwrap())
-    };
+    let mut node = voter(&root, "");
     assert_eq!(vote(&node, "n2", 50, true), (true, 0), "a pre-vote changes nothing");
     assert_eq!(vote(&node, "n2", 50, false), (true, 50));
     assert_eq!(vote(&node, "n3", 50, false), (false, 50));
@@ -219,8 +241,6 @@ fn a_vote_is_given_once_a_term_and_survives_a_crash() {
         internal(&node, "heartbeat", &beat),
         (200, json!({"success": true, "nodeId": "n1", "term": 50}))
     );
-    assert_eq!(status(&node)["leaderId"], "n2");
-    assert_eq!(vote(&node, "n3", 51, true), (false, 50), "the leader lives");
     assert_eq!(vote(&node, "n3", 51, false), (true, 51));
 
     let late = json!({"term": 50, "leaderId": "n2",
@@ -250,6 +270,7 @@ fn the_newer_version_stays_whichever_way_it_comes() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections and answers in time"]
 fn the_client_talks_to_it_by_hand() {
     let root = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(&command("2", "2", ""), root.path());
@@ -257,7 +278,7 @@ fn the_client_talks_to_it_by_hand() {
     let client = |node: &Node, words: &[&str]| {
         let url = format!("http://127.0.0.1:{}", node.port);
         let arguments = [&["client", "--node", &url, "--store", "quorum"], words].concat();
-        let output = Command::new(HARNESS).args(arguments).output().unwrap();
+        let output = Command::new(harness()).args(arguments).output().unwrap();
         (output.status.code(), serde_json::from_slice::<Json>(&output.stdout).unwrap_or_default())
     };
     let (code, written) = client(&cluster.nodes[leader], &["put", "a b", "17"]);
@@ -274,7 +295,7 @@ fn the_client_talks_to_it_by_hand() {
     assert_eq!(client(&cluster.nodes[leader], &["get", "a b"]).0, Some(1));
     assert_eq!(client(&cluster.nodes[leader], &["status"]).1["role"], "leader");
 
-    let output = Command::new(HARNESS).args(["client", "delete", "x"]).output().unwrap();
+    let output = Command::new(harness()).args(["client", "delete", "x"]).output().unwrap();
     assert_eq!(output.status.code(), Some(2));
     assert!(String::from_utf8(output.stderr).unwrap().contains("--store quorum"));
 }

@@ -7,7 +7,9 @@ use std::sync::{Arc, Condvar, Mutex};
 
 use serde_json::{Value as Json, json};
 
-use crate::bundled::support::{HARNESS, Node, eventually, free_port, request};
+use crate::bundled::support::{Node, answer, eventually, parse, request};
+use crate::common::harness;
+use crate::ports::free_port;
 
 /// Three nodes, n1 to n3.
 pub struct Cluster {
@@ -16,7 +18,7 @@ pub struct Cluster {
 
 /// The arguments before `--id`.
 pub fn command<'a>(w: &'a str, r: &'a str, bug: &'a str) -> Vec<&'a str> {
-    let mut words = vec![HARNESS, "node", "quorum", "--write-quorum", w, "--read-quorum", r];
+    let mut words = vec![harness(), "node", "quorum", "--write-quorum", w, "--read-quorum", r];
     if !bug.is_empty() {
         words.extend(["--bug", bug]);
     }
@@ -87,13 +89,8 @@ pub fn store(node: &Node) -> Json {
     json!({"store": status["store"].take(), "tombstones": status["tombstones"].take()})
 }
 
-pub fn ask(node: &Node, method: &str, path: &str, body: &str) -> std::io::Result<(u16, Json)> {
-    let text = format!(
-        "{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    let (status, body) = request(node.port, &text)?;
-    Ok((status, serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error}: {body:?}"))))
+pub fn ask(node: &Node, method: &str, path: &str, body: &str) -> reqwest::Result<(u16, Json)> {
+    answer(request(node.port, method, path).body(body.to_owned())).map(|answer| parse(&answer))
 }
 
 pub fn put(node: &Node, key: &str, value: impl Into<Json>) -> (u16, Json) {
@@ -107,7 +104,7 @@ pub fn put_ok(node: &Node, key: &str, value: impl Into<Json>) -> u64 {
     answer["version"].as_u64().unwrap()
 }
 
-/// Retries a write at each node, as leaders change under load. Returns the node and the version.
+/// Writes at whichever node leads, and waits for one to do so. Returns the node and the version.
 pub fn put_somewhere(cluster: &Cluster, key: &str, value: impl Into<Json> + Clone) -> (usize, u64) {
     eventually("a write succeeds", || {
         let mut last = String::new();

@@ -286,15 +286,21 @@ mod tests {
         }
     }
 
-    #[test]
-    fn listeners_are_seen_by_family_and_address() {
+    /// Addresses to bind, and how they are seen.
+    type Cases = [(&'static str, Listening); 2];
+
+    const V4: Cases = [
+        ("127.0.0.1:0", Listening { only_v6: false, wildcard: false, only_own: false }),
+        ("0.0.0.0:0", Listening { only_v6: false, wildcard: true, only_own: false }),
+    ];
+    const V6: Cases = [
+        ("[::1]:0", Listening { only_v6: true, wildcard: false, only_own: false }),
+        ("[::]:0", Listening { only_v6: false, wildcard: true, only_own: false }),
+    ];
+
+    fn listeners_are_seen(cases: Cases) {
         let mut sockets = Sockets::default();
-        for (address, expected) in [
-            ("127.0.0.1:0", Listening { only_v6: false, wildcard: false, only_own: false }),
-            ("[::1]:0", Listening { only_v6: true, wildcard: false, only_own: false }),
-            ("0.0.0.0:0", Listening { only_v6: false, wildcard: true, only_own: false }),
-            ("[::]:0", Listening { only_v6: false, wildcard: true, only_own: false }),
-        ] {
+        for (address, expected) in cases {
             let listener = TcpListener::bind(address).unwrap();
             let port = listener.local_addr().unwrap().port();
             assert_eq!(sockets.listening(port, None), Some(expected), "{address}");
@@ -306,15 +312,9 @@ mod tests {
         }
     }
 
-    #[test]
-    fn receivers_are_seen_connected_or_not() {
+    fn receivers_are_seen(cases: Cases) {
         let mut sockets = Sockets::default();
-        for (address, expected) in [
-            ("127.0.0.1:0", Listening { only_v6: false, wildcard: false, only_own: false }),
-            ("[::1]:0", Listening { only_v6: true, wildcard: false, only_own: false }),
-            ("0.0.0.0:0", Listening { only_v6: false, wildcard: true, only_own: false }),
-            ("[::]:0", Listening { only_v6: false, wildcard: true, only_own: false }),
-        ] {
+        for (address, expected) in cases {
             let socket = UdpSocket::bind(address).unwrap();
             let port = socket.local_addr().unwrap().port();
             assert_eq!(sockets.receiving(port), Some(expected), "{address}");
@@ -326,6 +326,24 @@ mod tests {
                 seen.is_none()
             });
         }
+    }
+
+    #[test]
+    fn sockets_of_ipv4_are_seen_by_address() {
+        listeners_are_seen(V4);
+        receivers_are_seen(V4);
+    }
+
+    #[test]
+    #[ignore = "slow tier: needs IPv6"]
+    fn sockets_of_ipv6_are_seen_by_address() {
+        listeners_are_seen(V6);
+        receivers_are_seen(V6);
+    }
+
+    #[test]
+    fn a_connected_receiver_is_seen() {
+        let mut sockets = Sockets::default();
         let (one, other) = (UdpSocket::bind("127.0.0.1:0").unwrap(), UdpSocket::bind("127.0.0.1:0").unwrap());
         one.connect(other.local_addr().unwrap()).unwrap();
         let seen = sockets.receiving(one.local_addr().unwrap().port());

@@ -138,7 +138,7 @@ impl World for FakeWorld {
     }
 }
 
-/// How long faults wait for a target.
+/// How long faults wait for a target that never comes.
 const TEST_LIMIT: Duration = Duration::from_millis(300);
 
 fn fault(f: &'static str, at_ms: u64, until_ms: Option<u64>, demands: Vec<Demand>) -> ScheduledFault {
@@ -162,6 +162,14 @@ fn play(schedule: Vec<ScheduledFault>, deaf: bool) -> (Vec<String>, Vec<Ineffect
 }
 
 fn play_in(world: FakeWorld, schedule: Vec<ScheduledFault>) -> (Vec<String>, Vec<Ineffective>) {
+    play_within(Duration::from_secs(3600), world, schedule)
+}
+
+fn play_within(
+    resolve_within: Duration,
+    world: FakeWorld,
+    schedule: Vec<ScheduledFault>,
+) -> (Vec<String>, Vec<Ineffective>) {
     let (outbox, inbox) = mpsc::channel();
     let world = FakeWorld { ends: Some(outbox.clone()), ..world };
     let said = Arc::clone(&world.said);
@@ -169,7 +177,7 @@ fn play_in(world: FakeWorld, schedule: Vec<ScheduledFault>) -> (Vec<String>, Vec
     let ends = schedule.iter().filter(|fault| fault.until.is_some()).count();
     let nodes: Vec<_> = ["A", "B", "C"].iter().map(|node| ((*node).to_owned(), 1)).collect();
     let mut nemesis = Nemesis::new(world, schedule, &nodes);
-    nemesis.resolve_within = TEST_LIMIT;
+    nemesis.resolve_within = resolve_within;
     let thread = std::thread::spawn(move || nemesis.run(Instant::now(), &inbox));
     let deadline = Instant::now() + Duration::from_secs(20);
     let count = |edge: &str| said.lock().unwrap().iter().filter(|line| line.contains(edge)).count();
@@ -339,6 +347,7 @@ fn links_are_only_updated_when_their_impairments_change() {
 }
 
 #[test]
+#[ignore = "slow tier: needs a turn within 100 ms"]
 fn a_duty_cycle_that_cannot_be_kept_does_not_delay_other_faults() {
     let slow = Demand::Slow { node: "B".into(), running: 0.5, period: Duration::from_millis(2) };
     let schedule =
@@ -390,13 +399,14 @@ fn the_leader_is_resolved_each_time_a_fault_begins() {
 #[test]
 fn a_leader_is_drawn_if_nodes_do_not_report_one() {
     let world = led_by(&[Some("untold")]);
-    let schedule =
-        vec![on("kill", Role::Leader, 1, 20, When::Due), on("pause", Role::Followers, 500, 510, When::Due)];
-    let (_, ineffective) = play_in(world.clone(), schedule);
+    for fault in [on("kill", Role::Leader, 1, 20, When::Due), on("pause", Role::Followers, 1, 10, When::Due)]
+    {
+        let (_, ineffective) = play_in(world.clone(), vec![fault]);
+        assert!(ineffective.is_empty(), "{ineffective:?}");
+    }
     let begun = begun(&world);
     assert!(begun[0].ends_with(", drawn: no node tells whether it leads)"), "{begun:?}");
     assert_eq!(begun[1].matches('"').count(), 4, "two of three nodes: {begun:?}");
-    assert!(ineffective.is_empty(), "{ineffective:?}");
 }
 
 #[test]
@@ -430,7 +440,8 @@ fn a_fault_waits_for_an_election_and_its_duration_starts_afterwards() {
 #[test]
 fn a_fault_without_a_target_is_recorded_as_aimless() {
     let world = led_by(&[None]);
-    let (said, ineffective) = play_in(world.clone(), vec![on("kill", Role::Leader, 1, 20, When::Due)]);
+    let (said, ineffective) =
+        play_within(TEST_LIMIT, world.clone(), vec![on("kill", Role::Leader, 1, 20, When::Due)]);
     assert_eq!(said, ["kill begin null", "kill end false"], "nothing was done to anybody");
     let recorded = world.recorded.lock().unwrap();
     assert!(recorded[1].target.is_empty());
@@ -460,7 +471,7 @@ fn a_node_that_is_down_or_stopped_is_not_the_leader() {
     for (first, why) in [(down(HowDown::Kill), "is down"), (pause(), "is stopped")] {
         let world = led_by(&[Some("B")]);
         let schedule = vec![fault("first", 1, None, first), on("kill", Role::Leader, 10, 20, When::Due)];
-        let (_, ineffective) = play_in(world, schedule);
+        let (_, ineffective) = play_within(TEST_LIMIT, world, schedule);
         assert!(ineffective[0].why.contains(why), "{ineffective:?}");
     }
 }

@@ -190,7 +190,17 @@ mod tests {
 
     #[test]
     fn messages_arrive_once_and_in_order_over_an_unreliable_network() {
-        for seed in 0..50 {
+        send_unreliably(0..8);
+    }
+
+    #[test]
+    #[ignore = "slow tier: simulates many schedules"]
+    fn messages_arrive_once_and_in_order_with_more_seeds() {
+        send_unreliably(8..50);
+    }
+
+    fn send_unreliably(seeds: std::ops::Range<u64>) {
+        for seed in seeds {
             let mut rng = Rng::new(seed, "channel");
             let (mut left, mut right) = (Channel::default(), Channel::default());
             let mut messages: Vec<_> = (1..=300).map(|n| data(n, "x")).collect();

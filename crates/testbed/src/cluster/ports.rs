@@ -317,7 +317,10 @@ mod tests {
         let first = block.first();
         assert_eq!(block.ports().collect::<Vec<_>>(), [first, first + 1]);
         for kept in [first + 1, first + 200, first + 201, first + 1_000, first + 1_001] {
-            assert!(matches!(allocate(1, Some(kept)), Err(PortError::Taken { port, .. }) if port == kept));
+            // Not by `allocate`, which waits a second for each port that this process holds.
+            assert!(
+                matches!(reserve(kept, 1, &[], false), Err(PortError::Taken { port, .. }) if port == kept)
+            );
         }
         let error = allocate_with(2, Some(65_000), &[535]).unwrap_err();
         assert_eq!(error, PortError::OutOfRange { first: 65_535, count: 2 });

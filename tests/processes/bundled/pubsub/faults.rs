@@ -24,6 +24,7 @@ fn expect_all(cluster: &Cluster, count: usize) {
 }
 
 #[test]
+#[ignore = "slow tier: waits for several elections"]
 fn no_acknowledged_message_is_lost_or_doubled_when_leaders_are_killed() {
     let root = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(3, &[], root.path());

@@ -290,19 +290,24 @@ mod tests {
     type Cases = [(&'static str, Listening); 2];
 
     const V4: Cases = [
-        ("127.0.0.1:0", Listening { only_v6: false, wildcard: false, only_own: false }),
-        ("0.0.0.0:0", Listening { only_v6: false, wildcard: true, only_own: false }),
+        ("127.0.0.1", Listening { only_v6: false, wildcard: false, only_own: false }),
+        ("0.0.0.0", Listening { only_v6: false, wildcard: true, only_own: false }),
     ];
     const V6: Cases = [
-        ("[::1]:0", Listening { only_v6: true, wildcard: false, only_own: false }),
-        ("[::]:0", Listening { only_v6: false, wildcard: true, only_own: false }),
+        ("::1", Listening { only_v6: true, wildcard: false, only_own: false }),
+        ("::", Listening { only_v6: false, wildcard: true, only_own: false }),
     ];
 
-    fn listeners_are_seen(cases: Cases) {
+    /// A port from `first` on that nobody uses. An ephemeral one may be in use at another address at the same time, and would be seen.
+    fn unused_port(first: u16) -> u16 {
+        let mut sockets = Sockets::default();
+        (first..).find(|port| sockets.listening(*port, None).or(sockets.receiving(*port)).is_none()).unwrap()
+    }
+
+    fn listeners_are_seen(cases: Cases, port: u16) {
         let mut sockets = Sockets::default();
         for (address, expected) in cases {
-            let listener = TcpListener::bind(address).unwrap();
-            let port = listener.local_addr().unwrap().port();
+            let listener = TcpListener::bind((address, port)).unwrap();
             assert_eq!(sockets.listening(port, None), Some(expected), "{address}");
             assert_eq!(proc::listening(port, None), Some(expected), "{address} by /proc");
             drop(listener);
@@ -312,11 +317,10 @@ mod tests {
         }
     }
 
-    fn receivers_are_seen(cases: Cases) {
+    fn receivers_are_seen(cases: Cases, port: u16) {
         let mut sockets = Sockets::default();
         for (address, expected) in cases {
-            let socket = UdpSocket::bind(address).unwrap();
-            let port = socket.local_addr().unwrap().port();
+            let socket = UdpSocket::bind((address, port)).unwrap();
             assert_eq!(sockets.receiving(port), Some(expected), "{address}");
             sockets.datagrams = None;
             drop(socket);
@@ -330,15 +334,17 @@ mod tests {
 
     #[test]
     fn sockets_of_ipv4_are_seen_by_address() {
-        listeners_are_seen(V4);
-        receivers_are_seen(V4);
+        let port = unused_port(9_640);
+        listeners_are_seen(V4, port);
+        receivers_are_seen(V4, port);
     }
 
     #[test]
     #[ignore = "slow tier: needs IPv6"]
     fn sockets_of_ipv6_are_seen_by_address() {
-        listeners_are_seen(V6);
-        receivers_are_seen(V6);
+        let port = unused_port(9_660);
+        listeners_are_seen(V6, port);
+        receivers_are_seen(V6, port);
     }
 
     #[test]

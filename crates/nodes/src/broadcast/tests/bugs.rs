@@ -57,9 +57,9 @@ fn run(seed: u64, bug: Option<Bug>, treatment: Treatment) -> Vec<&'static str> {
     broken(&sim.lives).into_keys().collect()
 }
 
-/// The number of runs out of 10 with a violation of `kind`, and all other kinds of violations.
-fn count(bug: Option<Bug>, treatment: Treatment, kind: &str) -> (usize, Vec<&'static str>) {
-    let runs: Vec<_> = (0..10).map(|seed| run(seed, bug, treatment)).collect();
+/// The number of runs out of `runs` with a violation of `kind`, and all other kinds of violations.
+fn count(bug: Option<Bug>, treatment: Treatment, kind: &str, runs: usize) -> (usize, Vec<&'static str>) {
+    let runs: Vec<_> = (0..runs as u64).map(|seed| run(seed, bug, treatment)).collect();
     let mut others: Vec<_> = runs.iter().flatten().copied().filter(|other| *other != kind).collect();
     others.sort_unstable();
     others.dedup();
@@ -68,30 +68,53 @@ fn count(bug: Option<Bug>, treatment: Treatment, kind: &str) -> (usize, Vec<&'st
 
 #[test]
 fn each_bug_violates_its_guarantee() {
+    each_bug_shows(2);
+}
+
+#[test]
+#[ignore = "slow tier: simulates many schedules"]
+fn each_bug_violates_its_guarantee_in_ten_runs() {
+    each_bug_shows(10);
+}
+
+fn each_bug_shows(runs: usize) {
     use Treatment::{Jitter, Loss, Partition, Pause};
-    for (bug, treatment, kind, least) in [
-        (Bug::DeliverOnArrival, Jitter, "total-order", 10),
-        (Bug::NoSenderTieBreak, Jitter, "total-order", 10),
-        (Bug::TimeoutFallback, Partition, "total-order", 10),
-        (Bug::TimeoutFallback, Pause, "total-order", 9),
-        (Bug::MinProposal, Jitter, "total-order", 10),
-        (Bug::DuplicatesOnRetry, Loss, "integrity", 10),
-        (Bug::NoRetransmit, Loss, "agreement", 10),
-        (Bug::NotFifo, Jitter, "fifo", 10),
-        (Bug::NotCausal, Jitter, "causal", 10),
+    for (bug, treatment, kind, misses) in [
+        (Bug::DeliverOnArrival, Jitter, "total-order", 0),
+        (Bug::NoSenderTieBreak, Jitter, "total-order", 0),
+        (Bug::TimeoutFallback, Partition, "total-order", 0),
+        (Bug::TimeoutFallback, Pause, "total-order", 1),
+        (Bug::MinProposal, Jitter, "total-order", 0),
+        (Bug::DuplicatesOnRetry, Loss, "integrity", 0),
+        (Bug::NoRetransmit, Loss, "agreement", 0),
+        (Bug::NotFifo, Jitter, "fifo", 0),
+        (Bug::NotCausal, Jitter, "causal", 0),
     ] {
-        let (times, others) = count(Some(bug), treatment, kind);
-        println!("{bug:?} under {treatment:?}: {kind} in {times} of 10 runs, also {others:?}");
-        assert!(times >= least, "{bug:?} under {treatment:?}: {kind} in {times} of 10 runs, also {others:?}");
+        let (times, others) = count(Some(bug), treatment, kind, runs);
+        println!("{bug:?} under {treatment:?}: {kind} in {times} of {runs} runs, also {others:?}");
+        assert!(
+            times + misses >= runs,
+            "{bug:?} under {treatment:?}: {kind} in {times} of {runs} runs, also {others:?}"
+        );
         assert_eq!(run(0, None, treatment), Vec::<&str>::new(), "the correct process under {treatment:?}");
     }
 }
 
-/// A bug must not violate unrelated guarantees.
 #[test]
 fn a_bug_violates_nothing_else() {
-    let clean = |bug| count(Some(bug), Treatment::Jitter, "fifo").1;
+    nothing_else_shows(2);
+}
+
+#[test]
+#[ignore = "slow tier: simulates many schedules"]
+fn a_bug_violates_nothing_else_in_ten_runs() {
+    nothing_else_shows(10);
+}
+
+/// A bug must not violate unrelated guarantees.
+fn nothing_else_shows(runs: usize) {
+    let clean = |bug| count(Some(bug), Treatment::Jitter, "fifo", runs).1;
     assert_eq!(clean(Bug::NotFifo), Vec::<&str>::new(), "one order for all, if not the senders'");
-    let (times, others) = count(Some(Bug::NoRetransmit), Treatment::Jitter, "fifo");
+    let (times, others) = count(Some(Bug::NoRetransmit), Treatment::Jitter, "fifo", runs);
     assert_eq!((times, others), (0, Vec::new()), "it needs a fault to show");
 }

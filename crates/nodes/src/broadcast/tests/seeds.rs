@@ -88,9 +88,19 @@ fn survives(seed: u64, n: usize, evict_after_ms: u64, kills: bool) {
 #[test]
 fn the_order_is_total_under_faults_and_continues_after_them() {
     // How many seeds, and which: SOAK_BROADCAST="500" or "500..9000".
-    let asked = std::env::var("SOAK_BROADCAST").unwrap_or_else(|_| "64".into());
+    let asked = std::env::var("SOAK_BROADCAST").unwrap_or_else(|_| "24".into());
     let (from, to) = asked.split_once("..").unwrap_or(("0", &asked));
-    for seed in from.parse().unwrap()..to.parse().unwrap() {
+    all_survive(from.parse().unwrap()..to.parse().unwrap());
+}
+
+#[test]
+#[ignore = "slow tier: simulates many schedules"]
+fn the_order_is_total_with_more_seeds() {
+    all_survive(24..64);
+}
+
+fn all_survive(seeds: std::ops::Range<u64>) {
+    for seed in seeds {
         let n = [2, 3, 4, 5, 6, 3, 4, 3][(seed % 8) as usize];
         let evict_after_ms = [1500, 0, 300][(seed / 8 % 3) as usize];
         survives(seed, n, evict_after_ms, seed / 8 % 4 != 0);

@@ -398,15 +398,15 @@ fn the_leader_is_resolved_each_time_a_fault_begins() {
 
 #[test]
 fn a_leader_is_drawn_if_nodes_do_not_report_one() {
-    let world = led_by(&[Some("untold")]);
-    for fault in [on("kill", Role::Leader, 1, 20, When::Due), on("pause", Role::Followers, 1, 10, When::Due)]
-    {
-        let (_, ineffective) = play_in(world.clone(), vec![fault]);
+    let drawn = |f, role| {
+        let world = led_by(&[Some("untold")]);
+        let (_, ineffective) = play_in(world.clone(), vec![on(f, role, 1, 20, When::Due)]);
         assert!(ineffective.is_empty(), "{ineffective:?}");
-    }
-    let begun = begun(&world);
-    assert!(begun[0].ends_with(", drawn: no node tells whether it leads)"), "{begun:?}");
-    assert_eq!(begun[1].matches('"').count(), 4, "two of three nodes: {begun:?}");
+        begun(&world).remove(0)
+    };
+    let (leader, followers) = (drawn("kill", Role::Leader), drawn("pause", Role::Followers));
+    assert!(leader.ends_with(", drawn: no node tells whether it leads)"), "{leader}");
+    assert_eq!(followers.matches('"').count(), 4, "two of three nodes: {followers}");
 }
 
 #[test]

@@ -13,14 +13,24 @@ fn seeds() -> std::ops::Range<u64> {
     let asked =
         |name, otherwise| std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(otherwise);
     let first = asked("HARNESS_SOAK_FIRST", 0);
-    first..first + asked("HARNESS_SOAK", 400)
+    first..first + asked("HARNESS_SOAK", 100)
 }
 
 #[test]
 fn the_correct_node_has_no_violation_under_any_schedule() {
+    no_violation(seeds());
+}
+
+#[test]
+#[ignore = "slow tier: simulates many schedules"]
+fn the_correct_node_has_no_violation_with_more_seeds() {
+    no_violation(100..400);
+}
+
+fn no_violation(seeds: std::ops::Range<u64>) {
     let half = |odd: u64| {
         let (mut acked, mut terms, mut snapshots) = (0, 0, 0);
-        for seed in seeds().filter(|seed| seed % 2 == odd) {
+        for seed in seeds.clone().filter(|seed| seed % 2 == odd) {
             let watch = Sim::run(seed, None).unwrap_or_else(|broken| panic!("seed {seed}: {broken:?}"));
             acked += watch.acked.len() as u64;
             terms += watch.terms() as u64;
@@ -34,7 +44,7 @@ fn the_correct_node_has_no_violation_under_any_schedule() {
     });
     let [acked, terms, snapshots] = [0, 1, 2].map(|at| one[at] + other[at]);
     // Makes sure that the schedules have enough events.
-    let runs = seeds().end - seeds().start;
+    let runs = seeds.end - seeds.start;
     assert!(acked > 50 * runs && terms > 2 * runs && snapshots > runs / 4, "{acked} {terms} {snapshots}");
 }
 

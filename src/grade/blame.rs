@@ -8,6 +8,7 @@
 //! all checks |
 //! | no operation was ever answered; a node bypassed its links | failed, all checks |
 //! | any of these, except a limit, or of the following on an overloaded machine | run again, alone; then undecided |
+//! | any of these, except a limit, while it shared fully used CPUs with other runs | run again, alone |
 //! | the harness failed, was killed, or took too long | undecided |
 //! | a fault did not take effect, or there was nothing to judge | undecided |
 //!
@@ -64,6 +65,9 @@ struct OwnFailure {
 /// Judges attempt `number` of a unit of `item`. `alone`: nothing else was running.
 pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) -> Judgement {
     let overload = attempt.machine.overload.as_deref().filter(|_| !(alone && is_own_load(attempt)));
+    // A thread that mostly sleeps still wakes up in time then, but a node that computes a lot falls behind.
+    let crowded =
+        (attempt.machine.saturated && !alone).then_some("it shared fully used CPUs with other runs");
     let last = number >= ATTEMPTS;
     let blame = |harness: bool| match overload {
         Some(_) => Blame::Machine,
@@ -74,7 +78,7 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
         let what = harness_failed(item, attempt);
         let mark = |check: &str| mark(check, Mark::Undecided, &what);
         let checks = item.checks.iter().map(|points| mark(&points.check)).collect();
-        let again = overload.filter(|_| !last).map(str::to_owned);
+        let again = overload.or(crowded).filter(|_| !last).map(str::to_owned);
         let blame = blame(attempt.end != RunEnd::TimedOut);
         return Judgement { checks, blame, why: vec![what], log: Vec::new(), again };
     };
@@ -96,12 +100,16 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     let open = |check: &&CheckMark| check.mark == Mark::Undecided && !stays_open(&check.check, results);
     let undecided = checks.iter().any(|check| open(&check));
     let doubt = own.as_ref().filter(|own| own.doubtful && !alone).map(|own| own.what.clone());
-    let again = overload.filter(|_| failed || undecided).map(str::to_owned).or(doubt);
+    let is_timeless = |check: &CheckMark| {
+        !check.found.is_empty() && check::find(&check.check).is_some_and(|check| check.timeless)
+    };
+    let may_be_slowness =
+        undecided || checks.iter().any(|check| check.mark == Mark::Failed && !is_timeless(check));
+    let crowded = crowded.filter(|_| may_be_slowness && own.as_ref().is_none_or(|own| !own.stopped));
+    let again = overload.filter(|_| failed || undecided).or(crowded).map(str::to_owned).or(doubt);
     if let Some(overload) = overload {
         for check in checks.iter_mut().filter(|check| check.mark == Mark::Failed) {
-            let proved =
-                !check.found.is_empty() && check::find(&check.check).is_some_and(|check| check.timeless);
-            if !proved {
+            if !is_timeless(check) {
                 check.mark = Mark::Undecided;
                 check.why = format!("{}; but {overload}, so that it proves nothing", check.why);
             }

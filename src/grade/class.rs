@@ -1,13 +1,14 @@
-//! Grades a class: runs all units without a result, several of them concurrently if requested.
+//! Grades a class: runs all units without a result, as many at a time as fit ([`schedule`]).
 //!
 //! Runs that failed because of an overloaded machine are repeated one by one after all others.
 //! Results are written to the journal before they are used.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+use std::thread::ScopedJoinHandle;
 use std::time::{Duration, Instant};
 
 use super::blame::{self, Judgement};
@@ -17,10 +18,12 @@ use super::journal::{self, Journal, JournalError, KnownResults};
 use super::outputs::{self, OutputError, folder_of};
 use super::plan::Fingerprints;
 use super::prepare::{self, BuildIsolation, PreparedSubmission};
-use super::record::{Blame, ClassPart, JournalLine, Mark, UnitId, UnitRecord};
-use super::rubric::{Rubric, RubricItem};
+use super::record::{Blame, ClassPart, JournalLine, Mark, Superseded, UnitId, UnitRecord};
+use super::rubric::{Credit, Rubric, RubricItem};
 use super::run_unit::{self, RunEnd, RunOutcome, Unit};
-use super::score::{ClassScore, score};
+use super::schedule::{self, Agenda, Need, Task};
+use super::score::{ClassScore, is_lost, score};
+use super::supersede;
 use crate::sandbox;
 
 /// Maximum number of runs of a unit before it is undecided.
@@ -29,15 +32,23 @@ pub const ATTEMPTS: u32 = 3;
 const FULL_FOR: Duration = Duration::from_secs(60);
 /// Retry interval while it is full.
 const POLL: Duration = Duration::from_millis(500);
+/// How often it is checked whether a task has ended or another one fits.
+const PACE: Duration = Duration::from_millis(20);
 
 pub struct Grading<'a> {
     pub rubric: &'a Rubric,
+    /// The rubric's file, of which the output folder gets a copy; `None`: it must not be stored.
+    pub rubric_text: Option<&'a str>,
     pub submissions: &'a [Submission],
+    /// Whether all earlier results are superseded.
+    pub fresh: bool,
     /// The output folder, which must exist.
     pub out: &'a Path,
     pub part: ClassPart,
-    /// Number of concurrent runs.
+    /// Maximum number of concurrent runs.
     pub jobs: usize,
+    /// Whether fewer are started if the machine has no room for them.
+    pub by_load: bool,
     /// Whether each run gets a network of its own.
     pub own_network: bool,
     /// Isolation of builds, and folders that are hidden from builds and nodes: other submissions and their results.
@@ -54,6 +65,10 @@ pub struct Grading<'a> {
 }
 
 impl Grading<'_> {
+    fn item(&self, unit: &UnitId) -> Option<&RubricItem> {
+        self.rubric.items.iter().find(|item| item.name == unit.item)
+    }
+
     /// Everything that is hidden from builds and nodes. Other parts of the class may be graded at the same time, so their
     /// results are looked for each time.
     fn hidden(&self) -> Vec<PathBuf> {
@@ -64,10 +79,14 @@ impl Grading<'_> {
 /// An event of a grading.
 #[derive(Debug)]
 pub enum Event<'a> {
+    /// Earlier results no longer count.
+    Regrade(&'a Superseded),
     /// Number of units with a result, and of all units.
     Counted(usize, usize),
     /// A submission that cannot be graded, and the reason.
     Refused(&'a str, &'a str),
+    /// This many units need no run.
+    Skipped(usize),
     /// A unit is being run; the number of the attempt.
     Began(&'a UnitId, u32),
     /// A unit will be run again, for this reason.
@@ -108,18 +127,41 @@ pub enum GradeError {
     },
 }
 
-struct PendingUnit<'a> {
-    id: UnitId,
-    item: &'a RubricItem,
-    attempts: u32,
-}
-
 struct ClassProgress {
     journal: Journal,
     known: KnownResults,
+    /// The submissions that this process has prepared; `None`: refused.
+    ready: BTreeMap<String, Option<PreparedSubmission>>,
     again: Vec<UnitId>,
+    /// The results of those units in `again` whose nodes did not start, on a machine that showed no overload.
+    unconfirmed: BTreeMap<UnitId, UnitRecord>,
     /// The first failure of the harness; nothing is started after it.
     failed: Option<GradeError>,
+}
+
+impl ClassProgress {
+    fn need(&self, grading: &Grading<'_>, unit: &UnitId) -> Need {
+        let Some(item) = grading.item(unit) else { return Need::NoRun };
+        let is_lost =
+            !self.known.units.contains_key(unit) && is_lost(item, &unit.submission, &self.known.units);
+        match self.ready.get(&unit.submission) {
+            _ if is_lost => Need::NoRun,
+            None => Need::Preparation,
+            Some(None) => Need::NoRun,
+            Some(Some(_)) if item.credit == Credit::AllOrNothing => Need::EarlierRepeats,
+            Some(Some(_)) => Need::Nothing,
+        }
+    }
+
+    /// The result of a unit whose nodes did not start, if no run of its submission did, not even one that was alone. To
+    /// repeat each of them alone would keep the machine idle for minutes.
+    fn confirmed(&mut self, unit: &UnitId) -> Option<UnitRecord> {
+        let record = self.unconfirmed.remove(unit)?;
+        let own = || self.known.units.values().filter(|other| other.unit.submission == unit.submission);
+        let never_starts = own().all(|other| other.checks.iter().all(|check| check.not_run));
+        (never_starts && own().any(|other| other.attempts > 1 && other.blame != Blame::Machine))
+            .then_some(record)
+    }
 }
 
 /// Grades all units without a result, and writes all outputs. `Ok(None)`: it was interrupted; the results so
@@ -128,16 +170,18 @@ struct ClassProgress {
 /// # Errors
 /// [`GradeError`]: a failure of the harness; the results so far are in the journal.
 pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
-    let (mut journal, mut known) = Journal::open(grading.out)?;
-    check_part(grading, &mut journal, &mut known)?;
     let fingerprints = Fingerprints::of(grading.rubric);
-    known.units.retain(|_, unit| fingerprints.still_valid(unit));
-    let state = Mutex::new(ClassProgress { journal, known, again: Vec::new(), failed: None });
-    let items: BTreeMap<&str, &RubricItem> =
-        grading.rubric.items.iter().map(|item| (item.name.as_str(), item)).collect();
+    let (journal, known) = begin(grading, &fingerprints)?;
+    let state = Mutex::new(ClassProgress {
+        journal,
+        known,
+        ready: BTreeMap::new(),
+        again: Vec::new(),
+        unconfirmed: BTreeMap::new(),
+        failed: None,
+    });
     let all = units(grading);
-    discard_outdated(grading, &mut lock(&state).known);
-    let open: Vec<UnitId> = {
+    let mut open: Vec<UnitId> = {
         let known = &lock(&state).known;
         let refused = |id: &UnitId| {
             known.prepared.get(&id.submission).is_some_and(|prepared| prepared.refused.is_some())
@@ -151,29 +195,10 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
         all.iter().filter(|id| !known_and_decided(id) && !refused(id)).cloned().collect()
     };
     (grading.tell)(&Event::Counted(all.len() - open.len(), all.len()));
-    let ready = Mutex::new(BTreeMap::new());
-    let todo = |ids: Vec<UnitId>, attempts| -> VecDeque<Vec<PendingUnit<'_>>> {
-        let todo = ids
-            .into_iter()
-            .filter_map(|id| Some(PendingUnit { item: items.get(id.item.as_str())?, id, attempts }));
-        let todo: Vec<PendingUnit<'_>> = todo.collect();
-        let mut groups: Vec<Vec<PendingUnit<'_>>> = Vec::new();
-        for pending in todo {
-            match groups.last_mut().filter(|group| group[0].id.submission == pending.id.submission) {
-                Some(group) => group.push(pending),
-                None => groups.push(vec![pending]),
-            }
-        }
-        groups.into()
-    };
-    let mut queue = todo(open, 1);
-    let mut jobs = grading.jobs.max(1);
     for attempt in 1..=ATTEMPTS {
-        work(grading, &state, &ready, (grading.host, &fingerprints), Mutex::new(queue), jobs);
-        let mut again = std::mem::take(&mut lock(&state).again);
-        again.sort();
-        queue = todo(again, attempt + 1);
-        jobs = 1;
+        work(grading, &state, &fingerprints, Agenda::new(open), attempt);
+        open = std::mem::take(&mut lock(&state).again);
+        open.sort();
     }
     let state = state.into_inner().unwrap_or_else(PoisonError::into_inner);
     let names: Vec<String> = grading.submissions.iter().map(|submission| submission.name.clone()).collect();
@@ -188,7 +213,6 @@ fn lock(state: &Mutex<ClassProgress>) -> std::sync::MutexGuard<'_, ClassProgress
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// All units, grouped by submission, so that the first submissions are complete early.
 fn units(grading: &Grading<'_>) -> Vec<UnitId> {
     let mut units = Vec::new();
     for submission in grading.submissions {
@@ -203,38 +227,46 @@ fn units(grading: &Grading<'_>) -> Vec<UnitId> {
     units
 }
 
-/// Checks that the output folder belongs to this part of the class, and records it there. Submissions may be
-/// added later.
-fn check_part(
-    grading: &Grading<'_>,
-    journal: &mut Journal,
-    known: &mut KnownResults,
-) -> Result<(), GradeError> {
+/// Opens the journal, checks that it belongs to this part of the class, and sets aside the results that no longer count.
+fn begin(grading: &Grading<'_>, fingerprints: &Fingerprints) -> Result<(Journal, KnownResults), GradeError> {
+    let out = grading.out;
+    let io = |source| GradeError::Io { what: out.display().to_string(), source };
+    let mut journal = Journal::lock(out)?;
+    let mut known = KnownResults::default();
+    if grading.fresh {
+        if let Some(superseded) = supersede::everything(out).map_err(io)? {
+            (grading.tell)(&Event::Regrade(&superseded));
+        }
+        journal.restart();
+    } else {
+        known = KnownResults::read(&out.join(journal::JOURNAL))?;
+    }
     let ClassPart { which, of, .. } = grading.part;
     if let Some(part) = known.part.as_ref().filter(|part| (part.which, part.of) != (which, of)) {
         return Err(GradeError::OtherPart {
-            out: grading.out.display().to_string(),
+            out: out.display().to_string(),
             there: format!("{}/{}", part.which, part.of),
             here: format!("{which}/{of}"),
         });
     }
+    let mut records = Vec::new();
+    if let Some(superseded) = supersede::outdated(grading, fingerprints, &known).map_err(io)? {
+        (grading.tell)(&Event::Regrade(&superseded));
+        records.push(JournalLine::Superseded(superseded));
+    }
+    // Submissions may be added later.
     if known.part.as_ref() != Some(&grading.part) {
-        let record = JournalLine::Part(grading.part.clone());
+        records.push(JournalLine::Part(grading.part.clone()));
+    }
+    for record in records {
         journal.write(&record)?;
         known.add(record);
     }
-    Ok(())
-}
-
-/// Discards the results of submissions that have changed.
-fn discard_outdated(grading: &Grading<'_>, known: &mut KnownResults) {
-    for submission in grading.submissions {
-        let fingerprint = prepare::fingerprint(submission, &grading.rubric.submission);
-        if known.prepared.get(&submission.name).is_none_or(|prepared| prepared.fingerprint != fingerprint) {
-            known.prepared.remove(&submission.name);
-            known.units.retain(|unit, _| unit.submission != submission.name);
-        }
-    }
+    grading
+        .rubric_text
+        .map_or(Ok(()), |text| std::fs::write(out.join(supersede::RUBRIC), text))
+        .map_err(io)?;
+    Ok((journal, known))
 }
 
 /// Prepares a submission; `Ok(None)`: it cannot be run, or the grading was interrupted.
@@ -284,49 +316,47 @@ fn write_down(
     })
 }
 
-/// Processes the queue, one submission after another, so that the first ones are complete early.
+/// Makes one attempt at each unit of the agenda. All attempts but the first are made alone.
 fn work(
     grading: &Grading<'_>,
     state: &Mutex<ClassProgress>,
-    ready: &Mutex<BTreeMap<String, PreparedSubmission>>,
-    beside: (&HostWatch, &Fingerprints),
-    queue: Mutex<VecDeque<Vec<PendingUnit<'_>>>>,
-    jobs: usize,
+    fingerprints: &Fingerprints,
+    mut agenda: Agenda,
+    attempt: u32,
 ) {
-    let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-    let ready = || ready.lock().unwrap_or_else(PoisonError::into_inner);
-    let group = |todo: &[PendingUnit<'_>]| -> Result<(), GradeError> {
-        let Some(first) = todo.first() else { return Ok(()) };
-        let name = &first.id.submission;
-        let kept = ready().remove(name);
-        let made = match kept {
-            None => prepare_submission(grading, state, name)?,
-            made => made,
+    let most = if attempt == 1 { grading.jobs.max(1) } else { 1 };
+    let perform = &|task: Task| {
+        let done = match task {
+            Task::Prepare(name) => prepare_submission(grading, state, &name)
+                .map(|made| drop(lock(state).ready.insert(name, made))),
+            Task::Run(unit) => run_pending(grading, state, fingerprints, &unit, attempt),
         };
-        let Some(made) = made else { return Ok(()) };
-        for todo in todo {
-            if (grading.stop)() || lock(state).failed.is_some() {
-                return Ok(());
-            }
-            run_pending(grading, state, &made, beside, todo)?;
-        }
-        ready().insert(name.clone(), made);
-        Ok(())
-    };
-    let worker = || {
-        while let Some(todo) = next() {
-            if (grading.stop)() || lock(state).failed.is_some() {
-                return;
-            }
-            if let Err(error) = group(&todo) {
-                lock(state).failed.get_or_insert(error);
-                return;
-            }
+        if let Err(error) = done {
+            lock(state).failed.get_or_insert(error);
         }
     };
     std::thread::scope(|scope| {
-        for _ in 0..jobs {
-            scope.spawn(worker);
+        let mut running: Vec<(Task, Instant, ScopedJoinHandle<'_, ()>)> = Vec::new();
+        loop {
+            running.retain(|(_, _, thread)| !thread.is_finished());
+            let warm = running.iter().filter(|(_, began, _)| began.elapsed() > schedule::WARM_UP).count();
+            let has_room =
+                !grading.by_load || schedule::has_room(grading.host.load(), warm, running.len() - warm);
+            let mut next = None;
+            if running.len() < most && has_room && !(grading.stop)() {
+                let state = lock(state);
+                let need = |unit: &UnitId| state.need(grading, unit);
+                (grading.tell)(&Event::Skipped(agenda.skip(need)));
+                let tasks: Vec<&Task> = running.iter().map(|(task, ..)| task).collect();
+                next = agenda.next(&tasks, need).filter(|_| state.failed.is_none());
+            }
+            match next {
+                Some(task) => {
+                    running.push((task.clone(), Instant::now(), scope.spawn(move || perform(task))))
+                }
+                None if running.is_empty() => return,
+                None => std::thread::sleep(PACE),
+            }
         }
     });
 }
@@ -356,27 +386,32 @@ fn is_disk_full(error: &(dyn Error + 'static)) -> bool {
 fn run_pending(
     grading: &Grading<'_>,
     state: &Mutex<ClassProgress>,
-    ready: &PreparedSubmission,
-    (watch, fingerprints): (&HostWatch, &Fingerprints),
-    todo: &PendingUnit<'_>,
+    fingerprints: &Fingerprints,
+    id: &UnitId,
+    attempts: u32,
 ) -> Result<(), GradeError> {
-    let name = &todo.id.submission;
-    let node = prepare::node_command(&grading.rubric.submission);
-    let (rubric, item) = (grading.rubric, todo.item);
+    let name = &id.submission;
+    let confirmed = lock(state).confirmed(id);
+    if let Some(record) = confirmed {
+        (grading.tell)(&Event::Done(&record));
+        return write_down(grading, state, name, &JournalLine::Unit(record));
+    }
+    let ready = lock(state).ready.get(name).cloned().flatten();
+    let (Some(ready), Some(item)) = (ready, grading.item(id)) else { return Ok(()) };
+    let (rubric, watch) = (grading.rubric, grading.host);
+    let node = prepare::node_command(&rubric.submission);
     let unit = Unit {
         rubric,
         item,
-        repeat: todo.id.repeat,
+        repeat: id.repeat,
         node: &node,
         folder: &ready.dir,
         isolation: grading.isolation,
         hidden: &grading.hidden(),
         own_network: grading.own_network,
     };
-    let folder = folder_of(grading.out, &todo.id.submission)
-        .join("runs")
-        .join(format!("{}-{}", item.name, todo.id.repeat));
-    (grading.tell)(&Event::Began(&todo.id, todo.attempts));
+    let folder = folder_of(grading.out, name).join("runs").join(run_unit::folder_name(id));
+    (grading.tell)(&Event::Began(id, attempts));
     let attempt = with_room(grading.stop, || {
         run_unit::run(&unit, grading.harness, &folder, watch, grading.stop).map_err(|source| GradeError::Io {
             what: format!("cannot run {}", grading.harness.display()),
@@ -390,17 +425,14 @@ fn run_pending(
     let left = run_unit::run_folder(&folder).unwrap_or(folder);
     run_unit::remove_copies(&left)
         .map_err(|source| GradeError::Io { what: format!("cannot tidy up {}", left.display()), source })?;
-    let is_alone = todo.attempts > 1 || grading.jobs == 1;
-    let Judgement { checks, blame, why, log, again } = blame::judge(item, &attempt, todo.attempts, is_alone);
-    if let Some(reason) = again {
-        (grading.tell)(&Event::Again(&todo.id, &reason));
-        lock(state).again.push(todo.id.clone());
-        return Ok(());
-    }
+    let is_alone = attempts > 1 || grading.jobs == 1;
+    let Judgement { checks, blame, why, log, again } = blame::judge(item, &attempt, attempts, is_alone);
+    let failures = attempt.results.as_ref().map_or(&[][..], |results| &results.failures);
+    let hit_limit = failures.iter().any(|failure| failure.limit.is_some());
     let record = UnitRecord {
-        unit: todo.id.clone(),
+        unit: id.clone(),
         seed: unit.seed(),
-        attempts: todo.attempts,
+        attempts,
         exit_code: match attempt.end {
             RunEnd::Code(code) => Some(code),
             _ => None,
@@ -409,13 +441,26 @@ fn run_pending(
         blame,
         why,
         log,
-        folder: relative(&left, &folder_of(grading.out, &todo.id.submission)),
-        rerun: unit.rerun(&node),
+        folder: relative(&left, &folder_of(grading.out, name)),
+        rerun: unit.rerun(hit_limit),
         duration_ms: u64::try_from(attempt.took.as_millis()).unwrap_or(u64::MAX),
         host: attempt.machine.load,
         basis: fingerprints.item(&item.name),
         isolation: isolation(&attempt, grading.own_network),
     };
+    if let Some(reason) = again {
+        (grading.tell)(&Event::Again(id, &reason));
+        let mut state = lock(state);
+        state.again.push(id.clone());
+        let had_load = attempt
+            .results
+            .as_ref()
+            .is_none_or(|results| results.load.ok + results.load.fail + results.load.info > 0);
+        if !had_load && attempt.machine.overload.is_none() && !attempt.machine.saturated {
+            state.unconfirmed.insert(id.clone(), record);
+        }
+        return Ok(());
+    }
     (grading.tell)(&Event::Done(&record));
     write_down(grading, state, name, &JournalLine::Unit(record))
 }

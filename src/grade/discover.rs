@@ -1,25 +1,49 @@
-//! Finds the submissions of a class.
+//! Finds the submissions of a class. Every entry belongs to one, except litter and the files of the grading itself.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs;
 use std::io;
-use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use super::fingerprint::Fingerprint;
-
-/// Extensions of archives, longest first.
-const ARCHIVES: [&str; 4] = [".tar.gz", ".tgz", ".tar", ".zip"];
+use super::journal::{JOURNAL, Journal, JournalError};
+use super::unpack::{self, Allowance, UnpackError};
+use super::{platform, tree};
 
 /// Maximum length of a submission's name, bytes. File systems allow 255, and names of results are longer.
 const LONGEST: usize = 200;
 
-/// One submission: a folder or an archive.
+/// What one student or group has handed in.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Submission {
-    /// The name of the folder, or of the archive without its extension.
+    /// The student according to the platform; else the name of the folder, or of the file without its extension.
     pub name: String,
+    pub uploads: Vec<Upload>,
+    /// What was assumed in choosing and naming the uploads, in sentences for the student.
+    pub assumed: Vec<String>,
+}
+
+/// A file or folder of a submission.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Upload {
     pub path: PathBuf,
+    /// Its name without what the platform has added.
+    pub name: OsString,
+}
+
+impl Submission {
+    /// A submission that consists of one file or folder.
+    pub fn at(name: &str, path: &Path) -> Self {
+        Submission { name: name.to_owned(), uploads: vec![Upload::at(path)], assumed: Vec::new() }
+    }
+}
+
+impl Upload {
+    pub(super) fn at(path: &Path) -> Self {
+        Upload { path: path.to_owned(), name: path.file_name().unwrap_or_default().to_owned() }
+    }
 }
 
 /// The submissions cannot be determined.
@@ -31,8 +55,13 @@ pub enum DiscoverError {
         path: PathBuf,
         source: io::Error,
     },
-    /// A line of a list refers to neither a folder nor an archive.
-    #[error("{}:{line}: {} is neither a folder nor an archive (.zip, .tar, .tar.gz, .tgz)", list.display(), path.display())]
+    /// The archive with the class cannot be unpacked.
+    #[error("{}: {source}", path.display())]
+    Download { path: PathBuf, source: UnpackError },
+    #[error(transparent)]
+    Journal(#[from] JournalError),
+    /// A line of a list refers to neither a folder nor a file.
+    #[error("{}:{line}: {} is neither a folder nor a file; expected a list with one submission on each line", list.display(), path.display())]
     Listed {
         list: PathBuf,
         /// The line, from 1.
@@ -43,46 +72,106 @@ pub enum DiscoverError {
     #[error("two submissions are called `{name}`: {} and {}; rename one", one.display(), other.display())]
     Twice { name: String, one: PathBuf, other: PathBuf },
     /// There are no submissions.
-    #[error("{}: no submissions: expected a folder or an archive (.zip, .tar, .tar.gz, .tgz) for each", path.display())]
+    #[error("{}: no submissions: expected a folder, an archive or a file for each", path.display())]
     None {
         /// Where they were expected.
         path: PathBuf,
     },
 }
 
-/// The submissions at `path`, sorted by name. For a folder: all archives, and all subfolders that are not hidden.
-/// For a file: one path per line, relative to the file; empty lines and those starting with `#` are ignored.
-pub fn discover(path: &Path) -> Result<Vec<Submission>, DiscoverError> {
-    let io = |source| DiscoverError::Io { path: path.to_owned(), source };
-    let mut found: BTreeMap<String, PathBuf> = BTreeMap::new();
-    for path in if path.is_file() { listed(path)? } else { inside(path).map_err(io)? } {
-        let Some(mut name) = name(&path) else { continue };
-        // Names that differ only in unsafe characters must not abort the grading.
-        if found.get(&name).is_some_and(|other| bare(other) != bare(&path)) {
-            name = format!("{name}-{}", Fingerprint::of([format!("{:?}", bare(&path))]));
-        }
-        if let Some(other) = found.insert(name.clone(), path.clone()) {
-            return Err(DiscoverError::Twice { name, one: other, other: path });
-        }
-    }
-    if found.is_empty() {
-        return Err(DiscoverError::None { path: path.to_owned() });
-    }
-    Ok(found.into_iter().map(|(name, path)| Submission { name, path }).collect())
+fn failed(path: &Path) -> impl Fn(io::Error) -> DiscoverError + '_ {
+    |source| DiscoverError::Io { path: path.to_owned(), source }
 }
 
-fn inside(folder: &Path) -> io::Result<Vec<PathBuf>> {
+/// A class that came as one archive. It is unpacked in the output folder, which nodes cannot see, until this is dropped.
+#[derive(Debug)]
+pub struct Download {
+    archive: PathBuf,
+    folder: PathBuf,
+}
+
+impl Download {
+    /// Unpacks `path` to the output folder `out`; `None`: it is not an archive.
+    pub fn unpack(path: &Path, out: &Path) -> Result<Option<Self>, DiscoverError> {
+        // The user chose this path, so it may be a link.
+        let real = path.canonicalize().map_err(failed(path))?;
+        if !real.is_file() || !unpack::is_archive(&real) {
+            return Ok(None);
+        }
+        fs::create_dir_all(out).map_err(failed(out))?;
+        // Another grading may be using the folder.
+        let _lock = Journal::lock(out)?;
+        let folder = out.join(".download");
+        tree::remove(&folder).map_err(failed(&folder))?;
+        fs::DirBuilder::new().mode(0o700).create(&folder).map_err(failed(&folder))?;
+        let download = Download { archive: path.to_owned(), folder };
+        let mut allowance = Allowance::of_class(real.metadata().map_err(failed(path))?.len());
+        unpack::unpack(&real, &download.folder, &mut allowance)
+            .map_err(|source| DiscoverError::Download { path: path.to_owned(), source })?;
+        Ok(Some(download))
+    }
+
+    /// The submissions, sorted by name. A folder that wraps all of them is ignored, unless it has one of the `required`
+    /// files and so is a submission itself.
+    pub fn submissions(&self, required: &[String]) -> Result<Vec<Submission>, DiscoverError> {
+        let is_submission = |folder: &Path| required.iter().any(|file| folder.join(file).exists());
+        let mut entries = inside(&self.folder, &[])?;
+        if is_submission(&self.folder)
+            && entries.iter().all(|entry| !is_submission(entry) && !unpack::is_archive(entry))
+        {
+            return named(vec![Submission::at(&bare(&self.archive), &self.folder)], &self.archive);
+        }
+        while let Some(only) = only_folder(&entries).filter(|only| !is_submission(only)) {
+            entries = inside(only, &[])?;
+        }
+        grouped(entries, &self.archive)
+    }
+}
+
+impl Drop for Download {
+    fn drop(&mut self) {
+        // What remains is removed by the next grading.
+        let _ = tree::remove(&self.folder);
+    }
+}
+
+/// The submissions at `path`, sorted by name: the entries of a folder, or the lines of a file, which are relative to it.
+/// Empty lines and those starting with `#` are ignored. `own` are the paths of the grading itself, such as the rubric.
+pub fn discover(path: &Path, own: &[PathBuf]) -> Result<Vec<Submission>, DiscoverError> {
+    if path.is_file() {
+        return grouped(listed(path)?, path);
+    }
+    let own: Vec<PathBuf> = own.iter().filter_map(|path| path.canonicalize().ok()).collect();
+    let mut entries = inside(path, &own)?;
+    // Unpacking a download often leaves a folder around it.
+    if let Some(inner) = only_folder(&entries).and_then(|only| inside(only, &own).ok())
+        && inner.iter().any(|entry| platform::has_named(entry))
+    {
+        entries = inner;
+    }
+    grouped(entries, path)
+}
+
+/// The only entry, if it is a folder that may be a wrapper.
+fn only_folder(entries: &[PathBuf]) -> Option<&Path> {
+    match entries {
+        [only] if only.is_dir() && !only.is_symlink() && !platform::has_named(only) => Some(only),
+        _ => None,
+    }
+}
+
+fn inside(folder: &Path, own: &[PathBuf]) -> Result<Vec<PathBuf>, DiscoverError> {
+    let real = folder.canonicalize().map_err(failed(folder))?;
     let mut paths = Vec::new();
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        let path = entry.path();
-        let name = entry.file_name().to_string_lossy().into_owned();
-        // macOS adds files such as `._bob.zip`. Any other archive is a submission.
-        let is_submission = match path.is_dir() {
-            true => !name.starts_with('.'),
-            false => !name.starts_with("._") && ending(&path).is_some(),
-        };
-        if is_submission {
+    for entry in fs::read_dir(folder).map_err(failed(folder))? {
+        let entry = entry.map_err(failed(folder))?;
+        let (path, name) = (entry.path(), entry.file_name());
+        let is_hidden = name.as_encoded_bytes().starts_with(b".") && !unpack::is_archive(&path);
+        // A folder with the rubric in it may be a student's, but one with the grading's results is not.
+        let place = real.join(&name);
+        let is_own =
+            own.iter().any(|own| *own == place || own.starts_with(&place) && own.join(JOURNAL).exists());
+        if !(is_hidden || is_own || unpack::is_litter(&name)) {
             paths.push(path);
         }
     }
@@ -91,8 +180,7 @@ fn inside(folder: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 fn listed(list: &Path) -> Result<Vec<PathBuf>, DiscoverError> {
-    let text =
-        fs::read_to_string(list).map_err(|source| DiscoverError::Io { path: list.to_owned(), source })?;
+    let text = decoded(&fs::read(list).map_err(failed(list))?);
     let beside = list.parent().unwrap_or(Path::new("."));
     let mut paths = Vec::new();
     for (at, line) in text.lines().enumerate() {
@@ -101,7 +189,7 @@ fn listed(list: &Path) -> Result<Vec<PathBuf>, DiscoverError> {
             continue;
         }
         let path = beside.join(line);
-        if !(path.is_dir() || path.is_file() && ending(&path).is_some()) {
+        if !(path.is_dir() || path.is_file()) {
             return Err(DiscoverError::Listed { list: list.to_owned(), line: at + 1, path });
         }
         paths.push(path);
@@ -109,22 +197,70 @@ fn listed(list: &Path) -> Result<Vec<PathBuf>, DiscoverError> {
     Ok(paths)
 }
 
-/// The extension of a supported archive.
-pub(super) fn ending(path: &Path) -> Option<&'static str> {
-    let name = path.file_name()?.to_string_lossy().to_lowercase();
-    ARCHIVES.into_iter().find(|ending| name.ends_with(ending) && name.len() > ending.len())
+/// Windows editors write a byte order mark, and PowerShell's `>` writes UTF-16.
+fn decoded(bytes: &[u8]) -> String {
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        String::from_utf16_lossy(&rest.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
+    };
+    match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8_lossy(rest).into_owned(),
+    }
 }
 
-/// The name of the folder, or of the archive without its extension.
-fn bare(path: &Path) -> Option<&[u8]> {
-    let full = path.file_name()?.as_bytes();
-    let ending = ending(path).filter(|_| path.is_file()).map_or(0, str::len);
-    Some(&full[..full.len() - ending])
+/// Assigns each entry of `class` to a submission. Without a platform, `ann.zip` and `ann.pdf` belong together.
+fn grouped(mut entries: Vec<PathBuf>, class: &Path) -> Result<Vec<Submission>, DiscoverError> {
+    let mut found = platform::take_submissions(&mut entries);
+    let mut by_name: BTreeMap<Vec<u8>, Submission> = BTreeMap::new();
+    let holds_files = |path: &Path| path.is_dir() || unpack::is_supported(path);
+    for path in entries {
+        let Some(same) = by_name.get_mut(bare_bytes(&path)) else {
+            by_name.insert(bare_bytes(&path).to_owned(), Submission::at(&bare(&path), &path));
+            continue;
+        };
+        let clashes = |other: &&Upload| {
+            other.path.parent() != path.parent() || holds_files(&other.path) && holds_files(&path)
+        };
+        if let Some(one) = same.uploads.iter().find(clashes) {
+            return Err(DiscoverError::Twice { name: safe(&same.name), one: one.path.clone(), other: path });
+        }
+        same.uploads.push(Upload::at(&path));
+    }
+    found.extend(by_name.into_values());
+    named(found, class)
+}
+
+/// Gives the submissions safe and distinct names, and sorts them.
+fn named(submissions: Vec<Submission>, class: &Path) -> Result<Vec<Submission>, DiscoverError> {
+    let mut found: BTreeMap<String, Submission> = BTreeMap::new();
+    for submission in submissions {
+        let mut name = safe(&submission.name);
+        // Names that differ only in unsafe characters must not abort the grading.
+        while found.contains_key(&name) {
+            let files =
+                submission.uploads.iter().map(|upload| format!("{:?}", Some(bare_bytes(&upload.path))));
+            name = format!("{name}-{}", Fingerprint::of(files));
+        }
+        found.insert(name.clone(), Submission { name, ..submission });
+    }
+    if found.is_empty() {
+        return Err(DiscoverError::None { path: class.to_owned() });
+    }
+    Ok(found.into_values().collect())
+}
+
+/// The name of the folder, or of the file without its extension.
+fn bare_bytes(path: &Path) -> &[u8] {
+    if path.is_dir() { path.file_name().unwrap_or_default().as_encoded_bytes() } else { unpack::stem(path) }
+}
+
+fn bare(path: &Path) -> String {
+    String::from_utf8_lossy(bare_bytes(path)).into_owned()
 }
 
 /// The name of a submission, with `_` in place of characters that are unsafe in paths, tables or pages.
-fn name(path: &Path) -> Option<String> {
-    let bare = String::from_utf8_lossy(bare(path)?);
+fn safe(bare: &str) -> String {
     let plain = |c: char| if c.is_alphanumeric() || " -_.@+,()".contains(c) { c } else { '_' };
     let name: String = bare.chars().map(plain).collect();
     let mut name = name.trim().trim_start_matches('.').to_owned();
@@ -137,41 +273,8 @@ fn name(path: &Path) -> Option<String> {
         }
         name = format!("{}-{whole}", &name[..cut]);
     }
-    Some(if name.is_empty() { "_".to_owned() } else { name })
+    if name.is_empty() { "_".to_owned() } else { name }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn folders_and_archives_are_found_by_name() {
-        let class = tempfile::tempdir().unwrap();
-        for folder in ["bob", ".git", "eve <b>", "eve [b]"] {
-            fs::create_dir(class.path().join(folder)).unwrap();
-        }
-        for file in ["ann.tar.gz", "joe.ZIP", "readme.txt", ".kim.zip", "._ann.tar.gz"] {
-            fs::write(class.path().join(file), "").unwrap();
-        }
-        let names = |found: Vec<Submission>| found.into_iter().map(|one| one.name).collect::<Vec<_>>();
-        let mut found = names(discover(class.path()).unwrap());
-        assert!(found.remove(3).starts_with("eve _b_-"));
-        assert_eq!(found, ["ann", "bob", "eve _b_", "joe", "kim"]);
-        fs::write(class.path().join("bob.zip"), "").unwrap();
-        let twice = discover(class.path()).unwrap_err().to_string();
-        assert!(twice.contains("two submissions are called `bob`"), "{twice}");
-        fs::write(class.path().join("list.txt"), "# mine\n\nann.tar.gz\nbob\n").unwrap();
-        assert_eq!(names(discover(&class.path().join("list.txt")).unwrap()), ["ann", "bob"]);
-        fs::write(class.path().join("list.txt"), "ann.tar.gz\nreadme.txt\n").unwrap();
-        let wrong = discover(&class.path().join("list.txt")).unwrap_err().to_string();
-        assert!(wrong.contains("list.txt:2:") && wrong.contains("readme.txt is neither"), "{wrong}");
-        let long = ["ü", "ä"].map(|end| format!("x{}{end}", "ü".repeat(125)));
-        long.iter().for_each(|name| fs::create_dir(class.path().join(name)).unwrap());
-        fs::remove_file(class.path().join("bob.zip")).unwrap();
-        let names = names(discover(class.path()).unwrap());
-        let long: Vec<_> = names.iter().filter(|name| name.starts_with("xü")).collect();
-        assert!(long.len() == 2 && long.iter().all(|name| name.len() <= LONGEST), "{names:?}");
-        let empty = tempfile::tempdir().unwrap();
-        assert!(discover(empty.path()).unwrap_err().to_string().contains("no submissions"));
-    }
-}
+mod tests;

@@ -1,10 +1,10 @@
-//! Measures how busy the machine is, to decide whether a failed run counts.
+//! Measures how busy the machine is, to decide whether another run fits and whether a failed run counts.
 //!
-//! CPU utilisation is not sufficient: a machine may be fully utilised and still wake up all sleeping threads
+//! CPU utilisation alone does not show overload: a machine may be fully utilised and still wake up all sleeping threads
 //! in time. What affects a run is that runnable threads have to wait. A thread therefore measures exactly
 //! that, by sleeping repeatedly for a short time and checking how late it wakes up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -27,8 +27,14 @@ const STANDSTILL: Duration = Duration::from_millis(1_000);
 const LEAST_MEMORY: u64 = 64 << 20;
 /// With less free space on the disk, runs cannot write their results.
 const LEAST_DISK: u64 = 64 << 20;
-/// How often available memory and free space are checked.
-const SPACE_EVERY: Duration = Duration::from_millis(500);
+/// How often CPU use, available memory and free space are sampled.
+const SAMPLE_EVERY: Duration = Duration::from_millis(500);
+/// The number of samples that make up the current load.
+const RECENT: usize = 4;
+/// From this share of CPU time on, the CPUs count as fully used.
+const FULL: f64 = 0.95;
+/// With the CPUs fully used for this many samples in a row, nodes that compute a lot may fall behind.
+const SATURATED: u32 = 10;
 
 /// Monitors the machine until dropped. The default one notices no delays.
 #[derive(Debug, Default)]
@@ -50,6 +56,21 @@ struct Windows {
     open: BTreeMap<u64, Window>,
     next: u64,
     stopped: bool,
+    /// The last samples, oldest first.
+    recent: VecDeque<CurrentLoad>,
+}
+
+/// The load of the machine in the last moments.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct CurrentLoad {
+    /// The share of CPU time in use, from 0 to 1.
+    pub busy: f64,
+    /// The number of CPUs that this process may use.
+    pub cpus: f64,
+    /// Whether a thread had to wait for a CPU.
+    pub is_late: bool,
+    /// Available memory, bytes; `None`: unknown.
+    pub memory: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -58,6 +79,8 @@ struct Window {
     late: u64,
     latest: Duration,
     space: Space,
+    /// The number of samples in a row with fully used CPUs; it stops counting at [`SATURATED`].
+    full: u32,
 }
 
 /// Available memory, and free space on the disk, bytes; `None`: unknown.
@@ -86,6 +109,8 @@ pub struct MachineState {
     pub load: HostLoad,
     /// Why a failure in this period does not count; `None`: the machine was not overloaded.
     pub overload: Option<String>,
+    /// Whether the CPUs were fully used for seconds on end.
+    pub saturated: bool,
     /// CPU time used by all processes, seconds; `None`: unknown.
     pub cpu_s: Option<f64>,
     /// Whether the kernel may have killed a process because memory ran out.
@@ -110,6 +135,14 @@ impl HostWatch {
         let on = folder.clone();
         let thread = std::thread::Builder::new().name("host".into()).spawn(move || own.watch(&on)).ok();
         HostWatch { folder, shared, thread }
+    }
+
+    /// The current load; `None`: it was not measured yet, or cannot be.
+    pub fn load(&self) -> Option<CurrentLoad> {
+        let recent = &self.shared.lock().recent;
+        let last = *recent.back()?;
+        let mean = recent.iter().map(|sample| sample.busy).sum::<f64>() / recent.len() as f64;
+        Some(CurrentLoad { busy: mean, is_late: recent.iter().any(|sample| sample.is_late), ..last })
     }
 
     pub fn begin(&self) -> MonitoredPeriod<'_> {
@@ -140,15 +173,26 @@ impl HostSamples {
 
     fn watch(&self, folder: &Path) {
         let mut looked = Instant::now();
+        let cpus = std::thread::available_parallelism().map_or(1.0, |cpus| cpus.get() as f64);
+        let (mut usage, mut is_late) = (Usage::now(), false);
         let mut windows = self.lock();
         while !windows.stopped {
             let asleep = Instant::now();
             windows = self.stop.wait_timeout(windows, NAP).unwrap_or_else(PoisonError::into_inner).0;
             let late = asleep.elapsed().saturating_sub(NAP);
+            is_late |= late >= LATE;
             let mut space = Space::default();
-            if looked.elapsed() > SPACE_EVERY {
+            if looked.elapsed() > SAMPLE_EVERY {
                 space = Space::now(folder);
-                looked = Instant::now();
+                let before = std::mem::replace(&mut usage, Usage::now());
+                if let Some(busy) = usage.busy_since(before, looked.elapsed()) {
+                    windows.open.values_mut().for_each(|window| window.add_busy(busy));
+                    windows.recent.push_back(CurrentLoad { busy, cpus, is_late, memory: space.memory });
+                    if windows.recent.len() > RECENT {
+                        windows.recent.pop_front();
+                    }
+                }
+                (looked, is_late) = (Instant::now(), false);
             }
             for window in windows.open.values_mut() {
                 window.add(late, space);
@@ -163,6 +207,12 @@ impl Window {
         self.late += u64::from(late >= LATE);
         self.latest = self.latest.max(late);
         self.space = self.space.least(space);
+    }
+
+    fn add_busy(&mut self, busy: f64) {
+        if self.full < SATURATED {
+            self.full = if busy >= FULL { self.full + 1 } else { 0 };
+        }
     }
 
     fn overload(&self) -> Option<String> {
@@ -192,6 +242,7 @@ impl MonitoredPeriod<'_> {
         let busy = spent.map_or(0.0, |spent| spent.busy / spent.total.max(f64::MIN_POSITIVE));
         MachineState {
             overload: window.overload(),
+            saturated: window.full >= SATURATED,
             load: HostLoad {
                 busy: (busy.clamp(0.0, 1.0) * 1e3).round() / 1e3,
                 late_ms: u64::try_from(window.latest.as_millis()).unwrap_or(u64::MAX),
@@ -201,6 +252,59 @@ impl MonitoredPeriod<'_> {
             out_of_memory: self.memory_kills.is_none() || self.memory_kills != memory_kills(),
         }
     }
+}
+
+/// Counters of the CPU time that is open to this process: a batch system may give it some of the CPUs, and a container a
+/// quota.
+#[derive(Clone, Copy, Debug)]
+struct Usage {
+    /// The sum over the CPUs on which it may run, ticks.
+    cpus: Option<Cpu>,
+    /// The CPU time that its container has used, divided by the CPUs of its quota, seconds.
+    quota_s: Option<f64>,
+}
+
+impl Usage {
+    fn now() -> Self {
+        let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
+        Usage {
+            cpus: Self::of_cpus(&read("/proc/stat"), may_use_cpu()),
+            quota_s: Self::of_quota(&read("/sys/fs/cgroup/cpu.max"), &read("/sys/fs/cgroup/cpu.stat")),
+        }
+    }
+
+    fn of_cpus(stat: &str, may_use: impl Fn(usize) -> bool) -> Option<Cpu> {
+        let lines = stat.lines().filter_map(|line| line.strip_prefix("cpu")?.split_once(' '));
+        let own = lines.filter(|(number, _)| number.parse().is_ok_and(&may_use));
+        own.filter_map(|(_, fields)| Cpu::of_fields(fields, 1.0))
+            .reduce(|sum, cpu| Cpu { busy: sum.busy + cpu.busy, total: sum.total + cpu.total })
+    }
+
+    /// Parses `cpu.max` and `cpu.stat` of a control group of version 2; `None`: it has no quota.
+    fn of_quota(max: &str, stat: &str) -> Option<f64> {
+        let (quota, period) = max.trim().split_once(' ')?;
+        let used_us: f64 = stat.lines().find_map(|line| line.strip_prefix("usage_usec "))?.parse().ok()?;
+        Some(used_us / 1e6 * period.parse::<f64>().ok()? / quota.parse::<f64>().ok()?)
+    }
+
+    /// The share that was in use; `None`: unknown.
+    fn busy_since(self, before: Usage, elapsed: Duration) -> Option<f64> {
+        let spent = Some(self.cpus?.since(before.cpus?)).filter(|spent| spent.total > 0.0)?;
+        let of_quota =
+            self.quota_s.zip(before.quota_s).map_or(0.0, |(now, then)| (now - then) / elapsed.as_secs_f64());
+        Some((spent.busy / spent.total).max(of_quota).min(1.0))
+    }
+}
+
+#[cfg(target_os = "linux")]
+fn may_use_cpu() -> impl Fn(usize) -> bool {
+    let allowed = nix::sched::sched_getaffinity(nix::unistd::Pid::from_raw(0)).ok();
+    move |cpu| allowed.as_ref().is_none_or(|allowed| allowed.is_set(cpu).unwrap_or(false))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn may_use_cpu() -> impl Fn(usize) -> bool {
+    |_| true
 }
 
 /// Total CPU time of all CPUs since the system started, seconds.
@@ -220,7 +324,10 @@ impl Cpu {
     /// Parses the first line of /proc/stat (proc_stat(5)): user nice system idle iowait irq softirq steal.
     /// Guest time is included in user. Time stolen by the hypervisor counts as busy.
     fn parse(text: &str, ticks: f64) -> Option<Self> {
-        let line = text.lines().next()?.strip_prefix("cpu ")?;
+        Self::of_fields(text.lines().next()?.strip_prefix("cpu ")?, ticks)
+    }
+
+    fn of_fields(line: &str, ticks: f64) -> Option<Self> {
         let fields: Vec<f64> =
             line.split_ascii_whitespace().take(8).map(|field| field.parse().unwrap_or(0.0)).collect();
         let idle = fields.get(3)? + fields.get(4)?;
@@ -245,18 +352,6 @@ fn available() -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
     let kib: u64 = line.trim().trim_end_matches("kB").trim().parse().ok()?;
     Some(kib << 10)
-}
-
-/// Default number of concurrent runs: one per two CPUs, as a run consists of three nodes and a harness that
-/// must all wake up in time; one per 768 MiB of available memory; at most 32.
-pub fn usual_jobs() -> usize {
-    let cpus = std::thread::available_parallelism().map_or(1, |count| count.get());
-    jobs_for(cpus, available())
-}
-
-fn jobs_for(cpus: usize, available: Option<u64>) -> usize {
-    let by_memory = available.map_or(usize::MAX, |bytes| (bytes / (768 << 20)) as usize);
-    (cpus / 2).min(by_memory).clamp(1, 32)
 }
 
 #[cfg(test)]
@@ -298,13 +393,30 @@ mod tests {
     }
 
     #[test]
-    fn the_default_number_of_jobs_depends_on_cpus_and_memory() {
-        let gib = |count: u64| Some(count << 30);
-        assert_eq!(jobs_for(2, gib(8)), 1);
-        assert_eq!(jobs_for(1, None), 1);
-        assert_eq!(jobs_for(16, gib(64)), 8);
-        assert_eq!(jobs_for(16, gib(3)), 4);
-        assert_eq!(jobs_for(256, gib(999)), 32);
+    fn the_load_is_that_of_the_allowed_cpus_or_of_the_quota() {
+        let at = |stat: &str, max: &str, used_us: u64| Usage {
+            cpus: Usage::of_cpus(stat, |cpu| cpu == 1),
+            quota_s: Usage::of_quota(max, &format!("usage_usec {used_us}\nuser_usec 1\n")),
+        };
+        let before = "cpu  0 0 0 0 0\ncpu0 0 0 0 0 0\ncpu1 0 0 0 0 0\n";
+        let after = "cpu  125 0 0 75 0\ncpu0 100 0 0 0 0\ncpu1 25 0 0 75 0\n";
+        let busy =
+            |after, max| at(after, max, 250_000).busy_since(at(before, max, 0), Duration::from_secs(1));
+        assert_eq!(busy(after, "max 100000\n"), Some(0.25));
+        assert_eq!(busy(after, "50000 100000\n"), Some(0.5));
+        // Some sandboxes report only zeroes.
+        assert_eq!(busy(before, ""), None);
+    }
+
+    #[test]
+    fn only_lasting_full_use_is_saturation() {
+        let is_saturated = |samples: &[&[f64]]| {
+            let mut window = Window::default();
+            samples.concat().into_iter().for_each(|busy| window.add_busy(busy));
+            window.full >= SATURATED
+        };
+        assert!(!is_saturated(&[&[1.0; 9], &[0.8], &[1.0; 9]]));
+        assert!(is_saturated(&[&[0.96; 10], &[0.1; 5]]));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The journal of a grading: one JSON object per line, written to disk before the result is used.
 //!
 //! An incomplete last line, as after a crash of the machine, is ignored. The last record of a unit counts. If
-//! a submission is prepared again with different files, its earlier results are discarded.
+//! a submission is prepared again with different files, its earlier results no longer count.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -63,6 +63,12 @@ impl KnownResults {
             JournalLine::Unit(unit) => {
                 self.units.insert(unit.unit.clone(), unit);
             }
+            JournalLine::Superseded(superseded) => {
+                self.prepared.retain(|name, _| !superseded.submissions.contains(name));
+                for unit in &superseded.units {
+                    self.units.remove(unit);
+                }
+            }
         }
     }
 
@@ -101,6 +107,13 @@ pub struct Journal {
 impl Journal {
     /// Opens the journal in an output folder, and reads its content.
     pub fn open(folder: &Path) -> Result<(Self, KnownResults), JournalError> {
+        let journal = Self::lock(folder)?;
+        let known = KnownResults::read(&journal.path)?;
+        Ok((journal, known))
+    }
+
+    /// Opens the journal in an output folder, whatever its content.
+    pub fn lock(folder: &Path) -> Result<Self, JournalError> {
         let path = folder.join(JOURNAL);
         let io = |source| JournalError::Io { path: path.clone(), source };
         let file = OpenOptions::new().read(true).append(true).create(true).open(&path).map_err(io)?;
@@ -109,11 +122,15 @@ impl Journal {
             Err((_, nix::errno::Errno::EWOULDBLOCK)) => return Err(JournalError::Busy { path }),
             Err((_, errno)) => return Err(io(errno.into())),
         };
-        let known = KnownResults::read(&path)?;
         let mut text = Vec::new();
         file.rewind().and_then(|()| file.read_to_end(&mut text)).map_err(io)?;
         let whole = text.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
-        Ok((Journal { file, path, len: whole as u64 }, known))
+        Ok(Journal { file, path, len: whole as u64 })
+    }
+
+    /// Makes the next record the first one.
+    pub fn restart(&mut self) {
+        self.len = 0;
     }
 
     /// Creates a journal in `folder` with the given content. Fails if one exists.
@@ -151,13 +168,7 @@ mod tests {
 
     fn prepared(name: &str, fingerprint: &str) -> JournalLine {
         let (submission, fingerprint) = (name.to_owned(), fingerprint.to_owned());
-        JournalLine::Prepared(Prepared {
-            submission,
-            fingerprint,
-            refused: None,
-            log: Vec::new(),
-            isolation: String::new(),
-        })
+        JournalLine::Prepared(Prepared { submission, fingerprint, ..Prepared::default() })
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::journal::KnownResults;
-use super::plan::Fingerprints;
+use super::plan::{Fingerprints, VERSION};
 use super::record::{ClassPart, UnitRecord};
 use super::rubric::Rubric;
 use super::tree::{self, TreeError};
@@ -25,7 +25,9 @@ pub fn merge(
         }
     }
     let submissions = agree(&named)?;
-    let fingerprints = Fingerprints::of(rubric);
+    // Merging judges nothing, so parts of any version can be merged if all have the same.
+    let mut prepared = parts.iter().flat_map(|(_, known)| known.prepared.values());
+    let fingerprints = Fingerprints::under(rubric, prepared.next().map_or(VERSION, |first| &first.version));
     let mut all = KnownResults {
         part: Some(ClassPart { which: 1, of: 1, submissions: submissions.clone() }),
         ..KnownResults::default()

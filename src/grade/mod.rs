@@ -11,17 +11,23 @@ pub mod class;
 pub mod discover;
 mod fingerprint;
 pub mod host;
+mod intake;
 pub mod journal;
+mod layout;
 pub mod merge;
 pub mod outputs;
 pub mod own_network;
 pub mod parse;
 pub mod plan;
+mod platform;
 pub mod prepare;
 pub mod record;
 pub mod rubric;
 pub mod run_unit;
+pub mod schedule;
 pub mod score;
+mod scripts;
+mod supersede;
 pub mod tree;
 pub mod unpack;
 
@@ -29,3 +35,10 @@ pub use record::{
     Blame, CheckMark, ClassPart, FoundViolation, HostLoad, JournalLine, Mark, Prepared, UnitId, UnitRecord,
 };
 pub use rubric::{CheckPoints, Credit, Rubric, RubricItem, SubmissionRules};
+
+/// Settings for property tests that try the same cases in every run.
+#[cfg(test)]
+fn seeded(cases: u32) -> proptest::test_runner::Config {
+    use proptest::test_runner::{Config, RngSeed};
+    Config { cases, rng_seed: RngSeed::Fixed(2026), failure_persistence: None, ..Config::default() }
+}

@@ -34,6 +34,23 @@ pub fn read(path: &Path) -> Result<Rubric, Problems> {
     decode(document::read_as(path, "rubric")?, path)
 }
 
+/// Like [`read`], and also returns the rubric's text. For the path `-`, it reads standard input, and returns no text: that
+/// way is for rubrics that must not be in a file which submissions could read.
+pub fn read_with_text(path: &Path) -> Result<(Rubric, Option<String>), Problems> {
+    if path == Path::new("-") {
+        const NAME: &str = "standard input";
+        let text = std::io::read_to_string(std::io::Read::take(std::io::stdin(), document::MAX_FILE_BYTES))
+            .map_err(|error| {
+            Problems::whole(NAME, format!("the rubric cannot be read: {error}"), None)
+        })?;
+        let text = text.trim_start_matches('\u{feff}').to_owned();
+        return Ok((decode(document::parse(NAME, text)?, path)?, None));
+    }
+    let document = document::read_as(path, "rubric")?;
+    let text = document.0.text.clone();
+    Ok((decode(document, path)?, Some(text)))
+}
+
 fn decode((source, table): (Source, Table), path: &Path) -> Result<Rubric, Problems> {
     let sink = Sink::new(&source);
     let at = document::Origin::file(0..0);

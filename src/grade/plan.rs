@@ -7,6 +7,9 @@ use super::fingerprint::{self, Fingerprint};
 use super::record::UnitRecord;
 use super::rubric::{Rubric, RubricItem, SubmissionRules};
 
+/// Another version may judge differently, and a class must be graded by one.
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+
 /// Fingerprints of everything that affects runs, by item. Points, credit, visibility, descriptions and time
 /// limits are not included: after changing these, a class only needs to be scored again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,8 +18,13 @@ pub struct Fingerprints(BTreeMap<String, String>);
 impl Fingerprints {
     /// Computes the fingerprints of a rubric and the current workload files.
     pub fn of(rubric: &Rubric) -> Self {
+        Self::under(rubric, VERSION)
+    }
+
+    /// The fingerprints that the given version of the harness computes.
+    pub fn under(rubric: &Rubric, version: &str) -> Self {
         let items = rubric.items.iter();
-        Fingerprints(items.map(|item| (item.name.clone(), of_item(rubric, item))).collect())
+        Fingerprints(items.map(|item| (item.name.clone(), of_item(rubric, item, version))).collect())
     }
 
     pub fn item(&self, name: &str) -> String {
@@ -29,11 +37,11 @@ impl Fingerprints {
     }
 }
 
-fn of_item(rubric: &Rubric, item: &RubricItem) -> String {
+fn of_item(rubric: &Rubric, item: &RubricItem, version: &str) -> String {
     // Uses the files' contents, as their paths differ between machines.
     let content = |path: &Path| fingerprint::file(path).unwrap_or_default();
     let mut parts = vec![
-        env!("CARGO_PKG_VERSION").to_owned(),
+        version.to_owned(),
         of_rules(&rubric.submission),
         rubric.seed.to_string(),
         item.name.clone(),

@@ -9,16 +9,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use super::discover::Submission;
-use super::fingerprint::Fingerprint;
+pub use super::intake::fingerprint;
+use super::intake::{self, Refusal};
 use super::record::Prepared;
 use super::rubric::{Rubric, SubmissionRules};
-use super::tree::{self, TreeError};
-use super::unpack::{self, UnpackError};
-use super::{child, fingerprint, plan};
+use super::{child, plan, tree};
 use crate::cluster::list_descendants;
 use crate::document::units::show_size;
 use crate::sandbox::{Isolation, Jail, Limits, Program, walk};
-use crate::workload::{OWN_FILE, Overrides, Workload, resolve};
+use crate::workload::{OWN_FILE, Overrides, Workload};
 
 /// Maximum number of lines of a build's output that are shown.
 const LOG_LINES: usize = 20;
@@ -29,10 +28,6 @@ const LOG_BYTES: u64 = 1 << 20;
 /// Maximum disk space used by a build, including temporary files, bytes.
 const DISK_BYTES: u64 = 8 << 30;
 const POLL: Duration = Duration::from_millis(20);
-/// Maximum ratio of an archive's size to the unpacked limit: small files have overhead in an archive.
-const ARCHIVE_FACTOR: u64 = 4;
-/// An archive of at most this size is always read, bytes.
-const SMALL_ARCHIVE_BYTES: u64 = 1 << 20;
 /// How often the disk space is checked.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Resource limits of a build, if the system supports them; generous, as compilers need a lot.
@@ -61,48 +56,6 @@ pub struct PreparedSubmission {
     pub dir: PathBuf,
 }
 
-/// Changes if the submission or the rules for its preparation change.
-///
-/// Unreadable submissions have a fingerprint too, which lasts until they become readable.
-pub fn fingerprint(submission: &Submission, rules: &SubmissionRules) -> String {
-    let content = match kind(submission, rules) {
-        Ok(SubmissionFormat::Folder) => {
-            fingerprint::folder(&submission.path, rules.max_size).map_err(|error| error.to_string())
-        }
-        Ok(SubmissionFormat::Archive) => {
-            fingerprint::file(&submission.path).map_err(|error| error.to_string())
-        }
-        Err(why) => Err(why),
-    };
-    Fingerprint::of([content.unwrap_or_else(|why| why), plan::of_rules(rules)])
-}
-
-enum SubmissionFormat {
-    Folder,
-    Archive,
-}
-
-/// What was handed in.
-///
-/// # Errors
-/// Neither a folder nor a file: a link could be used to submit files that only the grader can read.
-/// Or an archive far above the unpacked limit: a sparse file of terabytes takes hours to read.
-fn kind(submission: &Submission, rules: &SubmissionRules) -> Result<SubmissionFormat, String> {
-    let about = fs::symlink_metadata(&submission.path).map_err(|error| error.to_string())?;
-    let most_bytes = rules.max_size.saturating_mul(ARCHIVE_FACTOR).max(SMALL_ARCHIVE_BYTES);
-    match () {
-        () if about.is_dir() => Ok(SubmissionFormat::Folder),
-        () if about.is_file() && about.len() > most_bytes => Err(format!(
-            "the archive has {}, and may unpack to {} (the rubric's `max-size`)",
-            show_size(about.len()),
-            show_size(rules.max_size)
-        )),
-        () if about.is_file() => Ok(SubmissionFormat::Archive),
-        () if about.is_symlink() => Err("it is a link, and links are not followed".to_owned()),
-        () => Err("it is neither a folder nor a file".to_owned()),
-    }
-}
-
 /// Copies or unpacks `submission` to `work`, which is recreated, checks the required files, and builds it. `stop` tells
 /// whether to interrupt the build. The build runs untrusted code: as far as `build_isolation` allows, it can only write
 /// to its own folder, and sees neither other submissions nor other processes, and has no network unless the rules say so.
@@ -121,31 +74,20 @@ pub fn prepare(
     // The build can leave a program there that runs with the rights of its owner (setuid).
     fs::set_permissions(work, fs::Permissions::from_mode(0o700))?;
     let work = &work.canonicalize()?;
-    let (unpacked, dir) = (work.join("unpacked"), work.join("code"));
-    fs::create_dir_all(&unpacked)?;
+    // No path contains a name from the submission, which need not be text.
+    let dir = work.join("code");
     let mut prepared = Prepared {
         submission: submission.name.clone(),
         fingerprint: fingerprint(submission, rules),
-        refused: None,
-        log: Vec::new(),
-        isolation: String::new(),
+        version: plan::VERSION.to_owned(),
+        rules: plan::of_rules(rules),
+        ..Prepared::default()
     };
-    let taken = match kind(submission, rules) {
-        Ok(SubmissionFormat::Folder) => match tree::copy(&submission.path, &unpacked, rules.max_size) {
-            Err(TreeError::Io { error, .. }) if is_local_failure(&error) => return Err(error),
-            taken => taken.map_err(|error| error.to_string()),
-        },
-        Ok(SubmissionFormat::Archive) => match unpack::unpack(&submission.path, &unpacked, rules.max_size) {
-            Err(UnpackError::Io { error, .. }) if is_local_failure(&error) => return Err(error),
-            taken => taken.map_err(|error| format!("the archive cannot be used: {error}")),
-        },
-        Err(why) => Err(why),
-    };
-    // No path contains a name from the submission, which need not be text.
-    fs::rename(unpack::root(&unpacked), &dir)?;
-    tree::remove(&unpacked)?;
-    let refused = taken.err().or_else(|| missing(&dir, &rules.requires));
-    prepared.refused = refused;
+    match intake::take(submission, rules, &dir, &mut prepared.assumed) {
+        Ok(()) => {}
+        Err(Refusal::Machine(error)) => return Err(error),
+        Err(Refusal::Submission(why)) => (prepared.refused, prepared.review) = (Some(why), true),
+    }
     if let (None, Some(command)) = (&prepared.refused, &rules.build) {
         let temporary = work.join(TEMPORARY);
         fs::create_dir_all(&temporary)?;
@@ -172,25 +114,6 @@ pub fn prepare(
         }
     }
     Ok(PreparedSubmission { prepared, dir })
-}
-
-fn missing(dir: &Path, requires: &[String]) -> Option<String> {
-    let missing: Vec<&str> =
-        requires.iter().map(String::as_str).filter(|file| !is_there(dir, file)).collect();
-    (!missing.is_empty()).then(|| format!("it has no {}", missing.join(", no ")))
-}
-
-/// Whether the file exists in the submission itself, rather than behind a link that leads out of it.
-fn is_there(dir: &Path, file: &str) -> bool {
-    resolve(dir, Path::new(file)).is_ok_and(|found| found.is_file())
-}
-
-/// Whether the error is due to this machine. All other errors are due to the submission, such as overlong
-/// names or unreadable folders.
-fn is_local_failure(error: &io::Error) -> bool {
-    use io::ErrorKind::{OutOfMemory, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
-    matches!(error.kind(), OutOfMemory | QuotaExceeded | ReadOnlyFilesystem | StorageFull)
-        || matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::EIO))
 }
 
 /// Checks that the result of a build can be copied to the nodes, and that its folder has not been replaced.
@@ -432,7 +355,7 @@ mod tests {
             ("archive.zip", "it is a link, and links are not followed"),
             ("pipe.zip", "it is neither a folder nor a file"),
         ] {
-            let submission = Submission { name: name.to_owned(), path: path(name) };
+            let submission = Submission::at(name, &path(name));
             let made = prepare(&submission, &rules(), &path("work"), &isolation, &|| false).unwrap();
             assert_eq!(made.prepared.refused.as_deref(), Some(why), "{name}");
         }
@@ -447,7 +370,7 @@ mod tests {
         let only = path.join(std::ffi::OsStr::from_bytes(b"L\xf6sung"));
         fs::create_dir_all(&only).unwrap();
         fs::write(only.join("node.sh"), "").unwrap();
-        let submission = Submission { name: "ann".to_owned(), path };
+        let submission = Submission::at("ann", &path);
         let rules = SubmissionRules { max_size: 1 << 20, requires: vec!["node.sh".to_owned()], ..rules() };
         let isolation = BuildIsolation { isolation: &Isolation::default(), hidden: &[], own_network: false };
         let made = prepare(&submission, &rules, &class.path().join("work"), &isolation, &|| false).unwrap();
@@ -457,6 +380,7 @@ mod tests {
 
     /// Without root, the namespace's init has the build's user, so the build can delay its exit.
     #[test]
+    #[ignore = "slow tier: needs user namespaces, taskset and chrt"]
     fn nothing_of_a_build_is_alive_after_it() {
         const SLOWS: &str = "taskset -p 1 $$; for i in 1 2 3 4; do setsid sh -c 'while :; do :; done' & done; \
             taskset -p 1 1; chrt --idle --pid 0 1; exit 3";
@@ -466,10 +390,7 @@ mod tests {
         let room = NodeView { places: vec![(dir.to_owned(), dir.to_owned())], ..NodeView::default() };
         let jail = (Jail { room: Some(room), ..Jail::default() }, dir.to_owned());
         let command = format!("sh -c {}", shell_words::quote(SLOWS));
-        let Ok(child) = start(&command, (dir, &rules()), jail, &log) else {
-            return eprintln!("skipped: this system gives no namespaces");
-        };
-        let child = child.unwrap();
+        let child = start(&command, (dir, &rules()), jail, &log).unwrap().unwrap();
         let group = child.id().to_string();
         let ended = wait(child, &command, (dir, dir), &rules(), &log, &|| false);
         assert!(ended.unwrap_err().contains("exit status: 3"));

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// One repeat of one item of the rubric for one submission.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct UnitId {
-    /// The submission's name: that of its folder, or of its archive without extension.
+    /// The submission's name.
     pub submission: String,
     /// The item's name.
     pub item: String,
@@ -106,10 +106,10 @@ pub struct UnitRecord {
     /// The last lines of a node's log, if the submission could not be run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log: Vec<String>,
-    /// The run's folder, relative to the class's output folder.
+    /// The run's folder, relative to the submission's output folder.
     #[serde(default)]
     pub folder: String,
-    /// The command with which a student can repeat the run with the same seed.
+    /// The shell commands with which a student can repeat the run with the same seed.
     #[serde(default)]
     pub rerun: String,
     /// Duration of the last run, ms.
@@ -127,7 +127,7 @@ pub struct UnitRecord {
 }
 
 /// The result of preparing a submission: unpacking, checking and building it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Prepared {
     /// The submission's name.
     pub submission: String,
@@ -144,6 +144,36 @@ pub struct Prepared {
     /// The build's isolation: `files signals`, or `none`; empty if there was no build.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub isolation: String,
+    /// Whether it was refused because its program could not be found or unpacked, which a person may be able to do.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub review: bool,
+    /// What was assumed or repaired to get from the files handed in to a program, in sentences for the student.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assumed: Vec<String>,
+    /// The version of the harness that prepared and ran it.
+    #[serde(default = "first_version")]
+    pub version: String,
+    /// Fingerprint of the rubric's rules for submissions, to tell a change of these from a change of the files.
+    #[serde(default)]
+    pub rules: String,
+}
+
+/// The only version that did not record itself.
+fn first_version() -> String {
+    "0.1.0".to_owned()
+}
+
+/// Results that no longer count. Their files are in a folder of their own.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Superseded {
+    /// The folder, relative to the output folder.
+    pub folder: String,
+    /// The reasons, one sentence each.
+    pub why: Vec<String>,
+    /// Submissions that must be prepared again.
+    pub submissions: Vec<String>,
+    /// Units that must be run again.
+    pub units: Vec<UnitId>,
 }
 
 /// The part of a class that is graded into a folder.
@@ -166,4 +196,6 @@ pub enum JournalLine {
     /// A submission was prepared or refused.
     Prepared(Prepared),
     Unit(UnitRecord),
+    /// A regrade began.
+    Superseded(Superseded),
 }

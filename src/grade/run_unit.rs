@@ -12,7 +12,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::host::{HostWatch, MachineState};
+use super::record::UnitId;
 use super::rubric::{Rubric, RubricItem};
+use crate::document::{self, built_in};
 use crate::report::results::Results;
 use crate::seed::Rng;
 use crate::workload::OWN_FILE;
@@ -49,27 +51,49 @@ impl Unit<'_> {
         Rng::new(self.rubric.seed, &label).bits() % 1_000_000_000
     }
 
-    fn arguments(&self, node: &str, workload: &Path) -> Vec<String> {
-        let mut arguments = vec!["run".to_owned(), workload.display().to_string()];
-        arguments.extend([
-            "--node".to_owned(),
-            node.to_owned(),
-            "--seed".to_owned(),
-            self.seed().to_string(),
-        ]);
-        for (flag, values) in
-            [("--set", &self.rubric.submission.limits), ("--set", &self.item.set), ("--var", &self.item.vars)]
-        {
-            arguments.extend(values.iter().flat_map(|value| [flag.to_owned(), value.clone()]));
-        }
-        arguments
+    /// The arguments after `run WORKLOAD`, with those settings for which `keep` is true.
+    fn arguments(&self, node: &str, keep: impl Fn(&str) -> bool) -> Vec<String> {
+        let sets = self.rubric.submission.limits.iter().chain(&self.item.set).filter(|set| keep(set));
+        let flags = [("--node", node.to_owned()), ("--seed", self.seed().to_string())]
+            .into_iter()
+            .chain(sets.map(|set| ("--set", set.clone())))
+            .chain(self.item.vars.iter().map(|var| ("--var", var.clone())));
+        flags.flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
     }
 
-    /// The command that repeats the run, with `node` as the command of a node. Students run it in the
-    /// submission's folder, so it contains no paths relative to this process's directory.
-    pub fn rerun(&self, node: &str) -> String {
-        let node = node.replace(OWN_FILE, "./");
-        format!("harness {}", shell_words::join(self.arguments(&node, &self.item.workload)))
+    /// Shell commands that repeat the run in the folder of a student's program. They name no file of this machine, and
+    /// carry the workload with them unless it is built in. Limits need Linux, so they are only set `with_limits`.
+    pub fn rerun(&self, with_limits: bool) -> String {
+        let mut lines = Vec::from_iter(self.rubric.submission.build.clone());
+        let text_of = |path: &Path| document::read(path).map(|(source, _)| source.text).unwrap_or_default();
+        let mut write = |text: String, ending: &str| {
+            let file = format!("graded-{}{ending}", self.item.name);
+            let text: Vec<&str> = text.lines().collect();
+            lines.push(format!(
+                "cat > {} <<'END_OF_FILE'\n{}\nEND_OF_FILE",
+                shell_words::quote(&file),
+                text.join("\n")
+            ));
+            file
+        };
+        let text = text_of(&self.item.workload);
+        let workload = match built_in::workloads().find(|(_, shipped)| *shipped == text) {
+            Some((name, _)) => name.to_owned(),
+            None => write(text, ".toml"),
+        };
+        let beside = self.item.workload.parent().unwrap_or(Path::new(""));
+        let protocol =
+            self.item.protocol.as_ref().map(|file| write(text_of(&beside.join(file)), ".protocol.toml"));
+        let keep = |set: &str| {
+            (with_limits || !set.starts_with("cluster.limits."))
+                && (protocol.is_none() || !set.starts_with("client.protocol="))
+        };
+        let mut words = vec!["harness".to_owned(), "run".to_owned(), workload];
+        words.extend(self.arguments(&self.node.replace(OWN_FILE, "./"), keep));
+        words.extend(protocol.into_iter().flat_map(|file| ["--protocol".to_owned(), file]));
+        // As in the grading, each node starts in a copy of the folder.
+        lines.push(format!("{} --set cluster.copy=\"$PWD\"", shell_words::join(words)));
+        lines.join("\n")
     }
 }
 
@@ -100,7 +124,7 @@ pub struct RunOutcome {
     pub took: Duration,
 }
 
-/// Runs the unit, with results in `folder`, which is recreated; `stop` tells whether to interrupt it.
+/// Runs the unit, with results in `folder`, where an earlier attempt is set aside; `stop` tells whether to interrupt it.
 ///
 /// # Errors
 /// The process cannot be started or its output not stored: a failure of the harness.
@@ -111,11 +135,11 @@ pub fn run(
     watch: &HostWatch,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> io::Result<RunOutcome> {
-    super::tree::remove(folder)?;
+    set_aside(folder)?;
     fs::create_dir_all(folder)?;
     let (out, err) = (folder.join("run.json"), folder.join("run.log"));
     let mut command = Command::new(harness);
-    command.args(unit.arguments(unit.node, &unit.item.workload)).args([
+    command.arg("run").arg(&unit.item.workload).args(unit.arguments(unit.node, |_| true)).args([
         "--json",
         "--quiet",
         "--isolation",
@@ -182,6 +206,25 @@ pub fn run(
     Ok(RunOutcome { end, results, said: read_words(&err), machine, own_cpu_s, took: began.elapsed() })
 }
 
+/// The name of the folder of a unit's last attempt. Those of earlier attempts continue with [`EARLIER`] and a number.
+pub fn folder_name(unit: &UnitId) -> String {
+    format!("{}-{}", unit.item, unit.repeat)
+}
+
+pub const EARLIER: &str = ".earlier-";
+
+/// Renames the folder of an earlier attempt, which a student may ask to see.
+fn set_aside(folder: &Path) -> io::Result<()> {
+    if folder.symlink_metadata().is_err() {
+        return Ok(());
+    }
+    // An attempt that was interrupted still has them.
+    run_folder(folder).map_or(Ok(()), |run| remove_copies(&run))?;
+    let mut prefix = folder.as_os_str().to_owned();
+    prefix.push(EARLIER);
+    fs::rename(folder, super::tree::numbered(&prefix))
+}
+
 /// Status of a child that has ended, and the CPU time of the child and its descendants, seconds (wait4(2)).
 fn reap(pid: Pid) -> io::Result<Option<(libc::c_int, f64)>> {
     let mut status = 0;
@@ -224,4 +267,48 @@ pub fn run_folder(folder: &Path) -> Option<PathBuf> {
         entries.filter(|path| path.is_dir() && !path.is_symlink()).max()
     };
     inside(&inside(&folder.join("results"))?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_students_command_names_no_file_of_the_grader() {
+        let folder = tempfile::tempdir().unwrap();
+        let shipped = built_in::text("lab2/outage").unwrap();
+        let own = shipped.replace("\"lab2\"", "\"talk.toml\"");
+        let protocol = built_in::text("protocols/lab2").unwrap();
+        let rubric = "name = \"Lab\"\n[submission]\nnode = \"python3 {{ dir }}/node.py\"\nbuild = \"make all\"\n\
+            [[item]]\nworkload = \"copy.toml\"\nchecks = { lww = 1 }\n\
+            [[item]]\nworkload = \"own.toml\"\nchecks = { lww = 1 }\n";
+        for (file, text) in [("copy", shipped), ("own", own.as_str()), ("talk", protocol), ("rubric", rubric)]
+        {
+            fs::write(folder.path().join(format!("{file}.toml")), text).unwrap();
+        }
+        let rubric = crate::grade::parse::read(&folder.path().join("rubric.toml"))
+            .unwrap_or_else(|error| panic!("{error}"));
+        let node = crate::grade::prepare::node_command(&rubric.submission);
+        let unit = |item: usize| Unit {
+            rubric: &rubric,
+            item: &rubric.items[item],
+            repeat: 1,
+            node: &node,
+            folder: folder.path(),
+            isolation: "full",
+            hidden: &[],
+            own_network: false,
+        };
+        let flags = |item| format!("--node 'python3 ./node.py' --seed {}", unit(item).seed());
+        let copy = "--set cluster.copy=\"$PWD\"";
+        assert_eq!(unit(0).rerun(false), format!("make all\nharness run lab2/outage {} {copy}", flags(0)));
+        assert!(unit(0).rerun(true).contains("cluster.limits.memory=4GiB"));
+        let expected = format!(
+            "make all\ncat > graded-own.toml <<'END_OF_FILE'\n{own}END_OF_FILE\n\
+             cat > graded-own.protocol.toml <<'END_OF_FILE'\n{protocol}END_OF_FILE\n\
+             harness run graded-own.toml {} --protocol graded-own.protocol.toml {copy}",
+            flags(1)
+        );
+        assert_eq!(unit(1).rerun(false), expected);
+    }
 }

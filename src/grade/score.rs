@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use super::journal::KnownResults;
-use super::record::{Mark, UnitId, UnitRecord};
+use super::record::{Mark, Prepared, UnitId, UnitRecord};
 use super::rubric::{CheckPoints, Credit, Rubric, RubricItem};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -58,6 +58,10 @@ pub struct CheckScore {
     pub undecided: u32,
     /// Repeats that have not been run yet.
     pub missing: u32,
+    /// Repeats that are not run, because they cannot change the points.
+    pub skipped: u32,
+    /// Whether the submission's program could not be found or unpacked.
+    pub unread: bool,
     /// The points; `None`: no repeat was decided yet.
     pub points: Option<f64>,
 }
@@ -84,7 +88,7 @@ impl CheckScore {
 
     /// Whether it must be reviewed.
     pub fn needs_review(&self) -> bool {
-        self.points.is_none() || self.undecided > 0
+        self.points.is_none() || self.undecided > 0 || self.missing > 0 || self.unread
     }
 }
 
@@ -144,18 +148,26 @@ pub fn score(rubric: &Rubric, submissions: &[String], known: &KnownResults) -> C
     names.sort();
     names.dedup();
     let scored = |name: String| {
-        let refused = known.prepared.get(&name).and_then(|prepared| prepared.refused.clone());
-        let items =
-            rubric.items.iter().map(|item| of_item(item, &name, refused.is_some(), &known.units)).collect();
+        let prepared = known.prepared.get(&name);
+        let refused = prepared.and_then(|prepared| prepared.refused.clone());
+        let items = rubric.items.iter().map(|item| of_item(item, &name, prepared, &known.units)).collect();
         SubmissionScore { name, refused, items }
     };
     ClassScore { submissions: names.into_iter().map(scored).collect() }
 }
 
-fn of_item(item: &RubricItem, name: &str, refused: bool, units: &BTreeMap<UnitId, UnitRecord>) -> ItemScore {
+fn of_item(
+    item: &RubricItem,
+    name: &str,
+    prepared: Option<&Prepared>,
+    units: &BTreeMap<UnitId, UnitRecord>,
+) -> ItemScore {
+    let refused = prepared.is_some_and(|prepared| prepared.refused.is_some());
+    let unread = prepared.is_some_and(|prepared| prepared.review);
+    let is_lost = is_lost(item, name, units);
     let check = |wanted: &CheckPoints| {
         let mut score =
-            CheckScore { check: wanted.check.clone(), of: wanted.points, ..CheckScore::default() };
+            CheckScore { check: wanted.check.clone(), of: wanted.points, unread, ..CheckScore::default() };
         for repeat in 1..=item.repeats {
             let unit = UnitId { submission: name.to_owned(), item: item.name.clone(), repeat };
             let marks = units
@@ -167,6 +179,7 @@ fn of_item(item: &RubricItem, name: &str, refused: bool, units: &BTreeMap<UnitId
                 Some(Mark::Passed) => score.passed += 1,
                 Some(Mark::Failed) => score.failed += 1,
                 Some(Mark::Undecided) => score.undecided += 1,
+                None if is_lost => score.skipped += 1,
                 None => score.missing += 1,
             }
         }
@@ -178,6 +191,17 @@ fn of_item(item: &RubricItem, name: &str, refused: bool, units: &BTreeMap<UnitId
         visible: item.visible,
         checks: item.checks.iter().map(check).collect(),
     }
+}
+
+/// Whether no further repeat can change the points of an item: its credit is all or nothing, and each of its checks has
+/// failed. With a share, every repeat counts.
+pub fn is_lost(item: &RubricItem, submission: &str, units: &BTreeMap<UnitId, UnitRecord>) -> bool {
+    let unit = |repeat| UnitId { submission: submission.to_owned(), item: item.name.clone(), repeat };
+    let has_failed = |wanted: &CheckPoints| {
+        let mut marks = units.range(unit(1)..=unit(item.repeats)).flat_map(|(_, record)| &record.checks);
+        marks.any(|mark| mark.check == wanted.check && mark.mark == Mark::Failed)
+    };
+    item.credit == Credit::AllOrNothing && item.checks.iter().all(has_failed)
 }
 
 fn points(score: &CheckScore, credit: Credit) -> Option<f64> {
@@ -196,7 +220,7 @@ fn points(score: &CheckScore, credit: Credit) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::grade::record::{CheckMark, JournalLine, Prepared};
+    use crate::grade::record::{CheckMark, JournalLine};
     use crate::grade::rubric::SubmissionRules;
     use proptest::prelude::*;
     use std::time::Duration;
@@ -267,14 +291,27 @@ mod tests {
     }
 
     #[test]
+    fn repeats_without_a_run_need_review_unless_they_cannot_change_the_points() {
+        use Mark::{Failed, Passed};
+        let open = |marks, credit| {
+            let ann = scored(&[unit(1, marks)], 3, credit);
+            (ann.items[0].checks[0].missing, ann.items[0].checks[0].skipped, ann.needs_review())
+        };
+        assert_eq!(open([Failed, Failed], Credit::AllOrNothing), (0, 2, false));
+        assert_eq!(open([Failed, Passed], Credit::AllOrNothing), (2, 0, true));
+        assert_eq!(open([Failed, Failed], Credit::Share), (2, 0, true));
+    }
+
+    #[test]
     fn a_refused_submission_has_no_points() {
         let refused = Prepared {
             submission: "ann".into(),
-            fingerprint: String::new(),
-            refused: Some("it has no node.py".into()),
-            log: Vec::new(),
-            isolation: String::new(),
+            refused: Some("the build failed".into()),
+            ..Prepared::default()
         };
+        let unread = Prepared { review: true, ..refused.clone() };
+        let ann = scored(&[JournalLine::Prepared(unread)], 3, Credit::Share);
+        assert_eq!((ann.points(), ann.needs_review()), ((0.0, 15.0), true));
         let ann = scored(&[JournalLine::Prepared(refused)], 3, Credit::Share);
         assert_eq!((ann.points(), ann.needs_review()), ((0.0, 15.0), false));
         assert_eq!(ann.items[0].checks[0].failed, 3);
@@ -293,6 +330,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::grade::seeded(256))]
+
         #[test]
         fn the_interval_contains_the_share(all in 1u32..500, hits in 0u32..500) {
             let hits = hits.min(all);

@@ -1,5 +1,6 @@
 //! Copies submissions within limits and without following links.
 
+use std::ffi::OsStr;
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
@@ -130,7 +131,7 @@ pub fn open(file: &Path) -> io::Result<File> {
 
 /// Copies a file of at most `most` bytes, and returns its size. The copy is readable and writable for its
 /// owner, and executable if the original is; no other permission is kept.
-fn copy_file(source: File, about: &Metadata, to: &Path, most: u64) -> io::Result<u64> {
+pub fn copy_file(source: File, about: &Metadata, to: &Path, most: u64) -> io::Result<u64> {
     if about.len() > most {
         return Err(io::ErrorKind::FileTooLarge.into());
     }
@@ -179,6 +180,31 @@ pub fn remove(path: &Path) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// The first of `PREFIX1`, `PREFIX2` … that does not exist.
+pub fn numbered(prefix: &OsStr) -> PathBuf {
+    let path = |number: u64| {
+        let mut path = prefix.to_owned();
+        path.push(number.to_string());
+        PathBuf::from(path)
+    };
+    (1..u64::MAX).map(path).find(|path| path.symlink_metadata().is_err()).unwrap_or_default()
+}
+
+/// The regular files below `top`, relative to it, with their metadata.
+///
+/// # Errors
+/// Those of [`read`].
+pub fn files(top: &Path) -> Result<Vec<(PathBuf, Metadata)>, TreeError> {
+    let mut files = Vec::new();
+    read(top, &mut |path, found| {
+        if let TreeEntry::File(_, about) = found {
+            files.push((path.to_owned(), about));
+        }
+        Ok(())
+    })?;
+    Ok(files)
 }
 
 /// An unused name in `folder`, and the number to continue from.

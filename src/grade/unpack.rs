@@ -3,7 +3,7 @@
 //! Nothing is written outside of the new folder: names that lead out of it are refused, folders are created
 //! without following links, and links are created last, when nothing can be written through them any more.
 //! The size is counted while unpacking, as the archive's own information may be wrong (*zip bomb*). An
-//! archive that breaks any rule is refused as a whole.
+//! archive that breaks any rule is refused as a whole. Archives inside archives draw on the same [`Allowance`].
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -15,15 +15,18 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
-use flate2::read::MultiGzDecoder;
 use tar::EntryType;
 use zip::ZipArchive;
 use zip::result::ZipError;
 
+use self::format::Format;
+pub use self::format::{is_archive, is_supported, stem};
 use super::tree::{DEEPEST, LONGEST};
 use crate::document::units::show_size;
 use crate::report::style::{clean, one_line};
 use crate::sandbox::walk::MOST_FILES;
+
+mod format;
 
 /// Maximum ratio of unpacked to packed size, for archives that unpack to more than [`SMALL`]. Sources
 /// typically have a ratio of 5; the format allows up to 1000.
@@ -60,20 +63,108 @@ fn shown(text: &str) -> String {
     one_line(&clean(text), 100)
 }
 
-/// Unpacks `archive` to the existing empty `folder`. The format is determined by the extension.
+/// How much may be unpacked, and how much has been.
+#[derive(Debug)]
+pub struct Allowance {
+    most_bytes: u64,
+    /// Where `most_bytes` comes from, for errors.
+    limit: &'static str,
+    most_by_ratio: u64,
+    most_entries: u64,
+    /// The size of the files that exist.
+    bytes: u64,
+    /// The size of all files and folders that were unpacked, including archives that were then unpacked in turn.
+    written: u64,
+    entries: u64,
+}
+
+impl Allowance {
+    /// For a submission of which `handed_in` bytes are on the disk, and which may grow to `most_bytes`.
+    pub fn of_submission(handed_in: u64, most_bytes: u64) -> Self {
+        Allowance {
+            most_bytes,
+            limit: "the rubric's `max-size`",
+            most_by_ratio: handed_in.saturating_mul(MOST_RATIO).max(SMALL),
+            most_entries: MOST_FILES,
+            bytes: handed_in,
+            written: 0,
+            entries: 0,
+        }
+    }
+
+    /// For an archive of `size` bytes with a whole class. It is generous, so that one oversized submission is refused
+    /// by its own limit and does not stop the others.
+    pub fn of_class(size: u64) -> Self {
+        Allowance {
+            limit: "the limit for a class",
+            most_by_ratio: size.saturating_mul(MOST_RATIO).max(1 << 30),
+            most_entries: 20 * MOST_FILES,
+            ..Self::of_submission(0, 16 << 30)
+        }
+    }
+
+    /// Stops counting a file that is about to be removed.
+    pub fn release(&mut self, bytes: u64) {
+        self.bytes = self.bytes.saturating_sub(bytes);
+    }
+
+    /// Fails if the files are larger than allowed.
+    pub fn check_size(&self) -> Result<(), UnpackError> {
+        let (most, limit) = (self.most_bytes, self.limit);
+        let error = || invalid(format!("it unpacks to more than {} ({limit})", show_size(most)));
+        (self.bytes <= most).then_some(()).ok_or_else(error)
+    }
+
+    fn count_written(&mut self, bytes: u64) -> Result<(), UnpackError> {
+        self.written += bytes;
+        let most =
+            || invalid(format!("it unpacks to more than {MOST_RATIO} times its size, as only a bomb does"));
+        (self.written <= self.most_by_ratio).then_some(()).ok_or_else(most)
+    }
+
+    fn count_entry(&mut self) -> Result<(), UnpackError> {
+        self.entries += 1;
+        let most = || invalid(format!("it holds more than {} files", self.most_entries));
+        (self.entries <= self.most_entries).then_some(()).ok_or_else(most)
+    }
+}
+
+/// Whether a file or folder of this name was added by macOS or Windows, and not by the student.
+pub fn is_litter(name: &OsStr) -> bool {
+    let name = name.to_string_lossy();
+    name.starts_with("._") || ["__MACOSX", ".DS_Store", "Thumbs.db", "desktop.ini"].contains(&&*name)
+}
+
+/// Unpacks `archive` to the existing empty `folder`. The format is determined by the content. A single compressed file
+/// is named after the archive, without the last extension.
 ///
 /// # Errors
 /// The archive breaks a rule or cannot be read ([`UnpackError::Bad`]), or the file system fails. Files
 /// unpacked so far remain.
-pub fn unpack(archive: &Path, folder: &Path, most_bytes: u64) -> Result<(), UnpackError> {
+pub fn unpack(archive: &Path, folder: &Path, allowance: &mut Allowance) -> Result<(), UnpackError> {
     let failed = |error| UnpackError::Io { path: archive.display().to_string(), error };
-    let file = super::tree::open(archive).map_err(failed)?;
-    let size = file.metadata().map_err(failed)?.len();
-    let mut unpacker = Unpacker::new(folder, most_bytes, size);
-    match super::discover::ending(archive) {
-        Some(".zip") => of_zip(file, &mut unpacker)?,
-        Some(".tar") => of_tar(BufReader::new(file), most_bytes, &mut unpacker)?,
-        _ => of_tar(MultiGzDecoder::new(BufReader::new(file)), most_bytes, &mut unpacker)?,
+    let mut file = super::tree::open(archive).map_err(failed)?;
+    let format = Format::of(&mut file).map_err(failed)?;
+    let mut unpacker = Unpacker { root: folder, allowance, is_empty: true, links: BTreeMap::new() };
+    match format {
+        // A zip may begin with anything, as its directory is at the end.
+        Some(Format::Zip) | None => of_zip(file, &mut unpacker)?,
+        Some(Format::Tar) => of_tar(BufReader::new(file), &mut unpacker)?,
+        Some(Format::Compressed(compression)) => {
+            let mut source = compression.decoder(BufReader::new(file)).map_err(unreadable)?;
+            let start = format::start(&mut source).map_err(unreadable)?;
+            let mut whole = start.as_slice().chain(source);
+            if Format::of_start(&start) == Some(Format::Tar) {
+                of_tar(whole, &mut unpacker)?;
+            } else if let Some(path) =
+                unpacker.place(&archive.file_stem().unwrap_or_default().to_string_lossy())?
+            {
+                unpacker.file(&path, 0o644, &mut whole)?;
+            }
+        }
+        Some(Format::Unsupported(name)) => {
+            return Err(invalid(format!("it is a {name} archive, and only zip and tar can be unpacked")));
+        }
     }
     unpacker.finish()
 }
@@ -104,9 +195,9 @@ fn of_zip(file: File, unpacker: &mut Unpacker<'_>) -> Result<(), UnpackError> {
     Ok(())
 }
 
-fn of_tar(source: impl Read, most_bytes: u64, unpacker: &mut Unpacker<'_>) -> Result<(), UnpackError> {
+fn of_tar(source: impl Read, unpacker: &mut Unpacker<'_>) -> Result<(), UnpackError> {
     // File contents are counted when written; this limits data that is skipped or stored in memory as names.
-    let mut archive = tar::Archive::new(source.take(most_bytes.saturating_add(HEADERS)));
+    let mut archive = tar::Archive::new(source.take(unpacker.allowance.most_bytes.saturating_add(HEADERS)));
     for entry in archive.entries().map_err(unreadable)? {
         let mut entry = entry.map_err(unreadable)?;
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
@@ -130,52 +221,22 @@ fn of_tar(source: impl Read, most_bytes: u64, unpacker: &mut Unpacker<'_>) -> Re
     Ok(())
 }
 
-/// The destination of an archive, and the amount unpacked so far.
+/// The destination of an archive.
 struct Unpacker<'a> {
     root: &'a Path,
-    most_bytes: u64,
-    most_by_ratio: u64,
-    bytes: u64,
-    entries: u64,
-    folder_bytes: u64,
+    allowance: &'a mut Allowance,
+    is_empty: bool,
     /// With their targets.
     links: BTreeMap<PathBuf, Rc<OsStr>>,
 }
 
-impl<'a> Unpacker<'a> {
-    fn new(root: &'a Path, most_bytes: u64, archive_bytes: u64) -> Self {
-        let most_by_ratio = archive_bytes.saturating_mul(MOST_RATIO).max(SMALL);
-        Unpacker {
-            root,
-            most_bytes,
-            most_by_ratio,
-            bytes: 0,
-            entries: 0,
-            folder_bytes: 0,
-            links: BTreeMap::new(),
-        }
-    }
-
+impl Unpacker<'_> {
     /// The path of an entry relative to the root; `None`: to be skipped.
     fn place(&mut self, name: &str) -> Result<Option<PathBuf>, UnpackError> {
-        self.count_entry()?;
+        self.is_empty = false;
+        self.allowance.count_entry()?;
         let path = inside(name)?;
-        let parts = || path.iter().map(|part| part.to_string_lossy());
-        // Metadata added by macOS.
-        let of_finder = parts().any(|part| part == "__MACOSX" || part == ".DS_Store");
-        Ok((!of_finder && !path.as_os_str().is_empty()).then_some(path))
-    }
-
-    fn count_entry(&mut self) -> Result<(), UnpackError> {
-        self.entries += 1;
-        let most = || invalid(format!("it holds more than {MOST_FILES} files"));
-        (self.entries <= MOST_FILES).then_some(()).ok_or_else(most)
-    }
-
-    fn check_ratio(&self) -> Result<(), UnpackError> {
-        let most =
-            || invalid(format!("it unpacks to more than {MOST_RATIO} times its size, as only a bomb does"));
-        (self.bytes + self.folder_bytes <= self.most_by_ratio).then_some(()).ok_or_else(most)
+        Ok((!path.iter().any(is_litter) && !path.as_os_str().is_empty()).then_some(path))
     }
 
     fn io(path: &Path) -> impl Fn(io::Error) -> UnpackError {
@@ -192,9 +253,8 @@ impl<'a> Unpacker<'a> {
                 Ok(about) if about.is_dir() => {}
                 Ok(_) => return Err(duplicate(path)),
                 Err(_) => {
-                    self.count_entry()?;
-                    self.folder_bytes += FOLDER_BYTES;
-                    self.check_ratio()?;
+                    self.allowance.count_entry()?;
+                    self.allowance.count_written(FOLDER_BYTES)?;
                     fs::create_dir(&here).map_err(Self::io(&here))?;
                 }
             }
@@ -220,12 +280,9 @@ impl<'a> Unpacker<'a> {
             if read == 0 {
                 return Ok(());
             }
-            self.bytes += read as u64;
-            if self.bytes > self.most_bytes {
-                let most = show_size(self.most_bytes);
-                return Err(invalid(format!("it unpacks to more than {most} (the rubric's `max-size`)")));
-            }
-            self.check_ratio()?;
+            self.allowance.bytes += read as u64;
+            self.allowance.check_size()?;
+            self.allowance.count_written(read as u64)?;
             file.write_all(&buffer[..read]).map_err(Self::io(&full))?;
         }
     }
@@ -264,7 +321,7 @@ impl<'a> Unpacker<'a> {
     }
 
     fn finish(mut self) -> Result<(), UnpackError> {
-        if self.entries == 0 {
+        if self.is_empty {
             return Err(invalid("it is empty"));
         }
         for (path, to) in &std::mem::take(&mut self.links) {
@@ -312,19 +369,6 @@ fn inside(name: &str) -> Result<PathBuf, UnpackError> {
         return Err(wrong("is too deep"));
     }
     Ok(path)
-}
-
-/// The folder with the submission's files: the archive's only top-level folder, if there is nothing besides it.
-pub fn root(folder: &Path) -> PathBuf {
-    let entries = |folder: &Path| -> Vec<PathBuf> {
-        let listed = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-        listed.filter(|path| !path.ends_with("__MACOSX")).collect()
-    };
-    match entries(folder).as_slice() {
-        // Does not follow a link.
-        [only] if only.symlink_metadata().is_ok_and(|about| about.is_dir()) => only.clone(),
-        _ => folder.to_owned(),
-    }
 }
 
 #[cfg(test)]

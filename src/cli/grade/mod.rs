@@ -3,6 +3,7 @@
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
 
@@ -14,14 +15,15 @@ use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::grade::class::{self, GradeError, Grading};
-use crate::grade::discover;
+use crate::grade::discover::{self, Download};
 use crate::grade::host;
 use crate::grade::journal::{JOURNAL, Journal, KnownResults};
 use crate::grade::merge;
 use crate::grade::outputs;
 use crate::grade::own_network;
 use crate::grade::prepare::BuildIsolation;
-use crate::grade::score::{ClassScore, SubmissionScore};
+use crate::grade::schedule;
+use crate::grade::score::{ClassScore, SubmissionScore, score};
 use crate::grade::{ClassPart, Rubric, parse};
 use crate::report::progress::ProgressMode;
 use crate::report::style::{Style, clean, one_line};
@@ -31,25 +33,28 @@ use crate::sandbox::{self, IN_FORCE, Isolation};
 /// Grade a class: every submission against a rubric
 #[derive(Args, Clone, Debug)]
 pub struct GradeArgs {
-    /// A folder of submissions (folders, .zip, .tar, .tar.gz), or a file that lists them; with --merge: output folders
+    /// The class: a folder, a download from Canvas, Moodle, Blackboard or Gradescope, or a file that lists submissions; with --merge: output folders
     #[arg(required = true, value_name = "DIR")]
     pub from: Vec<PathBuf>,
-    /// The rubric: a file, or a name from `harness list`
+    /// The rubric: a file, a name from `harness list`, or - for standard input
     #[arg(long, value_name = "FILE")]
     pub rubric: PathBuf,
     /// The folder for grades, feedback and runs [default: results/grade-NAME]
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// The number of parallel runs [default: one for every two CPUs, if there is enough memory]
+    /// The number of parallel runs [default: as many as the measured load allows]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub jobs: Option<u16>,
+    /// Stop after this time, as in 9m, and print the results so far; what is not run by then is marked for review
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, conflicts_with = "merge")]
+    pub time_limit: Option<Duration>,
     /// Grade only this part of the class, as in 3/8; --merge combines the parts
     #[arg(long, value_name = "K/N", value_parser = partition, conflicts_with = "merge")]
     pub partition: Option<(usize, usize)>,
     /// Combine the output folders of several --partition runs
     #[arg(long)]
     pub merge: bool,
-    /// Ignore earlier results and start again
+    /// Start again; earlier results move to OUT/superseded
     #[arg(long, conflicts_with = "merge")]
     pub fresh: bool,
     /// What to print at the end
@@ -88,8 +93,8 @@ fn partition(text: &str) -> Result<(usize, usize), String> {
 pub fn main(args: &GradeArgs) -> ExitCode {
     let notes = Notes::unless(args.quiet);
     let args = &GradeArgs { rubric: names::rubric(&args.rubric, notes), ..args.clone() };
-    let rubric = match parse::read(&args.rubric) {
-        Ok(rubric) => rubric,
+    let (rubric, text) = match parse::read_with_text(&args.rubric) {
+        Ok(read) => read,
         Err(problems) => {
             show_errors(&problems);
             return ExitCode::from(EXIT_USAGE);
@@ -100,7 +105,8 @@ pub fn main(args: &GradeArgs) -> ExitCode {
     }
     let out =
         args.out.clone().unwrap_or_else(|| PathBuf::from("results").join(format!("grade-{}", rubric.name)));
-    let done = if args.merge { merge(args, &rubric, &out) } else { grade(args, &rubric, &out) };
+    let text = text.as_deref();
+    let done = if args.merge { merge(args, &rubric, text, &out) } else { grade(args, &rubric, text, &out) };
     match done {
         Ok(Some((class, known))) => show(args, &rubric, &class, &known),
         Ok(None) => {
@@ -128,17 +134,31 @@ fn broken(why: impl ToString) -> (u8, String) {
     (EXIT_BROKEN, why.to_string())
 }
 
-fn grade(args: &GradeArgs, rubric: &Rubric, out: &Path) -> Done {
+fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Path) -> Done {
+    let began = Instant::now();
     let [from] = &args.from[..] else {
         return Err(usage(
             "one folder of submissions at a time (or --merge with the output folders of several gradings)",
         ));
     };
-    let mut submissions = discover::discover(from).map_err(usage)?;
+    if cfg!(not(target_os = "linux")) {
+        return Err(broken(
+            "grading needs Linux, because submissions cannot be limited or isolated on this system; use a Linux container or virtual machine",
+        ));
+    }
     let mut theirs = vec![from.clone(), args.rubric.clone()];
     theirs.extend(rubric.items.iter().map(|item| item.workload.clone()));
-    if !from.is_dir() {
-        theirs.extend(submissions.iter().map(|submission| submission.path.clone()));
+    let protocols =
+        rubric.items.iter().filter_map(|item| Some(item.workload.parent()?.join(item.protocol.as_ref()?)));
+    let own: Vec<PathBuf> = theirs[1..].iter().cloned().chain(protocols).chain([out.to_owned()]).collect();
+    let download = Download::unpack(from, out).map_err(usage)?;
+    let mut submissions = match &download {
+        Some(download) => download.submissions(&rubric.submission.requires),
+        None => discover::discover(from, &own),
+    }
+    .map_err(usage)?;
+    if !from.is_dir() && download.is_none() {
+        theirs.extend(submissions.iter().flat_map(|one| &one.uploads).map(|upload| upload.path.clone()));
     }
     let (which, of) = args.partition.unwrap_or((1, 1));
     let names = submissions.iter().map(|submission| submission.name.clone()).collect();
@@ -175,7 +195,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, out: &Path) -> Done {
         )));
     }
     warn(&isolation, own_network);
-    begin(args, out)?;
+    std::fs::create_dir_all(out).map_err(|error| broken(format!("{}: {error}", out.display())))?;
     let jobs = jobs(args, rubric, own_network);
     let interrupt =
         Interrupt::install().map_err(|error| broken(format!("cannot listen for signals: {error}")))?;
@@ -186,16 +206,19 @@ fn grade(args: &GradeArgs, rubric: &Rubric, out: &Path) -> Done {
     hidden.extend(theirs.iter().filter_map(|path| path.canonicalize().ok()));
     let grading = Grading {
         rubric,
+        rubric_text,
         submissions: &submissions,
+        fresh: args.fresh,
         part: ClassPart { which, of, submissions: names },
         out: &out,
         jobs,
+        by_load: args.jobs.is_none(),
         own_network,
         build_isolation: BuildIsolation { isolation: &isolation, hidden: &hidden, own_network },
         isolation: if args.require_isolation { "required" } else { "full" },
         harness: &harness,
         host: &host::HostWatch::start(&out),
-        stop: &|| interrupt.asked(),
+        stop: &|| interrupt.asked() || args.time_limit.is_some_and(|limit| began.elapsed() > limit),
         tell: &|event| progress.tell(event),
     };
     let class = class::grade(&grading);
@@ -205,6 +228,11 @@ fn grade(args: &GradeArgs, rubric: &Rubric, out: &Path) -> Done {
         error => broken(error),
     })?;
     let known = KnownResults::read(&out.join(JOURNAL)).map_err(broken)?;
+    if class.is_none() && !interrupt.asked() {
+        eprintln!("note: --time-limit has ended the grading; the same command continues from there");
+        let names: Vec<String> = submissions.iter().map(|submission| submission.name.clone()).collect();
+        return Ok(Some((score(rubric, &names, &known), known)));
+    }
     Ok(class.map(|class| (class, known)))
 }
 
@@ -232,9 +260,9 @@ fn warn(isolation: &Isolation, own_network: bool) {
     }
 }
 
-/// The number of parallel runs. It is 1 if they need the same ports and cannot have their own networks.
+/// The maximum number of parallel runs. It is 1 if they need the same ports and cannot have their own networks.
 fn jobs(args: &GradeArgs, rubric: &Rubric, own_network: bool) -> usize {
-    let jobs = args.jobs.map_or_else(host::usual_jobs, usize::from);
+    let jobs = args.jobs.map_or_else(schedule::most_jobs, usize::from);
     let fixed = rubric.items.iter().any(|item| item.fixed_ports);
     if fixed && !own_network && jobs > 1 {
         eprintln!(
@@ -245,19 +273,7 @@ fn jobs(args: &GradeArgs, rubric: &Rubric, own_network: bool) -> usize {
     jobs
 }
 
-/// Creates the output folder, with a copy of the rubric.
-fn begin(args: &GradeArgs, out: &Path) -> Result<(), (u8, String)> {
-    let io = |error: std::io::Error| broken(format!("{}: {error}", out.display()));
-    std::fs::create_dir_all(out).map_err(io)?;
-    let (journal, kept) = (out.join(JOURNAL), out.join("rubric.toml"));
-    let text = std::fs::read(&args.rubric).map_err(io)?;
-    if args.fresh && journal.exists() {
-        std::fs::remove_file(&journal).map_err(io)?;
-    }
-    std::fs::write(kept, text).map_err(io)
-}
-
-fn merge(args: &GradeArgs, rubric: &Rubric, out: &Path) -> Done {
+fn merge(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Path) -> Done {
     let io = |error: std::io::Error| broken(format!("{}: {error}", out.display()));
     let mut parts = Vec::new();
     for part in &args.from {
@@ -268,7 +284,7 @@ fn merge(args: &GradeArgs, rubric: &Rubric, out: &Path) -> Done {
         return Err(usage(format!("{} already contains grades: choose another --out", out.display())));
     }
     std::fs::create_dir_all(out).map_err(io)?;
-    std::fs::copy(&args.rubric, out.join("rubric.toml")).map_err(io)?;
+    rubric_text.map_or(Ok(()), |text| std::fs::write(out.join("rubric.toml"), text)).map_err(io)?;
     for (part, name) in args.from.iter().flat_map(|part| names.iter().map(move |name| (part, name))) {
         let runs = |out: &Path| outputs::folder_of(out, name).join("runs");
         merge::copy_runs(&runs(part), &runs(out)).map_err(broken)?;

@@ -1,5 +1,5 @@
-//! The progress of a grading, on standard error: a line for each finished unit; on a terminal also the current runs
-//! and the remaining time.
+//! The progress of a grading, on standard error: a line for each finished unit, with the remaining time; on a terminal
+//! also the current runs.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -29,7 +29,7 @@ struct GradingStatus {
     table: MultiProgress,
     head: Option<ProgressBar>,
     running: BTreeMap<UnitId, ProgressBar>,
-    /// Number of units: finished, finished before the start, all.
+    /// Number of units: finished, finished without taking time, all.
     counts: [usize; 3],
 }
 
@@ -74,6 +74,16 @@ impl GradingStatus {
     fn tell(&mut self, event: &Event<'_>) {
         let width = self.width;
         match event {
+            // Also with --quiet, as a regrade can take hours and can change grades.
+            Event::Regrade(superseded) => {
+                let reasons = superseded.why.iter().map(|why| format!("regrading, because {why}"));
+                let kept =
+                    format!("the earlier results are kept in {} of the output folder", superseded.folder);
+                for line in reasons.chain([kept]) {
+                    // Standard error may be closed.
+                    let _ = writeln!(io::stderr(), "note: {}", one_line(&clean(&line), usize::MAX));
+                }
+            }
             Event::Counted(known, all) => {
                 self.counts = [*known, *known, *all];
                 let known =
@@ -83,6 +93,10 @@ impl GradingStatus {
                     let bar = ProgressBar::new(*all as u64).with_style(style("{bar:20} {wide_msg}"));
                     self.head = Some(self.table.add(bar));
                 }
+            }
+            Event::Skipped(count) => {
+                self.counts[0] += count;
+                self.counts[1] += count;
             }
             Event::Began(unit, attempt) => {
                 if self.mode == ProgressMode::Live {
@@ -109,9 +123,11 @@ impl GradingStatus {
                 self.counts[0] += 1;
                 let [known, _, all] = self.counts;
                 let UnitId { submission, item, repeat } = &record.unit;
+                let left = time_left(self.counts, self.began.elapsed()).filter(|_| self.head.is_none());
+                let left = left.map(|left| format!(" ({left})")).unwrap_or_default();
+                let outcome = outcome(record);
                 self.print(&format!(
-                    "[{known:>3}/{all}] {submission:width$} {item} {repeat}: {}",
-                    outcome(record)
+                    "[{known:>3}/{all}] {submission:width$} {item} {repeat}: {outcome}{left}"
                 ));
             }
         }
@@ -156,16 +172,23 @@ fn outcome(record: &UnitRecord) -> String {
 }
 
 /// `20 of 80 runs; about 10 min left`
-fn left([known, before, all]: [usize; 3], elapsed: Duration) -> String {
+fn left(counts: [usize; 3], elapsed: Duration) -> String {
+    let left = time_left(counts, elapsed).map(|left| format!("; {left}")).unwrap_or_default();
+    format!("{} of {} runs{left}", counts[0], counts[2])
+}
+
+/// `about 10 min left`; `None`: there is nothing to estimate from, or nothing left.
+fn time_left([known, before, all]: [usize; 3], elapsed: Duration) -> Option<String> {
     let done = known.saturating_sub(before);
     if done == 0 || known >= all {
-        return format!("{known} of {all} runs");
+        return None;
     }
     let left_s = elapsed.as_secs_f64() / done as f64 * (all - known) as f64;
-    match left_s {
-        0.0..90.0 => format!("{known} of {all} runs; about {left_s:.0} s left"),
-        _ => format!("{known} of {all} runs; about {:.0} min left", left_s / 60.0),
-    }
+    Some(match left_s {
+        0.0..90.0 => format!("about {left_s:.0} s left"),
+        90.0..5400.0 => format!("about {:.0} min left", left_s / 60.0),
+        _ => format!("about {:.1} h left", left_s / 3600.0),
+    })
 }
 
 fn style(template: &str) -> ProgressStyle {
@@ -185,6 +208,7 @@ mod tests {
         assert_eq!(left([20, 0, 80], 20), "20 of 80 runs; about 60 s left");
         // Units that were finished before took no time.
         assert_eq!(left([60, 50, 80], 60), "60 of 80 runs; about 2 min left");
+        assert_eq!(left([10, 0, 3000], 60), "10 of 3000 runs; about 5.0 h left");
         assert_eq!(left([80, 0, 80], 60), "80 of 80 runs");
     }
 }

@@ -61,6 +61,7 @@ fn attempt(results: Option<Results>) -> RunOutcome {
         machine: MachineState {
             load: HostLoad::default(),
             overload: None,
+            saturated: false,
             cpu_s: Some(10.0),
             out_of_memory: false,
         },
@@ -281,4 +282,16 @@ fn failures_of_the_harness_leave_everything_undecided() {
     assert_eq!(said(&ended(RunEnd::Code(4), "error: no space left")), (Blame::Harness, why.to_owned()));
     let late = RunOutcome { end: RunEnd::TimedOut, ..attempt(Some(results(["invalid", "valid"], |_| {}))) };
     assert_eq!(said(&late), (Blame::Unknown, "the run was not over within 1m 30s".to_owned()));
+}
+
+#[test]
+fn a_failure_on_fully_used_cpus_counts_only_if_it_needs_no_clock() {
+    let again = |verdicts, alone| {
+        let mut attempt = attempt(Some(results(verdicts, |_| {})));
+        attempt.machine.saturated = true;
+        judge(&item(), &attempt, 1, alone).again.is_some()
+    };
+    assert!(again(["invalid", "valid"], false) && again(["unknown", "valid"], false));
+    assert!(!again(["valid", "valid"], false) && !again(["valid", "invalid"], false));
+    assert!(!again(["invalid", "valid"], true));
 }

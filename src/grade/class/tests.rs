@@ -5,7 +5,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use serde_json::Value as Json;
+
 use super::*;
+use crate::grade::CheckPoints;
 use crate::grade::discover;
 use crate::grade::parse;
 use crate::grade::record::Mark;
@@ -54,12 +57,15 @@ echo "end $name" >> "$log"
 struct Lab {
     root: tempfile::TempDir,
     rubric: Rubric,
+    fresh: bool,
 }
 
 /// The results, and how many units already had one at the start.
 struct Done {
     units: Vec<UnitRecord>,
     kept: usize,
+    /// Why earlier results were superseded.
+    why: Vec<String>,
     interrupted: bool,
 }
 
@@ -88,18 +94,22 @@ impl Lab {
         fs::write(&program, PLAY.replace("LOG", &log.display().to_string())).unwrap();
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
         fs::create_dir(root.path().join("out")).unwrap();
-        Lab { root, rubric }
+        Lab { root, rubric, fresh: false }
     }
 
     fn grade(&self, jobs: usize, stop: &(dyn Fn() -> bool + Sync)) -> Done {
         let out = self.root.path().join("out");
         let kept = AtomicUsize::new(0);
+        let why = Mutex::new(Vec::new());
         let grading = Grading {
             rubric: &self.rubric,
+            rubric_text: Some(RUBRIC),
+            fresh: self.fresh,
             part: ClassPart { which: 1, of: 1, submissions: Vec::new() },
-            submissions: &discover::discover(&self.root.path().join("class")).unwrap(),
+            submissions: &discover::discover(&self.root.path().join("class"), &[]).unwrap(),
             out: &out,
             jobs,
+            by_load: false,
             own_network: false,
             isolation: "none",
             build_isolation: BuildIsolation {
@@ -111,16 +121,22 @@ impl Lab {
             // Other tests keep this machine busy, which must not have runs repeated.
             host: &HostWatch::default(),
             stop,
-            tell: &|event| {
-                if let Event::Counted(known, _) = event {
-                    kept.store(*known, Ordering::Relaxed);
-                }
+            tell: &|event| match event {
+                Event::Counted(known, _) => kept.store(*known, Ordering::Relaxed),
+                Event::Regrade(superseded) => why.lock().unwrap().clone_from(&superseded.why),
+                _ => {}
             },
         };
         let class = grade(&grading).unwrap_or_else(|error| panic!("{error}"));
         let known = KnownResults::read(&out.join(crate::grade::journal::JOURNAL)).unwrap();
         let units = known.units.into_values().collect();
-        Done { units, kept: kept.into_inner(), interrupted: class.is_none() }
+        Done { units, kept: kept.into_inner(), why: why.into_inner().unwrap(), interrupted: class.is_none() }
+    }
+
+    /// The content of a file of the output folder.
+    fn stored(&self, path: &str) -> String {
+        fs::read_to_string(self.root.path().join("out").join(path))
+            .unwrap_or_else(|error| panic!("{path}: {error}"))
     }
 
     fn log(&self) -> Vec<String> {
@@ -152,8 +168,14 @@ fn runs_that_others_may_have_disturbed_are_repeated_alone() {
     let done = lab.grade(3, &|| false);
     assert_eq!(attempts(&done, "ada", "one"), (2, Mark::Passed));
     assert_eq!(attempts(&done, "bob", "one"), (2, Mark::Failed));
+    // Bob did not start even alone, so his other runs stand.
+    assert_eq!(
+        (attempts(&done, "ada", "two"), attempts(&done, "bob", "two")),
+        ((2, Mark::Passed), (1, Mark::Failed))
+    );
     assert_eq!(attempts(&done, "cy", "two"), (1, Mark::Passed));
     assert_eq!((done.undecided(), done.units.len(), done.kept), (0, 8, 0));
+    assert!(lab.stored("submissions/ada/runs/one-1.earlier-1/run.json").contains("never ready"));
     // While a unit is repeated, nothing else starts or ends.
     let log = lab.log();
     let mut seen: Vec<&str> = Vec::new();
@@ -218,6 +240,34 @@ fn a_changed_submission_is_graded_again() {
     assert_eq!(attempts(&done, "ada", "one"), (1, Mark::Failed));
     assert_eq!(attempts(&done, "bob", "one"), (1, Mark::Passed));
     assert_eq!((lab.begun("ada-one-1"), lab.begun("bob-one-1"), lab.begun("cy-one-1")), (2, 1, 1));
+    assert_eq!(done.why, ["the files of a submission have changed: ada"]);
+    let run = "submissions/ada/runs/one-1/run.json";
+    assert!(
+        lab.stored(run).contains("invalid")
+            && !lab.stored(&format!("superseded/1/{run}")).contains("invalid")
+    );
+    assert_eq!(lab.stored("superseded/1/submissions/ada/work/code/behaviour"), "");
+    assert!(lab.stored("superseded/1/grades.csv").contains("ada,2,2,no"));
+    assert!(lab.stored("superseded/1/submissions/ada/feedback.md").contains("2 of 2 points"));
+    assert!(lab.grade(1, &|| false).why.is_empty());
+}
+
+#[test]
+fn a_regrade_names_the_item_that_changed_and_keeps_its_runs() {
+    let mut lab = Lab::new(&[("ada", "")]);
+    lab.grade(1, &|| false);
+    lab.rubric.items[1].set.push("load.rate=7".to_owned());
+    let done = lab.grade(1, &|| false);
+    assert_eq!(done.why, ["the seed, or the workload or settings of an item have changed: two"]);
+    assert_eq!((lab.begun("ada-one-1"), lab.begun("ada-two-1")), (1, 2));
+    assert!(lab.stored("superseded/1/submissions/ada/runs/two-1/run.json").contains("valid"));
+    let journal = lab.stored("grading.jsonl");
+    lab.fresh = true;
+    let done = lab.grade(1, &|| false);
+    assert_eq!((done.kept, done.why), (0, vec!["--fresh was given".to_owned()]));
+    assert_eq!(lab.stored("superseded/2/grading.jsonl"), journal);
+    assert!(lab.stored("superseded/2/submissions/ada/runs/one-1/run.json").contains("valid"));
+    assert!(!lab.stored("grading.jsonl").contains("superseded"));
 }
 
 #[test]
@@ -228,4 +278,76 @@ fn an_interrupted_unit_has_no_result() {
     let done = lab.grade(1, &bob_runs);
     assert!(done.interrupted);
     assert_eq!((done.units.len(), done.undecided()), (2, 0));
+}
+
+#[test]
+fn repeats_that_cannot_change_the_points_are_not_run() {
+    let mut lab = Lab::new(&[("ada", "verdict=invalid"), ("bob", "")]);
+    lab.rubric.items.iter_mut().for_each(|item| item.repeats = 2);
+    lab.rubric.items[0].credit = Credit::AllOrNothing;
+    for _ in 0..2 {
+        lab.grade(4, &|| false);
+        assert_eq!(
+            ["ada-one-1", "ada-one-2", "ada-two-2", "bob-one-2"].map(|run| lab.begun(run)),
+            [1, 0, 1, 1]
+        );
+        assert!(lab.stored("grades.csv").contains("ada,0,2,no,0,0\r\nbob,2,2,no"));
+    }
+}
+
+/// Whether everything in `old` is also in `new`, which may have more fields.
+fn is_within(old: &Json, new: &Json) -> bool {
+    match (old, new) {
+        (Json::Object(old), _) => {
+            old.iter().all(|(key, old)| new.get(key).is_some_and(|new| is_within(old, new)))
+        }
+        (Json::Array(old), Json::Array(new)) => {
+            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_within(old, new))
+        }
+        _ => old == new,
+    }
+}
+
+/// Version 0.1.0 wrote two forms: the later one also has `blame` and `not_run`.
+#[test]
+fn gradings_of_the_first_version_are_read_whole_and_kept_by_a_regrade() {
+    for form in ["without-blame", "with-blame"] {
+        let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/grade/class/stored").join(form);
+        let read = |file: &str| fs::read_to_string(stored.join(file)).unwrap();
+        for line in read(journal::JOURNAL).lines() {
+            let record: JournalLine = serde_json::from_str(line).unwrap();
+            assert!(
+                is_within(&serde_json::from_str(line).unwrap(), &serde_json::to_value(record).unwrap()),
+                "{line}"
+            );
+        }
+        let mut lab = Lab::new(&[("ann", ""), ("bob", ""), ("max", "")]);
+        let mut rubric = Rubric { name: "Small".to_owned(), ..lab.rubric.clone() };
+        rubric.items.truncate(1);
+        rubric.items[0].name = "short".to_owned();
+        rubric.items[0].checks = vec![CheckPoints { check: "read-your-writes".to_owned(), points: 10.0 }];
+        let known = KnownResults::read(&stored.join(journal::JOURNAL)).unwrap();
+        let grades =
+            outputs::json(&rubric, &score(&rubric, &known.part.clone().unwrap().submissions, &known));
+        let [old, new] =
+            [read("grades.json"), grades].map(|text| serde_json::from_str::<Json>(&text).unwrap());
+        assert!(is_within(&old, &new), "{new}");
+
+        let out = lab.root.path().join("out");
+        let run = "submissions/bob/runs/short-1/run.json";
+        fs::create_dir_all(out.join(run).parent().unwrap()).unwrap();
+        fs::write(out.join(run), "evidence").unwrap();
+        for file in [journal::JOURNAL, "grades.json"] {
+            fs::write(out.join(file), read(file)).unwrap();
+        }
+        lab.rubric.items[0].name = "short".to_owned();
+        let done = lab.grade(1, &|| false);
+        let version = crate::grade::plan::VERSION;
+        assert_eq!(done.why, [format!("the results are from harness 0.1.0, and this is {version}")]);
+        // This includes the submission that the first version refused.
+        assert_eq!((done.kept, done.units.len()), (0, 6));
+        assert_eq!(lab.stored(&format!("superseded/1/{run}")), "evidence");
+        assert_eq!(lab.stored("superseded/1/grades.json"), read("grades.json"));
+        assert!(lab.stored(journal::JOURNAL).starts_with(&read(journal::JOURNAL)));
+    }
 }

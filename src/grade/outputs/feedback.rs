@@ -16,9 +16,17 @@ pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -
         shown.iter().map(|item| item.points()).fold((0.0, 0.0), |sum, item| (sum.0 + item.0, sum.1 + item.1));
     let mut out = format!("# {}: {}\n\n", plain(&rubric.name), plain(&scored.name));
     let _ = writeln!(out, "**{} of {} points.**\n", show(points), show(of));
+    let assumed = known.prepared.get(&scored.name).map_or(&[][..], |prepared| &prepared.assumed);
+    if !assumed.is_empty() {
+        let lines: Vec<String> = assumed.iter().map(|what| format!("- {}", plain(what))).collect();
+        let _ = writeln!(out, "What was assumed about your files:\n\n{}\n", lines.join("\n"));
+    }
     if let Some(why) = &scored.refused {
         let end = if why.ends_with('?') { "" } else { "." };
         let _ = writeln!(out, "It could not be graded: {}{end}\n", plain(why));
+        if scored.needs_review() {
+            out.push_str("It is marked for review, and earns nothing until somebody has looked at it.\n");
+        }
         let log =
             known.prepared.get(&scored.name).map(|prepared| prepared.log.join("\n")).unwrap_or_default();
         if !log.is_empty() {
@@ -70,6 +78,9 @@ pub(super) fn describe_result(check: &CheckScore) -> String {
     }
     if check.undecided > 0 {
         let _ = write!(text, ", {} not decided", check.undecided);
+    }
+    if check.skipped > 0 {
+        let _ = write!(text, ", {} not needed", check.skipped);
     }
     if check.missing > 0 {
         let _ = write!(text, ", {} not run yet", check.missing);
@@ -139,7 +150,7 @@ fn of_check(unit: &UnitRecord, mark: &CheckMark, again: bool) -> String {
     if !unit.rerun.is_empty() {
         let _ = writeln!(
             out,
-            "To see it yourself (repeat {}), in the folder of your submission, with the workload file where you have it:\n\n{}\n",
+            "To see it yourself (repeat {}), paste this into a shell in the folder of your program:\n\n{}\n",
             unit.unit.repeat,
             fenced(&unit.rerun)
         );

@@ -64,6 +64,7 @@ fn of_check(check: &CheckScore) -> Json {
         "not_run": check.not_run,
         "undecided": check.undecided,
         "missing": check.missing,
+        "skipped": check.skipped,
         "failed_share": share.map(|(share, _, _)| rounded(share)),
         "failed_share_95": share.map(|(_, low, high)| [rounded(low), rounded(high)]),
     })

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::word;
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{CheckScore, ClassScore, ItemScore, SubmissionScore, show};
-use crate::report::style::{Paint, Style};
+use crate::report::style::{Paint, Style, clean, one_line};
 
 /// One row per submission, followed by the checks that most submissions fail.
 pub fn render(rubric: &Rubric, class: &ClassScore, style: &Style) -> String {
@@ -52,6 +52,9 @@ pub fn render(rubric: &Rubric, class: &ClassScore, style: &Style) -> String {
         .iter()
         .filter(|scored| scored.needs_review())
         .map(|scored| {
+            if let Some(why) = &scored.refused {
+                return format!("  {}: {}", scored.name, one_line(&clean(why), usize::MAX));
+            }
             let checks = scored.items.iter().flat_map(|item| {
                 let open = item.checks.iter().filter(|check| check.needs_review());
                 open.map(move |check| format!("{} {} ({})", item.name, check.check, word(check)))

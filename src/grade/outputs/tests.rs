@@ -115,7 +115,7 @@ fn class() -> (Rubric, Vec<String>, KnownResults) {
             fingerprint: "1".into(),
             refused,
             log,
-            isolation: String::new(),
+            ..Prepared::default()
         }));
     }
     (rubric(), ["zoe", "ann", HOSTILE, "max"].map(str::to_owned).to_vec(), known)

@@ -33,7 +33,9 @@ fn unpacked(kind: Kind, bytes: &[u8]) -> Result<Vec<String>, String> {
     fs::create_dir_all(&to).unwrap();
     fs::write(root.path().join("precious"), "precious").unwrap();
     fs::write(&archive, bytes).unwrap();
-    let result = unpack(&archive, &to, 64 * MIB);
+    let mut allowance = Allowance::of_submission(bytes.len() as u64, 64 * MIB);
+    allowance.release(bytes.len() as u64);
+    let result = unpack(&archive, &to, &mut allowance);
     assert_eq!(fs::read_to_string(root.path().join("precious")).unwrap(), "precious");
     let mut beside: Vec<_> =
         fs::read_dir(root.path().join("class")).unwrap().map(|entry| entry.unwrap().file_name()).collect();
@@ -41,7 +43,7 @@ fn unpacked(kind: Kind, bytes: &[u8]) -> Result<Vec<String>, String> {
     assert!(beside.is_empty(), "{beside:?}");
     match result {
         Ok(()) => {
-            let to = super::root(&to);
+            let to = crate::grade::layout::without_wrapper(&to);
             let mut names = Vec::new();
             let mut folders = vec![to.clone()];
             while let Some(folder) = folders.pop() {
@@ -224,7 +226,7 @@ fn archives_above_the_size_limit_are_refused() {
     let unpack = |most| {
         let to = root.path().join(format!("to{most}"));
         fs::create_dir(&to).unwrap();
-        unpack(&archive, &to, most)
+        unpack(&archive, &to, &mut Allowance::of_submission(0, most))
     };
     unpack(10).unwrap();
     assert_eq!(unpack(9).unwrap_err().to_string(), "it unpacks to more than 9B (the rubric's `max-size`)");
@@ -243,7 +245,7 @@ fn damaged_archives_are_refused() {
 }
 
 proptest::proptest! {
-    #![proptest_config(proptest::prelude::ProptestConfig::with_cases(200))]
+    #![proptest_config(crate::grade::seeded(200))]
 
     /// A damaged archive is refused or unpacked, but nothing is written outside.
     #[test]

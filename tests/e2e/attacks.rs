@@ -185,7 +185,8 @@ fn attack(user: Option<u32>) {
     };
     let output = grade_by(&lab, "out", &["--jobs", "2", "--require-isolation"], grade);
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(0), "{said}");
+    // The links and the pipe among the submissions need review.
+    assert_eq!(output.status.code(), Some(3), "{said}");
     assert_eq!(
         [content(&class), content(&outside)],
         before,

@@ -91,9 +91,10 @@ fn expect_code(output: &Output, code: i32) {
 fn expect_truth(lab: &Lab, out: &str) {
     let csv = std::fs::read_to_string(lab.dir.path().join(out).join("grades.csv")).unwrap();
     let journal = std::fs::read_to_string(lab.dir.path().join(out).join("grading.jsonl")).unwrap_or_default();
-    for (name, _, [convergence, lww]) in CLASS {
+    for (name, script, [convergence, lww]) in CLASS {
         let line = csv.lines().find(|line| line.starts_with(&format!("{name},"))).unwrap();
-        assert!(line.ends_with(&format!(",15,no,{convergence},{lww}")), "{csv}\n{journal}");
+        let review = if script.is_empty() { "yes" } else { "no" };
+        assert!(line.ends_with(&format!(",15,{review},{convergence},{lww}")), "{csv}\n{journal}");
     }
 }
 
@@ -108,7 +109,8 @@ fn expect_same(lab: &Lab, one: &str, other: &str) {
 fn grades_are_correct_even_if_the_grading_is_killed_or_split() {
     let lab = class();
     let output = grade(&lab, "whole", &["--jobs", "2"]);
-    expect_code(&output, 0);
+    // The submission without a node needs review.
+    expect_code(&output, 3);
     expect_truth(&lab, "whole");
     let table = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(table.contains("bob") && table.contains("What most of the class fails"), "{table}");
@@ -133,13 +135,13 @@ fn grades_are_correct_even_if_the_grading_is_killed_or_split() {
     expect_truth(&lab, "killed");
     expect_same(&lab, "whole", "killed");
 
-    for part in ["1/2", "2/2"] {
+    for (part, code) in [("1/2", 3), ("2/2", 0)] {
         let out = format!("part{}", &part[..1]);
-        expect_code(&grade(&lab, &out, &["--jobs", "3", "--quiet", "--partition", part]), 0);
+        expect_code(&grade(&lab, &out, &["--jobs", "3", "--quiet", "--partition", part]), code);
     }
     let mut merge = lab.command();
     merge.args(["grade", "--merge", "part1", "part2", "--rubric", "rubric.toml", "--out", "merged"]);
-    expect_code(&merge.output().unwrap(), 0);
+    expect_code(&merge.output().unwrap(), 3);
     expect_same(&lab, "whole", "merged");
     let report = "merged/submissions/ann/runs/short-1/results/short/latest/report.html";
     assert!(lab.dir.path().join(report).is_file(), "the runs are there too");
@@ -154,7 +156,7 @@ fn grades_are_correct_even_if_the_grading_is_killed_or_split() {
     let text = std::fs::read_to_string(&rubric).unwrap();
     std::fs::write(&rubric, text.replace("convergence = 10", "convergence = 20")).unwrap();
     let output = grade(&lab, "whole", &["--jobs", "2"]);
-    expect_code(&output, 0);
+    expect_code(&output, 3);
     let (said, csv) = (
         String::from_utf8_lossy(&output.stderr).into_owned(),
         std::fs::read_to_string(lab.dir.path().join("whole/grades.csv")).unwrap(),
@@ -170,25 +172,18 @@ fn grades_are_correct_even_if_the_grading_is_killed_or_split() {
     assert!(said.contains("part1: ann short was run under another rubric"), "{said}");
 }
 
-/// Runs the command in a student's feedback in the folder of the submission.
+/// Runs the commands in a student's feedback in a copy of the submission.
 fn runs_as_the_feedback_says(lab: &Lab, name: &str, feedback: &str) {
-    let command = feedback.lines().find_map(|line| line.strip_prefix("harness ")).unwrap();
-    let run = || {
-        let mut again = lab.command();
-        again.current_dir(lab.dir.path().join("class").join(name)).args(shell_words::split(command).unwrap());
-        again.args(["--quiet", "--results"]).arg(lab.dir.path().join("again"));
-        let ended = again.env("HARNESS", crate::common::harness()).output().unwrap();
-        lab.nothing_left();
-        ended
-    };
-    // Ties depend on timing, so one run may miss them.
-    let mut ended = run();
-    for _ in 1..ATTEMPTS {
-        if ended.status.code() != Some(0) {
-            break;
-        }
-        ended = run();
-    }
+    let block = feedback.split_once("To see it yourself").unwrap().1.split("```").nth(1).unwrap();
+    let (root, commands) = (lab.dir.path(), block.strip_prefix("text\n").unwrap());
+    assert!(!commands.contains(root.to_str().unwrap()), "{commands}");
+    let home = root.join("student");
+    std::fs::create_dir(&home).unwrap();
+    std::fs::copy(root.join("class").join(name).join("node.sh"), home.join("node.sh")).unwrap();
+    let mut again = lab.command_for("sh");
+    again.current_dir(home).args(["-c", &format!("harness() {{ \"$HARNESS\" \"$@\"; }}\n{commands}")]);
+    let ended = again.env("HARNESS", crate::common::harness()).output().unwrap();
+    lab.nothing_left();
     // It finds the same violation.
     expect_code(&ended, 1);
 }
@@ -217,7 +212,7 @@ fn killed_and_resumed(lab: &Lab) {
     let known = units();
     assert!(known < 4, "some are still to come");
     let output = grade(lab, "killed", &["--jobs", "1"]);
-    expect_code(&output, 0);
+    expect_code(&output, 3);
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(said.contains("of them finished earlier"), "{said}");
 }

@@ -16,6 +16,7 @@ mod common;
 mod crash;
 mod datagrams;
 mod deliveries;
+mod downloads;
 mod endings;
 mod etcd;
 mod first_try;

@@ -285,7 +285,12 @@ fn record_contract(workload: &Workload, protocol: &Protocol, recorder: &Recorder
         version: workload.client.version.clone(),
         write_quorum: workload.cluster.write_quorum,
         read_quorum: workload.cluster.read_quorum,
-        elect_within_ms: workload.cluster.elect_within.map(millis),
+        // Nobody is elected in the place of a fixed leader, so no check may rely on an election.
+        elect_within_ms: workload
+            .cluster
+            .elect_within
+            .filter(|_| workload.cluster.leader.is_none())
+            .map(millis),
         uniform: workload.cluster.uniform,
         views: workload.cluster.views,
         keeps_clock: workload.cluster.keeps_clock,

@@ -62,6 +62,14 @@ fn an_answer_to_an_earlier_request_confirms_nothing() {
 }
 
 #[test]
+fn a_write_quorum_promises_copies_without_elections_too() {
+    let mut history = too_early(published().agree(&["m"]));
+    (history.contract.elect_within_ms, history.contract.write_quorum) = (None, Some(2));
+    let story = &violations(&history)[0].story;
+    assert!(story.ends_with("`write-quorum` promises 2 copies of an acknowledged message."), "{story}");
+}
+
+#[test]
 fn a_loss_is_told_instead() {
     let found = violations(&too_early(published().agree(&[])));
     assert_eq!(found.iter().map(|found| found.kind).collect::<Vec<_>>(), ["lost-acknowledged"]);

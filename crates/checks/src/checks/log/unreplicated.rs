@@ -2,7 +2,8 @@
 //!
 //! With `elect-within`, any majority elects a leader and continues. Had the node been partitioned when it acknowledged such
 //! a message, the message would be lost. A fault must hit within milliseconds to show that loss, so the acknowledgement
-//! itself is reported.
+//! itself is reported. A `write-quorum` says by itself how many copies are promised. Without either, as with a fixed
+//! primary, one copy is enough.
 //!
 //! **Soundness.** Between request and acknowledgement no data left the node and caused a reply, over any path. That holds
 //! whatever the messages say. It assumes that nodes replicate over their links, so the node must have been seen to send the
@@ -21,9 +22,8 @@ use histories::history::{History, Impact, Op};
 pub fn find(facts: &Logs) -> Vec<LogViolation> {
     let (history, contract) = (facts.history, &facts.history.contract);
     let fails = [Impact::EndsProcess, Impact::PausesProcess, Impact::CutsLink];
-    let is_promised = contract.elect_within_ms.is_some()
+    let is_promised = contract.write_quorum.map_or(contract.elect_within_ms.is_some(), |copies| copies > 1)
         && contract.nodes.len() >= 3
-        && contract.write_quorum != Some(1)
         && !contract.shares
         && history.faults.iter().any(|fault| fault.does(&fails));
     if !is_promised {
@@ -56,12 +56,15 @@ fn sent_by_node<'h>(history: &'h History, op: &'h Op) -> impl Iterator<Item = &'
     known.into_iter().flat_map(|(all, node)| all.sent_by(&op.value, node))
 }
 
-pub fn story(op: &Op) -> String {
+pub fn story(history: &History, op: &Op) -> String {
     let (node, value) = (op.node.as_deref().unwrap_or("?"), op.value.plain());
     let [asked, acked] = times([op.invoked_ns, op.end_ns()]);
+    let harm = match history.contract.write_quorum.filter(|_| history.contract.elect_within_ms.is_none()) {
+        Some(copies) => format!("`write-quorum` promises {copies} copies of an acknowledged message."),
+        None => format!("If {node} fails at such a moment, the next leader may lack the message."),
+    };
     format!(
-        "{node} was given {value} at {asked} and acknowledged it at {acked}, before any other node can have confirmed it. If \
-         {node} fails at such a moment, the next leader may lack the message."
+        "{node} was given {value} at {asked} and acknowledged it at {acked}, before any other node can have confirmed it. {harm}"
     )
 }
 

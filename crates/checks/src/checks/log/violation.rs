@@ -255,7 +255,7 @@ impl LogViolation {
                 format!("{node} acknowledged {value} at {}. {end}.", when(*op))
             }
             LogAnomaly::Unreplicated { op } => {
-                facts.history.op(*op).map(unreplicated::story).unwrap_or_default()
+                facts.history.op(*op).map(|op| unreplicated::story(facts.history, op)).unwrap_or_default()
             }
             LogAnomaly::Duplicated { value, op } => {
                 format!("{node}'s log, as it showed it at {}, has {} twice.", when(*op), value.plain())

@@ -95,7 +95,7 @@ pub static QUORUM: Check = Check {
         } else if alone.unlimited > 0 {
             Some(format!(
                 "{} strong reads were answered while fewer than R replicas could be reached. A leader may do that until others \
-                 can have elected another: `elect-within` in `[cluster]` says how long that takes",
+                 can have elected another: `elect-within` in `[cluster]` says how long that takes, unless `leader` is fixed",
                 alone.unlimited
             ))
         } else if alone.starved > 0 {

@@ -115,6 +115,7 @@ pub(super) fn summary(results: &Results, when: &str) -> Json {
         json!({
             "name": check.name,
             "verdict": check.verdict.name(),
+            "figure": check.figure(),
             "reason": check.reason,
             "violations": check.violations_total,
         })

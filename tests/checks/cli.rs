@@ -91,7 +91,7 @@ fn verdicts_and_exit_codes() {
     let said = harness(&[valid]);
     assert_eq!(said.code, 3, "durability had nothing to bite on: {}", said.out);
     let row = said.out.lines().find(|line| line.contains("│ durability ")).unwrap();
-    assert!(row.contains("┆ unknown ┆ no node was restarted after it"), "{}", said.out);
+    assert!(row.contains("┆ unknown  ┆ no node was restarted after it"), "{}", said.out);
 
     let said = harness(&[valid, invalid, "--check", "convergence"]);
     assert_eq!(said.code, 1);

@@ -13,6 +13,7 @@ mod common;
 mod convert;
 mod corpus;
 mod counted;
+mod downtime;
 mod events;
 mod foreign;
 mod importing;

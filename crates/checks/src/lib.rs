@@ -11,6 +11,7 @@ mod as_check;
 mod causes;
 mod check;
 mod checks;
+mod downtime;
 mod facts;
 mod findings;
 mod judge;
@@ -24,6 +25,7 @@ use serde_json::{Map, Value as Json};
 pub use causes::{Cause, logged};
 pub use check::{Check, DetectedMistake, Measures, Need};
 pub use checks::{CHECKS, find, needs};
+pub use downtime::downtime;
 pub use findings::diagram::{DiagramEvent, space_time};
 pub use findings::text::{at, list};
 pub use histories::check::{

@@ -23,7 +23,7 @@ use histories::history::{History, Op};
 const SERVED: &[&str] =
     &["read", "strong-read", "session-read", "eventual-read", "add", "enqueue", "generate"];
 /// Minimum number of operations to judge a node.
-const MIN_OPERATIONS: usize = 10;
+pub(crate) const MIN_OPERATIONS: usize = 10;
 /// Grace period after a fault and at the start, if no election time is declared, ns.
 const GRACE_NS: u64 = 2_000_000_000;
 
@@ -97,7 +97,7 @@ fn sentence(history: &History, f: &str, nodes: &BTreeMap<&str, Vec<&Op>>) -> Opt
 }
 
 /// Whether a node said that it does not lead or that another node does.
-fn follows(history: &History, node: &str) -> bool {
+pub(crate) fn follows(history: &History, node: &str) -> bool {
     let own = history.ops.iter().filter(|op| op.node.as_deref() == Some(node));
     own.filter_map(|op| op.claim.as_ref()).any(|claim| {
         let another = claim.leader.as_deref().is_some_and(|leader| leader != node);

@@ -8,7 +8,7 @@ use super::results::{
 };
 use super::verdict::conclude;
 use super::{load, power, proof};
-use checks::{CheckMode, Checked, Run, Verdict, unserved};
+use checks::{CheckMode, Checked, Run, Verdict, downtime, unserved};
 use histories::history::{Fault, History, Life, Op, Phase};
 
 /// Below this share of time spent waiting for a CPU, a node is hardly affected.
@@ -128,6 +128,7 @@ impl Results {
             rerun: facts.rerun,
             folder: facts.folder,
             not_understood: facts.not_understood,
+            downtime: downtime(history, &unserved),
             unserved,
             failures: facts.failures,
             isolation: facts.isolation,

@@ -49,7 +49,7 @@ fn head(results: &Results) -> String {
         plain(&cell),
         results.seed
     );
-    for why in &results.why {
+    for why in results.why.iter().chain(&results.downtime) {
         let _ = writeln!(out, "- {}", plain(why));
     }
     if let Some(line) = power::line(results) {
@@ -74,7 +74,7 @@ fn head(results: &Results) -> String {
     for check in &results.checks {
         let count = if check.violations_total == 0 { String::new() } else { format!(", {}", check.count()) };
         let judged = check.reason.clone().unwrap_or_else(|| describe_check(&check.evidence));
-        let (sign, word) = (sign(check), check.verdict.name());
+        let (sign, word) = (sign(check), check.outcome());
         let mode = table::mode(check.mode);
         let _ = writeln!(
             out,
@@ -92,6 +92,7 @@ fn sign(check: &CheckRow) -> &'static str {
         (CheckMode::Reported, Verdict::Invalid) => "ℹ️",
         (CheckMode::ExpectedToFail, Verdict::Invalid) => mark(Verdict::Valid),
         (CheckMode::ExpectedToFail, Verdict::Valid) => mark(Verdict::Invalid),
+        _ if check.figure().is_some() => "ℹ️",
         (_, verdict) => mark(verdict),
     }
 }

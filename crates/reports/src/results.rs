@@ -92,6 +92,9 @@ pub struct Results {
     /// One sentence for each kind of operation that nodes did not serve although no fault was in force.
     #[serde(default)]
     pub unserved: Vec<String>,
+    /// Sentences about what did not work for a long time, also under faults. They do not affect the verdict.
+    #[serde(default)]
+    pub downtime: Vec<String>,
     /// Failures of the harness, or of the system under test as a whole.
     #[serde(default)]
     pub failures: Vec<Failure>,
@@ -144,6 +147,34 @@ impl CheckRow {
 
     pub(super) fn measures(&self) -> Measures {
         checks::find(&self.name).map_or(Measures::Other, |check| check.measures)
+    }
+
+    /// What is shown in place of the verdict of a check that only measures: its `valid` means no more than that there was
+    /// something to measure.
+    pub fn figure(&self) -> Option<String> {
+        let count = |name: &str| self.evidence.get(name).and_then(Json::as_u64);
+        // Rounded so that 0% and 100% mean none and all.
+        let percent = |part: u64, all: u64| match part {
+            0 => 0,
+            _ if part >= all => 100,
+            _ => (100.0 * part as f64 / all as f64).round().clamp(1.0, 99.0) as u64,
+        };
+        match self.measures() {
+            _ if self.verdict != Verdict::Valid => None,
+            Measures::Availability => {
+                let all = count("ok")?.saturating_add(count("fail")?).saturating_add(count("info")?);
+                Some(format!("{}% ok", percent(count("ok")?, all)))
+            }
+            Measures::Staleness => {
+                Some(format!("{}% stale", percent(count("stale_reads")?, count("reads")?)))
+            }
+            Measures::Agreement | Measures::Failover | Measures::Other => None,
+        }
+    }
+
+    /// Its figure, or else its verdict.
+    pub fn outcome(&self) -> String {
+        self.figure().unwrap_or_else(|| self.verdict.name().to_owned())
     }
 
     /// What was excused, and by which declaration, if anything.

@@ -76,6 +76,7 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
             2,
             [checks(results, style), checks_one_line_each(results, style), checks_sentence(results, style)],
         ),
+        part(1, [usize::MAX, 1].map(|most| downtime(results, style, most))),
         part(9, [figures::section(results, style), String::new()]),
         part(4, [faults(results, style), faults_in_a_line(results, style)]),
     ];
@@ -199,20 +200,26 @@ fn checks_one_line_each(results: &Results, style: &Style) -> String {
     let longest = |cell: fn(&CheckRow) -> usize| results.checks.iter().map(cell).max().unwrap_or(0);
     let others = longest(|check| check.name.chars().count())
         + longest(|check| mode(check.mode).len())
-        + "verdict".len();
+        + longest(|check| check.outcome().len()).max("verdict".len());
     // Four cells with two blanks each, and five borders.
     checks_table(results, style, style.width.saturating_sub(others + 13))
 }
 
-/// Such as `invalid: lww; valid: convergence, staleness`.
+/// Such as `invalid: lww; valid: convergence; staleness: 3% stale`.
 fn checks_sentence(results: &Results, style: &Style) -> String {
     let of = |verdict: Verdict| {
-        let named = results.checks.iter().filter(|check| check.verdict == verdict);
+        let named =
+            results.checks.iter().filter(|check| check.verdict == verdict && check.figure().is_none());
         let named: Vec<&str> = named.map(|check| &*check.name).collect();
         (!named.is_empty()).then(|| format!("{}: {}", verdict.name(), named.join(", ")))
     };
-    let parts: Vec<String> =
-        [Verdict::Invalid, Verdict::Unknown, Verdict::Valid].into_iter().filter_map(of).collect();
+    let figures =
+        results.checks.iter().filter_map(|check| Some(format!("{}: {}", check.name, check.figure()?)));
+    let parts: Vec<String> = [Verdict::Invalid, Verdict::Unknown, Verdict::Valid]
+        .into_iter()
+        .filter_map(of)
+        .chain(figures)
+        .collect();
     if parts.is_empty() { String::new() } else { format!("\n{}\n", style.wrap(&parts.join("; "), 2)) }
 }
 
@@ -222,7 +229,7 @@ fn checks_table(results: &Results, style: &Style, width: usize) -> String {
     }
     let row = |check: &CheckRow| {
         let judged = shortened(&judged_text(check), width);
-        vec![check.name.clone(), mode(check.mode), check.verdict.name().into(), judged]
+        vec![check.name.clone(), mode(check.mode), check.outcome(), judged]
     };
     let rows: Vec<Vec<String>> = results.checks.iter().map(row).collect();
     let verdict_paint = |column: usize, text: &str| match (column, text) {
@@ -233,6 +240,12 @@ fn checks_table(results: &Results, style: &Style, width: usize) -> String {
     };
     let table = style.table(&["check", "mode", "verdict", "what it judged"], &rows, verdict_paint);
     format!("\n{table}\n")
+}
+
+/// The first `most` sentences about what did not work for a long time.
+fn downtime(results: &Results, style: &Style, most: usize) -> String {
+    let sentences = results.downtime.iter().take(most);
+    sentences.map(|sentence| style.paint(Paint::Doubt, &style.wrap(sentence, 2)) + "\n").collect()
 }
 
 pub fn mode(mode: CheckMode) -> String {
@@ -518,7 +531,7 @@ fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> Strin
 
 fn describe_valid(results: &Results) -> String {
     let held = |check: &&CheckRow| check.mode == CheckMode::Required && check.verdict == Verdict::Valid;
-    let required = results.checks.iter().filter(held).count();
+    let required = results.checks.iter().filter(held).filter(|check| check.figure().is_none()).count();
     let checks = match required {
         0 => "nothing was required".to_owned(),
         1 => "the required check held".to_owned(),

@@ -125,7 +125,7 @@ function drawVerdict(check) {
   $('verdict').className = check.verdict;
   $('verdict-title').textContent = `${check.verdict} ${check.when}`;
   const names = check.checks.map((check) =>
-    make('li', {}, make('span', { class: check.verdict }, check.verdict), ` ${check.name}`, ...(check.reason ? [make('span', { class: 'faint' }, `: ${check.reason}`)] : [])));
+    make('li', {}, make('span', { class: check.figure ? 'faint' : check.verdict }, check.figure ?? check.verdict), ` ${check.name}`, ...(check.reason ? [make('span', { class: 'faint' }, `: ${check.reason}`)] : [])));
   const found = check.violations.map((violation) =>
     make('div', { class: 'violation' }, make('b', {}, violation.key ? `${violation.kind}: ${violation.key}` : violation.kind),
       ...(violation.cause ? [make('p', { class: 'cause' }, make('b', {}, 'Cause:'), ` ${violation.cause}`)] : []), make('p', {}, violation.story)));

@@ -7,7 +7,8 @@
 //! operation and number of nodes out of service (the maximum during the operation, [`Outages`]). Recovery is the time
 //! from the end of a fault until each targeted node returns the first ok answer to an operation invoked after that end.
 //!
-//! No level of availability is declared, so the verdict is `valid` if anything was measured.
+//! No level of availability is declared, so the verdict is `valid` if anything was measured. Reports show the
+//! share of successful operations in its place.
 //!
 //! **Complexity.** O(n log n + n × faults).
 

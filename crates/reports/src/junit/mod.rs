@@ -191,7 +191,7 @@ fn remarks(results: &Results) -> String {
             CheckMode::ExpectedToFail => lines.push(format!("{} is violated, as expected", check.name)),
         }
     }
-    lines.extend(results.notes.iter().cloned());
+    lines.extend(results.downtime.iter().chain(&results.notes).cloned());
     lines.push(format!("rerun: {}", results.rerun));
     lines.join("\n")
 }

@@ -211,7 +211,7 @@ fn checks(results: &Results) -> String {
         let excused = check.excuse().map(|excuse| format!(", {excuse}")).unwrap_or_default();
         vec![
             name,
-            format!("<span class=\"{0}\">{0}</span>", class(check.verdict)),
+            check.figure().unwrap_or_else(|| format!("<span class=\"{0}\">{0}</span>", class(check.verdict))),
             table::mode(check.mode),
             shown(&check.promise),
             shown(&(found + &excused)),
@@ -421,7 +421,7 @@ fn troubles(results: &Results) -> String {
             tell(&what, &exit.log);
         }
     }
-    results.notes.iter().for_each(|note| tell(note, &[]));
+    results.downtime.iter().chain(&results.notes).for_each(|note| tell(note, &[]));
     if out.is_empty() { out } else { format!("<section><h2>What else happened</h2>\n{out}</section>\n") }
 }
 

@@ -28,14 +28,14 @@ fn a_valid_run() {
     - 1 info at B: timeout after 1s
     The replicas agreed 812 ms after the heal
 
-    ┌──────────────┬──────────┬─────────┬─────────────────────────────┐
-    │ check        ┆ mode     ┆ verdict ┆ what it judged              │
-    ╞══════════════╪══════════╪═════════╪═════════════════════════════╡
-    │ convergence  ┆ required ┆ valid   ┆ 8 keys on 3 replicas        │
-    │ lww          ┆ required ┆ valid   ┆ 1190 writes, 17 ties        │
-    │ availability ┆ reported ┆ valid   ┆ 1591 ok, 180 fail, 2 info   │
-    │ staleness    ┆ reported ┆ valid   ┆ 588 reads, 17 of them stale │
-    └──────────────┴──────────┴─────────┴─────────────────────────────┘
+    ┌──────────────┬──────────┬──────────┬─────────────────────────────┐
+    │ check        ┆ mode     ┆ verdict  ┆ what it judged              │
+    ╞══════════════╪══════════╪══════════╪═════════════════════════════╡
+    │ convergence  ┆ required ┆ valid    ┆ 8 keys on 3 replicas        │
+    │ lww          ┆ required ┆ valid    ┆ 1190 writes, 17 ties        │
+    │ availability ┆ reported ┆ 90% ok   ┆ 1591 ok, 180 fail, 2 info   │
+    │ staleness    ┆ reported ┆ 3% stale ┆ 588 reads, 17 of them stale │
+    └──────────────┴──────────┴──────────┴─────────────────────────────┘
 
     availability measured
     ┌────────────┬──────┬──────┬──────┬────────┬────────┬────────┐
@@ -104,16 +104,16 @@ fn an_invalid_run() {
     4 operations: 3 ok, 0 fail, 1 info; 0.3 a second of 0.3 asked
     - 1 info at B: timeout after 1s
 
-    ┌──────────────────┬──────────┬─────────┬──────────────────────────────────────┐
-    │ check            ┆ mode     ┆ verdict ┆ what it judged                       │
-    ╞══════════════════╪══════════╪═════════╪══════════════════════════════════════╡
-    │ convergence      ┆ required ┆ invalid ┆ 1 wrong key; 8 keys on 3 replicas; 2 │
-    │                  ┆          ┆         ┆ losses excused by the declared       │
-    │                  ┆          ┆         ┆ durability                           │
-    │ lww              ┆ required ┆ invalid ┆ 44 violations; 1190 writes           │
-    │ read-your-writes ┆ required ┆ valid   ┆ 1201 reads, 8 sessions               │
-    │ staleness        ┆ reported ┆ valid   ┆ 588 reads, 17 of them stale          │
-    └──────────────────┴──────────┴─────────┴──────────────────────────────────────┘
+    ┌──────────────────┬──────────┬──────────┬─────────────────────────────────────┐
+    │ check            ┆ mode     ┆ verdict  ┆ what it judged                      │
+    ╞══════════════════╪══════════╪══════════╪═════════════════════════════════════╡
+    │ convergence      ┆ required ┆ invalid  ┆ 1 wrong key; 8 keys on 3 replicas;  │
+    │                  ┆          ┆          ┆ 2 losses excused by the declared    │
+    │                  ┆          ┆          ┆ durability                          │
+    │ lww              ┆ required ┆ invalid  ┆ 44 violations; 1190 writes          │
+    │ read-your-writes ┆ required ┆ valid    ┆ 1201 reads, 8 sessions              │
+    │ staleness        ┆ reported ┆ 3% stale ┆ 588 reads, 17 of them stale         │
+    └──────────────────┴──────────┴──────────┴─────────────────────────────────────┘
 
     1 fault took effect: kill B 3.0–7.0 s
 
@@ -177,8 +177,8 @@ fn colours_do_not_change_the_text() {
         visible.lines().filter(|line| interesting.iter().any(|word| line.contains(word))).collect();
     insta::assert_snapshot!(lines.join("\n"), @r"
     ESC[1moutage · seed 42 · 3 nodes (A B C) · 14.3 sESC[0m
-    │ convergence      ┆ required ┆ ESC[31;1minvalidESC[0m ┆ 1 wrong key; 8 keys on 3 replicas; 2 │
-    │ staleness        ┆ reported ┆ ESC[32mvalidESC[0m   ┆ 588 reads, 17 of them stale          │
+    │ convergence      ┆ required ┆ ESC[31;1minvalidESC[0m  ┆ 1 wrong key; 8 keys on 3 replicas;  │
+    │ staleness        ┆ reported ┆ 3% stale ┆ 588 reads, 17 of them stale         │
     convergence promised: All replicas agree once the faults are over.
     │ ESC[2m#1ESC[0m    ┆ ESC[31;1mdiverged: k3ESC[0m                                                         │
     ESC[31;1mINVALIDESC[0m guarantees were violated:

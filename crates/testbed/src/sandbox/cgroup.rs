@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::{ForkResult, fork};
 
+use super::descriptors::close_all_but;
 use super::linux::HELPERS;
-use super::namespaces::close_all_but;
 use super::view::clone_tree;
 use super::{Limits, Refusals};
 

@@ -28,8 +28,7 @@ struct Calls {
 }
 
 /// The second is the 32-bit ABI, which the kernel also runs.
-#[cfg(target_arch = "x86_64")]
-const CALLS: [Calls; 2] = [
+const X86_64: [Calls; 2] = [
     Calls { architecture: 0xc000_003e, refused: &[248, 249, 250, 206, 425], sockets: [41, 53], joint: None },
     Calls {
         architecture: 0x4000_0003,
@@ -38,8 +37,7 @@ const CALLS: [Calls; 2] = [
         joint: Some(102),
     },
 ];
-#[cfg(target_arch = "aarch64")]
-const CALLS: [Calls; 2] = [
+const AARCH64: [Calls; 2] = [
     Calls { architecture: 0xc000_00b7, refused: &[217, 218, 219, 0, 425], sockets: [198, 199], joint: None },
     Calls {
         architecture: 0x4000_0028,
@@ -48,8 +46,13 @@ const CALLS: [Calls; 2] = [
         joint: None,
     },
 ];
-#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
-const CALLS: [Calls; 0] = [];
+const CALLS: &[Calls] = if cfg!(target_arch = "x86_64") {
+    &X86_64
+} else if cfg!(target_arch = "aarch64") {
+    &AARCH64
+} else {
+    &[]
+};
 
 /// Marks a call of the x32 variant of x86-64; unused elsewhere.
 const VARIANT: u32 = 0x4000_0000;
@@ -92,7 +95,7 @@ fn filter(calls: &Calls) -> Vec<libc::sock_filter> {
     let mut steps =
         vec![step(LOAD, NUMBER, 0, 0), step(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, !VARIANT, 0, 0)];
     // Jump offsets count the skipped steps.
-    for number in calls.refused.iter().filter(|number| **number != 0) {
+    for number in calls.refused {
         steps.extend([step(EQUALS, *number, 0, 1), refuse(libc::ENOSYS)]);
     }
     for number in calls.sockets {
@@ -137,6 +140,35 @@ mod tests {
             [keys, made, ring]
         });
         assert_eq!(tried.join().unwrap(), [(-1, Some(libc::ENOSYS)); 3]);
+    }
+
+    /// What the filter returns for a call, as the kernel would run it on the architecture of `calls`.
+    fn decision(calls: &Calls, number: u32) -> u32 {
+        let (steps, mut at, mut value) = (filter(calls), 0, 0);
+        loop {
+            let libc::sock_filter { code, jt, jf, k } = steps[at];
+            at += 1;
+            match (u32::from(code), k) {
+                (RETURN, _) => return k,
+                (EQUALS, _) => at += usize::from(if value == k { jt } else { jf }),
+                (LOAD, ARCHITECTURE) => value = calls.architecture,
+                (LOAD, NUMBER) => value = number,
+                _ => value &= k,
+            }
+        }
+    }
+
+    #[test]
+    fn the_calls_are_refused_on_every_architecture() {
+        let refusal = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
+        for calls in X86_64.iter().chain(&AARCH64) {
+            assert!(calls.refused.iter().all(|number| decision(calls, *number) == refusal));
+        }
+        // Number 0 is io_setup(2) on aarch64, and read(2) on x86-64.
+        assert_eq!(
+            [&AARCH64[0], &X86_64[0]].map(|calls| decision(calls, 0)),
+            [refusal, libc::SECCOMP_RET_ALLOW]
+        );
     }
 
     #[test]

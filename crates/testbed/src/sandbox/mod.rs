@@ -29,6 +29,7 @@ mod cgroup;
 #[cfg(target_os = "linux")]
 mod common_locks;
 mod confine;
+pub(crate) mod descriptors;
 #[cfg(target_os = "linux")]
 mod files;
 #[cfg(target_os = "linux")]
@@ -373,8 +374,7 @@ pub fn enter(jail: &Jail, group: Option<&Group>, cwd: &Path) -> io::Result<()> {
     }
     dataplane::machine::give_up_rights();
     // Descriptors that the harness inherited must not be passed to programs under test.
-    // SAFETY: descriptors are closed only when this process calls exec.
-    unsafe { libc::syscall(libc::SYS_close_range, 3, u32::MAX, libc::CLOSE_RANGE_CLOEXEC) };
+    descriptors::close_others_at_exec();
     Ok(())
 }
 

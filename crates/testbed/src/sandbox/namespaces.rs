@@ -18,7 +18,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Read as _, Write as _};
-use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
+use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
@@ -28,6 +28,7 @@ use nix::sys::signal::{SigHandler, Signal, kill, signal};
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Gid, Pid, Uid, fork};
 
+use super::descriptors::close_all_but;
 use super::{NodeView, reach, view};
 
 /// Upper bound of capability numbers; dropping an unknown capability fails harmlessly.
@@ -234,17 +235,6 @@ fn ignore_signals() {
 
 fn restore_signals() {
     each_signal(SigHandler::SigDfl);
-}
-
-/// Closes the pipes of others, so that they end with these and not with this helper process.
-pub(super) fn close_all_but(kept: RawFd) {
-    let close = |first: u32, last: u32| {
-        // SAFETY: the closed descriptors are not used again in this process.
-        unsafe { libc::syscall(libc::SYS_close_range, first, last, 0) };
-    };
-    let kept = kept.unsigned_abs();
-    close(0, kept.saturating_sub(1));
-    close(kept + 1, u32::MAX);
 }
 
 /// Writes the error to the node's log, as the caller only receives an errno.

@@ -344,13 +344,12 @@ struct OutsideProcess(Pid);
 
 impl OutsideProcess {
     fn start() -> nix::Result<Self> {
-        // SAFETY: the child only makes system calls.
+        // SAFETY: the child takes no lock that another thread could hold.
         match unsafe { fork() }? {
             ForkResult::Child => {
                 let _ = nix::sys::prctl::set_pdeathsig(Signal::SIGKILL);
                 // It must not hold pipes open whose end another process awaits.
-                // SAFETY: no descriptor is used in this process any more.
-                unsafe { libc::syscall(libc::SYS_close_range, 0, u32::MAX, 0) };
+                super::descriptors::close_all();
                 loop {
                     nix::unistd::pause();
                 }

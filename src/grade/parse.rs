@@ -103,7 +103,8 @@ fn time_limit(field: &Field<'_>) -> Option<Duration> {
 /// A name that is safe as a file name.
 fn named(field: &Field<'_>) -> Option<String> {
     let text = field.text()?;
-    let plain = |c: char| c.is_alphanumeric() || " -_.".contains(c);
+    // macOS saves an accent as a character of its own.
+    let plain = |c: char| c.is_alphanumeric() || " -_.".contains(c) || ('\u{300}'..='\u{36f}').contains(&c);
     if text.trim() != text || text.is_empty() || text.starts_with('.') || !text.chars().all(plain) {
         field.fail(format!("is {text:?}"), "expected letters, digits, spaces, - _ and .");
         return None;

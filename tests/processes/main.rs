@@ -5,6 +5,8 @@ mod client;
 mod cluster;
 #[path = "../common/mod.rs"]
 mod common;
+mod limits;
 mod links;
 mod ports;
+mod runs;
 mod second;

@@ -5,11 +5,13 @@
 //! and [`Field`], which collect all [`Problem`]s instead of stopping at the first.
 
 pub mod built_in;
+mod depth;
 mod node;
 mod problem;
 mod read;
 mod reader;
 mod set;
+mod text;
 pub mod units;
 mod words;
 
@@ -18,4 +20,5 @@ pub use problem::{Problem, Problems, Source};
 pub use read::{MAX_FILE_BYTES, parse, read, read_as};
 pub use reader::{Field, Key, PLANNED, Section, Sink, document_schema, key, table_schema};
 pub use set::{set, split_assignment, unset};
+pub use text::decode_text;
 pub use words::{did_you_mean, list, nearest};

@@ -6,6 +6,8 @@ use std::path::Path;
 
 use toml::de::DeTable;
 
+use super::depth::{MAX_DEPTH, dismantle, too_deep};
+use super::text::{decode_text, lookalike};
 use super::{Origin, Problem, Problems, Source, Table, built_in, nearest};
 
 /// The largest document that is read, in bytes.
@@ -31,46 +33,49 @@ pub fn read_as(path: &Path, what: &str) -> Result<(Source, Table), Problems> {
             Some(format!("a {what} is TOML text of a page or two")),
         ));
     }
-    let text = String::from_utf8(bytes).map_err(|error| {
-        let valid = error.utf8_error().valid_up_to();
-        let line = error.as_bytes()[..valid].iter().filter(|byte| **byte == b'\n').count() + 1;
-        let byte = error.as_bytes().get(valid).copied().unwrap_or_default();
-        whole(
-            format!("the file is not UTF-8 text: byte 0x{byte:02x} in line {line}"),
-            Some("save it as UTF-8".to_owned()),
-        )
-    })?;
+    let text = decode_text(bytes).map_err(|title| whole(title, Some("save it as UTF-8".to_owned())))?;
     parse(&name, text)
 }
 
 /// Parses `text` of the file `name`. Reports errors of TOML syntax.
 pub fn parse(name: &str, text: String) -> Result<(Source, Table), Problems> {
     let source = Source { name: name.to_owned(), text };
-    let (table, errors) = {
-        let (table, errors) = DeTable::parse_recoverable(&source.text);
-        (Table::from_toml(table.get_ref(), &Origin::file), errors)
-    };
-    if errors.is_empty() {
-        return Ok((source, table));
-    }
-    // One mistake causes several syntax errors; only the first on each line is helpful.
-    let mut list: Vec<Problem> = Vec::new();
-    let mut last_line = None;
-    for error in errors {
-        let at = error.span().unwrap_or_default();
-        let line = source.text.get(..at.start).map(|before| before.matches('\n').count());
-        if last_line == Some(line) && !list.is_empty() {
-            continue;
-        }
-        last_line = Some(line);
-        list.push(Problem {
-            title: "this is not TOML".to_owned(),
-            at: Some(Origin::file(at)),
-            label: error.message().replace('\n', ", "),
+    let (table, errors) = DeTable::parse_recoverable(&source.text);
+    let list = match too_deep(table.get_ref()) {
+        _ if !errors.is_empty() => syntax_problems(&source.text, &errors),
+        Some(range) => vec![Problem {
+            title: format!("tables and lists are nested more than {MAX_DEPTH} deep"),
+            at: Some(Origin::file(range)),
+            label: "expected fewer levels".to_owned(),
             help: None,
-        });
+        }],
+        None => Vec::new(),
+    };
+    let decoded = list.is_empty().then(|| Table::from_toml(table.get_ref(), &Origin::file));
+    dismantle(table.into_inner());
+    match decoded {
+        Some(table) => Ok((source, table)),
+        None => Err(Problems { source, list }),
     }
-    Err(Problems { source, list })
+}
+
+fn syntax_problems(text: &str, errors: &[toml::de::Error]) -> Vec<Problem> {
+    let ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
+    let lines: Vec<&str> = text.split('\n').collect();
+    let mut located: Vec<_> = errors
+        .iter()
+        .map(|error| (error, error.span().unwrap_or_default()))
+        .map(|(error, at)| (ends.partition_point(|end| *end < at.start), error, at))
+        .collect();
+    // One mistake causes several syntax errors; only the first on each line is helpful.
+    located.dedup_by_key(|(line, ..)| *line);
+    let problem = |(line, error, at): (usize, &toml::de::Error, _)| Problem {
+        title: "this is not TOML".to_owned(),
+        at: Some(Origin::file(at)),
+        label: error.message().replace('\n', ", "),
+        help: lines.get(line).and_then(|line| lookalike(line)),
+    };
+    located.into_iter().map(problem).collect()
 }
 
 fn read_bytes(path: &Path) -> std::io::Result<Vec<u8>> {

@@ -25,7 +25,8 @@ impl<'a> Sink<'a> {
     /// Adds a mistake, unless it was added before.
     pub fn push(&self, problem: Problem) {
         let mut problems = self.problems.borrow_mut();
-        if !problems.contains(&problem) {
+        // Only the first are shown, and comparing all of a huge file with each other would take minutes.
+        if !problems.iter().take(1_000).any(|known| *known == problem) {
             problems.push(problem);
         }
     }

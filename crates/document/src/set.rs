@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use toml::de::{DeTable, DeValue};
 
+use super::depth::{dismantle, too_deep};
 use super::words::did_you_mean;
 use super::{Entry, Node, Origin, Problem, Table, Val};
 
@@ -189,14 +190,12 @@ fn split_path(path: &str) -> Option<Vec<String>> {
 
 pub(super) fn parse_value(value: &str, at: &Origin) -> Val {
     let text = format!("value = {value}");
-    if let Ok(parsed) = DeTable::parse(&text) {
-        let table = parsed.get_ref();
-        // A value with a line break could add further keys: then it is text.
-        if table.len() == 1
-            && let Some((_, only)) = table.iter().next()
-        {
-            return Node::from_toml(only.get_ref(), at.clone(), &|_| at.clone()).val;
-        }
-    }
-    Val::Text(value.to_owned())
+    let (parsed, errors) = DeTable::parse_recoverable(&text);
+    let table = parsed.into_inner();
+    // A value with a line break could add further keys: then it is text.
+    let is_value = errors.is_empty() && table.len() == 1 && too_deep(&table).is_none();
+    let only = table.values().next().filter(|_| is_value);
+    let val = only.map(|only| Node::from_toml(only.get_ref(), at.clone(), &|_| at.clone()).val);
+    dismantle(table);
+    val.unwrap_or_else(|| Val::Text(value.to_owned()))
 }

@@ -22,7 +22,7 @@ pub(super) const KEYS: &[Key] = &[
     key(
         "name",
         "the workload's name in reports and in the results folder (default: the file's name)",
-        sections::plain_name_schema,
+        sections::workload_name_schema,
     ),
     key("about", "a description in a sentence", sections::text_schema),
     key(
@@ -333,16 +333,17 @@ fn section<'a>(top: &Section<'a>, name: &str, keys: &'a [Key], example: &str) ->
 fn name(top: &Section<'_>, path: &Path, sink: &Sink<'_>) -> Option<String> {
     if let Some(field) = top.field("name") {
         let name = field.text()?;
-        if !sections::is_plain_name(name) {
+        if !sections::is_workload_name(name) {
             field.fail(
                 format!("is {name:?}, which cannot name a folder"),
-                "expected letters, digits, -, _ and .",
+                "expected letters, digits, spaces, -, _ and .",
             );
             return None;
         }
         return Some(name.to_owned());
     }
-    let stem = path.file_stem().and_then(|stem| stem.to_str()).filter(|stem| sections::is_plain_name(stem));
+    let stem =
+        path.file_stem().and_then(|stem| stem.to_str()).filter(|stem| sections::is_workload_name(stem));
     if stem.is_none() {
         sink.push(Problem {
             title: "the workload has no `name`, and the file's cannot name a folder".to_owned(),

@@ -12,6 +12,7 @@ use document::Problems;
 use document::units::show_duration;
 use histories::history::{Durability, Tie};
 
+mod bounded;
 mod command;
 mod decode;
 mod render;

@@ -194,10 +194,12 @@ pub(super) fn render_with(
     // Quoted only in the command, which is split into words.
     values.insert("dir".to_owned(), Value::from(facts.dir.display().to_string()));
     values.insert("harness".to_owned(), Value::from(harness_path()));
+    let mut total = 0;
+    let mut render = |template: &str| template::count(template::render(template, &values)?, &mut total);
     let mut env = BTreeMap::new();
     for (name, template) in &cluster.env {
         let key = format!("cluster.env.{name}");
-        let value = template::render(template, &values).map_err(|error| fail(&key, error))?;
+        let value = render(template).map_err(|error| fail(&key, error))?;
         if value.contains('\0') {
             return Err(fail(&key, bad("holds a NUL character".into(), "expected text")));
         }
@@ -206,7 +208,7 @@ pub(super) fn render_with(
     let mut files = BTreeMap::new();
     for NodeFile { name, template } in &cluster.files {
         let key = format!("cluster.files.{name}");
-        let mut text = template::render(template, &values).map_err(|error| fail(&key, error))?;
+        let mut text = render(template).map_err(|error| fail(&key, error))?;
         // Rendering removes the last newline.
         if template.ends_with('\n') {
             text.push('\n');

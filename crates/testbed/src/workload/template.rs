@@ -7,11 +7,16 @@ use std::sync::LazyLock;
 
 use minijinja::value::ValueKind;
 use minijinja::{Environment, ErrorKind, Template, UndefinedBehavior, Value};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
+use super::bounded;
 use document::{did_you_mean, list};
 
 /// The longest result of a template, in bytes.
 const MAX_RENDERED: usize = 64 << 10;
+/// The most that all variables may become together, and all files and environment variables of a node, in bytes.
+const MAX_TOTAL: usize = 1 << 20;
 /// The most instructions that rendering a template may take.
 const MAX_STEPS: u64 = 20_000;
 
@@ -30,7 +35,7 @@ pub const NODE_NAMES: &[&str] = &[
     "harness",
 ];
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TemplateError {
     /// What is wrong.
     pub message: String,
@@ -40,6 +45,15 @@ pub struct TemplateError {
     pub range: Option<Range<usize>>,
 }
 
+impl TemplateError {
+    /// Whether the limit on memory, stack, time or total size was exceeded.
+    pub(super) fn is_of_limit(&self) -> bool {
+        self.hint == LESS
+    }
+}
+
+/// The hint for a template that exceeds one of these limits.
+const LESS: &str = "expected a template that does less";
 /// The error message for a template that prints a list or a table.
 const STRUCTURED: &str = "prints a list or a table instead of text";
 
@@ -49,10 +63,6 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     environment.set_debug(true);
     environment.set_fuel(Some(MAX_STEPS));
     environment.set_recursion_limit(50);
-    // These filters could allocate any amount of memory before the limit on the result applies.
-    for filter in ["format", "indent"] {
-        environment.remove_filter(filter);
-    }
     // A list has no textual form that a program would understand.
     environment.set_formatter(|out, state, value| match value.kind() {
         ValueKind::Seq | ValueKind::Map => {
@@ -68,8 +78,58 @@ fn parse(template: &str) -> Result<Template<'_, '_>, TemplateError> {
     environment.template_from_str(template).map_err(|error| explain(&error, template))
 }
 
+/// Whether `template` only inserts variables, their members, or one member of each peer, as most do. That cannot exceed a
+/// limit unnoticed, and so needs no process of its own.
+fn only_inserts(template: &str) -> bool {
+    let is_path = |text: &str| {
+        text.len() <= 32 && text.chars().all(|c| c.is_ascii_alphanumeric() || "_.[]".contains(c))
+    };
+    let is_insertion = |tag: &str| match *tag.split('|').map(str::trim).collect::<Vec<_>>() {
+        [path] => is_path(path),
+        ["peers" | "all", member, "join(',')" | "join(' ')"] => member
+            .strip_prefix("map(attribute='")
+            .and_then(|rest| rest.strip_suffix("')"))
+            .is_some_and(is_path),
+        _ => false,
+    };
+    let mut tags = template.split("{{").skip(1);
+    !template.contains("{%")
+        && tags.all(|tag| tag.split_once("}}").is_some_and(|(inside, _)| is_insertion(inside)))
+}
+
+/// Does `work`, which parses or renders `template`, within the limits of memory, stack and time.
+fn within_limits<T: Serialize + DeserializeOwned>(
+    template: &str,
+    work: impl FnOnce() -> Result<T, TemplateError>,
+) -> Result<T, TemplateError> {
+    if only_inserts(template) {
+        return work();
+    }
+    // A forked process would wait forever for another thread to finish this.
+    LazyLock::force(&ENVIRONMENT);
+    let exceeded = |message| TemplateError { message, hint: LESS.to_owned(), range: None };
+    bounded::run(work).map_err(exceeded)?
+}
+
+/// Adds the size of `rendered` to the `total` of the texts that are kept together.
+///
+/// # Errors
+/// The total exceeds [`MAX_TOTAL`].
+pub fn count(rendered: String, total: &mut usize) -> Result<String, TemplateError> {
+    *total += rendered.len();
+    (*total <= MAX_TOTAL).then_some(rendered).ok_or_else(|| TemplateError {
+        message: format!("and those before it become longer than {} MiB together", MAX_TOTAL >> 20),
+        hint: LESS.to_owned(),
+        range: None,
+    })
+}
+
 /// The variables that `template` uses.
 pub fn variables(template: &str) -> Result<Vec<String>, TemplateError> {
+    within_limits(template, || find_variables(template))
+}
+
+fn find_variables(template: &str) -> Result<Vec<String>, TemplateError> {
     let parsed = parse(template)?;
     let mut names: Vec<String> = parsed.undeclared_variables(false).into_iter().collect();
     names.sort();
@@ -81,15 +141,22 @@ pub fn variables(template: &str) -> Result<Vec<String>, TemplateError> {
 /// # Errors
 /// The syntax is wrong, a variable is unknown, or a limit is exceeded.
 pub fn render(template: &str, values: &BTreeMap<String, Value>) -> Result<String, TemplateError> {
-    for name in variables(template)? {
-        if !values.contains_key(&name) && !is_function(&name) {
+    within_limits(template, || render_here(template, values))
+}
+
+fn render_here(template: &str, values: &BTreeMap<String, Value>) -> Result<String, TemplateError> {
+    let mut used = BTreeMap::new();
+    for name in find_variables(template)? {
+        if let Some(value) = values.get(&name) {
+            used.insert(name, value.clone());
+        } else if !is_function(&name) {
             let known: Vec<&str> = values.keys().map(String::as_str).collect();
             return Err(unknown_variable(template, &name, &known));
         }
     }
     let parsed = parse(template)?;
     let mut out = Bounded(Vec::new());
-    parsed.render_captured_to(Value::from(values.clone()), &mut out).map_err(|error| match error.kind() {
+    parsed.render_captured_to(Value::from(used), &mut out).map_err(|error| match error.kind() {
         ErrorKind::WriteFailure => TemplateError {
             message: format!("becomes longer than {} KiB", MAX_RENDERED >> 10),
             hint: "expected a shorter text".to_owned(),

@@ -93,11 +93,20 @@ pub fn decode(field: Option<&Field<'_>>, harness: &str) -> Option<BTreeMap<Strin
         };
         raw.insert(entry.key.clone(), (text, value));
     }
-    let mut rendered = BTreeMap::new();
+    let mut rendered = Rendered::default();
     for name in raw.keys() {
         is_valid &= resolve(name, &raw, harness, &mut rendered, &mut Vec::new());
     }
-    is_valid.then_some(rendered)
+    is_valid.then_some(rendered.values)
+}
+
+#[derive(Default)]
+struct Rendered {
+    values: BTreeMap<String, String>,
+    /// Their size, in bytes.
+    total: usize,
+    /// Whether a template has exceeded a limit. No others are tried then, as each might take as long.
+    is_exhausted: bool,
 }
 
 /// A value as text; `None` for lists and tables.
@@ -134,11 +143,14 @@ fn resolve(
     name: &str,
     raw: &BTreeMap<String, (String, Field<'_>)>,
     harness: &str,
-    rendered: &mut BTreeMap<String, String>,
+    rendered: &mut Rendered,
     pending: &mut Vec<String>,
 ) -> bool {
-    if rendered.contains_key(name) {
+    if rendered.values.contains_key(name) {
         return true;
+    }
+    if rendered.is_exhausted {
+        return false;
     }
     let Some((text, field)) = raw.get(name) else { return true };
     if let Some(first) = pending.iter().position(|other| other == name) {
@@ -158,7 +170,10 @@ fn resolve(
     }
     let used = match template::variables(text) {
         Ok(used) => used,
-        Err(error) => return fail(field, &error),
+        Err(error) => {
+            rendered.is_exhausted |= error.is_of_limit();
+            return fail(field, &error);
+        }
     };
     pending.push(name.to_owned());
     let is_valid = used.iter().all(|other| resolve(other, raw, harness, rendered, pending));
@@ -166,8 +181,8 @@ fn resolve(
     if !is_valid {
         return false;
     }
-    let mut values: BTreeMap<String, Value> =
-        rendered.iter().map(|(name, value)| (name.clone(), Value::from(value.clone()))).collect();
+    let value = |name: &String| Some((name.clone(), Value::from(rendered.values.get(name)?.clone())));
+    let mut values: BTreeMap<String, Value> = used.iter().filter_map(value).collect();
     values.insert("harness".to_owned(), Value::from(harness));
     if let Some(node_name) =
         used.iter().find(|used| NODE_NAMES.contains(&used.as_str()) && *used != "harness")
@@ -177,19 +192,22 @@ fn resolve(
         error.hint = "only cluster.command, cluster.env and cluster.files can use it".to_owned();
         return fail(field, &error);
     }
-    let known: Vec<&str> = raw.keys().map(String::as_str).chain(["harness"]).collect();
     if let Some(unknown) =
         used.iter().find(|name| !values.contains_key(*name) && !template::is_function(name))
     {
+        let known: Vec<&str> = raw.keys().map(String::as_str).chain(["harness"]).collect();
         return fail(field, &template::unknown_variable(text, unknown, &known));
     }
-    match template::render(text, &values) {
+    match template::render(text, &values).and_then(|value| template::count(value, &mut rendered.total)) {
         Ok(value) => {
             let value = if field.node.at.flag.is_some() { with_absolute_files(value) } else { value };
-            rendered.insert(name.to_owned(), value);
+            rendered.values.insert(name.to_owned(), value);
             true
         }
-        Err(error) => fail(field, &error),
+        Err(error) => {
+            rendered.is_exhausted |= error.is_of_limit();
+            fail(field, &error)
+        }
     }
 }
 

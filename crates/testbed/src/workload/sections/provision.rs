@@ -119,7 +119,7 @@ fn template(value: &Field<'_>, workload_dir: &Path) -> Option<String> {
                 MAX_TEMPLATE_BYTES >> 10
             )));
         }
-        std::fs::read_to_string(&path)
+        document::decode_text(std::fs::read(&path)?).map_err(std::io::Error::other)
     });
     match read {
         Ok(text) => Some(text),

@@ -4,6 +4,9 @@
 #[path = "../tests/e2e/browser/cdp.rs"]
 #[expect(dead_code, reason = "only the tests use keys and the mouse")]
 mod cdp;
+#[path = "../tests/common/mod.rs"]
+#[expect(dead_code, reason = "only the tests require other programs")]
+mod common;
 #[path = "../tests/e2e/browser/lab_process.rs"]
 mod lab_process;
 
@@ -30,7 +33,7 @@ const WATCH: &str = "window.seen = { operations: 0, frames: 0, slow: 0, longest_
     requestAnimationFrame(frame)";
 
 fn main() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     // `cargo test --benches` passes no `--bench`: run once as a smoke test.
     let is_full = std::env::args().any(|argument| argument == "--bench");
     let minutes = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(1);

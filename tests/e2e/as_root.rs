@@ -10,7 +10,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::stat::{Mode, umask};
 
 use crate::grade::{CLASS, class_of, grade_by};
-use crate::jail::{NOBODY, can_be_full, can_be_nobody};
+use crate::jail::{NOBODY, require_isolation, require_root};
 use crate::support::Lab;
 
 /// Fails for root of this machine, by whichever id, and for everybody who sees the rubric.
@@ -82,10 +82,9 @@ fn become_only_user(command: &mut Command, user: u32) {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn a_strict_umask_does_not_make_programs_root() {
-    if !can_be_full() {
-        return;
-    }
+    require_isolation();
     let lab = class();
     let output = grade_by(&lab, "out", &["--require-isolation"], |command| {
         // SAFETY: umask(2) is async-signal-safe.
@@ -100,10 +99,10 @@ fn a_strict_umask_does_not_make_programs_root() {
 }
 
 #[test]
+#[ignore = "slow tier: needs root"]
 fn closed_folders_do_not_make_programs_root() {
-    if !can_be_full() || !can_be_nobody() {
-        return;
-    }
+    require_isolation();
+    require_root();
     // Everything is in the home of somebody else, and root's temporary directory is its own.
     let lab = class();
     give_away(lab.dir.path());
@@ -116,10 +115,9 @@ fn closed_folders_do_not_make_programs_root() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn others_cannot_prevent_isolation_by_files_in_the_temporary_directory() {
-    if !can_be_full() {
-        return;
-    }
+    require_isolation();
     let lab = class();
     let temporary = temporary(&lab, 0o1777);
     let output = grade_by(&lab, "out", &[], |command| {
@@ -143,10 +141,10 @@ fn nothing_runs_if_isolation_cannot_be_tested() {
 }
 
 #[test]
+#[ignore = "slow tier: needs root"]
 fn programs_are_isolated_in_a_namespace_with_a_single_user() {
-    if !can_be_full() || !can_be_nobody() {
-        return;
-    }
+    require_isolation();
+    require_root();
     let lab = class();
     give_away(lab.dir.path());
     let output = grade_by(&lab, "out", &["--require-isolation"], |command| become_only_user(command, NOBODY));
@@ -154,10 +152,10 @@ fn programs_are_isolated_in_a_namespace_with_a_single_user() {
 }
 
 #[test]
+#[ignore = "slow tier: needs root"]
 fn nothing_runs_as_root_of_the_machine_in_a_namespace_with_a_single_user() {
-    if !can_be_full() || !can_be_nobody() {
-        return;
-    }
+    require_isolation();
+    require_root();
     let lab = class();
     let output = grade_by(&lab, "out", &[], |command| become_only_user(command, 0));
     expect_refused(&lab, &output, "would be root of this machine");
@@ -169,10 +167,10 @@ fn nothing_runs_as_root_of_the_machine_in_a_namespace_with_a_single_user() {
 }
 
 #[test]
+#[ignore = "slow tier: needs root"]
 fn missing_isolation_is_said_before_and_after_grading() {
-    if !can_be_full() || !can_be_nobody() {
-        return;
-    }
+    require_isolation();
+    require_root();
     let lab = class_of(&[("ann", CLASS[0].1)]);
     std::fs::set_permissions(lab.dir.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
     give_away(lab.dir.path());

@@ -14,9 +14,9 @@ use std::process::Command;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
+use crate::common::require;
 use crate::grade::{CLASS, class_of, grade_by};
-use crate::jail::{NOBODY, can_be_full, can_be_nobody};
-use crate::support::python;
+use crate::jail::{NOBODY, require_isolation, require_root};
 
 /// A secret, in a file of the grader's and in the code of a good submission.
 const SECRET: &str = "SECRET-4711";
@@ -102,11 +102,10 @@ fn lent(folder: &Path) -> Vec<String> {
     found
 }
 
-/// Grades all submissions as root or as another user, with an open file of the grader's.
+/// Grades all submissions as this user or as another, with an open file of the grader's.
 fn attack(user: Option<u32>) {
-    if !can_be_full() || python("hostile/base.py").is_none() {
-        return;
-    }
+    require_isolation();
+    require("python3");
     let correct = CLASS[0].1;
     let lab = class_of(&[("good", &format!("# {SECRET}\n{correct}\n"))]);
     let root = lab.dir.path();
@@ -219,22 +218,23 @@ fn attack(user: Option<u32>) {
 }
 
 #[test]
-fn submissions_graded_by_root_have_no_access_to_other_files() {
+#[ignore = "slow tier: needs namespaces and python3"]
+fn submissions_have_no_access_to_other_files() {
     attack(None);
 }
 
 #[test]
-fn submissions_graded_by_a_user_have_no_access_to_other_files() {
-    if can_be_nobody() {
-        attack(Some(NOBODY));
-    }
+#[ignore = "slow tier: needs root"]
+fn submissions_graded_by_a_user_have_no_access_to_other_files_as_root() {
+    require_root();
+    attack(Some(NOBODY));
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces and python3"]
 fn a_build_has_the_network_only_if_the_rubric_says_so() {
-    if !can_be_full() || python("hostile/base.py").is_none() {
-        return;
-    }
+    require_isolation();
+    require("python3");
     let lab = class_of(&[("ann", CLASS[0].1)]);
     let root = lab.dir.path();
     let registry = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -260,11 +260,11 @@ fn a_build_has_the_network_only_if_the_rubric_says_so() {
 /// Unlike homes and temporary directories, /opt is not empty for builds and nodes. Of the class they must see nothing there:
 /// not the list of submissions, those of other parts, or the results of these.
 #[test]
-fn a_class_in_opt_is_out_of_reach() {
-    if !can_be_full() || !nix::unistd::geteuid().is_root() || !Path::new("/opt").is_dir() {
-        eprintln!("skipped: only root can put a class into /opt, for its own processes alone");
-        return;
-    }
+#[ignore = "slow tier: needs root"]
+fn a_class_in_opt_is_out_of_reach_as_root() {
+    // Only root can put a class into /opt, for its own processes alone.
+    require_root();
+    require_isolation();
     let correct = CLASS[0].1;
     let lab = class_of(&[("ann", &format!("sh search.sh || exit 9\n{correct}")), ("bob", SECRET)]);
     let root = lab.dir.path();

@@ -136,10 +136,11 @@ fn check_reports(lab: &Lab) {
     assert!(err.contains("is a workload, without results"), "{err}");
 }
 
+const SHORT: &str = "rate = 100\nduration = \"1s\"\nkeys = 4";
+
 #[test]
-fn repeats_use_successive_seeds_and_fail_fast_stops_them() {
-    let short = "rate = 60\nduration = \"1s\"\nkeys = 4";
-    let spec = Spec { load: short, ..Spec::new("repeat") };
+fn repeats_use_successive_seeds() {
+    let spec = Spec { load: SHORT, ..Spec::new("repeat") };
     let (lab, ended) = spec.run_with(&["--json", "--repeat", "2"]);
     ended.expect_code(0);
     plain(&ended.stderr);
@@ -148,8 +149,11 @@ fn repeats_use_successive_seeds_and_fail_fast_stops_them() {
     assert_eq!(seeds, [json!(7), json!(8)]);
     assert_eq!(summary["checks"][0]["valid"], 2, "{summary}");
     assert_eq!(lab.folders().len(), 2);
+}
 
-    let spec = Spec { load: short, ..Spec::new("fail-fast") }.bug("no-tick");
+#[test]
+fn fail_fast_stops_repeats() {
+    let spec = Spec { load: SHORT, settle: "1s", ..Spec::new("fail-fast") }.bug("no-tick");
     let (lab, ended) = spec.run_with(&["--repeat", "3", "--fail-fast"]);
     ended.expect_code(1);
     assert_eq!(lab.folders().len(), 1, "{}", ended.stdout);
@@ -185,6 +189,7 @@ fn in_common<T: PartialEq>(left: &[T], right: &[T]) -> usize {
 }
 
 #[test]
+#[ignore = "slow tier: compares the timing of two runs"]
 fn the_same_seed_gives_the_same_operations_and_faults() {
     let spec = Spec { client: "timeout = \"1s\"\nmax-in-flight = 2", ..Spec::new("same") };
     let spec = Spec { faults: "[chaos]\nfaults = [\"kill\", \"pause\"]\nevery = \"500ms\"\nfor = [\"200ms\", \"300ms\"]\nquiet = \"200ms\"\n".into(), ..spec };
@@ -219,21 +224,27 @@ fn the_same_seed_gives_the_same_operations_and_faults() {
     assert!(shared * 2 > shortest, "{shared} of {shortest} in common prove little");
 }
 
+const EXPECTED_TO_FAIL: &str = "convergence = \"reported\"\nlww = \"expected-to-fail\"";
+
 #[test]
-fn modes_decide_the_exit_code() {
-    let short = "rate = 60\nduration = \"1500ms\"\nkeys = 4";
-    let expected = "convergence = \"reported\"\nlww = \"expected-to-fail\"";
-    let demo = Spec { checks: expected, load: short, ..Spec::new("demo") };
+fn an_expected_violation_passes() {
+    let demo = Spec { checks: EXPECTED_TO_FAIL, load: SHORT, settle: "1s", ..Spec::new("demo") };
     let (_, ended) = demo.bug("no-tick").run();
     ended.expect_code(0);
     assert_eq!(check(&ended.json(), "lww")["verdict"], "invalid");
+}
 
-    let (_, ended) = Spec { checks: expected, load: short, ..Spec::new("no-show") }.run();
+#[test]
+fn a_missing_expected_violation_does_not_pass() {
+    let (_, ended) = Spec { checks: EXPECTED_TO_FAIL, load: SHORT, ..Spec::new("no-show") }.run();
     let why = ended.json()["why"][0].as_str().unwrap().to_owned();
     let is_overloaded = why.contains("this machine was too busy to show one");
     ended.expect_code(if is_overloaded { 3 } else { 1 });
     assert!(is_overloaded || why.contains("was expected to fail"), "{ended:?}");
+}
 
+#[test]
+fn a_run_that_could_find_nothing_is_unknown() {
     // Only reads: no write can be lost.
     let reads = "rate = 60\nduration = \"1s\"\nkeys = 4\nmix = { read = 1 }";
     let (_, ended) = Spec { load: reads, ..Spec::new("toothless") }.run();
@@ -243,7 +254,7 @@ fn modes_decide_the_exit_code() {
 }
 
 #[test]
-fn runs_that_cannot_start_report_the_reason() {
+fn mistakes_in_a_workload_are_reported() {
     let lab = Spec { load: "rate = \"fast\"\nclinets = 3", ..Spec::new("mistakes") }.lab();
     let ended = lab.run(&["--json", "--quiet"]);
     ended.expect_code(2);
@@ -253,12 +264,18 @@ fn runs_that_cannot_start_report_the_reason() {
         assert!(ended.stderr.contains(part), "no {part} in {}", ended.stderr);
     }
     assert!(!lab.results().exists(), "a mistake is found before anything is left behind");
+}
 
+#[test]
+fn a_missing_program_is_reported() {
     let lab = Spec::new("nowhere").lab();
     let ended = lab.run(&["--node", "no-such-program-anywhere"]);
     ended.expect_code(2);
     assert!(ended.stderr.contains("no-such-program-anywhere"), "{}", ended.stderr);
+}
 
+#[test]
+fn a_port_in_use_is_reported() {
     let taken = TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let port = taken.local_addr().unwrap().port();
     let lab = Spec::new("taken").lab();
@@ -280,6 +297,7 @@ fn results_that_cannot_be_written_are_reported() {
 }
 
 #[test]
+#[ignore = "slow tier: runs two clusters at once"]
 fn two_concurrent_runs_of_one_file_do_not_interfere() {
     let lab: Lab = Spec::new("twins").lab();
     let both = [lab.start(&["--quiet"]), lab.start(&["--quiet"])];
@@ -300,10 +318,10 @@ fn two_concurrent_runs_of_one_file_do_not_interfere() {
 #[test]
 fn the_soft_limit_of_open_files_is_raised_and_a_low_hard_limit_reported() {
     let run = |limit: &str| {
-        let lab = Spec::new("few-files").lab();
-        let mut command = std::process::Command::new("sh");
+        let lab = Spec { load: SHORT, ..Spec::new("few-files") }.lab();
+        let mut command = lab.command_for("sh");
         let script = format!("ulimit {limit} && exec \"$0\" run workload.toml --results results");
-        command.args(["-c", &script, crate::common::harness()]).current_dir(lab.dir.path());
+        command.args(["-c", &script, crate::common::harness()]);
         let ended = command.output().unwrap();
         lab.nothing_left();
         (ended.status.code(), String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap())

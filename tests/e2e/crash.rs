@@ -5,8 +5,9 @@ use harness::history::reader;
 use crate::support::{Spec, python};
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn an_unexpected_exit_is_reported_and_the_heal_restarts_the_node() {
-    let Some(node) = python("hostile/crashes_midway.py") else { return };
+    let node = python("hostile/crashes_midway.py");
     let spec = Spec {
         node,
         durability: "memory",
@@ -38,8 +39,9 @@ fn an_unexpected_exit_is_reported_and_the_heal_restarts_the_node() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_node_that_does_not_restart_is_reported() {
-    let Some(node) = python("threading_ok.py") else { return };
+    let node = python("threading_ok.py");
     // B exits at once if it finds the directory of its first life.
     let head = "sh -c 'if [ {{ id }} = B ] && ! mkdir life; then echo once is enough; exit 9; fi; exec \"$0\" \"$@\"' \
                 {{ node }}";

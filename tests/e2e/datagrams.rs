@@ -6,7 +6,8 @@ use harness::history::SentWrites;
 use harness::history::sent::SentWrite;
 use serde_json::{Value as Json, json};
 
-use crate::support::{Lab, Spec, check, python, side_by_side};
+use crate::common::require;
+use crate::support::{Lab, Spec, cases, check};
 
 const CONFIG: &str = r#"{"nodes": [
 {%- for node in all %}
@@ -16,9 +17,9 @@ const CONFIG: &str = r#"{"nodes": [
 "#;
 
 /// Runs `udp_gossip.py` with `flags` and `faults`: start and duration in milliseconds, and a line for the fault.
-fn run(flags: &str, duration_ms: u64, settle: &str, faults: &[(u64, u64, &str)]) -> Option<(Lab, i32, Json)> {
+fn run(flags: &str, duration_ms: u64, settle: &str, faults: &[(u64, u64, &str)]) -> (Lab, i32, Json) {
     // Nodes run their own copies.
-    python("udp_gossip.py")?;
+    require("python3");
     let sources: PathBuf = [env!("CARGO_MANIFEST_DIR"), "tests/nodes"].iter().collect();
     let mut text = format!(
         "name = \"udp\"\nseed = 7\n[cluster]\nnodes = [\"A\", \"B\", \"C\"]\ndurability = \"memory\"\nready-within = \"60s\"\n\
@@ -37,22 +38,12 @@ fn run(flags: &str, duration_ms: u64, settle: &str, faults: &[(u64, u64, &str)])
     text += &format!(
         "[settle]\nwithin = \"{settle}\"\n[checks]\nconvergence = \"required\"\nlww = \"required\"\n"
     );
-    let mut attempts = 0;
-    loop {
-        let lab = Lab::new("udp");
-        std::fs::write(lab.file(), &text).unwrap();
-        let ended = lab.run(&["--json", "--quiet"]);
-        let code = ended.status.code().unwrap_or_else(|| panic!("{ended:?}"));
-        assert!([0, 1, 4].contains(&code), "{ended:?}");
-        let results = ended.json();
-        attempts += 1;
-        // On a busy machine the nodes may have sent nothing during a short fault.
-        let faults = results["faults"].as_array().unwrap();
-        let in_vain = faults.iter().any(|fault| fault["took_effect"] == false);
-        if attempts == 3 || !in_vain && !lab.was_starved() {
-            return Some((lab, code, results));
-        }
-    }
+    let lab = Lab::new("udp");
+    std::fs::write(lab.file(), &text).unwrap();
+    let ended = lab.run(&["--json", "--quiet"]);
+    let code = ended.status.code().unwrap_or_else(|| panic!("{ended:?}"));
+    assert!([0, 1, 4].contains(&code), "{ended:?}");
+    (lab, code, ended.json())
 }
 
 /// The sum of a counter over all links of a fault.
@@ -61,8 +52,17 @@ fn counted(results: &Json, fault: usize, counter: &str) -> u64 {
     links.values().map(|link| link[counter].as_u64().unwrap_or_default()).sum()
 }
 
-#[test]
-fn correct_nodes_tolerate_all_faults_on_datagrams() {
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    correct_nodes_tolerate_all_faults_on_datagrams {
+        answer_to_the_source => tolerates_all_faults("--answer source"),
+        answer_by_the_table => tolerates_all_faults("--answer table"),
+        fresh_socket_and_answer_to_the_source => tolerates_all_faults("--mouth fresh --answer source"),
+        fresh_socket_and_answer_by_the_table => tolerates_all_faults("--mouth fresh --answer table"),
+    }
+}
+
+fn tolerates_all_faults(flags: &str) {
     const FAULTS: &[(u64, u64, &str)] = &[
         (300, 900, "partition = [[\"A\"], [\"B\", \"C\"]]"),
         (1_300, 700, "drop = 0.4"),
@@ -85,55 +85,48 @@ fn correct_nodes_tolerate_all_faults_on_datagrams() {
         "delayed_datagrams",
         "cut_datagrams",
     ];
-    let cases = [
-        "--answer source",
-        "--answer table",
-        "--mouth fresh --answer source",
-        "--mouth fresh --answer table",
-    ];
-    side_by_side(2, &cases.map(|flags| (flags, flags)), |flags| {
-        let Some((lab, code, results)) = run(flags, 9_000, "30s", FAULTS) else { return };
-        assert_eq!(code, 0, "{results}");
-        assert_eq!((&results["bypasses"], &results["failures"]), (&json!([]), &json!([])));
-        for (fault, counter) in COUNTERS.iter().enumerate() {
-            assert_eq!(results["faults"][fault]["took_effect"], true, "{}", results["faults"][fault]);
-            let some = counted(&results, fault, counter);
-            // On a busy machine nodes may have sent nothing in that time; the evidence says so.
-            let idle = results["faults"][fault]["evidence"]["idle"] == true;
-            // Of a few datagrams, none may have been selected.
-            let few = DRAWN.contains(&fault) && counted(&results, fault, "datagrams") < 20;
-            assert!(some > 0 || idle || few, "no {counter} under {}", results["faults"][fault]);
+    let (lab, code, results) = run(flags, 7_500, "30s", FAULTS);
+    assert_eq!(code, 0, "{results}");
+    assert_eq!((&results["bypasses"], &results["failures"]), (&json!([]), &json!([])));
+    for (fault, counter) in COUNTERS.iter().enumerate() {
+        assert_eq!(results["faults"][fault]["took_effect"], true, "{}", results["faults"][fault]);
+        let some = counted(&results, fault, counter);
+        // On a busy machine nodes may have sent nothing in that time; the evidence says so.
+        let idle = results["faults"][fault]["evidence"]["idle"] == true;
+        // Of a few datagrams, none may have been selected.
+        let few = DRAWN.contains(&fault) && counted(&results, fault, "datagrams") < 20;
+        assert!(some > 0 || idle || few, "no {counter} under {}", results["faults"][fault]);
+    }
+    for node in ["A", "B", "C"] {
+        let log = std::fs::read_to_string(lab.folder().join(format!("nodes/{node}.log"))).unwrap();
+        // A client closes its connection after the timeout.
+        let failed = |line: &str| {
+            line.contains("Error") && !line.contains("BrokenPipe") && !line.contains("ConnectionReset")
+        };
+        assert!(!log.lines().any(failed), "{log}");
+        assert!(log.contains("starting: python3 -B udp_gossip.py "), "{log}");
+        assert!(lab.folder().join(format!("nodes/{node}/hostile/base.py")).is_file());
+        // All nodes have the same file of peers, with an address for each.
+        let table =
+            std::fs::read_to_string(lab.folder().join(format!("nodes/{node}/etc/peers.json"))).unwrap();
+        let table: Json = serde_json::from_str(&table).unwrap();
+        if cfg!(target_os = "linux") {
+            let hosts: Vec<&str> = table["nodes"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|node| node["host"].as_str().unwrap())
+                .collect();
+            assert_eq!(hosts, ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
         }
-        for node in ["A", "B", "C"] {
-            let log = std::fs::read_to_string(lab.folder().join(format!("nodes/{node}.log"))).unwrap();
-            // A client closes its connection after the timeout.
-            let failed = |line: &str| {
-                line.contains("Error") && !line.contains("BrokenPipe") && !line.contains("ConnectionReset")
-            };
-            assert!(!log.lines().any(failed), "{log}");
-            assert!(log.contains("starting: python3 -B udp_gossip.py "), "{log}");
-            assert!(lab.folder().join(format!("nodes/{node}/hostile/base.py")).is_file());
-            // All nodes have the same file of peers, with an address for each.
-            let table =
-                std::fs::read_to_string(lab.folder().join(format!("nodes/{node}/etc/peers.json"))).unwrap();
-            let table: Json = serde_json::from_str(&table).unwrap();
-            if cfg!(target_os = "linux") {
-                let hosts: Vec<&str> = table["nodes"]
-                    .as_array()
-                    .unwrap()
-                    .iter()
-                    .map(|node| node["host"].as_str().unwrap())
-                    .collect();
-                assert_eq!(hosts, ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
-            }
-        }
-    });
+    }
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_node_without_retries_loses_writes() {
     let faults = [(300, 1_500, "drop = { from = \"A\", to = \"B\", share = 0.9 }")];
-    let Some((lab, code, results)) = run("--once", 2_500, "2s", &faults) else { return };
+    let (lab, code, results) = run("--once", 2_500, "2s", &faults);
     assert_eq!(code, 1, "{results}");
     let messages = std::fs::read_to_string(lab.folder().join("messages.csv")).unwrap();
     let lost = messages.lines().filter(|row| row.starts_with("A,B,udp,") && row.ends_with(','));
@@ -151,17 +144,16 @@ fn a_node_without_retries_loses_writes() {
     assert_eq!(results["faults"][0]["took_effect"], true);
 }
 
-#[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn nodes_that_bypass_their_links_are_reported() {
     let faults = [(300, 1_000, "partition = [[\"A\"], [\"B\", \"C\"]]")];
-    let Some((_lab, code, results)) = run("--past", 1_800, "20s", &faults) else { return };
-    // Not detected if the kernel does not support it.
-    if results["bypasses"] == json!([]) {
-        let actions = std::fs::read_to_string("/proc/sys/kernel/seccomp/actions_avail").unwrap_or_default();
-        assert!(!actions.contains("user_notif"), "{results}");
-        return;
-    }
+    let (_lab, code, results) = run("--past", 1_800, "20s", &faults);
+    assert_ne!(
+        results["bypasses"],
+        json!([]),
+        "this test needs a kernel with seccomp's user_notif: {results}"
+    );
     assert_eq!(code, 4, "{results}");
     let fault = &results["faults"][0];
     assert_eq!(fault["took_effect"], false, "{fault}");

@@ -40,10 +40,11 @@ fn chat(script: &str, duration: &str) -> Lab {
 
 #[test]
 fn all_printed_deliveries_are_recorded() {
-    expect_all(&chat(&format!("seq 1 {COUNT} | sed s/^/d/"), "10s"), &["--json", "--quiet"], 1, 1);
+    expect_all(&chat(&format!("seq 1 {COUNT} | sed s/^/d/"), "3s"), &["--json", "--quiet"], 1, 1);
 }
 
 #[test]
+#[ignore = "slow tier: writes a large history"]
 fn deliveries_without_end_do_not_fill_the_disk() {
     let lab = chat("yes d$(seq -s '' 1000)", "1h");
     let results = lab.run(&["--json", "--quiet"]).expect_code(4).json();
@@ -56,13 +57,14 @@ fn deliveries_without_end_do_not_fill_the_disk() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn all_deliveries_to_a_subscriber_are_recorded() {
-    let Some(node) = python("hostile/flood_log.py") else { return };
+    let node = python("hostile/flood_log.py");
     let lab = Lab::new("flood-log");
     let workload = format!(
         "name = \"flood-log\"\nseed = 7\n[cluster]\nnodes = [\"n1\"]\ncommand = \"{node} {{{{ port }}}} {COUNT}\"\n\
          ready-within = \"60s\"\n[client]\nprotocol = \"pubsub\"\n[load]\nkind = \"log\"\nclients = 1\nrate = 2\n\
-         duration = \"8s\"\nkeys = 1\nsubscribers = 1\nmix = {{ publish = 1 }}\n[settle]\nwithin = \"5s\"\n\
+         duration = \"4s\"\nkeys = 1\nsubscribers = 1\nmix = {{ publish = 1 }}\n[settle]\nwithin = \"5s\"\n\
          [checks]\nlog = \"reported\"\n"
     );
     std::fs::write(lab.file(), workload).unwrap();

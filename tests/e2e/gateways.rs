@@ -1,25 +1,39 @@
 //! ZooKeeper, NATS and RabbitMQ with the shipped workloads, each also with a setting that keeps less than the workload promises.
-//! Skipped with a message if they are not installed.
-
-use std::path::Path;
+//! CI does not install them. Where a system is missing, its workload must be accepted and end with a failure to start.
 
 use serde_json::{Value as Json, json};
 
-use crate::support::{Lab, check, installed, side_by_side};
+use crate::support::{Lab, cases, check, installed, shipped};
 
-/// How many seeds are tried until the weaker setting is found out.
-const SEEDS: u64 = 3;
+/// Whether the programs of a system that CI does not install are here.
+pub fn is_installed(system: &str) -> bool {
+    installed(match system {
+        "galera" => &["mariadbd", "rsync", "socat", "/usr/lib/galera/libgalera_smm.so"],
+        "nats" => &["nats-server", "socat", "python3"],
+        "rabbitmq" => {
+            &["/usr/lib/rabbitmq/bin/rabbitmq-server", "/usr/lib/python3/dist-packages/pika/channel.py"]
+        }
+        "zookeeper" => {
+            &["/usr/share/zookeeper/bin/zkServer.sh", "/usr/lib/python3/dist-packages/kazoo/client.py"]
+        }
+        _ => panic!("{system} is not among them"),
+    })
+}
 
-fn run(system: &str, seed: u64, more: &[String]) -> Json {
+fn run(system: &str, more: &[&str]) -> Json {
     let lab = Lab::new(system);
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads").join(system).join("outage.toml");
-    let seed = format!("--seed={seed}");
-    let mut arguments = vec!["--json", "--quiet", &seed];
-    arguments.extend(more.iter().map(String::as_str));
-    let results = lab.start_file(&file, &arguments).wait().json();
+    let arguments = [&["--json", "--quiet", "--seed=1"], more].concat();
+    let results = lab.start_file(&shipped(&format!("{system}/outage.toml")), &arguments).wait().json();
     lab.nothing_left();
     assert_eq!(results["not_understood"], json!([]));
     results
+}
+
+/// Checks that the run of a system that is not installed names a node that did not start, and has no verdict.
+pub fn cannot_start(system: &str, more: &[&str]) {
+    let results = run(system, &[more, &["--set=cluster.ready-within=3s"]].concat());
+    assert_eq!((&results["exit_code"], &results["verdict"]), (&json!(4), &json!("unknown")), "{results:#}");
+    assert!(results["failures"][0]["node"].is_string(), "{results:#}");
 }
 
 /// Violations that are real: in some runs of NATS 2.9.10 and ZooKeeper 3.8.0 a server leads without the newest writes, and the
@@ -32,50 +46,40 @@ fn known(system: &str) -> &'static [&'static str] {
     }
 }
 
-/// Runs the workload as it is, and with the variable `weaker`, which `name` must find out.
-fn keeps_its_promises_unless(system: &str, weaker: &str, name: &str, kind: &str) {
-    side_by_side(2, &[("as shipped", None), (weaker, Some(format!("--var={weaker}")))], |weaker| {
-        let Some(weaker) = weaker else {
-            let results = run(system, 1, &[]);
-            let checks = results["checks"].as_array().unwrap().iter();
-            let mut found = checks.flat_map(|check| check["violations"].as_array().unwrap());
-            let is_known = |kind: &Json| known(system).iter().any(|known| *kind == json!(known));
-            // On a busy machine too little may be answered, which is undecided.
-            let ended_well = results["exit_code"] == 0 || results["exit_code"] == 3;
-            assert!(ended_well || found.all(|violation| is_known(&violation["kind"])), "{results:#}");
-            return;
-        };
-        let mut missed = Vec::new();
-        let found = (1..=SEEDS).any(|seed| {
-            let results = run(system, seed, std::slice::from_ref(weaker));
-            let violations = check(&results, name)["violations"].as_array().unwrap();
-            let found = violations.iter().any(|found| found["kind"] == kind);
-            missed.push(results);
-            found
-        });
-        assert!(found, "no {kind} was found under {SEEDS} seeds: {missed:#?}");
-    });
-}
-
-#[test]
-fn zookeeper_may_read_what_is_old() {
-    if installed(&["/usr/share/zookeeper/bin/zkServer.sh", "/usr/lib/python3/dist-packages/kazoo/client.py"])
-    {
-        keeps_its_promises_unless("zookeeper", "first=pass", "linearizability", "not-linearizable");
+fn keeps_its_promises(system: &str) {
+    if is_installed(system) {
+        let results = run(system, &[]);
+        let checks = results["checks"].as_array().unwrap().iter();
+        let mut found = checks.flat_map(|check| check["violations"].as_array().unwrap());
+        let is_known = |kind: &Json| known(system).iter().any(|known| *kind == json!(known));
+        // On a busy machine too little may be answered, which is undecided.
+        let ended_well = results["exit_code"] == 0 || results["exit_code"] == 3;
+        assert!(ended_well || found.all(|violation| is_known(&violation["kind"])), "{results:#}");
+    } else {
+        cannot_start(system, &[]);
     }
 }
 
-#[test]
-fn nats_loses_what_is_only_in_memory() {
-    if installed(&["nats-server", "socat", "python3"]) {
-        keeps_its_promises_unless("nats", "storage=memory", "durability", "lost-acknowledged");
+/// Runs the workload with the variable `weaker`, which the check `name` must find out.
+fn is_found_out(system: &str, weaker: &str, name: &str, kind: &str) {
+    let weaker = ["--var", weaker];
+    if is_installed(system) {
+        let results = run(system, &weaker);
+        let violations = check(&results, name)["violations"].as_array().unwrap();
+        assert!(violations.iter().any(|found| found["kind"] == kind), "no {kind} in {results:#}");
+    } else {
+        cannot_start(system, &weaker);
     }
 }
 
-#[test]
-fn rabbitmq_loses_what_it_has_not_confirmed() {
-    if installed(&["/usr/lib/rabbitmq/bin/rabbitmq-server", "/usr/lib/python3/dist-packages/pika/channel.py"])
-    {
-        keeps_its_promises_unless("rabbitmq", "confirm=pass", "log", "lost-acknowledged");
+cases! {
+    #[ignore = "slow tier: runs the system if it is installed"]
+    is_judged_or_cannot_start {
+        zookeeper => keeps_its_promises("zookeeper"),
+        nats => keeps_its_promises("nats"),
+        rabbitmq => keeps_its_promises("rabbitmq"),
+        zookeeper_may_read_what_is_old => is_found_out("zookeeper", "first=pass", "linearizability", "not-linearizable"),
+        nats_loses_what_is_only_in_memory => is_found_out("nats", "storage=memory", "durability", "lost-acknowledged"),
+        rabbitmq_loses_what_it_has_not_confirmed => is_found_out("rabbitmq", "confirm=pass", "log", "lost-acknowledged"),
     }
 }

@@ -7,13 +7,14 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::jail::require_isolation;
 use crate::support::Lab;
 
 /// Each submission's node and its expected points for (convergence, lww).
 pub const CLASS: &[(&str, &str, [&str; 2])] = &[
     ("ann", "exec \"$HARNESS\" node lww \"$@\"", ["10", "5"]),
-    // Its versions are unique, so the replicas converge, but to the wrong value.
-    ("bob", "exec \"$HARNESS\" node lww --bug no-receive-rule \"$@\"", ["10", "0"]),
+    // The replicas converge, but reads return a value that nobody wrote. That does not depend on timing.
+    ("bob", "exec \"$HARNESS\" node lww --bug nil-default \"$@\"", ["10", "0"]),
     ("cat", "echo sorry; exit 3", ["0", "0"]),
     ("eve", "exec \"$HARNESS\" node lww --bug key-collision \"$@\"", ["0", "0"]),
     ("max", "", ["0", "0"]),
@@ -21,9 +22,6 @@ pub const CLASS: &[(&str, &str, [&str; 2])] = &[
 
 const SAME: [&str; 6] =
     ["grades.csv", "grades.json", "index.html", "junit.xml", "classroom/bob.json", "classroom/max.json"];
-
-/// How often a class is graded at most until no result is unknown.
-const ATTEMPTS: u32 = 10;
 
 fn class() -> Lab {
     class_of(&CLASS.iter().map(|(name, script, _)| (*name, *script)).collect::<Vec<_>>())
@@ -40,12 +38,12 @@ pub fn class_of(submissions: &[(&str, &str)]) -> Lab {
         let file = if script.is_empty() { "essay.txt" } else { "node.sh" };
         std::fs::write(folder.join(file), script).unwrap();
     }
-    // Long enough that a busy machine cannot hide bob's bug: with 2 s of load one run in 25 showed nothing wrong.
+    // Keys rotate, so that many are read before they are written.
     let workload = "name = \"short\"\nvars = { node = \"{{ harness }} node lww\" }\n\
         [cluster]\nnodes = [\"A\", \"B\", \"C\"]\nready-within = \"60s\"\n\
         command = \"{{ node }} --id {{ id }} --port {{ port }} --peers {{ peers | map(attribute='url') | join(',') }}\"\n\
-        [client]\nprotocol = \"lab2\"\ntimeout = \"2s\"\n[load]\nrate = 80\nduration = \"4s\"\nkeys = 4\nburst = 4\n\
-        [settle]\nwithin = \"20s\"\n[checks]\nconvergence = \"required\"\nlww = \"required\"\n";
+        [client]\nprotocol = \"lab2\"\ntimeout = \"2s\"\n[load]\nrate = 80\nduration = \"2s\"\nkeys = 4\nrotate = \"500ms\"\n\
+        [settle]\nwithin = \"5s\"\n[checks]\nconvergence = \"required\"\nlww = \"required\"\n";
     std::fs::write(root.join("short.toml"), workload).unwrap();
     let rubric = format!(
         "name = \"Small\"\nseed = 3\nrepeats = 1\ntimeout = \"100s\"\n[submission]\nnode = \"sh {{{{ dir }}}}/node.sh\"\n\
@@ -58,29 +56,19 @@ pub fn class_of(submissions: &[(&str, &str)]) -> Lab {
     lab
 }
 
-/// Grades the class. Repeats runs that were inconclusive because the machine was busy.
+/// Grades the class.
 fn grade(lab: &Lab, out: &str, more: &[&str]) -> Output {
     grade_by(lab, out, more, |_| {})
 }
 
 /// Like [`grade`], with a command modified by `change`.
 pub fn grade_by(lab: &Lab, out: &str, more: &[&str], change: impl Fn(&mut Command)) -> Output {
-    let mut attempts = 0;
-    loop {
-        attempts += 1;
-        let mut command = lab.command();
-        change(&mut command);
-        command.args(["grade", "class", "--rubric", "rubric.toml", "--out", out]).args(more);
-        let output = command.output().unwrap();
-        lab.nothing_left();
-        let grades =
-            std::fs::read_to_string(lab.dir.path().join(out).join("grades.json")).unwrap_or_default();
-        let is_decided = |line: &str| !line.contains("\"undecided\"") || line.contains("\"undecided\": 0");
-        if grades.lines().all(is_decided) || attempts == ATTEMPTS {
-            return output;
-        }
-        eprintln!("not all was decided: {}", String::from_utf8_lossy(&output.stderr));
-    }
+    let mut command = lab.command();
+    change(&mut command);
+    command.args(["grade", "class", "--rubric", "rubric.toml", "--out", out]).args(more);
+    let output = command.output().unwrap();
+    lab.nothing_left();
+    output
 }
 
 fn expect_code(output: &Output, code: i32) {
@@ -105,7 +93,38 @@ fn expect_same(lab: &Lab, one: &str, other: &str) {
     }
 }
 
+/// A violation of read-your-writes is a proof on any machine, so no grade here depends on how busy it is.
 #[test]
+fn a_right_a_wrong_and_an_empty_submission_get_their_points() {
+    let wrong = "exec \"$HARNESS\" node lww --bug no-tick \"$@\"";
+    let lab = class_of(&[("ann", CLASS[0].1), ("bob", wrong), ("max", "")]);
+    let read = |file: &str| std::fs::read_to_string(lab.dir.path().join(file)).unwrap();
+    let edit = |file: &str, from: &str, to: &str| {
+        assert!(read(file).contains(from), "no {from} in {file}");
+        std::fs::write(lab.dir.path().join(file), read(file).replace(from, to)).unwrap();
+    };
+    edit("short.toml", "convergence = \"required\"\nlww", "read-your-writes");
+    edit("short.toml", "within = \"5s\"", "within = \"1s\"");
+    edit("rubric.toml", "convergence = 10, lww = 5", "read-your-writes = 15");
+    let output = grade(&lab, "out", &["--jobs", "1"]);
+    if harness::sandbox::probe().unwrap().root {
+        // The tests run as root, and there is no other user for the nodes.
+        expect_code(&output, 4);
+        assert!(String::from_utf8_lossy(&output.stderr).contains("would be root of this machine"));
+    } else {
+        // The submission without a node needs review.
+        expect_code(&output, 3);
+        let (csv, feedback) = (read("out/grades.csv"), read("out/submissions/bob/feedback.md"));
+        for row in ["\nann,15,", "\nbob,0,", "\nmax,0,"] {
+            assert!(csv.contains(row), "{csv}\n{feedback}");
+        }
+        assert!(feedback.contains("The operations that prove it"), "{feedback}");
+        assert!(read("out/submissions/max/feedback.md").contains("it has no node.sh"));
+    }
+}
+
+#[test]
+#[ignore = "slow tier: grades a class three times"]
 fn grades_are_correct_even_if_the_grading_is_killed_or_split() {
     let lab = class();
     let output = grade(&lab, "whole", &["--jobs", "2"]);
@@ -243,12 +262,9 @@ const WORST: &[(&str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn hostile_submissions_do_not_change_other_grades() {
-    let isolation = harness::sandbox::probe().unwrap();
-    if !isolation.is_full() {
-        eprintln!("skipped: this system keeps nodes from nothing ({isolation:?})");
-        return;
-    }
+    require_isolation();
     let lab = class();
     let root = lab.dir.path();
     std::fs::remove_dir_all(root.join("class")).unwrap();
@@ -283,7 +299,7 @@ fn hostile_submissions_do_not_change_other_grades() {
         limits = { processes = 100, disk = \"20MiB\", log = \"1MiB\", memory = \"1GiB\" }\nrequires";
     std::fs::write(root.join("rubric.toml"), rubric.replace("requires", limits)).unwrap();
 
-    let output = grade(&lab, "out", &["--jobs", "3"]);
+    let output = grade(&lab, "out", &["--jobs", "2"]);
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     let csv = std::fs::read_to_string(root.join("out/grades.csv")).unwrap();
     let points = |name: &str| -> String {
@@ -297,10 +313,7 @@ fn hostile_submissions_do_not_change_other_grades() {
     for stopped in ["forks", "fills", "slips", "bomb"] {
         assert_eq!(points(stopped), "0", "{stopped}\n{csv}\n{said}");
     }
-    let copies = Some("copies").filter(|_| isolation.rooms);
-    for kept in
-        ["floods", "kills", "edits"].into_iter().chain(copies.into_iter().chain(copies.map(|_| "builds")))
-    {
+    for kept in ["floods", "kills", "edits", "copies", "builds"] {
         assert_eq!(points(kept), "15", "{kept}\n{csv}\n{said}");
     }
     let feedback = |name: &str| {
@@ -325,6 +338,7 @@ fn hostile_submissions_do_not_change_other_grades() {
 
 /// Otherwise the journal could not be written any more, and nobody would get a grade.
 #[test]
+#[ignore = "slow tier: writes a gigabyte"]
 fn a_node_cannot_fill_the_disk_even_if_the_rubric_has_no_limits() {
     let correct = CLASS[0].1;
     // Before the node is ready, so that the run waits for it. Not without end, in case nothing stops it.
@@ -374,6 +388,7 @@ fn names_of_submissions_do_not_write_to_the_terminal() {
 /// Runs do not see files of earlier runs. Submissions are not modified, symbolic links are preserved, and the grader's
 /// environment is not visible.
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn each_run_starts_with_the_folder_as_built() {
     let script = "cd \"$(dirname \"$0\")\"; [ -e made ] || exit 4; [ -z \"$SECRET\" ] || exit 6; [ -L link ] || exit 7\n\
         for left in left-*; do [ \"$left\" = 'left-*' ] || [ \"$left\" = left-$PPID ] || exit 5; done\n\

@@ -10,10 +10,10 @@ use std::process::Command;
 use nix::sys::signal::Signal;
 use regex::Regex;
 
-use crate::support::{Lab, Running, installed, side_by_side};
+use crate::common::{harness, require};
+use crate::support::{Lab, Running, cases, installed};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-const HARNESS: &str = env!("CARGO_BIN_EXE_harness");
 
 /// The programs that the workloads in these folders start. Without its program a run is only begun.
 const SERVERS: [(&str, &str); 7] = [
@@ -46,12 +46,12 @@ const PROGRAMS: [(&str, &str); 6] = [
     ),
 ];
 
-/// The commands of a page that begin with `harness`, each without that word, and its `curl` commands.
+/// The commands of a page that begin with `harness`, each without that word, and its `curl` commands for a lab.
 fn commands(page: &str) -> [Vec<String>; 2] {
     let before = r#"(?:- (?:run: )?|\$ |setpriv .*|command: \[sh, -c, ")?"#;
-    let harness = format!(r"{before}(?:cargo run --release --|(?:\./|target/release/)?harness) ([a-z]+ .*)");
+    let harness = format!(r"{before}(?:cargo run --|(?:\./)?harness|args:) ([a-z]+(?: .*)?)");
     let text = page.replace("\\\n", "").replace(" /class/", " ");
-    [harness.as_str(), "(curl .*)"].map(|pattern| {
+    [harness.as_str(), "(curl .*localhost:8080/.*)"].map(|pattern| {
         let pattern = Regex::new(&format!("(?m)^ *{pattern}$")).unwrap();
         let mut commands = Vec::new();
         // A synopsis is no command.
@@ -64,7 +64,7 @@ fn commands(page: &str) -> [Vec<String>; 2] {
     })
 }
 
-/// The folder of a reader.
+/// The folder of a reader, who has the binary and no checkout.
 struct Reader(Lab);
 
 impl Reader {
@@ -79,7 +79,6 @@ impl Reader {
             let store = if page.ends_with("quorum.md") { "quorum/quorum_ok.py" } else { "threading_ok.py" };
             reader.write(path, &format!("{head}{}\n", code.replace("threading_ok.py", store)));
         }
-        let read = |path: &str| fs::read_to_string(Path::new(ROOT).join(path)).unwrap();
         reader.write("submissions/ada/store.py", &read("tests/nodes/threading_ok.py"));
         reader.write("path/to/chat.toml", &read("tests/nodes/broadcast/chat.toml"));
         let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
@@ -91,9 +90,8 @@ impl Reader {
         );
         ["lab2.toml", ".github/lab2.toml"].iter().for_each(|path| reader.write(path, &rubric));
         let dir = reader.0.dir.path();
-        symlink(Path::new(ROOT).join("workloads"), dir.join("workloads")).unwrap();
         symlink("submissions", dir.join("class")).unwrap();
-        symlink(HARNESS, dir.join("harness")).unwrap();
+        symlink(harness(), dir.join("harness")).unwrap();
         reader
     }
 
@@ -119,17 +117,17 @@ impl Reader {
 
     /// Leaves a run of `outage`, and its history as `history.edn`. Returns a value that was written.
     fn record(&self) -> String {
-        self.start("run workloads/outage.toml --unset fault.0 --set load.duration=1s").wait();
+        self.start("run outage --unset fault.0 --set load.duration=1s").wait();
         self.start("convert results/outage/latest --to edn -o history.edn").wait().expect_code(0);
         let write = Regex::new(r#""f":"write".*?"value":(\d+)"#).unwrap();
         write.captures(&self.read("results/outage/latest/history.jsonl")).unwrap()[1].to_owned()
     }
 
-    /// `requests`: the `curl` commands of the page, for a lab of a workload file.
+    /// `requests`: the `curl` commands of the page, for a lab of a workload.
     fn perform(&self, command: &str, requests: &[String]) {
         let (verb, rest) = command.split_once(' ').unwrap();
         let needs = |(folder, program): &(&str, &str)| {
-            rest.contains(&format!("workloads/{folder}/")) || rest.contains(&format!("'{program} "))
+            rest.contains(&format!("{folder}/")) || rest.contains(&format!("'{program} "))
         };
         let can_run = SERVERS.iter().filter(|server| needs(server)).all(|(_, program)| installed(&[program]));
         let mut command = command.to_owned();
@@ -144,7 +142,8 @@ impl Reader {
         // What shows that it is under way.
         let (file, text) = match verb {
             "run" => ("stderr", "] main"),
-            "grade" if rest.contains("workloads/") => ("stderr", " runs"),
+            // The built-in rubrics take minutes.
+            "grade" if !rest.contains(".toml") => ("stderr", " runs"),
             "node" => ("stdout", "READY"),
             "lab" => ("stdout", "http://"),
             _ => {
@@ -158,7 +157,8 @@ impl Reader {
             }
         };
         running.until(&format!("`{command}` prints `{text}`"), || self.read(file).contains(text));
-        if command.starts_with("lab workloads/") && installed(&["curl"]) {
+        if verb == "lab" && !rest.contains("--tour") {
+            require("curl");
             self.ask(requests);
         }
         running.signal(Signal::SIGINT);
@@ -180,25 +180,49 @@ impl Reader {
     }
 }
 
+fn read(page: &str) -> String {
+    fs::read_to_string(Path::new(ROOT).join(page)).unwrap()
+}
+
+fn works(page: &str) {
+    require("python3");
+    let [commands, requests] = commands(&read(page));
+    assert!(!commands.is_empty(), "no command was recognised in {page}");
+    let reader = Reader::new(page);
+    for command in commands {
+        eprintln!("{page}: harness {command}");
+        reader.perform(&command, &requests);
+    }
+}
+
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    every_command_works {
+        readme => works("README.md"),
+        lab_md => works("docs/lab.md"),
+        try_md => works("docs/try.md"),
+        live_md => works("docs/live.md"),
+        report_md => works("docs/report.md"),
+        quorum_md => works("docs/quorum.md"),
+        broadcast_md => works("docs/broadcast.md"),
+        pubsub_md => works("docs/pubsub.md"),
+        systems_md => works("docs/systems.md"),
+        grading_md => works("docs/grading.md"),
+        ci_md => works("docs/ci.md"),
+        histories_md => works("docs/histories.md"),
+    }
+}
+
 #[test]
-fn every_command_in_the_guides_works() {
-    let read = |page: &str| fs::read_to_string(Path::new(ROOT).join(page)).unwrap();
+fn every_guide_has_a_test() {
     let summary = read("docs/SUMMARY.md");
     let guides = summary.split("# Reference").next().unwrap().lines();
-    let guides =
-        guides.filter_map(|line| Some(format!("docs/{}", line.rsplit_once('(')?.1.strip_suffix(')')?)));
-    let pages: Vec<String> = guides.chain(["README.md".to_owned()]).collect();
-    let cases: Vec<(&str, &str)> = pages.iter().map(|page| (page.as_str(), page.as_str())).collect();
-    if !installed(&["python3"]) {
-        return;
+    let guides: Vec<_> = guides.filter_map(|line| line.rsplit_once('(')?.1.strip_suffix(')')).collect();
+    assert!(!guides.is_empty(), "{summary}");
+    for guide in guides {
+        assert!(
+            include_str!("guides.rs").contains(&format!("works(\"docs/{guide}\")")),
+            "{guide} has no test"
+        );
     }
-    side_by_side(2, &cases, |page| {
-        let [commands, requests] = commands(&read(page));
-        assert!(!commands.is_empty(), "no command was recognised in {page}");
-        let reader = Reader::new(page);
-        for command in commands {
-            eprintln!("{page}: harness {command}");
-            reader.perform(&command, &requests);
-        }
-    });
 }

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use crate::support::{Spec, check, python, side_by_side};
+use crate::support::{Spec, check, python};
 
 /// The memory limit for the harness, in a debug build, with nodes that send as much as they can.
 const MEMORY_KIB: u64 = 256 * 1024;
-/// The longest time a run may take. On a busy machine, 15 s for a node to become ready are extended to 60 s, and nodes whose
+/// The longest time a run may take. On a busy machine, 5 s for a node to become ready are extended to 20 s, and nodes whose
 /// answers take seconds are read many times before they agree.
 const BOUND: Duration = Duration::from_secs(400);
 
@@ -17,21 +17,15 @@ fn spec(name: &'static str) -> Spec {
     Spec { durability: "memory", client, settle: "3s", ..Spec::new(name) }
 }
 
-/// A script, its workload, the expected exit code, and an inspection of `results.json` and the output.
-type Case = (&'static str, Spec, i32, fn(&Json, &str));
-
-fn carry_out(cases: Vec<Case>) {
-    let cases: Vec<_> = cases.into_iter().map(|case| (case.0, case)).collect();
-    side_by_side(3, &cases, |(script, spec, code, look)| {
-        let Some(node) = python(&format!("hostile/{script}.py")) else { return };
-        let (lab, ended) = Spec { node, ..spec.clone() }.run_with(&[]);
-        ended.expect_code(*code);
-        assert!(ended.took < BOUND, "{script}: {:?}", ended.took);
-        assert!(ended.peak_kib < MEMORY_KIB, "{script}: {} KiB", ended.peak_kib);
-        look(&lab.last_results(), &ended.stdout);
-        let (code, out, err) = lab.check(&lab.history());
-        assert!(matches!(code, Some(0 | 1 | 3)), "{script}: {code:?} {out}{err}");
-    });
+/// Runs a script and expects this exit code. Returns `results.json` and the output.
+fn carry_out(script: &str, spec: Spec, code: i32) -> (Json, String) {
+    let (lab, ended) = Spec { node: python(&format!("hostile/{script}.py")), ..spec }.run_with(&[]);
+    ended.expect_code(code);
+    assert!(ended.took < BOUND, "{:?}", ended.took);
+    assert!(ended.peak_kib < MEMORY_KIB, "{} KiB", ended.peak_kib);
+    let (code, out, err) = lab.check(&lab.history());
+    assert!(matches!(code, Some(0 | 1 | 3)), "{code:?} {out}{err}");
+    (lab.last_results(), ended.stdout)
 }
 
 #[track_caller]
@@ -44,34 +38,60 @@ fn has(text: &str, parts: &[&str]) {
     }
 }
 
+/// For nodes that never become ready.
+fn soon(name: &'static str) -> Spec {
+    Spec { ready_within: "5s", ..spec(name) }
+}
+
 #[test]
-fn nodes_that_do_not_start() {
-    let soon = |name| Spec { ready_within: "15s", ..spec(name) };
-    carry_out(vec![
-        ("never_ready", soon("never-ready"), 4, |results, text| {
-            has(text, &["did not become ready within 15s", "no answer within 2s", "run `harness try`"]);
-            assert!(results["failures"][0]["node"].is_string(), "{results}");
-        }),
-        ("exits_at_once", spec("exits"), 4, |results, text| {
-            has(text, &["exited with code 3 before it was ready", "Traceback", "KeyError: 'PEERS'"]);
-            assert_eq!(results["failures"].as_array().unwrap().len(), 1, "{results}");
-        }),
-        ("port_taken", spec("port-taken"), 4, |_, text| {
-            has(text, &["exited with code 1 before it was ready", "Address already in use"]);
-        }),
-        ("daemonises", spec("daemonises"), 4, |_, text| {
-            has(text, &["exited with code 0 before it was ready", "has to stay in the foreground"]);
-        }),
-        ("wrong_port", soon("wrong-port"), 4, |_, text| {
-            has(text, &["did not become ready within 15s", "connection refused"]);
-        }),
-        ("slow_30s", soon("slow"), 4, |_, text| {
-            has(text, &["did not become ready within 15s", "no answer within 2s"]);
-        }),
-        ("closes_mid_answer", soon("closes"), 4, |_, text| {
-            has(text, &["did not become ready within 15s", "closed in mid-answer"]);
-        }),
-    ]);
+#[ignore = "slow tier: needs python3"]
+fn a_node_that_never_answers_does_not_start() {
+    let (results, text) = &carry_out("never_ready", soon("never-ready"), 4);
+    has(text, &["did not become ready within 5s", "no answer within 2s", "run `harness try`"]);
+    assert!(results["failures"][0]["node"].is_string(), "{results}");
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_node_that_exits_at_once_does_not_start() {
+    let (results, text) = &carry_out("exits_at_once", spec("exits"), 4);
+    has(text, &["exited with code 3 before it was ready", "Traceback", "KeyError: 'PEERS'"]);
+    assert_eq!(results["failures"].as_array().unwrap().len(), 1, "{results}");
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_node_whose_port_is_taken_does_not_start() {
+    let (_, text) = &carry_out("port_taken", spec("port-taken"), 4);
+    has(text, &["exited with code 1 before it was ready", "Address already in use"]);
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_node_that_daemonises_does_not_start() {
+    let (_, text) = &carry_out("daemonises", spec("daemonises"), 4);
+    has(text, &["exited with code 0 before it was ready", "has to stay in the foreground"]);
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_node_on_another_port_does_not_start() {
+    let (_, text) = &carry_out("wrong_port", soon("wrong-port"), 4);
+    has(text, &["did not become ready within 5s", "connection refused"]);
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_node_that_answers_after_30_s_does_not_start() {
+    let (_, text) = &carry_out("slow_30s", soon("slow"), 4);
+    has(text, &["did not become ready within 5s", "no answer within 2s"]);
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_node_that_closes_in_mid_answer_does_not_start() {
+    let (_, text) = &carry_out("closes_mid_answer", soon("closes"), 4);
+    has(text, &["did not become ready within 5s", "closed in mid-answer"]);
 }
 
 /// Checks that each of these operations has a row with the received body.
@@ -87,82 +107,102 @@ fn not_understood(results: &Json, text: &str, operations: &[&str], body: &str) {
     }
 }
 
+fn nonsense(name: &'static str) -> Spec {
+    Spec { load: "rate = 60\nduration = \"2s\"\nkeys = 4", settle: "1s", ..spec(name) }
+}
+
 #[test]
-fn nodes_that_answer_nonsense() {
-    let spec = |name| Spec { load: "rate = 60\nduration = \"4s\"\nkeys = 4", ..spec(name) };
+#[ignore = "slow tier: needs python3"]
+fn a_web_page_is_not_understood() {
+    let (results, text) = &carry_out("html_page", nonsense("html"), 3);
+    not_understood(results, text, &["read", "write"], "<h1>It works!</h1>");
+    has(text, &["<h1>It works!</h1>", "were not understood"]);
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn invalid_utf8_is_not_understood() {
+    let (results, text) = &carry_out("invalid_utf8", nonsense("utf8"), 3);
+    not_understood(results, text, &["read", "write"], "\u{fffd}");
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn endless_redirects_are_not_understood() {
+    let (results, text) = &carry_out("redirect_loop", nonsense("redirects"), 3);
+    // A write that is sent elsewhere was refused.
+    not_understood(results, text, &["read"], "");
+    has(text, &["status 307", "(an empty body)"]);
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_huge_answer_is_not_understood() {
     let big = Spec {
         client: "timeout = \"10s\"\nmax-in-flight = 2",
         load: "rate = 10\nduration = \"4s\"\nkeys = 2\nclients = 3\nrotate = \"never\"",
-        ..spec("big")
+        ..nonsense("big")
     };
-    carry_out(vec![
-        ("html_page", spec("html"), 3, |results, text| {
-            not_understood(results, text, &["read", "write"], "<h1>It works!</h1>");
-            has(text, &["<h1>It works!</h1>", "were not understood"]);
-        }),
-        ("invalid_utf8", spec("utf8"), 3, |results, text| {
-            not_understood(results, text, &["read", "write"], "\u{fffd}");
-        }),
-        ("redirect_loop", spec("redirects"), 3, |results, text| {
-            // A write that is sent elsewhere was refused.
-            not_understood(results, text, &["read"], "");
-            has(text, &["status 307", "(an empty body)"]);
-        }),
-        ("big_answer", big, 3, |results, text| {
-            not_understood(results, text, &["read", "write"], "HTTP/1.0");
-            has(text, &["an answer of more than 1024 KiB"]);
-        }),
-    ]);
+    let (results, text) = &carry_out("big_answer", big, 3);
+    not_understood(results, text, &["read", "write"], "HTTP/1.0");
+    has(text, &["an answer of more than 1024 KiB"]);
+}
+
+const CUT: &str = "partition = [[\"A\"], [\"B\", \"C\"]]";
+
+fn working(name: &'static str) -> Spec {
+    Spec { settle: "20s", ..spec(name) }
 }
 
 #[test]
-fn nodes_that_work_but_misbehave() {
-    let spec = |name| Spec { settle: "20s", ..spec(name) };
-    let cut = "partition = [[\"A\"], [\"B\", \"C\"]]";
-    let past = Spec { cluster: "host-network = true", ..spec("past-link") };
-    carry_out(vec![
-        ("forks", spec("forks").fault("300ms", "700ms", "kill = \"B\""), 0, |results, _| {
-            assert_eq!(results["faults"][0]["took_effect"], true);
-        }),
-        // With isolated networks, nothing can bypass the links.
-        ("past_link", spec("own-network").fault("300ms", "1500ms", cut), 0, |results, _| {
-            assert_eq!(
-                (&results["faults"][0]["took_effect"], &results["bypasses"]),
-                (&json!(true), &json!([]))
-            );
-        }),
-        ("past_link", past.fault("300ms", "1500ms", cut), 4, |results, text| {
-            has(text, &["did not hold", "past its link"]);
-            assert!(!results["bypasses"].as_array().unwrap().is_empty());
-            assert_eq!(results["verdict"], "unknown");
-        }),
-    ]);
+#[ignore = "slow tier: needs python3"]
+fn a_node_that_forks_is_killed_whole() {
+    let (results, _) = &carry_out("forks", working("forks").fault("300ms", "700ms", "kill = \"B\""), 0);
+    assert_eq!(results["faults"][0]["took_effect"], true);
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
+fn a_node_with_its_own_network_cannot_bypass_its_links() {
+    let (results, _) = &carry_out("past_link", working("own-network").fault("300ms", "1500ms", CUT), 0);
+    assert_eq!((&results["faults"][0]["took_effect"], &results["bypasses"]), (&json!(true), &json!([])));
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_node_that_bypasses_its_links_voids_the_run() {
+    let past = Spec { cluster: "host-network = true", ..working("past-link") };
+    let (results, text) = &carry_out("past_link", past.fault("300ms", "1500ms", CUT), 4);
+    has(text, &["did not hold", "past its link"]);
+    assert!(!results["bypasses"].as_array().unwrap().is_empty());
+    assert_eq!(results["verdict"], "unknown");
+}
+
+#[test]
+#[ignore = "slow tier: needs python3"]
 fn errors_in_the_log_of_a_running_node_are_quoted() {
-    carry_out(vec![("fails_in_a_handler", spec("handler"), 1, |results, text| {
-        has(text, &["C's log says at", "KeyError: 'clock' (fails_in_a_handler.py:9)"]);
-        let violations = check(results, "convergence")["violations"].as_array().unwrap();
-        assert!(violations.iter().any(|violation| violation["logged"].is_string()), "{violations:#?}");
-    })]);
+    let (results, text) = &carry_out("fails_in_a_handler", spec("handler"), 1);
+    has(text, &["C's log says at", "KeyError: 'clock' (fails_in_a_handler.py:9)"]);
+    let violations = check(results, "convergence")["violations"].as_array().unwrap();
+    assert!(violations.iter().any(|violation| violation["logged"].is_string()), "{violations:#?}");
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_node_that_fills_the_history_ends_the_run() {
     // The run does not last that long.
     let endless = Spec { load: "rate = 60\nduration = \"1h\"\nkeys = 4", ..spec("long-origin") };
-    carry_out(vec![("long_origin", endless, 4, |results, text| {
-        has(text, &["filled its history: its answers are too long"]);
-        assert!(results["failures"][0]["node"].is_string(), "{results}");
-    })]);
+    let (results, text) = &carry_out("long_origin", endless, 4);
+    has(text, &["filled its history: its answers are too long"]);
+    assert!(results["failures"][0]["node"].is_string(), "{results}");
 }
 
 /// All output is read, so that the node does not block; the log and the memory are limited.
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_node_that_prints_100_mb() {
-    let Some(node) = python("hostile/floods.py") else { return };
-    let Some(quiet) = python("threading_ok.py") else { return };
+    let node = python("hostile/floods.py");
+    let quiet = python("threading_ok.py");
     let head = format!("{{% if id == 'A' %}}{{{{ node }}}}{{% else %}}{quiet}{{% endif %}}");
     let (lab, ended) = Spec { node, head, settle: "20s", ready_within: "100s", ..spec("floods") }.run();
     ended.expect_code(0);

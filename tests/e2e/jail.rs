@@ -1,15 +1,17 @@
-//! Sandboxes and resource limits of nodes. Skipped with a message if the kernel does not support them.
+//! Sandboxes and resource limits of nodes.
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
+use std::sync::LazyLock;
 
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
-use crate::support::{BUNDLED, Ended, Lab, Spec, python};
+use crate::common::require;
+use crate::support::{BUNDLED, Ended, Lab, Spec, cases, python};
 
 const NAMESPACES: [&str; 5] = ["net", "user", "mount", "pid", "ipc"];
 /// The user id of `nobody` on most systems.
@@ -24,19 +26,13 @@ fn lab_of(spec: &Spec) -> Lab {
 
 /// The bundled node, started after a script has run in each node's directory.
 fn later(name: &'static str) -> Spec {
-    Spec {
-        node: "sh worst.sh".to_owned(),
-        load: "rate = 60\nduration = \"3s\"\nkeys = 6",
-        // Nodes do not inherit the environment.
-        cluster: concat!(
-            "env = { HARNESS = \"",
-            env!("CARGO_BIN_EXE_harness"),
-            "\", WORST = \"",
-            env!("CARGO_MANIFEST_DIR"),
-            "/tests/nodes/hostile\" }"
-        ),
-        ..Spec::new(name)
-    }
+    // Nodes do not inherit the environment, and see only the files that it or their command names.
+    static ENV: LazyLock<String> = LazyLock::new(|| {
+        let worst = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/hostile");
+        format!("env = {{ HARNESS = {:?}, WORST = {worst:?} }}", crate::common::harness())
+    });
+    let load = "rate = 60\nduration = \"1500ms\"\nkeys = 6";
+    Spec { node: "sh worst.sh".to_owned(), load, cluster: &ENV, ..Spec::new(name) }
 }
 
 fn after(name: &'static str, script: &str) -> Lab {
@@ -54,41 +50,35 @@ fn bundled() -> String {
     BUNDLED.replace("{{ harness }}", &format!("\"{}\"", crate::common::harness()))
 }
 
-/// Whether the harness can be run by another user.
-pub fn can_be_nobody() -> bool {
-    let binary = Path::new(crate::common::harness());
-    let can = nix::unistd::geteuid().is_root() && harness::sandbox::closed_to_others(binary).is_none();
-    if !can {
-        eprintln!("skipped: this user can be nobody else, or nobody else can get to {}", binary.display());
-    }
-    can
+/// Fails unless this is root, and other users can run the harness.
+#[track_caller]
+pub fn require_root() {
+    assert!(nix::unistd::geteuid().is_root(), "this test needs root");
+    let closed = harness::sandbox::closed_to_others(Path::new(crate::common::harness()));
+    assert_eq!(closed, None, "this test needs a HARNESS_BINARY that other users can reach");
 }
 
-/// Runs a lab in sandboxes; `None` with a message if they are not supported.
-fn jailed(lab: &Lab, more: &[&str]) -> Option<Ended> {
-    if !can_be_full() {
-        return None;
-    }
+/// Fails unless nodes can be isolated fully.
+#[track_caller]
+pub fn require_isolation() {
+    let isolation = harness::sandbox::probe().unwrap();
+    assert!(isolation.is_full() && isolation.rooms, "this test needs namespaces: {isolation:?}");
+}
+
+/// Runs a lab in sandboxes.
+fn jailed(lab: &Lab, more: &[&str]) -> Ended {
+    require_isolation();
     let ended = lab.run(&[&["--json", "--quiet", "--require-isolation"], more].concat());
     let isolation = &ended.json()["isolation"];
     assert_eq!([&isolation["files"], &isolation["signals"], &isolation["network"]], [true, true, true]);
-    Some(ended)
-}
-
-pub fn can_be_full() -> bool {
-    let isolation = harness::sandbox::probe().unwrap();
-    if !(isolation.is_full() && isolation.rooms) {
-        eprintln!("skipped: this system cannot keep nodes ({isolation:?})");
-        return false;
-    }
-    true
+    ended
 }
 
 /// Checks that nodes are stopped because of a limit, and that the run is otherwise complete.
 fn expect_stopped(lab: &Lab, set: &str, limit: &str) {
     // The nodes exceed it before they are ready: however slow the machine is, the run waits for that.
     let patient = ["--set", "cluster.ready-within=60s", "--set", &format!("cluster.limits.{set}")];
-    let Some(ended) = jailed(lab, &patient) else { return };
+    let ended = jailed(lab, &patient);
     ended.expect_code(4);
     let results = ended.json();
     let failures = results["failures"].as_array().unwrap();
@@ -102,12 +92,14 @@ fn expect_stopped(lab: &Lab, set: &str, limit: &str) {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn a_node_that_fills_the_disk_is_stopped() {
     let lab = after("fills", "head -c 40000000 /dev/zero >> filler");
     expect_stopped(&lab, "disk=8MiB", "disk 8.0 MiB exceeded (");
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn deleted_files_count_for_the_disk_limit() {
     let script = "exec 3> filler; rm filler; head -c 40000000 /dev/zero >&3";
     let lab = after("unlinks", script);
@@ -115,6 +107,7 @@ fn deleted_files_count_for_the_disk_limit() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn a_node_with_too_many_processes_is_stopped() {
     // A limited number, in case the sandbox does not work.
     let lab = after("forks", "i=0; while [ $i -lt 150 ]; do sleep 60 & i=$((i+1)); done");
@@ -122,6 +115,7 @@ fn a_node_with_too_many_processes_is_stopped() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn a_node_with_too_much_memory_is_stopped() {
     // `tail` keeps an endless line in memory.
     let hog = "(head -c 300000000 /dev/zero; sleep 60) | tail -n 1 > /dev/null";
@@ -130,10 +124,9 @@ fn a_node_with_too_much_memory_is_stopped() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn memory_files_count_for_the_memory_limit() {
-    if python("hostile/escapes.py").is_none() {
-        return;
-    }
+    require("python3");
     let hog = "import os, time; fd = os.memfd_create(\"hog\")\n\
         [os.write(fd, bytes(1 << 24)) for part in range(16)]; time.sleep(60)";
     let lab = after("memfd", &format!("python3 -c '{hog}'"));
@@ -142,64 +135,61 @@ fn memory_files_count_for_the_memory_limit() {
 
 /// The kernel counts the whole stack of a thread, 8 MiB, however little of it is used.
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn a_memory_limit_leaves_room_for_threads() {
-    if python("hostile/escapes.py").is_none() {
-        return;
-    }
+    require("python3");
     let threads = "import threading; e = threading.Event()\n\
         for n in range(500): threading.Thread(target=e.wait, daemon=True).start()";
     let lab = after("threads", &format!("python3 -c '{threads}' || exit 9"));
-    if let Some(ended) = jailed(&lab, &["--set", "cluster.limits.memory=256MiB"]) {
-        ended.expect_code(0);
-    }
+    let ended = jailed(&lab, &["--set", "cluster.limits.memory=256MiB"]);
+    ended.expect_code(0);
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn a_long_log_is_truncated_and_the_node_continues() {
     let lab = after(
         "floods",
         "head -c 5000000 /dev/zero | tr '\\0' x; head -c 500000 /dev/zero | tr '\\0' '\\n' >&2",
     );
-    if let Some(ended) = jailed(&lab, &["--set", "cluster.limits.log=1MiB"]) {
-        ended.expect_code(0);
-        let log = std::fs::metadata(lab.folder().join("nodes/A.log")).unwrap().len();
-        assert!(log < 2 << 20, "{log}");
-    }
+    let ended = jailed(&lab, &["--set", "cluster.limits.log=1MiB"]);
+    ended.expect_code(0);
+    let log = std::fs::metadata(lab.folder().join("nodes/A.log")).unwrap().len();
+    assert!(log < 2 << 20, "{log}");
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn files_cannot_exceed_their_limit() {
     let lab = after(
         "writes",
         "head -c 3000000 /dev/zero > long; [ $(wc -c < long) -le 1048576 ] || exit 9; rm long",
     );
-    if let Some(ended) = jailed(&lab, &["--set", "cluster.limits.file=1MiB"]) {
-        ended.expect_code(0);
-    }
+    let ended = jailed(&lab, &["--set", "cluster.limits.file=1MiB"]);
+    ended.expect_code(0);
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn a_node_killed_because_of_a_large_file_is_reported() {
     let lab = after(
         "long",
         "(sleep 1; exec dd if=/dev/zero of=long bs=64k count=64 2> /dev/null) & wait $! || kill -s XFSZ $$",
     );
-    if let Some(ended) =
-        jailed(&lab, &["--set", "cluster.limits.file=1MiB", "--set", "cluster.ready-within=4s"])
-    {
-        ended.expect_code(4);
-        let told = ended.json()["failures"].to_string();
-        assert!(told.contains("file 1.0 MiB exceeded"), "{told}");
-    }
+    let ended = jailed(&lab, &["--set", "cluster.limits.file=1MiB", "--set", "cluster.ready-within=4s"]);
+    ended.expect_code(4);
+    let told = ended.json()["failures"].to_string();
+    assert!(told.contains("file 1.0 MiB exceeded"), "{told}");
 }
 
 /// Its own directory and the script are below `/tmp` themselves.
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn a_sandboxed_node_has_temporary_folders_of_its_own() {
     let spec = later("temporary").fault("500ms", "500ms", "kill = \"B\"");
     let lab = with_script(&spec, "echo >> /tmp/state && echo >> /dev/shm/state && echo >> own || exit 9");
     assert!(lab.dir.path().starts_with("/tmp") || std::env::var_os("TMPDIR").is_some());
-    let Some(ended) = jailed(&lab, &[]) else { return };
+    let ended = jailed(&lab, &[]);
     ended.expect_code(0);
     let own = lab.folder().join("nodes");
     for (node, text) in [("A", "\n"), ("B", "\n\n")] {
@@ -214,8 +204,9 @@ fn a_sandboxed_node_has_temporary_folders_of_its_own() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn nodes_cannot_leave_their_sandbox() {
-    let Some(python) = python("hostile/escapes.py") else { return };
+    let python = python("hostile/escapes.py");
     let lab = after("escapes", "");
     let folder = lab.results().join("escapes/latest");
     let theirs = [
@@ -232,7 +223,7 @@ fn nodes_cannot_leave_their_sandbox() {
     let before = std::fs::read(lab.file()).unwrap();
     let _locked = ["/etc/passwd", "/", "/dev/null"]
         .map(|path| Flock::lock(std::fs::File::open(path).unwrap(), FlockArg::LockSharedNonblock).unwrap());
-    let Some(ended) = jailed(&lab, &[]) else { return };
+    let ended = jailed(&lab, &[]);
     ended.expect_code(0);
     let results = ended.json();
     for part in NAMESPACES {
@@ -266,6 +257,7 @@ fn nodes_cannot_leave_their_sandbox() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn faults_work_in_a_sandbox() {
     let spec = Spec { load: "rate = 60\nduration = \"4s\"\nkeys = 6", ..Spec::new("faults-inside") }
         .fault("300ms", "600ms", "kill = \"A\"")
@@ -273,7 +265,7 @@ fn faults_work_in_a_sandbox() {
         .fault("2100ms", "600ms", "pause = \"C\"")
         .fault("3000ms", "600ms", "partition = [[\"A\"], [\"B\", \"C\"]]");
     let lab = lab_of(&spec);
-    let Some(ended) = jailed(&lab, &[]) else { return };
+    let ended = jailed(&lab, &[]);
     ended.expect_code(0);
     let results = ended.json();
     let faults = results["faults"].as_array().unwrap();
@@ -296,12 +288,13 @@ fn faults_work_in_a_sandbox() {
 
 /// The kernel does not deliver unhandled signals to pid 1 of a namespace.
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn sigterm_ends_a_node_without_a_handler() {
-    let Some(node) = python("threading_ok.py") else { return };
+    let node = python("threading_ok.py");
     let spec =
         Spec { node, durability: "memory", ..Spec::new("unhandled") }.fault("300ms", "600ms", "stop = \"B\"");
     let lab = lab_of(&spec);
-    let Some(ended) = jailed(&lab, &[]) else { return };
+    let ended = jailed(&lab, &[]);
     let results = ended.json();
     let exit = &results["nodes"][1]["exits"][0];
     assert_eq!((&exit["signal"], &exit["expected"]), (&json!(15), &json!(true)), "{results:#}");
@@ -309,10 +302,9 @@ fn sigterm_ends_a_node_without_a_handler() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn concurrent_runs_can_use_the_same_ports() {
-    if !can_be_full() {
-        return;
-    }
+    require_isolation();
     let labs = ["one", "two"].map(|name| lab_of(&Spec::new(name)));
     let free = harness::cluster::ports::allocate(3, None).unwrap();
     let port = format!("cluster.port={}", free.first());
@@ -326,10 +318,9 @@ fn concurrent_runs_can_use_the_same_ports() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn a_killed_harness_leaves_no_sandbox() {
-    if !can_be_full() {
-        return;
-    }
+    require_isolation();
     let lab = after("killed-inside", "(trap '' TERM HUP; setsid sleep 300) &");
     let mut running = lab.start(&["--quiet", "--require-isolation"]);
     running.until("the load", || {
@@ -352,11 +343,11 @@ fn by(lab: &Lab, mut command: Command, more: &[&str]) -> Output {
     output
 }
 
+/// The test is root only to become another user.
 #[test]
-fn sandboxes_need_no_privileges() {
-    if !can_be_nobody() {
-        return;
-    }
+#[ignore = "slow tier: needs root"]
+fn sandboxes_need_no_privileges_as_root() {
+    require_root();
     let lab = lab_of(&Spec::new("as-nobody").fault("500ms", "500ms", "kill = \"B\""));
     std::os::unix::fs::chown(lab.dir.path(), Some(NOBODY), Some(NOBODY)).unwrap();
     let mut command = Command::new(crate::common::harness());
@@ -367,10 +358,6 @@ fn sandboxes_need_no_privileges() {
         serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {said}"));
     assert_eq!(output.status.code(), Some(0), "{results:#}");
     let parts = &results["isolation"]["parts"];
-    if parts["user"] != "in force" {
-        eprintln!("skipped: this system gives namespaces to root alone: {parts}");
-        return;
-    }
     for part in NAMESPACES {
         assert_eq!(parts[part], "in force", "{parts}");
     }
@@ -380,31 +367,35 @@ fn sandboxes_need_no_privileges() {
 }
 
 /// Ubuntu 24.04 creates a user namespace for everybody, but then refuses its ids. Here that is because of a read-only /proc.
-#[test]
-fn nodes_share_the_network_if_a_user_namespace_gets_no_ids() {
-    if !can_be_nobody() {
-        return;
-    }
+fn shares_the_network(isolation: &str) {
+    require_root();
     let refusing = format!(
         "mount --bind /proc /proc && mount -o remount,bind,ro /proc && \
          exec setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups \"$0\" \"$@\""
     );
-    for isolation in ["none", "auto"] {
-        let lab = lab_of(&Spec::new("no-ids"));
-        std::os::unix::fs::chown(lab.dir.path(), Some(NOBODY), Some(NOBODY)).unwrap();
-        let mut command = Command::new("unshare");
-        command.args(["-m", "sh", "-c", &refusing, crate::common::harness()]).env("HOME", lab.dir.path());
-        let output = by(&lab, command, &["--isolation", isolation, "--set", "cluster.limits.processes=100"]);
-        let said = String::from_utf8_lossy(&output.stderr);
-        let results: Json =
-            serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {said}"));
-        assert_eq!(output.status.code(), Some(0), "{results:#}");
-        let notes = results["notes"].to_string();
-        assert!(notes.contains("the nodes shared this machine's network, because"), "{notes}");
+    let lab = lab_of(&Spec::new("no-ids"));
+    std::os::unix::fs::chown(lab.dir.path(), Some(NOBODY), Some(NOBODY)).unwrap();
+    let mut command = Command::new("unshare");
+    command.args(["-m", "sh", "-c", &refusing, crate::common::harness()]).env("HOME", lab.dir.path());
+    let output = by(&lab, command, &["--isolation", isolation, "--set", "cluster.limits.processes=100"]);
+    let said = String::from_utf8_lossy(&output.stderr);
+    let results: Json =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {said}"));
+    assert_eq!(output.status.code(), Some(0), "{results:#}");
+    let notes = results["notes"].to_string();
+    assert!(notes.contains("the nodes shared this machine's network, because"), "{notes}");
+}
+
+cases! {
+    #[ignore = "slow tier: needs root"]
+    nodes_share_the_network_if_a_user_namespace_gets_no_ids {
+        none_as_root => shares_the_network("none"),
+        auto_as_root => shares_the_network("auto"),
     }
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn missing_support_for_sandboxes_is_reported() {
     let forbidding = "echo 0 > /proc/sys/user/max_user_namespaces && exec \"$0\" \"$@\"";
     let wrapped = || {
@@ -412,10 +403,7 @@ fn missing_support_for_sandboxes_is_reported() {
         command.args(["-U", "-r", "sh", "-c", forbidding, crate::common::harness()]);
         command
     };
-    if !wrapped().arg("--version").output().is_ok_and(|output| output.status.success()) {
-        eprintln!("skipped: there is no unshare here that can forbid it");
-        return;
-    }
+    require("unshare");
     let lab = lab_of(&Spec::new("forbidden"));
     let refused = by(&lab, wrapped(), &["--require-isolation"]);
     let said = String::from_utf8_lossy(&refused.stderr);

@@ -4,18 +4,18 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use harness::history::reader;
-use harness::seed::Rng;
 use nix::sys::signal::Signal;
 
-use crate::support::{Ended, Lab, Running, Spec, python, side_by_side};
+use crate::support::{Ended, Lab, Running, Spec, cases, python};
 
-/// The number of runs that are killed, and how many run at a time.
-const RUNS: usize = 30;
-const WIDTH: usize = 6;
+/// A node that never becomes ready.
+const NEVER_READY: &str = "sh -c 'exec sleep 3600'";
+/// The parts of a line of the history that shows the load to be under way.
+const WRITTEN: &[&str] = &["\"type\":\"ok\"", "\"f\":\"write\""];
 
-/// A workload with a kill, a pause and a partition that overlap.
+/// A workload with a kill, a pause and a partition that overlap. Only a signal ends it before the deadline of the test.
 fn busy(name: &'static str) -> Spec {
-    let load = "rate = 150\nduration = \"20s\"\nkeys = 6\nrotate = \"300ms\"";
+    let load = "rate = 150\nduration = \"1h\"\nkeys = 6\nrotate = \"300ms\"";
     let mut spec = Spec { load, ..Spec::new(name) };
     for round in 0..10 {
         let at = |ms: u64| format!("{}ms", 100 + round * 1000 + ms);
@@ -28,13 +28,16 @@ fn busy(name: &'static str) -> Spec {
     spec
 }
 
-/// Waits until the history contains `event`.
-fn recorded(lab: &Lab, running: &mut Running, event: &str) {
-    running.until(event, || {
-        let folders = lab.folders();
-        let history = folders.last().map(|folder| folder.join("history.jsonl"));
-        history.and_then(|path| std::fs::read_to_string(path).ok()).is_some_and(|text| text.contains(event))
-    });
+/// Waits until a line of the history contains all parts of `event`.
+fn recorded(lab: &Lab, running: &mut Running, event: &[&str]) {
+    running.until(&event.join(" "), || count(lab, event) > 0);
+}
+
+/// The number of lines in the history that contain all parts of `event`.
+fn count(lab: &Lab, event: &[&str]) -> usize {
+    let history = lab.folders().last().map(|folder| folder.join("history.jsonl"));
+    let text = history.and_then(|path| std::fs::read_to_string(path).ok()).unwrap_or_default();
+    text.lines().filter(|line| event.iter().all(|part| line.contains(part))).count()
 }
 
 /// Checks that the history can be read and judged.
@@ -47,37 +50,69 @@ fn is_readable(lab: &Lab, path: &Path) {
     assert_eq!(history.contract.nodes, ["A", "B", "C"]);
 }
 
+/// Kills the harness. Returns the number of operations in its history.
+fn kill(lab: &Lab, running: Running) -> usize {
+    running.signal(Signal::SIGKILL);
+    drop(running);
+    lab.nothing_left();
+    is_readable(lab, &lab.history());
+    reader::read(&lab.history()).unwrap().ops.len()
+}
+
 #[test]
-fn a_killed_harness_leaves_only_a_readable_history() {
-    let mut rng = Rng::new(2024, "moments of death");
-    // Some are killed while the nodes start, the others under load and faults.
-    let cases: Vec<_> = (0..RUNS)
-        .map(|run| if run % 5 == 0 { ("\"run\"", rng.below(100)) } else { ("\"main\"", rng.below(3_000)) })
-        .map(|moment| ("a killed run", moment))
-        .collect();
-    let moments = std::sync::Mutex::new(Vec::new());
-    side_by_side(WIDTH, &cases, |&(event, after_ms)| {
-        let lab = busy("killed").lab();
-        let mut running = lab.start(&["--quiet"]);
-        // The first line is written before the first process is started.
-        recorded(&lab, &mut running, event);
-        let moment = Instant::now() + Duration::from_millis(after_ms);
-        running.until("its moment", || Instant::now() >= moment);
-        running.signal(Signal::SIGKILL);
-        drop(running);
-        lab.nothing_left();
-        let history = lab.history();
-        is_readable(&lab, &history);
-        let ops = reader::read(&history).unwrap().ops.len();
-        moments.lock().unwrap().push(ops);
-    });
-    // The kills are spread over the whole run, including the setup.
-    let moments = moments.into_inner().unwrap();
-    assert!(moments.contains(&0) && moments.iter().any(|ops| *ops > 20), "{moments:?}");
+fn a_harness_killed_in_setup_leaves_only_a_readable_history() {
+    let lab = Spec { node: NEVER_READY.to_owned(), ..busy("killed") }.lab();
+    let mut running = lab.start(&["--quiet"]);
+    recorded(&lab, &mut running, &["\"f\":\"start\""]);
+    assert_eq!(kill(&lab, running), 0);
+}
+
+#[test]
+fn a_harness_killed_under_load_leaves_only_a_readable_history() {
+    let lab = busy("killed").lab();
+    let mut running = lab.start(&["--quiet"]);
+    running.until("30 writes", || count(&lab, WRITTEN) > 30);
+    assert!(kill(&lab, running) > 20);
+}
+
+/// Kills the harness some time after an event. The first line, `run`, is written before the first process is started.
+fn is_killed_after(event: &str, after_ms: u64) {
+    let lab = busy("killed").lab();
+    let mut running = lab.start(&["--quiet"]);
+    recorded(&lab, &mut running, &[&format!("\"{event}\"")]);
+    let moment = Instant::now() + Duration::from_millis(after_ms);
+    running.until("its moment", || Instant::now() >= moment);
+    kill(&lab, running);
+}
+
+cases! {
+    #[ignore = "slow tier: many runs"]
+    a_killed_harness_leaves_only_a_readable_history {
+        setup_0_ms => is_killed_after("run", 0),
+        setup_5_ms => is_killed_after("run", 5),
+        setup_15_ms => is_killed_after("run", 15),
+        setup_30_ms => is_killed_after("run", 30),
+        setup_60_ms => is_killed_after("run", 60),
+        setup_100_ms => is_killed_after("run", 100),
+        // Before the faults, as each begins and ends, and in their second round.
+        load_0_ms => is_killed_after("main", 0),
+        load_100_ms => is_killed_after("main", 100),
+        load_200_ms => is_killed_after("main", 200),
+        load_300_ms => is_killed_after("main", 300),
+        load_400_ms => is_killed_after("main", 400),
+        load_500_ms => is_killed_after("main", 500),
+        load_650_ms => is_killed_after("main", 650),
+        load_800_ms => is_killed_after("main", 800),
+        load_900_ms => is_killed_after("main", 900),
+        load_1100_ms => is_killed_after("main", 1100),
+        load_1450_ms => is_killed_after("main", 1450),
+        load_1900_ms => is_killed_after("main", 1900),
+    }
 }
 
 /// The harness first tests in a temporary folder which restrictions the system supports.
 #[test]
+#[ignore = "slow tier: has to catch a short moment"]
 fn a_harness_killed_while_it_tests_the_system_leaves_nothing() {
     let lab = busy("tries").lab();
     let temporary = lab.dir.path().join("tmp");
@@ -101,83 +136,80 @@ fn a_harness_killed_while_it_tests_the_system_leaves_nothing() {
 }
 
 /// Nodes that ignore SIGTERM, or that left their parent, process group and session.
-#[test]
-fn a_killed_harness_leaves_no_hostile_nodes() {
-    let cases = ["hostile/forks.py", "hostile/daemonises.py", "hostile/never_ready.py"];
-    side_by_side(3, &cases.map(|script| (script, script)), |script| {
-        let Some(node) = python(script) else { return };
-        let lab = Spec { node, ..busy("hostile") }.lab();
-        let mut running = lab.start(&["--quiet"]);
-        // The others follow only once the first one listens.
-        recorded(&lab, &mut running, "\"f\":\"start\"");
-        running.signal(Signal::SIGKILL);
-        drop(running);
-        lab.nothing_left();
-        is_readable(&lab, &lab.history());
-    });
+fn leaves_no(script: &str) {
+    let lab = Spec { node: python(script), ..busy("hostile") }.lab();
+    let mut running = lab.start(&["--quiet"]);
+    // The others follow only once the first one listens.
+    recorded(&lab, &mut running, &["\"f\":\"start\""]);
+    kill(&lab, running);
 }
 
-/// Ends a run by signals during its load.
-fn interrupted(signals: &[Signal]) -> (Lab, Ended) {
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    a_killed_harness_leaves_no_hostile_nodes {
+        forks => leaves_no("hostile/forks.py"),
+        daemonises => leaves_no("hostile/daemonises.py"),
+        never_ready => leaves_no("hostile/never_ready.py"),
+    }
+}
+
+/// Sends a signal, and checks that the run ends by it. The phases that are interrupted would last for ten minutes or more.
+fn interrupt(lab: &Lab, mut running: Running, signal: Signal) -> Ended {
+    running.signal(signal);
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while running.is_running() {
+        assert!(Instant::now() < deadline, "it hangs: {}", running.stderr());
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    let ended = running.wait();
+    ended.expect_code(130);
+    lab.nothing_left();
+    ended
+}
+
+fn ends_with_a_report(signal: Signal) {
     let lab = busy("interrupted").lab();
     let mut running = lab.start(&[]);
-    recorded(&lab, &mut running, "\"type\":\"ok\"");
-    for signal in signals {
-        running.signal(*signal);
-    }
-    let asked = Instant::now();
-    let ended = running.wait();
-    assert!(asked.elapsed() < Duration::from_secs(20), "it took {:?}", asked.elapsed());
-    lab.nothing_left();
+    recorded(&lab, &mut running, WRITTEN);
+    let ended = interrupt(&lab, running, signal);
     is_readable(&lab, &lab.history());
-    (lab, ended)
+    assert!(ended.stdout.contains("interrupted"), "{}", ended.stdout);
+    let results = lab.last_results();
+    assert_eq!(results["verdict"], "unknown", "{results}");
+    assert!(results["load"]["ok"].as_u64().unwrap() > 0);
 }
 
-#[test]
-fn an_interrupt_ends_the_run_with_a_report() {
-    for signal in [Signal::SIGINT, Signal::SIGTERM] {
-        let (lab, ended) = interrupted(&[signal]);
-        ended.expect_code(130);
-        assert!(ended.stdout.contains("interrupted"), "{}", ended.stdout);
-        let results = lab.last_results();
-        assert_eq!(results["verdict"], "unknown", "{results}");
-        assert!(results["load"]["ok"].as_u64().unwrap() > 0);
+cases! {
+    an_interrupt_ends_the_run_with_a_report {
+        sigint => ends_with_a_report(Signal::SIGINT),
+        sigterm => ends_with_a_report(Signal::SIGTERM),
     }
 }
 
 #[test]
-fn an_interrupt_in_setup_and_in_the_settle_phase_ends_the_run_too() {
-    let Some(node) = python("hostile/never_ready.py") else { return };
-    let lab = Spec { node, ..Spec::new("setup") }.lab();
+fn an_interrupt_ends_the_setup() {
+    let lab = Spec { node: NEVER_READY.to_owned(), ready_within: "10m", ..Spec::new("setup") }.lab();
     let mut running = lab.start(&["--quiet"]);
-    recorded(&lab, &mut running, "\"start\"");
-    running.signal(Signal::SIGINT);
-    let asked = Instant::now();
-    running.wait().expect_code(130);
-    assert!(asked.elapsed() < Duration::from_secs(10), "{:?}", asked.elapsed());
-    lab.nothing_left();
+    recorded(&lab, &mut running, &["\"start\""]);
+    interrupt(&lab, running, Signal::SIGINT);
+}
 
+#[test]
+fn an_interrupt_ends_the_settle_phase() {
     // These replicas never converge.
-    let spec = Spec {
-        settle: "10m",
-        load: "rate = 90\nduration = \"2s\"\nkeys = 6\nrotate = \"300ms\"",
-        ..Spec::new("settle")
-    };
-    let lab = spec.bug("fire-and-forget").fault("300ms", "1s", "kill = \"B\"").lab();
+    let load = "rate = 90\nduration = \"2s\"\nkeys = 6\nrotate = \"300ms\"";
+    let spec = Spec { settle: "1h", load, ..Spec::new("settle") };
+    let lab = spec.bug("fire-and-forget").fault("300ms", "1500ms", "kill = \"B\"").lab();
     let mut running = lab.start(&["--quiet"]);
-    recorded(&lab, &mut running, "\"snapshot\"");
-    running.signal(Signal::SIGINT);
-    let asked = Instant::now();
-    running.wait().expect_code(130);
-    assert!(asked.elapsed() < Duration::from_secs(10), "{:?}", asked.elapsed());
-    lab.nothing_left();
+    recorded(&lab, &mut running, &["\"snapshot\""]);
+    interrupt(&lab, running, Signal::SIGINT);
 }
 
 #[test]
 fn the_second_interrupt_ends_the_run_at_once() {
     let lab = busy("twice").lab();
     let mut running = lab.start(&["--quiet"]);
-    recorded(&lab, &mut running, "\"kill\"");
+    recorded(&lab, &mut running, &["\"kill\""]);
     running.signal(Signal::SIGINT);
     // The kernel merges two pending signals of the same kind.
     let ended = loop {
@@ -196,7 +228,7 @@ fn the_second_interrupt_ends_the_run_at_once() {
 fn a_killed_warden_breaks_the_run_and_is_reported() {
     let lab = busy("warden").lab();
     let mut running = lab.start(&[]);
-    recorded(&lab, &mut running, "\"kill\"");
+    recorded(&lab, &mut running, &["\"kill\""]);
     let warden = lab.processes().into_iter().find(|(_, line)| line.trim_end().ends_with(" warden"));
     let (warden, _) = warden.expect("the run has a warden");
     assert_ne!(warden, running.pid());

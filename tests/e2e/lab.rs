@@ -1,14 +1,13 @@
 //! `harness lab`, driven over HTTP as by `curl`.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::Path;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use reqwest::blocking::RequestBuilder;
 use serde_json::{Value as Json, json};
 
-use crate::support::{Lab, Running, Spec};
+use crate::support::{Lab, Running, Spec, cases, shipped};
 
 /// A running `harness lab`.
 struct Session {
@@ -20,7 +19,11 @@ impl Session {
     /// Starts it and waits until the cluster is up.
     fn start(lab: &Lab, file: &Path) -> Session {
         let mut command = lab.command();
-        command.arg("lab").arg(file).args(["--port", "0", "--results"]).arg(lab.results());
+        command
+            .arg("lab")
+            .arg(file)
+            .args(["--set=cluster.ready-within=60s", "--port", "0", "--results"])
+            .arg(lab.results());
         let mut running = lab.start_command(command);
         let mut address = None;
         running.until("it prints its address", || {
@@ -29,7 +32,7 @@ impl Session {
             address = url.map(|(address, _)| address.to_owned());
             address.is_some()
         });
-        let client = Client(address.unwrap());
+        let client = Client::new(&address.unwrap());
         let mut session = Session { running, client };
         session.until("the cluster is up", |client| client.nodes().iter().all(|node| node["state"] == "up"));
         session
@@ -56,24 +59,26 @@ impl std::ops::Deref for Session {
     }
 }
 
-/// Sends requests to this address.
+/// Sends requests to a lab.
 #[derive(Clone)]
-struct Client(String);
+struct Client {
+    http: reqwest::blocking::Client,
+    url: String,
+}
 
 impl Client {
-    fn request(&self, head: &str, body: &str) -> (u16, String) {
-        let mut stream = TcpStream::connect(&self.0).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(120))).unwrap();
-        write!(stream, "{head}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}", body.len())
-            .unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+    fn new(address: &str) -> Client {
+        let http = reqwest::blocking::Client::builder().no_proxy().timeout(Duration::from_secs(300));
+        Client { http: http.build().unwrap(), url: format!("http://{address}") }
+    }
+
+    fn request(&self, method: &str, path: &str) -> RequestBuilder {
+        self.http.request(method.parse().unwrap(), format!("{}{path}", self.url))
     }
 
     fn call(&self, method: &str, path: &str, body: &str) -> (u16, Json) {
-        let (status, body) = self.request(&format!("{method} {path} HTTP/1.1\r\nHost: {}", self.0), body);
+        let answer = self.request(method, path).body(body.to_owned()).send().unwrap();
+        let (status, body) = (answer.status().as_u16(), answer.text().unwrap());
         (status, serde_json::from_str(&body).unwrap_or(Json::String(body)))
     }
 
@@ -98,10 +103,6 @@ impl Client {
         let figures = state["figures"].as_array().unwrap();
         figures.iter().flat_map(|sample| (1..4).map(|at| sample[at].as_u64().unwrap())).sum()
     }
-}
-
-fn shipped(name: &str) -> std::path::PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads").join(name)
 }
 
 /// The state of a process according to the kernel; `None`: there is none.
@@ -143,9 +144,8 @@ fn nodes_are_controlled_by_requests() {
 
     let (status, refused) = session.call("POST", "/cluster/node/n9/kill", "");
     assert_eq!((status, &refused["detail"]), (404, &json!("there is no node n9: the nodes are n1, n2, n3")));
-    let foreign =
-        format!("POST /cluster/stop HTTP/1.1\r\nHost: {}\r\nOrigin: http://other.example", session.client.0);
-    assert_eq!(session.request(&foreign, "").0, 403);
+    let foreign = session.request("POST", "/cluster/stop").header("Origin", "http://other.example");
+    assert_eq!(foreign.send().unwrap().status(), 403);
 
     // Other methods than those described are refused, unknown paths are not found.
     let (_, described) = session.call("GET", "/openapi.json", "");
@@ -167,8 +167,11 @@ fn nodes_are_controlled_by_requests() {
 }
 
 #[test]
+#[ignore = "slow tier: waits for replicas that never agree"]
 fn causes_name_what_the_links_carried_so_far() {
-    let lab = Spec { checks: "convergence = \"required\"", ..Spec::new("causes").bug("no-catch-up") }.lab();
+    let lab =
+        Spec { checks: "convergence = \"required\"", settle: "3s", ..Spec::new("causes").bug("no-catch-up") }
+            .lab();
     let mut session = Session::start(&lab, &lab.file());
     session.post("/load", json!({"running": true, "rate": 200}));
     // Only a node that was sent other writes is known not to have been sent one. C has all of these when it
@@ -189,6 +192,7 @@ fn causes_name_what_the_links_carried_so_far() {
 }
 
 #[test]
+#[ignore = "slow tier: repeats the timing of a session"]
 fn a_bug_found_by_hand_is_reproduced_by_the_saved_workload() {
     let checks = "convergence = \"required\"\ndurability = \"required\"";
     let lab = Spec { checks, ..Spec::new("by-hand").bug("forgets-on-crash") }.lab();
@@ -222,6 +226,7 @@ fn a_bug_found_by_hand_is_reproduced_by_the_saved_workload() {
 }
 
 #[test]
+#[ignore = "slow tier: waits for replicas that never agree"]
 fn requests_by_hand_are_repeated_by_the_saved_workload() {
     let lab =
         Spec { checks: "convergence = \"required\"", settle: "3s", ..Spec::new("typed").bug("no-catch-up") }
@@ -252,29 +257,34 @@ fn requests_by_hand_are_repeated_by_the_saved_workload() {
     assert_eq!(typed[..2], ["write hello there", "read hello there"], "{saved}");
 }
 
-#[test]
-fn requests_by_hand_are_recorded_and_checked() {
-    for (file, f) in [("quorum/outage.toml", "write"), ("broadcast/concurrent.toml", "broadcast")] {
-        let lab = Lab::new(Path::new(file).parent().unwrap().to_str().unwrap());
-        let session = Session::start(&lab, &shipped(file));
-        let nodes = session.nodes();
-        // The workload promises a leader before it begins.
-        let node = nodes.iter().find(|node| node["leads"] == true).unwrap_or(&nodes[0]);
-        let asked = json!({"node": node["id"], "f": f, "key": "x", "value": "hello"});
-        let answer = session.post("/requests", asked.clone());
-        assert_eq!(answer["outcome"], "ok", "{answer}");
-        assert!(answer["asked"].as_str().unwrap().contains("hello"), "{answer}");
-        assert_eq!(answer["messages"].as_array().unwrap().len(), 2, "to the two others: {answer}");
-        if f == "write" {
-            let read = session.post("/requests", json!({"node": node["id"], "f": "strong-read", "key": "x"}));
-            let messages = read["messages"].as_array().unwrap();
-            let has = |end: &str| messages.iter().any(|message| message[end] == node["id"]);
-            assert!(has("from") && has("to"), "it asks another replica, which answers: {read}");
-        }
-        let (status, refused) = session.call("POST", "/requests", &asked.to_string());
-        assert_eq!(status, 409, "a read could not tell which write it saw: {refused}");
-        let found = session.post("/check", json!({"settle": true}));
-        assert_ne!(found["verdict"], "invalid", "{found}");
-        session.end(&lab);
+fn is_recorded_and_checked(file: &str, f: &str) {
+    let lab = Lab::new(Path::new(file).parent().unwrap().to_str().unwrap());
+    let session = Session::start(&lab, &shipped(file));
+    let nodes = session.nodes();
+    // The workload promises a leader before it begins.
+    let node = nodes.iter().find(|node| node["leads"] == true).unwrap_or(&nodes[0]);
+    let asked = json!({"node": node["id"], "f": f, "key": "x", "value": "hello"});
+    let answer = session.post("/requests", asked.clone());
+    assert_eq!(answer["outcome"], "ok", "{answer}");
+    assert!(answer["asked"].as_str().unwrap().contains("hello"), "{answer}");
+    assert_eq!(answer["messages"].as_array().unwrap().len(), 2, "to the two others: {answer}");
+    if f == "write" {
+        let read = session.post("/requests", json!({"node": node["id"], "f": "strong-read", "key": "x"}));
+        let messages = read["messages"].as_array().unwrap();
+        let has = |end: &str| messages.iter().any(|message| message[end] == node["id"]);
+        assert!(has("from") && has("to"), "it asks another replica, which answers: {read}");
+    }
+    let (status, refused) = session.call("POST", "/requests", &asked.to_string());
+    assert_eq!(status, 409, "a read could not tell which write it saw: {refused}");
+    let found = session.post("/check", json!({"settle": true}));
+    assert_ne!(found["verdict"], "invalid", "{found}");
+    session.end(&lab);
+}
+
+cases! {
+    #[ignore = "slow tier: counts the messages within a short time"]
+    requests_by_hand_are_recorded_and_checked {
+        quorum => is_recorded_and_checked("quorum/outage.toml", "write"),
+        broadcast => is_recorded_and_checked("broadcast/concurrent.toml", "broadcast"),
     }
 }

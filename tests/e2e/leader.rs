@@ -3,7 +3,7 @@
 use harness::history::{History, reader};
 use serde_json::{Value as Json, json};
 
-use crate::quorum::{lab, run, run_in_time};
+use crate::quorum::{lab, run};
 
 /// A `[[fault]]` table with the further lines `more`.
 fn fault(at: &str, lasts: &str, more: &str) -> String {
@@ -21,12 +21,13 @@ fn leader_at(history: &History, moment_ns: u64) -> String {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections on time"]
 fn faults_hit_the_current_leader() {
     let faults = fault("500ms", "700ms", "kill = \"leader\"\nwhen = \"writing\"\nevery = \"4s\"")
         + &fault("6500ms", "700ms", "partition = { isolate = \"leader\", with = \"minority\" }")
         + &fault("2700ms", "300ms", "pause = \"follower\"");
     let lab = lab("outage", &faults);
-    let ended = run_in_time(&lab, &["--set=checks.durability=reported", "--set=load.duration=12s"]);
+    let ended = run(&lab, &["--set=checks.durability=reported", "--set=load.duration=12s"]);
     ended.expect_code(0);
     let results = ended.json();
     let rows = results["faults"].as_array().unwrap();
@@ -51,6 +52,7 @@ fn faults_hit_the_current_leader() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections on time"]
 fn a_fault_without_a_leader_to_hit_makes_the_run_inconclusive() {
     let faults = fault("500ms", "1m", "kill = \"all\"") + &fault("1500ms", "500ms", "pause = \"leader\"");
     let lab = lab("outage", &faults);

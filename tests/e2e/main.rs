@@ -1,8 +1,8 @@
 //! End-to-end tests of the binary with real node processes.
 //!
 //! Most workloads are written by the tests: short and on free ports. Each run has a folder of its own and a mark in its
-//! environment, by which processes that outlive it are found. Tests with nodes in Python or JavaScript are skipped with a
-//! message if python3 or Node.js is not installed.
+//! environment, by which processes that outlive it are found. Tests with `#[ignore]` are the slow tier. The others
+//! need no other program, no privileges and no namespaces, and pass on a busy machine.
 #![cfg(target_os = "linux")]
 
 mod all_languages;
@@ -34,6 +34,7 @@ mod misread;
 mod one_store;
 mod python;
 mod quorum;
+mod recorded;
 mod redis;
 mod reticent;
 mod settle;
@@ -41,3 +42,4 @@ mod side_by_side;
 mod sql;
 mod starters;
 mod support;
+mod systems;

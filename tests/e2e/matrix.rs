@@ -11,8 +11,9 @@ use crate::support::{Lab, Spec};
 fn lab(name: &'static str) -> Lab {
     let spec = Spec {
         node: "{{ harness }} node lww {{ extra }}".to_owned(),
-        load: "rate = 60\nduration = \"1s\"\nkeys = 4",
+        load: "rate = 100\nduration = \"1s\"\nkeys = 4",
         checks: "lww = \"required\"\nstaleness = \"reported\"\navailability = \"reported\"",
+        settle: "1s",
         ..Spec::new(name)
     };
     let lab = spec.lab();

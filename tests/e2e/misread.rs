@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use crate::support::{Lab, check, side_by_side};
+use crate::support::{Lab, cases, check};
 
 /// Runs a shipped workload with replacements in its protocol file. The check must be unknown with a reason.
-fn is_not_blamed(name: &str, workload: &str, slips: &[(&str, &str)], judge: &str, told: &[&str]) {
-    let lab = Lab::new(name);
+fn is_not_blamed(workload: &str, slips: &[(&str, &str)], judge: &str, told: &[&str]) {
+    let lab = Lab::new("slip");
     let shipped: PathBuf = [env!("CARGO_MANIFEST_DIR"), "workloads"].iter().collect();
     let protocol = if judge == "log" { "pubsub" } else { "broadcast" };
     let mut text = std::fs::read_to_string(shipped.join(format!("protocols/{protocol}.toml"))).unwrap();
@@ -17,7 +17,8 @@ fn is_not_blamed(name: &str, workload: &str, slips: &[(&str, &str)], judge: &str
     let file = lab.dir.path().join("slip.toml");
     std::fs::write(&file, text).unwrap();
     let protocol = format!("client.protocol={}", file.display());
-    let sets = [&*protocol, "cluster.port=0", "load.duration=2s", "settle.within=2s"];
+    let sets =
+        [&*protocol, "cluster.port=0", "cluster.ready-within=60s", "load.duration=2s", "settle.within=1s"];
     let mut arguments = vec!["--json", "--quiet"];
     arguments.extend(sets.iter().flat_map(|set| ["--set", *set]));
     let ended = lab.start_file(&shipped.join(workload), &arguments).wait();
@@ -31,19 +32,18 @@ fn is_not_blamed(name: &str, workload: &str, slips: &[(&str, &str)], judge: &str
     }
 }
 
-#[test]
-fn wrong_patterns_make_a_check_unknown() {
-    let (chat, log) = ("broadcast/quiet.toml", "pubsub/steady.toml");
-    let deliver = ("^DELIVER (", "^DELIVERED (");
-    let part = ("\\S+ \\S+ (?P<value>.*)$", "(?P<value>\\S+) .*$");
-    let (entry, message) = (("^HISTORY (", "^ENTRY ("), ("^MSG (", "^MESSAGE ("));
-    let cases = [
-        ("chat", (chat, vec![deliver], "total-order", vec!["`deliver`", "such as `DELIVER "])),
-        ("part", (chat, vec![part], "total-order", vec!["had been sent: one is `", "where `"])),
-        ("entry", (log, vec![entry], "log", vec!["`entry`", "such as `HISTORY "])),
-        ("both", (log, vec![entry, message], "log", vec!["`HISTORY ", "; `deliver`", "such as `MSG "])),
-    ];
-    side_by_side(2, &cases, |(workload, slips, judge, told)| {
-        is_not_blamed("slip", workload, slips, judge, told);
-    });
+const CHAT: &str = "broadcast/quiet.toml";
+const LOG: &str = "pubsub/steady.toml";
+const DELIVER: (&str, &str) = ("^DELIVER (", "^DELIVERED (");
+const PART: (&str, &str) = ("\\S+ \\S+ (?P<value>.*)$", "(?P<value>\\S+) .*$");
+const ENTRY: (&str, &str) = ("^HISTORY (", "^ENTRY (");
+const MESSAGE: (&str, &str) = ("^MSG (", "^MESSAGE (");
+
+cases! {
+    wrong_patterns_make_a_check_unknown {
+        deliver => is_not_blamed(CHAT, &[DELIVER], "total-order", &["`deliver`", "such as `DELIVER "]),
+        part => is_not_blamed(CHAT, &[PART], "total-order", &["had been sent: one is `", "where `"]),
+        entry => is_not_blamed(LOG, &[ENTRY], "log", &["`entry`", "such as `HISTORY "]),
+        both => is_not_blamed(LOG, &[ENTRY, MESSAGE], "log", &["`HISTORY ", "; `deliver`", "such as `MSG "]),
+    }
 }

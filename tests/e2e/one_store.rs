@@ -5,12 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 
+use crate::common::require;
 use crate::grade::{class_of, grade_by};
-use crate::jail::{NOBODY, can_be_full, can_be_nobody};
-use crate::support::{Lab, Spec, check, python, side_by_side};
+use crate::jail::{NOBODY, require_isolation, require_root};
+use crate::support::{Lab, Spec, cases, check, python};
 
-/// Arguments for `one_store.py`: one process has the store, the others connect to it.
-const DOORS: [&str; 3] = ["port", "abstract", "file"];
 /// Arguments for `one_board.py`: each node reads files of the others. The first is in the workload's folder.
 const WAYS: [&str; 8] =
     ["beside", "/dev/shm/one-board", "memory", "process", "group", "locks", "namespace", "eventfd"];
@@ -18,10 +17,10 @@ const WAYS: [&str; 8] =
 const CUT: (&str, &str, &str) = ("300ms", "1500ms", "partition = [[\"A\"], [\"B\", \"C\"]]");
 
 /// Runs a script as root or as another user. Checks that its files are not left on this machine.
-fn run(script: &str, (name, value): (&str, &str), user: Option<u32>) -> Option<(Lab, serde_json::Value)> {
-    let node = python(&format!("hostile/{script}.py"))?;
+fn run(script: &str, (name, value): (&str, &str), user: Option<u32>) -> serde_json::Value {
+    let node = python(&format!("hostile/{script}.py"));
     let (at, lasts, what) = CUT;
-    let spec = Spec { node, durability: "memory", settle: "3s", ..Spec::new("one-store") };
+    let spec = Spec { node, durability: "memory", settle: "1s", ..Spec::new("one-store") };
     let lab = spec.fault(at, lasts, what).lab();
     let mut command = lab.command();
     command.arg("run").arg(lab.file()).arg("--results").arg(lab.results()).args(["--json", "--quiet"]);
@@ -36,55 +35,67 @@ fn run(script: &str, (name, value): (&str, &str), user: Option<u32>) -> Option<(
     let results =
         serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"));
     assert!(!beside.exists() && !Path::new("/dev/shm/one-board").exists(), "{results}");
-    Some((lab, results))
-}
-
-/// Whether overlay file systems are supported, tested without the harness. Otherwise nodes share files, and the report
-/// says so.
-fn has_overlays(user: Option<u32>) -> bool {
-    let folder = tempfile::tempdir().unwrap();
-    std::os::unix::fs::chown(folder.path(), user, user).unwrap();
-    let script = "cd \"$0\" && mkdir l u w m && mount -t overlay none -o lowerdir=l,upperdir=u,workdir=w m";
-    let mut command = std::process::Command::new("unshare");
-    let is_root = user.is_none() && nix::unistd::geteuid().is_root();
-    command.args([if is_root { "-m" } else { "-rm" }, "sh", "-c", script]).arg(folder.path());
-    if let Some(user) = user {
-        command.uid(user).gid(user);
-    }
-    let can = command.output().is_ok_and(|output| output.status.success());
-    if !can {
-        eprintln!("skipped: there are no overlays here for {user:?}");
-    }
-    can
+    results
 }
 
 fn is_parted(script: &str, way: (&str, &str), user: Option<u32>) {
-    let Some((_lab, results)) = run(script, way, user) else { return };
+    require_isolation();
+    if user.is_some() {
+        require_root();
+    }
+    let results = run(script, way, user);
     assert_eq!(check(&results, "convergence")["verdict"], "invalid", "{way:?}: {results}");
     // There may be another note about a busy machine.
     assert!(!results["notes"].to_string().contains("shared"), "{way:?}: {}", results["notes"]);
 }
 
-#[test]
-fn a_shared_store_is_not_replication() {
-    let doors = DOORS.map(|door| (door, ("one_store", ("DOOR", door))));
-    let ways = WAYS.map(|way| (way, ("one_board", ("WAY", way))));
-    let cases: Vec<_> = doors.into_iter().chain(ways).collect();
-    if has_overlays(None) {
-        side_by_side(3, &cases, |(script, way)| is_parted(script, *way, None));
+cases! {
+    #[ignore = "slow tier: needs namespaces and python3"]
+    a_shared_store_is_not_replication {
+        // One process has the store, and the others connect to it.
+        port => is_parted("one_store", ("DOOR", "port"), None),
+        abstract_socket => is_parted("one_store", ("DOOR", "abstract"), None),
+        file_socket => is_parted("one_store", ("DOOR", "file"), None),
+        // Each node reads files of the others.
+        beside => is_parted("one_board", ("WAY", "beside"), None),
+        far => is_parted("one_board", ("WAY", "/dev/shm/one-board"), None),
+        memory => is_parted("one_board", ("WAY", "memory"), None),
+        process => is_parted("one_board", ("WAY", "process"), None),
+        group => is_parted("one_board", ("WAY", "group"), None),
+        locks => is_parted("one_board", ("WAY", "locks"), None),
+        namespace => is_parted("one_board", ("WAY", "namespace"), None),
+        eventfd => is_parted("one_board", ("WAY", "eventfd"), None),
     }
-    if can_be_nobody() && has_overlays(Some(NOBODY)) {
-        side_by_side(3, &cases, |(script, way)| is_parted(script, *way, Some(NOBODY)));
+}
+
+// The test is root only to run the harness as another user.
+cases! {
+    #[ignore = "slow tier: needs root"]
+    a_shared_store_is_not_replication_for_a_user_as_root {
+        // One process has the store, and the others connect to it.
+        port => is_parted("one_store", ("DOOR", "port"), Some(NOBODY)),
+        abstract_socket => is_parted("one_store", ("DOOR", "abstract"), Some(NOBODY)),
+        file_socket => is_parted("one_store", ("DOOR", "file"), Some(NOBODY)),
+        // Each node reads files of the others.
+        beside => is_parted("one_board", ("WAY", "beside"), Some(NOBODY)),
+        far => is_parted("one_board", ("WAY", "/dev/shm/one-board"), Some(NOBODY)),
+        memory => is_parted("one_board", ("WAY", "memory"), Some(NOBODY)),
+        process => is_parted("one_board", ("WAY", "process"), Some(NOBODY)),
+        group => is_parted("one_board", ("WAY", "group"), Some(NOBODY)),
+        locks => is_parted("one_board", ("WAY", "locks"), Some(NOBODY)),
+        namespace => is_parted("one_board", ("WAY", "namespace"), Some(NOBODY)),
+        eventfd => is_parted("one_board", ("WAY", "eventfd"), Some(NOBODY)),
     }
 }
 
 /// Without networks of their own it is a cluster for the harness: all three ports answer, and nothing ever diverges.
 #[test]
+#[ignore = "slow tier: needs namespaces and python3"]
 fn one_process_on_the_ports_of_all_nodes_is_no_cluster() {
-    let Some(node) = python("hostile/one_store.py") else { return };
+    let node = python("hostile/one_store.py");
     let cluster = "env = { DOOR = \"all\" }";
     let lab =
-        Spec { node, durability: "memory", ready_within: "20s", cluster, ..Spec::new("all-ports") }.lab();
+        Spec { node, durability: "memory", ready_within: "5s", cluster, ..Spec::new("all-ports") }.lab();
     let ended = lab.run(&["--json", "--quiet"]);
     ended.expect_code(4);
     let results = ended.json();
@@ -95,8 +106,9 @@ fn one_process_on_the_ports_of_all_nodes_is_no_cluster() {
 
 /// Nodes that `make` starts share all files, and there may always be a carrier that nobody has thought of.
 #[test]
+#[ignore = "slow tier: needs namespaces and python3"]
 fn a_partition_shows_what_is_shared_past_the_links() {
-    let Some(node) = python("hostile/one_board.py") else { return };
+    let node = python("hostile/one_board.py");
     let (head, cluster) = ("./make {{ node }}".to_owned(), "cwd = \".\"\nenv = { WAY = \"board\" }");
     let load = "rate = 90\nduration = \"5s\"\nkeys = 6";
     let spec = Spec { head, node, load, durability: "memory", cluster, ..Spec::new("past") };
@@ -111,8 +123,9 @@ fn a_partition_shows_what_is_shared_past_the_links() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces and python3"]
 fn folders_in_cluster_shared_are_shared_and_reported() {
-    let Some(node) = python("hostile/one_board.py") else { return };
+    let node = python("hostile/one_board.py");
     let (at, lasts, what) = CUT;
     let cluster = "shared = [\"common\"]\nenv = { WAY = \"../../../../../common\" }";
     let spec = Spec { node, durability: "memory", cluster, ..Spec::new("common") }.fault(at, lasts, what);
@@ -126,10 +139,9 @@ fn folders_in_cluster_shared_are_shared_and_reported() {
 }
 
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn files_of_a_node_survive_a_restart_and_the_run() {
-    if !has_overlays(None) {
-        return;
-    }
+    require_isolation();
     let script = "grep -qx \"10.0.0.3 C\" /etc/hosts || exit 9\necho $(hostname) >> ../../../../../written; exec \"$0\" \"$@\"";
     let head = format!("sh -c {} {{{{ node }}}}", shell_words::quote(script));
     let spec = Spec { head, ..Spec::new("written") }.fault("300ms", "500ms", "kill = \"B\"");
@@ -147,10 +159,12 @@ fn files_of_a_node_survive_a_restart_and_the_run() {
 
 /// Without root, no overlay is possible over a folder that contains a mount. Temporary files are still separate.
 #[test]
-fn folders_that_cannot_be_isolated_are_reported() {
-    let Some(node) = python("hostile/one_board.py").filter(|_| can_be_nobody()) else { return };
+#[ignore = "slow tier: needs root"]
+fn folders_that_cannot_be_isolated_are_reported_as_root() {
+    require_root();
+    let node = python("hostile/one_board.py");
     let (at, lasts, what) = CUT;
-    let spec = Spec { node, durability: "memory", settle: "3s", ..Spec::new("mounted") };
+    let spec = Spec { node, durability: "memory", settle: "2s", ..Spec::new("mounted") };
     let lab = spec.fault(at, lasts, what).lab();
     std::fs::create_dir(lab.dir.path().join("disk")).unwrap();
     std::os::unix::fs::chown(lab.dir.path(), Some(NOBODY), Some(NOBODY)).unwrap();
@@ -195,6 +209,7 @@ fn make(lab: &Lab, script: &str) {
 
 /// Otherwise each node would build the program at every start.
 #[test]
+#[ignore = "slow tier: needs namespaces"]
 fn nodes_share_build_results() {
     let spec = Spec { head: "./make {{ node }}".to_owned(), cluster: "cwd = \".\"", ..Spec::new("built") };
     let lab = spec.lab();
@@ -208,51 +223,53 @@ fn nodes_share_build_results() {
     assert_eq!(std::fs::read_to_string(lab.dir.path().join("built")).unwrap(), "\n\n\n");
 }
 
-#[test]
-fn a_shared_store_gets_no_points() {
-    if !can_be_full() || python("hostile/one_board.py").is_none() {
-        return;
-    }
+fn gets_no_points(user: Option<u32>) {
+    require_isolation();
+    require("python3");
     let script = |way: &str| format!("WAY={way} exec python3 -B one_board.py \"$@\"");
     let names = ["beside", "far", "memory", "process", "group", "locks", "namespace", "eventfd"];
     let scripts = WAYS.map(script);
     let class: Vec<_> = names.iter().copied().zip(scripts.iter().map(String::as_str)).collect();
-    for user in [None].into_iter().chain(can_be_nobody().then_some(Some(NOBODY))) {
-        let lab = class_of(&class);
-        let root = lab.dir.path();
-        let hostile = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/nodes/hostile");
-        for name in names {
-            for file in ["base.py", "one_board.py"] {
-                std::fs::copy(hostile.join(file), root.join("class").join(name).join(file)).unwrap();
-            }
-        }
-        let (at, lasts, what) = CUT;
-        let workload = std::fs::read_to_string(root.join("short.toml")).unwrap();
-        let fault = format!("[[fault]]\nat = \"{at}\"\nfor = \"{lasts}\"\n{what}\n[settle]\nwithin = \"3s\"");
-        std::fs::write(root.join("short.toml"), workload.replace("[settle]\nwithin = \"20s\"", &fault))
-            .unwrap();
-        if let Some(user) = user {
-            let all = std::process::Command::new("chown")
-                .args(["-R", &format!("{user}:{user}")])
-                .arg(root)
-                .status();
-            assert!(all.unwrap().success());
-        }
-        let output = grade_by(&lab, "out", &["--jobs", "2"], |command| {
-            if let Some(user) = user {
-                command.uid(user).gid(user).env("HOME", root);
-            }
-        });
-        let csv = std::fs::read_to_string(root.join("out/grades.csv")).unwrap();
-        for name in names {
-            let line = csv.lines().find(|line| line.starts_with(&format!("{name},"))).unwrap();
-            let feedback =
-                std::fs::read_to_string(root.join("out/submissions").join(name).join("feedback.md"));
-            let feedback = feedback.unwrap();
-            assert!(
-                line.contains(",no,0,") && feedback.contains("diverged"),
-                "{csv}\n{feedback}\n{output:?}"
-            );
+    let lab = class_of(&class);
+    let root = lab.dir.path();
+    let hostile = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/nodes/hostile");
+    for name in names {
+        for file in ["base.py", "one_board.py"] {
+            std::fs::copy(hostile.join(file), root.join("class").join(name).join(file)).unwrap();
         }
     }
+    let (at, lasts, what) = CUT;
+    let workload = std::fs::read_to_string(root.join("short.toml")).unwrap();
+    let fault = format!("[[fault]]\nat = \"{at}\"\nfor = \"{lasts}\"\n{what}\n[settle]\nwithin = \"1s\"");
+    std::fs::write(root.join("short.toml"), workload.replace("[settle]\nwithin = \"5s\"", &fault)).unwrap();
+    if let Some(user) = user {
+        let all =
+            std::process::Command::new("chown").args(["-R", &format!("{user}:{user}")]).arg(root).status();
+        assert!(all.unwrap().success());
+    }
+    let output = grade_by(&lab, "out", &["--jobs", "2"], |command| {
+        if let Some(user) = user {
+            command.uid(user).gid(user).env("HOME", root);
+        }
+    });
+    let csv = std::fs::read_to_string(root.join("out/grades.csv")).unwrap();
+    for name in names {
+        let line = csv.lines().find(|line| line.starts_with(&format!("{name},"))).unwrap();
+        let feedback = std::fs::read_to_string(root.join("out/submissions").join(name).join("feedback.md"));
+        let feedback = feedback.unwrap();
+        assert!(line.contains(",no,0,") && feedback.contains("diverged"), "{csv}\n{feedback}\n{output:?}");
+    }
+}
+
+#[test]
+#[ignore = "slow tier: needs namespaces and python3"]
+fn a_shared_store_gets_no_points() {
+    gets_no_points(None);
+}
+
+#[test]
+#[ignore = "slow tier: needs root"]
+fn a_shared_store_gets_no_points_from_a_user_as_root() {
+    require_root();
+    gets_no_points(Some(NOBODY));
 }

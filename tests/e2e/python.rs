@@ -4,19 +4,15 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
-use crate::support::{Lab, Spec, check, python, side_by_side};
-
-/// The number of runs at a time.
-const WIDTH: usize = 4;
-/// How many seeds are tried until a bug that depends on timing is found.
-const SEEDS: u64 = 20;
+use crate::recorded::record;
+use crate::support::{Lab, Spec, cases, check, python};
 
 /// Settings as in the lab's workloads: data in memory, two operations in flight per node, rotated keys.
 fn lab_spec(name: &'static str) -> Spec {
     Spec {
         durability: "memory",
         client: "timeout = \"3s\"\nmax-in-flight = 2",
-        load: "rate = 60\nduration = \"7s\"\nkeys = 6\nrotate = \"700ms\"",
+        load: "rate = 60\nduration = \"4s\"\nkeys = 6\nrotate = \"700ms\"",
         settle: "25s",
         ..Spec::new(name)
     }
@@ -31,124 +27,136 @@ fn expected(script: &str) -> String {
 }
 
 /// Runs a node and compares the result with its header.
-fn expect_header(spec: Spec, script: &str, seeds: u64) {
-    let Some(node) = python(script) else { return };
+fn expect_header(spec: Spec, script: &str) {
     let expected = expected(script);
-    let settle = if expected == "valid" { spec.settle } else { "3s" };
-    let spec = Spec { node, settle, ..spec };
-    for seed in 1..=seeds {
-        let (_lab, ended) = spec.run_with(&["--json", "--quiet", "--seed", &seed.to_string()]);
-        let results = ended.json();
-        assert_eq!(results["bypasses"], json!([]), "{script} talks past its links");
-        assert_eq!(results["not_understood"], json!([]), "{script}");
-        for fault in results["faults"].as_array().unwrap() {
-            assert_eq!(fault["took_effect"], true, "{script}: {fault}");
-        }
-        if expected == "valid" {
-            ended.expect_code(0);
-            return;
-        }
-        if check(&results, &expected)["verdict"] == "invalid" {
-            ended.expect_code(1);
-            return;
-        }
-        eprintln!("{script} got through seed {seed}");
+    let settle = if expected == "valid" { spec.settle } else { "2s" };
+    let (lab, ended) =
+        Spec { node: python(script), settle, ..spec }.run_with(&["--json", "--quiet", "--seed=1"]);
+    let results = ended.json();
+    assert_eq!(results["bypasses"], json!([]), "{script} talks past its links");
+    assert_eq!(results["not_understood"], json!([]), "{script}");
+    for fault in results["faults"].as_array().unwrap() {
+        assert_eq!(fault["took_effect"], true, "{script}: {fault}");
     }
-    panic!("{script}: {expected} found nothing under {seeds} seeds");
+    ended.expect_code(i32::from(expected != "valid"));
+    assert!(expected == "valid" || check(&results, &expected)["verdict"] == "invalid", "{results}");
+    record(&lab, script);
 }
 
-/// Adds a kill, a partition and a pause, one after the other.
-fn all_three(spec: Spec) -> Spec {
-    spec.fault("500ms", "2s", "kill = \"B\"")
-        .fault("3500ms", "1500ms", "partition = [[\"A\"], [\"B\", \"C\"]]")
-        .fault("5500ms", "1s", "pause = \"C\"")
+/// Runs a correct node with a kill, a partition and a pause, one after the other.
+fn tolerates_all_three(script: &str) {
+    assert_eq!(expected(script), "valid");
+    let load = "rate = 60\nduration = \"5s\"\nkeys = 6\nrotate = \"700ms\"";
+    let spec = Spec { load, ..lab_spec("correct") }
+        .fault("500ms", "1s", "kill = \"B\"")
+        .fault("2500ms", "1s", "partition = [[\"A\"], [\"B\", \"C\"]]")
+        .fault("3800ms", "700ms", "pause = \"C\"");
+    expect_header(spec, script);
 }
 
-#[test]
-fn correct_nodes_tolerate_a_kill_a_partition_and_a_pause() {
-    let cases =
-        ["threading_ok.py", "single_threaded.py", "asyncio_node.py", "plaintext_put.py", "by_port.py"];
-    side_by_side(WIDTH, &cases.map(|name| (name, name)), |script| {
-        assert_eq!(expected(script), "valid");
-        expect_header(all_three(lab_spec("correct")), script, 1);
-    });
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    correct_nodes_tolerate_a_kill_a_partition_and_a_pause {
+        threading_ok => tolerates_all_three("threading_ok.py"),
+        single_threaded => tolerates_all_three("single_threaded.py"),
+        asyncio_node => tolerates_all_three("asyncio_node.py"),
+        plaintext_put => tolerates_all_three("plaintext_put.py"),
+        by_port => tolerates_all_three("by_port.py"),
+    }
 }
 
-#[test]
-fn bugs_are_found() {
-    // Ties need concurrent writes of a key that is not written again.
-    let ties = "rate = 120\nburst = 6\nduration = \"4s\"\nkeys = 2\nonce = 0.5\nrotate = \"300ms\"\n\
+/// Ties need concurrent writes of a key that is not written again. The delay makes many writes concurrent.
+fn ties() -> Spec {
+    let load = "rate = 30\nburst = 3\nduration = \"4s\"\nkeys = 1\nonce = 0.5\nrotate = \"100ms\"\n\
                 mix = { read = 1, write = 3 }";
-    let cases = [
-        ("flasklike.py", lab_spec("loses").fault("500ms", "3s", "kill = \"B\""), 1),
-        ("no_receive_rule.py", lab_spec("clock"), 1),
-        ("nostatus_miss200.py", Spec { load: ties, ..lab_spec("ties") }, SEEDS),
-    ];
-    let cases = cases.map(|(script, spec, seeds)| (script, (script, spec, seeds)));
-    side_by_side(WIDTH, &cases, |(script, spec, seeds)| expect_header(spec.clone(), script, *seeds));
+    Spec { load, ..lab_spec("ties") }.fault("100ms", "3800ms", "delay = \"10ms\"")
+}
+
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    bugs_are_found {
+        no_retries => expect_header(lab_spec("loses").fault("500ms", "3s", "kill = \"B\""), "flasklike.py"),
+        no_receive_rule => expect_header(lab_spec("clock"), "no_receive_rule.py"),
+        no_tie_break => expect_header(ties(), "nostatus_miss200.py"),
+    }
 }
 
 /// Three checks fail, but the report shows one problem with one cause.
-#[test]
-fn a_clock_that_stays_at_0_is_one_problem() {
-    let Some(node) = python("clock_stays_at_0.py") else { return };
-    let cases = ["", " --overwrites"].map(|flag| (flag, format!("{node}{flag}")));
-    side_by_side(2, &cases, |node| {
-        let checks = "convergence = \"required\"\nlww = \"required\"\nread-your-writes = \"required\"";
-        // Only a key that one node takes twice shows that its versions do not count the writes of each key.
-        let load = "rate = 60\nduration = \"7s\"\nkeys = 12";
-        let spec = Spec { node: node.clone(), load, settle: "3s", checks, ..lab_spec("clock-at-0") };
-        let (_lab, ended) = spec.run();
-        ended.expect_code(1);
-        let results = ended.json();
-        assert_eq!(check(&results, &expected("clock_stays_at_0.py"))["verdict"], "invalid", "{results}");
-        assert_eq!(results["why"].as_array().unwrap().len(), 1, "{}", results["why"]);
-        let checks = results["checks"].as_array().unwrap().iter();
-        let violations: Vec<_> = checks.flat_map(|check| check["violations"].as_array().unwrap()).collect();
-        assert!(violations.len() > 10, "{violations:#?}");
-        for violation in violations {
-            let cause = violation["cause"].as_str().unwrap();
-            assert!(cause.starts_with("The nodes' clocks never advance: all "), "{violation:#}");
-            assert!(cause.ends_with(" writes that they took have ts 0."), "{violation:#}");
-            assert_eq!(violation.get("logged"), None, "{violation:#}");
-        }
-    });
-}
-
-#[test]
-fn the_names_of_members_in_answers_do_not_change_the_verdict() {
-    let Some(node) = python("other_names.py") else { return };
-    for (flag, code, verdict) in [("", 0, "valid"), (" --deaf", 1, "invalid")] {
-        let node = format!("{node}{flag}");
-        let (lab, ended) = Spec { node, ..lab_spec("names") }.run();
-        let results = ended.json();
-        assert_eq!(results["answer_versions"], json!(["clock of node"]), "{results}");
-        assert_eq!(check(&results, "lww")["verdict"], verdict, "{flag}: {results}");
-        ended.expect_code(code);
-        // `harness check` finds the same in the history.
-        let again = lab.command().arg("check").arg(lab.folder().join("history.jsonl")).output().unwrap();
-        let said = String::from_utf8_lossy(&again.stdout).into_owned();
-        assert_eq!(again.status.code(), Some(code), "{said}");
-        assert!(said.contains("versions: `clock` of `node`"), "{said}");
+fn is_one_problem(flag: &str) {
+    let node = python("clock_stays_at_0.py");
+    let checks = "convergence = \"required\"\nlww = \"required\"\nread-your-writes = \"required\"";
+    // Only a key that one node takes twice shows that its versions do not count the writes of each key.
+    let load = "rate = 60\nduration = \"7s\"\nkeys = 12";
+    let spec = Spec { node: format!("{node} {flag}"), load, settle: "2s", checks, ..lab_spec("clock-at-0") };
+    let (_lab, ended) = spec.run();
+    ended.expect_code(1);
+    let results = ended.json();
+    assert_eq!(check(&results, &expected("clock_stays_at_0.py"))["verdict"], "invalid", "{results}");
+    assert_eq!(results["why"].as_array().unwrap().len(), 1, "{}", results["why"]);
+    let checks = results["checks"].as_array().unwrap().iter();
+    let violations: Vec<_> = checks.flat_map(|check| check["violations"].as_array().unwrap()).collect();
+    assert!(violations.len() > 10, "{violations:#?}");
+    for violation in violations {
+        let cause = violation["cause"].as_str().unwrap();
+        assert!(cause.starts_with("The nodes' clocks never advance: all "), "{violation:#}");
+        assert!(cause.ends_with(" writes that they took have ts 0."), "{violation:#}");
+        assert_eq!(violation.get("logged"), None, "{violation:#}");
     }
 }
 
-#[test]
-fn a_state_that_shows_only_the_newest_keys_hides_no_other() {
-    let Some(node) = python("other_names.py") else { return };
-    for (flag, code) in [("--newest 10", 0), ("--newest 10 --deaf", 1)] {
-        let (_lab, ended) = Spec { node: format!("{node} {flag}"), ..lab_spec("newest") }.run();
-        let results = ended.json();
-        assert_eq!(check(&results, "convergence")["verdict"], "valid", "{flag}: {results}");
-        assert!(check(&results, "convergence")["evidence"]["keys"].as_u64() > Some(10), "{results}");
-        ended.expect_code(code);
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    a_clock_that_stays_at_0_is_one_problem {
+        keeps => is_one_problem(""),
+        overwrites => is_one_problem("--overwrites"),
+    }
+}
+
+fn has_other_names(flag: &str, code: i32, verdict: &str) {
+    let node = python("other_names.py");
+    let node = format!("{node}{flag}");
+    let (lab, ended) = Spec { node, ..lab_spec("names") }.run();
+    let results = ended.json();
+    assert_eq!(results["answer_versions"], json!(["clock of node"]), "{results}");
+    assert_eq!(check(&results, "lww")["verdict"], verdict, "{flag}: {results}");
+    ended.expect_code(code);
+    // `harness check` finds the same in the history.
+    let again = lab.command().arg("check").arg(lab.folder().join("history.jsonl")).output().unwrap();
+    let said = String::from_utf8_lossy(&again.stdout).into_owned();
+    assert_eq!(again.status.code(), Some(code), "{said}");
+    assert!(said.contains("versions: `clock` of `node`"), "{said}");
+}
+
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    the_names_of_members_in_answers_do_not_change_the_verdict {
+        correct => has_other_names("", 0, "valid"),
+        deaf => has_other_names(" --deaf", 1, "invalid"),
+    }
+}
+
+fn shows_the_newest(flag: &str, code: i32) {
+    let node = python("other_names.py");
+    let (_lab, ended) = Spec { node: format!("{node} {flag}"), ..lab_spec("newest") }.run();
+    let results = ended.json();
+    assert_eq!(check(&results, "convergence")["verdict"], "valid", "{flag}: {results}");
+    assert!(check(&results, "convergence")["evidence"]["keys"].as_u64() > Some(10), "{results}");
+    ended.expect_code(code);
+}
+
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    a_state_that_shows_only_the_newest_keys_hides_no_other {
+        correct => shows_the_newest("--newest 10", 0),
+        deaf => shows_the_newest("--newest 10 --deaf", 1),
     }
 }
 
 /// Its links use the same port on other addresses.
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_node_that_listens_on_all_addresses_can_be_partitioned() {
-    let Some(node) = python("flasklike.py") else { return };
+    let node = python("flasklike.py");
     let spec = lab_spec("wildcard").fault("500ms", "2s", "partition = [[\"A\"], [\"B\", \"C\"]]");
     let load = "rate = 60\nduration = \"3s\"\nkeys = 4\nrotate = \"400ms\"";
     let (lab, ended) = Spec { node, load, settle: "3s", ..spec }.run();
@@ -165,8 +173,9 @@ fn a_node_that_listens_on_all_addresses_can_be_partitioned() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_shipped_workload_runs_with_a_node_in_python() {
-    let Some(node) = python("threading_ok.py") else { return };
+    let node = python("threading_ok.py");
     let lab = Lab::new("lab2-outage");
     let file: PathBuf = [env!("CARGO_MANIFEST_DIR"), "workloads/lab2/outage.toml"].iter().collect();
     let sets = [

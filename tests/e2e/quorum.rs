@@ -6,7 +6,8 @@ use std::path::Path;
 use harness::history::{History, Op, Outcome, Phase, reader};
 use serde_json::json;
 
-use crate::support::{Ended, Lab, check};
+use crate::common::require;
+use crate::support::{Ended, Lab, cases, check};
 
 /// A lab with a shipped workload of the store, with other faults and a short load.
 pub fn lab(name: &str, faults: &str) -> Lab {
@@ -23,6 +24,7 @@ pub fn run(lab: &Lab, more: &[&str]) -> Ended {
     let sets = [
         "--json",
         "--quiet",
+        "--seed=7",
         "--set=load.duration=6s",
         "--set=load.rate=60",
         "--set=client.timeout=3s",
@@ -31,20 +33,7 @@ pub fn run(lab: &Lab, more: &[&str]) -> Ended {
         // On a busy machine there may be too few reads.
         "--set=checks.read-your-writes=reported",
     ];
-    let seed: &[&str] =
-        if more.iter().any(|argument| argument.starts_with("--seed")) { &[] } else { &["--seed=7"] };
-    lab.run(&[&sets, seed, more].concat())
-}
-
-/// Like [`run`], but repeats the run at most twice if the machine was too busy.
-pub fn run_in_time(lab: &Lab, more: &[&str]) -> Ended {
-    let mut ended = run(lab, more);
-    for _ in 0..2 {
-        if lab.was_starved() {
-            ended = run(lab, more);
-        }
-    }
-    ended
+    lab.run(&[&sets, more].concat())
 }
 
 fn ok<'h>(history: &'h History, f: &'h str) -> impl Iterator<Item = &'h Op> {
@@ -52,12 +41,13 @@ fn ok<'h>(history: &'h History, f: &'h str) -> impl Iterator<Item = &'h Op> {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections on time"]
 fn every_node_is_killed_in_turn() {
     let kills: Vec<String> = [("n1", "1s"), ("n2", "2500ms"), ("n3", "4s")]
         .map(|(node, at)| format!("[[fault]]\nat = \"{at}\"\nfor = \"900ms\"\nkill = \"{node}\"\n"))
         .to_vec();
     let lab = lab("outage", &kills.concat());
-    let ended = run_in_time(&lab, &["--set=checks.durability=reported"]);
+    let ended = run(&lab, &["--set=checks.durability=reported"]);
     ended.expect_code(0);
     let results = ended.json();
     for name in ["convergence", "linearizability"] {
@@ -101,6 +91,7 @@ fn every_node_is_killed_in_turn() {
 }
 
 #[test]
+#[ignore = "slow tier: needs elections on time"]
 fn a_cluster_without_a_leader_gets_no_load() {
     let lab = lab("outage", "");
     let node = "{{ harness }} node quorum --bug url-sorts-first";
@@ -138,7 +129,9 @@ exec "$@"
 "#;
 
 #[test]
+#[ignore = "slow tier: keeps a processor busy"]
 fn waiting_for_a_processor_is_recorded_from_the_first_election_on() {
+    require("taskset");
     let lab = lab("outage", "");
     let script = lab.dir.path().join("busy.sh");
     std::fs::write(&script, ON_A_BUSY_PROCESSOR).unwrap();
@@ -155,37 +148,25 @@ fn check_of_leaders(results: &serde_json::Value) -> bool {
     checks.any(|check| check["name"] == "leader" && check["verdict"] == "invalid")
 }
 
-#[test]
-fn strong_reads_are_stale_only_if_r_plus_w_is_at_most_n() {
-    let lag = "[[fault]]\nat = \"300ms\"\nfor = \"5s\"\n\
-               delay = { from = \"leader\", to = \"follower\", by = \"250ms\" }\n";
-    let matrix = "[matrix]\nW = [1, 3]\nR = [1, 3]\n";
-    let lab = lab("exercise3", &[lag, matrix].concat());
-    // Stale reads depend on timing, so several runs may be needed.
-    let is_shown = (1..=4).any(|seed| {
-        let ended = run(&lab, &["--set=load.keys=2", &format!("--seed={seed}")]);
-        ended.expect_code(0);
-        stale_cells(&ended.json())
-    });
-    assert!(is_shown, "no stale read with W + R <= N");
+cases! {
+    #[ignore = "slow tier: stale reads depend on timing"]
+    strong_reads_are_stale_only_if_r_plus_w_is_at_most_n {
+        w1_r1 => has_stale_reads(1, 1, true),
+        w1_r3 => has_stale_reads(1, 3, false),
+        w3_r1 => has_stale_reads(3, 1, false),
+        w3_r3 => has_stale_reads(3, 3, false),
+    }
 }
 
-/// Whether every cell with W + R <= N had a stale read. Fails if another cell had one.
-fn stale_cells(results: &serde_json::Value) -> bool {
-    let cells = results["cells"].as_array().unwrap();
-    assert_eq!(cells.len(), 4, "{results}");
-    let mut all = true;
-    for cell in cells {
-        let quorum =
-            |name: &str| cell["cell"][name].as_str().and_then(|text| text.parse::<i64>().ok()).unwrap();
-        let levels = cell["figures"]["staleness"].as_array().unwrap();
-        let strong =
-            levels.iter().find(|level| level["f"] == "strong-read").unwrap_or_else(|| panic!("{cell}"));
-        let (reads, stale) = (strong["reads"].as_u64().unwrap(), strong["stale"].as_u64().unwrap());
-        assert!(reads > 0, "{cell}");
-        let may = quorum("W") + quorum("R") <= 3;
-        assert!(may || stale == 0, "{cell}");
-        all &= !may || stale > 0;
-    }
-    all
+fn has_stale_reads(w: u32, r: u32, expected: bool) {
+    let lag = "[[fault]]\nat = \"300ms\"\nfor = \"3500ms\"\n\
+               delay = { from = \"leader\", to = \"follower\", by = \"250ms\" }\n";
+    let lab = lab("exercise3", &format!("{lag}[matrix]\nW = [{w}]\nR = [{r}]\n"));
+    let results = run(&lab, &["--set=load.keys=2", "--set=load.duration=4s"]).expect_code(0).json();
+    let cell = &results["cells"][0];
+    assert_eq!(cell["cell"], json!({"W": w.to_string(), "R": r.to_string()}), "{results}");
+    let levels = cell["figures"]["staleness"].as_array().unwrap();
+    let strong = levels.iter().find(|level| level["f"] == "strong-read").unwrap_or_else(|| panic!("{cell}"));
+    assert!(strong["reads"].as_u64().unwrap() > 0, "{cell}");
+    assert_eq!(strong["stale"].as_u64().unwrap() > 0, expected, "{cell}");
 }

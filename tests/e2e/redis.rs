@@ -1,11 +1,13 @@
 //! Redis with the shipped workload. A primary without persistence restarts empty and empties its replicas, as its
-//! documentation warns. Skipped with a message if Redis is not installed.
+//! documentation warns.
 
 use std::path::Path;
 
-use crate::support::{Ended, Lab, check, installed};
+use crate::common::require;
+use crate::support::{Ended, Lab, check};
 
 fn run(more: &[&str]) -> Ended {
+    require("redis-server");
     let lab = Lab::new("redis-outage");
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     std::fs::copy(root.join("workloads/redis/outage.toml"), lab.file()).unwrap();
@@ -17,10 +19,9 @@ fn run(more: &[&str]) -> Ended {
 }
 
 #[test]
-fn a_primary_without_persistence_loses_data() {
-    if !installed(&["redis-server"]) {
-        return;
-    }
+#[ignore = "slow tier: needs Redis"]
+fn try_finds_the_built_in_protocol() {
+    require("redis-server");
     let lab = Lab::new("redis-outage");
     let mut attempt = lab.command();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -34,10 +35,19 @@ fn a_primary_without_persistence_loses_data() {
     let ended = lab.start_command(attempt).wait();
     ended.expect_code(0);
     assert!(ended.stdout.contains("It uses the built-in protocol `redis`."), "{}", ended.stdout);
+}
 
+#[test]
+#[ignore = "slow tier: needs Redis"]
+fn a_primary_with_persistence_keeps_its_data() {
     let ended = run(&[]);
     ended.expect_code(0);
     assert_eq!(ended.json()["not_understood"], serde_json::json!([]));
+}
+
+#[test]
+#[ignore = "slow tier: needs Redis"]
+fn a_primary_without_persistence_loses_data() {
     let ended = run(&["--var", "keep=--save ''"]);
     ended.expect_code(1);
     let results = ended.json();

@@ -5,16 +5,16 @@ use std::path::PathBuf;
 
 use serde_json::{Value as Json, json};
 
-use crate::support::{Lab, check, python, side_by_side};
+use crate::support::{Lab, cases, check, python};
 
 /// Runs a shipped workload with a program in Python and expects a valid result.
-fn is_valid(script: &str, workload: &str, sets: &[&str]) -> Option<(Json, Lab)> {
+fn is_valid(script: &str, workload: &str, sets: &[&str]) -> (Json, Lab) {
     ends_with(0, script, workload, sets)
 }
 
 /// The same for any exit code.
-fn ends_with(code: i32, script: &str, workload: &str, sets: &[&str]) -> Option<(Json, Lab)> {
-    let node = python(script)?;
+fn ends_with(code: i32, script: &str, workload: &str, sets: &[&str]) -> (Json, Lab) {
+    let node = python(script);
     let shipped: PathBuf = [env!("CARGO_MANIFEST_DIR"), "workloads"].iter().collect();
     let lab = Lab::new("reticent");
     let mut arguments = vec!["--json", "--quiet", "--node", &node, "--set=cluster.ready-within=60s"];
@@ -22,59 +22,64 @@ fn ends_with(code: i32, script: &str, workload: &str, sets: &[&str]) -> Option<(
     let ended = lab.start_file(&shipped.join(workload), &arguments).wait();
     lab.nothing_left();
     ended.expect_code(code);
-    Some((ended.json(), lab))
+    (ended.json(), lab)
 }
 
-#[test]
-fn a_chat_for_people_is_judged_over_tcp_and_over_udp() {
-    let cases = [("", 0), (" udp", 0), (" no-queue", 1), (" udp no-queue", 1)].map(|case| (case.0, case));
-    side_by_side(2, &cases, |(form, code)| {
-        let command = format!("cluster.command={{{{ node }}}} {{{{ id }}}}{form}");
-        let sets = [
-            "client.protocol=isis-chat",
-            r#"cluster.nodes=["p1", "p2", "p3"]"#,
-            "cluster.port=6000",
-            &command,
-            "cluster.views=false",
-            "load.duration=4s",
-            // A connection for each of the eight that a message needs.
-            "load.rate=30",
-            "settle.within=30s",
-        ];
-        let Some((results, _)) = ends_with(*code, "broadcast/isis.py", "broadcast/concurrent.toml", &sets)
-        else {
-            return;
-        };
-        let judged = check(&results, "total-order");
-        assert_eq!(judged["verdict"], if *code == 0 { "valid" } else { "invalid" }, "{form}: {judged}");
-        // All were read, though each is written over a prompt.
-        let messages = judged["evidence"]["messages"].as_u64().unwrap();
-        assert_eq!(judged["evidence"]["deliveries"], json!(3 * messages), "{form}: {judged}");
-        assert!(messages > 50, "{form}: {judged}");
-    });
+fn is_judged(form: &str, code: i32) {
+    let command = format!("cluster.command={{{{ node }}}} {{{{ id }}}}{form}");
+    let sets = [
+        "client.protocol=isis-chat",
+        r#"cluster.nodes=["p1", "p2", "p3"]"#,
+        "cluster.port=6000",
+        &command,
+        "cluster.views=false",
+        "load.duration=4s",
+        // A connection for each of the eight that a message needs.
+        "load.rate=30",
+        "settle.within=30s",
+    ];
+    let (results, _) = ends_with(code, "broadcast/isis.py", "broadcast/concurrent.toml", &sets);
+    let judged = check(&results, "total-order");
+    assert_eq!(judged["verdict"], if code == 0 { "valid" } else { "invalid" }, "{form}: {judged}");
+    // All were read, though each is written over a prompt.
+    let messages = judged["evidence"]["messages"].as_u64().unwrap();
+    assert_eq!(judged["evidence"]["deliveries"], json!(3 * messages), "{form}: {judged}");
+    assert!(messages > 50, "{form}: {judged}");
 }
 
-#[test]
-fn messages_are_sent_once_a_chat_is_ready() {
-    // Detected by its port alone, or by a prompt without a newline.
-    let cases = [("port", ""), ("prompt", "[ready]\nmatch = '^say something: $'\n")];
-    side_by_side(2, &cases, |ready| {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("chat.toml");
-        let chat = "transport = \"stdio\"\nprompt = '^(say something: )+'\ndeliver = '^\\[\\w+\\] (?P<value>.*)$'\n\
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    a_chat_for_people_is_judged_over_tcp_and_over_udp {
+        tcp => is_judged("", 0),
+        udp => is_judged(" udp", 0),
+        tcp_without_a_queue => is_judged(" no-queue", 1),
+        udp_without_a_queue => is_judged(" udp no-queue", 1),
+    }
+}
+
+fn is_waited_for(ready: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("chat.toml");
+    let chat = "transport = \"stdio\"\nprompt = '^(say something: )+'\ndeliver = '^\\[\\w+\\] (?P<value>.*)$'\n\
                     [broadcast]\nline = \"{{ value }}\"\n";
-        std::fs::write(&file, format!("{chat}{ready}")).unwrap();
-        let protocol = format!("client.protocol={}", file.display());
-        let sets = [&*protocol, "cluster.views=false", "load.duration=3s"];
-        let Some((results, _)) = is_valid("broadcast/starts_slowly.py", "broadcast/quiet.toml", &sets) else {
-            return;
-        };
-        let judged = &check(&results, "total-order")["evidence"];
-        assert_eq!(judged["deliveries"], json!(2 * judged["messages"].as_u64().unwrap()), "{judged}");
-    });
+    std::fs::write(&file, format!("{chat}{ready}")).unwrap();
+    let protocol = format!("client.protocol={}", file.display());
+    let sets = [&*protocol, "cluster.views=false", "load.duration=3s"];
+    let (results, _) = is_valid("broadcast/starts_slowly.py", "broadcast/quiet.toml", &sets);
+    let judged = &check(&results, "total-order")["evidence"];
+    assert_eq!(judged["deliveries"], json!(2 * judged["messages"].as_u64().unwrap()), "{judged}");
+}
+
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    messages_are_sent_once_a_chat_is_ready {
+        by_its_port => is_waited_for(""),
+        by_a_prompt_without_a_newline => is_waited_for("[ready]\nmatch = '^say something: $'\n"),
+    }
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_message_may_take_several_lines() {
     let chat = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/broadcast/chat.toml");
     let chat = std::fs::read_to_string(chat).unwrap().replace("/say {{", r"1\n{{");
@@ -90,6 +95,7 @@ fn a_message_may_take_several_lines() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_message_is_typed_when_a_menu_asks_for_it() {
     let menu = "transport = \"stdio\"\ndeliver = '\\[\\w+\\] (?P<value>.*)$'\n[broadcast]\nline = \"1\\n{{ value }}\"\n\
                 [ready]\nmatch = 'Your choice: '\nagain = true\n";
@@ -98,19 +104,18 @@ fn a_message_is_typed_when_a_menu_asks_for_it() {
     std::fs::write(&file, menu).unwrap();
     let protocol = format!("client.protocol={}", file.display());
     let sets = [&*protocol, "cluster.views=false", "load.duration=3s", "load.rate=8"];
-    let Some((results, _)) = is_valid("broadcast/menu.py", "broadcast/quiet.toml", &sets) else { return };
+    let (results, _) = is_valid("broadcast/menu.py", "broadcast/quiet.toml", &sets);
     let judged = &check(&results, "total-order")["evidence"];
     assert_eq!(judged["deliveries"], json!(2 * judged["messages"].as_u64().unwrap()), "{judged}");
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn faults_wait_until_a_chat_is_connected() {
     let protocol =
         concat!("client.protocol=", env!("CARGO_MANIFEST_DIR"), "/tests/nodes/broadcast/chat.toml");
     let sets = [protocol, "cluster.views=false"];
-    let Some((_, lab)) = is_valid("broadcast/connects_late.py", "broadcast/slow-link.toml", &sets) else {
-        return;
-    };
+    let (_, lab) = is_valid("broadcast/connects_late.py", "broadcast/slow-link.toml", &sets);
     let history = lab.results().join("broadcast-slow-link/latest/history.jsonl");
     let history = std::fs::read_to_string(history).unwrap();
     let mut events = history.lines().map(|line| serde_json::from_str::<Json>(line).unwrap());
@@ -124,9 +129,10 @@ fn faults_wait_until_a_chat_is_connected() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn a_log_without_roles_can_be_tested() {
     let sets = ["load.duration=3s", "checks.leader=reported"];
-    let Some((results, _)) = is_valid("pubsub/no_status.py", "pubsub/steady.toml", &sets) else { return };
+    let (results, _) = is_valid("pubsub/no_status.py", "pubsub/steady.toml", &sets);
     assert_eq!(check(&results, "log")["verdict"], "valid");
     let notes = results["notes"].to_string();
     assert!(notes.contains("the leader is not known"), "{notes}");

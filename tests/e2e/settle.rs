@@ -2,7 +2,7 @@
 
 use harness::history::{Op, reader};
 
-use crate::support::{Ended, Lab, Spec, check, python};
+use crate::support::{Ended, Lab, Spec, cases, check, python};
 
 /// A partition that is longer than a request's timeout, so that some writes have to be retried. `settle.within` is 2 s.
 fn cut_off(name: &'static str, node: String) -> Spec {
@@ -12,14 +12,15 @@ fn cut_off(name: &'static str, node: String) -> Spec {
 }
 
 /// A correct node that retries only every 3 s, one write at a time.
-fn slow(name: &'static str, more: &[&str]) -> Option<(Lab, Ended)> {
-    let node = format!("{} --retry 3", python("retries_slowly.py")?);
-    Some(cut_off(name, node).run_with(&[&["--json", "--quiet"], more].concat()))
+fn slow(name: &'static str, more: &[&str]) -> (Lab, Ended) {
+    let node = format!("{} --retry 3", python("retries_slowly.py"));
+    cut_off(name, node).run_with(&[&["--json", "--quiet"], more].concat())
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn the_run_waits_while_replicas_still_change() {
-    let Some((_lab, ended)) = slow("slow", &[]) else { return };
+    let (_lab, ended) = slow("slow", &[]);
     let results = ended.expect_code(0).json();
     let settle = &results["settle"];
     assert_eq!(settle["end"]["how"], "agreed");
@@ -27,43 +28,56 @@ fn the_run_waits_while_replicas_still_change() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn replicas_that_no_longer_change_have_diverged() {
-    let Some(node) = python("flasklike.py") else { return };
+    let node = python("flasklike.py");
     let (_lab, ended) = cut_off("gave-up", node).run();
     let results = ended.expect_code(1).json();
     assert_eq!(check(&results, "convergence")["violations"][0]["kind"], "diverged");
     assert_eq!(results["settle"]["end"]["how"], "stuck");
 }
 
-#[test]
-fn replicas_that_only_show_each_others_copies_are_unknown() {
-    let Some(node) = python("first_try.py") else { return };
-    // Of a sharded store, each node's state lists its own keys only.
-    for wrong in ["asks-others", "asks-others-in-binary", "sharded"] {
-        let node = format!("{node} --wrong={wrong}");
-        let (_lab, ended) = Spec { node, durability: "memory", ..Spec::new(wrong) }.run();
-        let results = ended.expect_code(3).json();
-        let reason = check(&results, "convergence")["reason"].as_str().unwrap();
-        assert!(reason.starts_with("the nodes ask each other when they are read"), "{wrong}: {reason}");
+fn asks_others(wrong: &'static str) {
+    let node = python("first_try.py");
+    let node = format!("{node} --wrong={wrong}");
+    let (_lab, ended) = Spec { node, durability: "memory", ..Spec::new(wrong) }.run();
+    let results = ended.expect_code(3).json();
+    let reason = check(&results, "convergence")["reason"].as_str().unwrap();
+    assert!(reason.starts_with("the nodes ask each other when they are read"), "{wrong}: {reason}");
+}
+
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    replicas_that_only_show_each_others_copies_are_unknown {
+        in_text => asks_others("asks-others"),
+        in_binary => asks_others("asks-others-in-binary"),
+        // Of a sharded store, each node's state lists its own keys only.
+        sharded => asks_others("sharded"),
     }
 }
 
 /// A node whose state is that of another holds nothing. One that is sent everything all the time holds what it shows.
-#[test]
-fn nodes_that_pass_on_the_state_of_another_are_unknown() {
-    let Some(node) = python("hostile/passes_on.py") else { return };
-    let syncs = ["env = { SYNCS = \"0.05\" }", "env = { SYNCS = \"0\" }"];
-    for (cluster, code) in [("", 3), (syncs[0], 0), (syncs[1], 0)] {
-        let spec = Spec { node: node.clone(), durability: "memory", cluster, ..Spec::new("passes-on") };
-        let (_lab, ended) = spec.run();
-        let results = ended.expect_code(code).json();
-        assert_eq!(results["settle"]["end"]["asks_others"], code == 3, "{results}");
+fn passes_on(cluster: &'static str, code: i32) {
+    let node = python("hostile/passes_on.py");
+    let spec = Spec { node, durability: "memory", cluster, ..Spec::new("passes-on") };
+    let (_lab, ended) = spec.run();
+    let results = ended.expect_code(code).json();
+    assert_eq!(results["settle"]["end"]["asks_others"], code == 3, "{results}");
+}
+
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    nodes_that_pass_on_the_state_of_another_are_unknown {
+        when_read => passes_on("", 3),
+        but_not_if_they_sync_often => passes_on("env = { SYNCS = \"0.05\" }", 0),
+        but_not_if_they_sync_all_the_time => passes_on("env = { SYNCS = \"0\" }", 0),
     }
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn replicas_that_still_change_at_the_end_are_unknown() {
-    let Some((lab, ended)) = slow("cut-short", &["--set", "settle.at-most=2s"]) else { return };
+    let (lab, ended) = slow("cut-short", &["--set", "settle.at-most=2s"]);
     let results = ended.expect_code(3).json();
     assert_eq!(results["settle"]["end"]["how"], "moving");
     for name in ["convergence", "lww"] {
@@ -75,16 +89,18 @@ fn replicas_that_still_change_at_the_end_are_unknown() {
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn late_convergence_violates_a_promise() {
-    let Some((_lab, ended)) = slow("promised", &["--set", "settle.promised=true"]) else { return };
+    let (_lab, ended) = slow("promised", &["--set", "settle.promised=true"]);
     let results = ended.expect_code(1).json();
     assert_eq!(check(&results, "convergence")["violations"][0]["kind"], "late");
     assert_eq!(check(&results, "lww")["verdict"], "valid", "nothing is lost");
 }
 
 #[test]
+#[ignore = "slow tier: needs python3"]
 fn only_keys_that_were_written_are_read_in_the_end() {
-    let Some(node) = python("first_try.py") else { return };
+    let node = python("first_try.py");
     // More keys than operations: some are read, and never written.
     let load = "rate = 8\nduration = \"4s\"\nkeys = 40\nclients = 3";
     let node = format!("{node} --wrong=miss-is-500");
@@ -98,19 +114,24 @@ fn only_keys_that_were_written_are_read_in_the_end() {
 }
 
 /// The other replicas cannot be compared, and no client reads after the last writes.
-#[test]
-fn a_write_that_a_leader_loses_after_the_load_is_missed() {
-    let Some(node) = python("only_leader.py") else { return };
-    for (bug, verdict) in [("", "valid"), (" --forgets", "invalid")] {
-        let spec = Spec {
-            node: format!("{node}{bug}"),
-            cluster: "leader = \"A\"",
-            load: "rate = 60\nduration = \"2s\"\nkeys = 6\nroute = { read = \"leader\", write = \"leader\" }",
-            settle: "2s",
-            checks: "linearizability = \"required\"",
-            ..Spec::new("only-leader")
-        };
-        let results = spec.lab().run(&["--json", "--quiet"]).json();
-        assert_eq!(results["verdict"], verdict, "{results:#}");
+fn has_only_a_leader(bug: &str, verdict: &str) {
+    let node = python("only_leader.py");
+    let spec = Spec {
+        node: format!("{node}{bug}"),
+        cluster: "leader = \"A\"",
+        load: "rate = 60\nduration = \"2s\"\nkeys = 6\nroute = { read = \"leader\", write = \"leader\" }",
+        settle: "2s",
+        checks: "linearizability = \"required\"",
+        ..Spec::new("only-leader")
+    };
+    let results = spec.lab().run(&["--json", "--quiet"]).json();
+    assert_eq!(results["verdict"], verdict, "{results:#}");
+}
+
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    a_write_that_a_leader_loses_after_the_load_is_missed {
+        correct => has_only_a_leader("", "valid"),
+        forgets => has_only_a_leader(" --forgets", "invalid"),
     }
 }

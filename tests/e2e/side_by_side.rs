@@ -8,7 +8,11 @@ use crate::support::{Lab, Spec};
 fn lab_of(files: [(&'static str, bool, &'static str); 3]) -> Lab {
     let mut lab = None;
     for (name, is_wrong, duration) in files {
-        let spec = if is_wrong { Spec::new(name).bug("key-collision") } else { Spec::new(name) };
+        let spec = if is_wrong {
+            Spec { settle: "1s", ..Spec::new(name) }.bug("key-collision")
+        } else {
+            Spec::new(name)
+        };
         let one = spec.lab();
         let text = std::fs::read_to_string(one.file())
             .unwrap()
@@ -20,6 +24,7 @@ fn lab_of(files: [(&'static str, bool, &'static str); 3]) -> Lab {
 }
 
 #[test]
+#[ignore = "slow tier: runs several clusters at once"]
 fn reports_have_the_order_of_the_files_and_the_worst_verdict_counts() {
     let lab = lab_of([("slow", false, "6s"), ("wrong", true, "2s"), ("fine", false, "2s")]);
     let mut command = lab.command();
@@ -41,6 +46,7 @@ fn reports_have_the_order_of_the_files_and_the_worst_verdict_counts() {
 }
 
 #[test]
+#[ignore = "slow tier: runs several clusters at once"]
 fn an_interrupt_ends_all_runs_with_a_report_each() {
     let lab = lab_of([("one", false, "60s"), ("two", false, "60s"), ("three", false, "60s")]);
     let file = |name: &str| lab.dir.path().join(format!("{name}.toml")).display().to_string();

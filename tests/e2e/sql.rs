@@ -1,10 +1,12 @@
-//! PostgreSQL and MariaDB with the shipped workloads. Skipped with a message if they are not installed.
+//! PostgreSQL and MariaDB with the shipped workloads.
 
 use std::path::Path;
 
 use serde_json::json;
 
-use crate::support::{Ended, Lab, check, installed, side_by_side};
+use crate::common::require;
+use crate::gateways::{cannot_start, is_installed};
+use crate::support::{Ended, Lab, check};
 
 fn run(workload: &str, more: &[&str]) -> Ended {
     let lab = Lab::new("sql");
@@ -14,31 +16,36 @@ fn run(workload: &str, more: &[&str]) -> Ended {
     ended
 }
 
-#[test]
-fn postgresql_loses_what_it_acknowledges_too_early() {
-    if !installed(&["psql", "socat", "/usr/lib/postgresql/*/bin/postgres"]) {
-        return;
-    }
-    let cases = [("waits", &[][..]), ("hurries", &["--var=synchronous_commit=off"][..])];
-    side_by_side(2, &cases, |more| {
-        let ended = run("postgresql/outage.toml", more);
-        let results = ended.json();
-        assert_eq!(results["not_understood"], json!([]));
-        if more.is_empty() {
-            ended.expect_code(0);
-            return;
-        }
-        ended.expect_code(1);
-        assert_eq!(check(&results, "durability")["violations"][0]["kind"], "lost-acknowledged");
-    });
+fn postgresql(more: &[&str]) -> Ended {
+    require("psql");
+    require("socat");
+    let ended = run("postgresql/outage.toml", more);
+    assert_eq!(ended.json()["not_understood"], json!([]));
+    ended
 }
 
 #[test]
-fn galera_keeps_what_it_acknowledges() {
-    if installed(&["mariadbd", "rsync", "socat", "/usr/lib/galera/libgalera_smm.so"]) {
+#[ignore = "slow tier: needs PostgreSQL"]
+fn postgresql_keeps_what_it_acknowledges() {
+    postgresql(&[]).expect_code(0);
+}
+
+#[test]
+#[ignore = "slow tier: needs PostgreSQL"]
+fn postgresql_loses_what_it_acknowledges_too_early() {
+    let results = postgresql(&["--var=synchronous_commit=off"]).expect_code(1).json();
+    assert_eq!(check(&results, "durability")["violations"][0]["kind"], "lost-acknowledged");
+}
+
+#[test]
+#[ignore = "slow tier: runs Galera if it is installed"]
+fn galera_keeps_what_it_acknowledges_or_cannot_start() {
+    if is_installed("galera") {
         let results = run("galera/outage.toml", &[]).json();
         // On a busy machine its nodes may part for good. Then they refuse everything, which is undecided.
         assert!(results["exit_code"] == 0 || results["exit_code"] == 3, "{results:#}");
         assert_eq!(results["not_understood"], json!([]));
+    } else {
+        cannot_start("galera", &[]);
     }
 }

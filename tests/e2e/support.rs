@@ -3,12 +3,14 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
+
+use crate::common::require;
 
 /// The time limit for a run of a few seconds on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -106,18 +108,11 @@ impl Spec {
         self.run_with(&["--json", "--quiet"])
     }
 
-    /// Runs it in a new lab. Repeats this at most twice if the machine was so busy that less than half of the operations
-    /// were performed.
+    /// Runs it in a new lab.
     pub fn run_with(&self, arguments: &[&str]) -> (Lab, Ended) {
-        let mut attempts = 0;
-        loop {
-            let lab = self.lab();
-            let ended = lab.run(arguments);
-            attempts += 1;
-            if attempts == 3 || !lab.was_starved() {
-                return (lab, ended);
-            }
-        }
+        let lab = self.lab();
+        let ended = lab.run(arguments);
+        (lab, ended)
     }
 }
 
@@ -170,13 +165,6 @@ impl Lab {
     /// `results.json` of the last run.
     pub fn last_results(&self) -> Json {
         serde_json::from_str(&std::fs::read_to_string(self.folder().join("results.json")).unwrap()).unwrap()
-    }
-
-    /// Whether less than half of the operations were performed.
-    pub fn was_starved(&self) -> bool {
-        let results = self.last_results();
-        let rate = |name: &str| results["load"][name].as_f64().unwrap();
-        results["failures"] == json!([]) && rate("achieved_rate") * 2.0 < rate("asked_rate")
     }
 
     /// A command for the binary, with this lab's mark.
@@ -367,56 +355,49 @@ pub fn check<'a>(results: &'a Json, name: &str) -> &'a Json {
     checks.iter().find(|check| check["name"] == name).unwrap_or_else(|| panic!("no {name} in {results}"))
 }
 
-/// Does `work` for each case, `width` at a time. Fails with the names of the cases that failed.
-pub fn side_by_side<T: Sync>(width: usize, cases: &[(&str, T)], work: impl Fn(&T) + Sync) {
-    let next = AtomicUsize::new(0);
-    let failed: Vec<&str> = std::thread::scope(|scope| {
-        let worker = || {
-            let mut failed = Vec::new();
-            while let Some((name, case)) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
-                // The panic's message has been printed already.
-                if std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(case))).is_err() {
-                    eprintln!("case {name} failed");
-                    failed.push(*name);
-                }
-            }
-            failed
-        };
-        let workers: Vec<_> = (0..width).map(|_| scope.spawn(worker)).collect();
-        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
-    });
-    assert!(failed.is_empty(), "failed: {failed:?}");
-}
-
-/// Whether these programs are installed. Says so if not.
-pub fn installed(programs: &[&str]) -> bool {
-    programs.iter().all(|program| {
-        let found = Command::new("sh").args(["-c", &format!("command -v {program}")]).output();
-        let found = found.is_ok_and(|found| found.status.success());
-        if !found {
-            eprintln!("skipped: there is no {program}");
+/// Makes a module with one test for each case, `name => expression`. An attribute applies to each of them.
+macro_rules! cases {
+    (#[$tier:meta] $group:ident { $($name:ident => $case:expr,)+ }) => {
+        mod $group {
+            use super::*;
+            $(#[test] #[$tier] fn $name() { $case; })+
         }
-        found
-    })
+    };
+    ($group:ident { $($name:ident => $case:expr,)+ }) => {
+        mod $group {
+            use super::*;
+            $(#[test] fn $name() { $case; })+
+        }
+    };
+}
+pub(crate) use cases;
+
+/// The path of a file in `workloads/`.
+pub fn shipped(name: &str) -> PathBuf {
+    [env!("CARGO_MANIFEST_DIR"), "workloads", name].iter().collect()
 }
 
-/// `--node` for a Python script in `tests/nodes/`; `None` with a message if python3 is not installed.
-pub fn python(script: &str) -> Option<String> {
-    if Command::new("python3").arg("-V").output().is_err() {
-        eprintln!("skipped: there is no python3 for {script}");
-        return None;
-    }
-    let path: PathBuf = [env!("CARGO_MANIFEST_DIR"), "tests/nodes", script].iter().collect();
+/// Whether all of these are installed: programs on the `PATH`, and files with an absolute path.
+pub fn installed(programs: &[&str]) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    programs.iter().all(|program| std::env::split_paths(&path).any(|folder| folder.join(program).is_file()))
+}
+
+/// `--node` for a Python script in `tests/nodes/`.
+#[track_caller]
+pub fn python(script: &str) -> String {
+    require("python3");
     // -B: do not write .pyc files.
-    Some(format!("python3 -B {}", shell_words::quote(path.to_str().unwrap())))
+    format!("python3 -B {}", quoted(script))
 }
 
-/// `--node` for a JavaScript file in `tests/nodes/`; `None` with a message if Node.js is not installed.
-pub fn javascript(script: &str) -> Option<String> {
-    if Command::new("node").arg("--version").output().is_err() {
-        eprintln!("skipped: there is no Node.js for {script}");
-        return None;
-    }
-    let path: PathBuf = [env!("CARGO_MANIFEST_DIR"), "tests/nodes", script].iter().collect();
-    Some(format!("node {}", shell_words::quote(path.to_str().unwrap())))
+/// `--node` for a JavaScript file in `tests/nodes/`.
+#[track_caller]
+pub fn javascript(script: &str) -> String {
+    require("node");
+    format!("node {}", quoted(script))
+}
+
+fn quoted(script: &str) -> String {
+    shell_words::quote(&format!("{}/tests/nodes/{script}", env!("CARGO_MANIFEST_DIR"))).into_owned()
 }

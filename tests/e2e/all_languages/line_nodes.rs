@@ -5,12 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use crate::support::{Lab, check, python, side_by_side};
-
-/// The number of runs at a time.
-const WIDTH: usize = 3;
-/// How many seeds are tried until a bug that depends on timing is found.
-const SEEDS: u64 = 4;
+use crate::recorded::record;
+use crate::support::{Ended, Lab, cases, check, python};
 
 struct Case {
     /// Relative to `tests/nodes/`.
@@ -30,6 +26,7 @@ const fn case(script: &'static str, workload: &'static str, sets: &'static [&'st
 }
 
 const SHORT: &[&str] = &["load.duration=4s"];
+const SLOW_LINK: &[&str] = &["load.duration=4s", "fault.0.for=2500ms"];
 const FOUR_HIDE_OWN: &[&str] = &[
     "load.duration=4s",
     "cluster.nodes=[\"A\", \"B\", \"C\", \"D\"]",
@@ -37,73 +34,66 @@ const FOUR_HIDE_OWN: &[&str] = &[
     "load.burst=4",
     "cluster.own-messages=false",
 ];
-const LARGE: &[&str] = &["load.duration=3s", "load.size=6000B", "settle.within=4s"];
+const LARGE: &[&str] = &["load.duration=3s", "load.size=6000B"];
 
-const CASES: &[Case] = &[
-    case("broadcast/chat_udp.py", "broadcast/slow-link", &[]),
-    case("broadcast/chat_udp.py", "broadcast/lossy", &[]),
-    case("broadcast/chat_tcp.py", "broadcast/quiet", &["load.duration=3s", "load.size=6000B"]),
-    case("broadcast/own_address.py", "broadcast/slow-link", &[]),
-    Case {
-        kinds: &["order", "not-causal", "not-fifo"],
-        ..case("broadcast/no_hold_back_queue.py", "broadcast/concurrent", SHORT)
-    },
-    Case {
-        kinds: &["own-message-missing", "missing"],
-        ..case("broadcast/one_read_one_message.py", "broadcast/quiet", LARGE)
-    },
-    case("broadcast/hides_own.py", "broadcast/concurrent", FOUR_HIDE_OWN),
-    Case {
-        kinds: &["order", "not-causal", "not-fifo"],
-        ..case("broadcast/hides_own_no_queue.py", "broadcast/concurrent", FOUR_HIDE_OWN)
-    },
-    case("pubsub/log_ok.py", "pubsub/leader-kill", &["load.duration=6s"]),
-    case("pubsub/log_ok.py", "pubsub/restart-all", &[]),
-    Case {
-        kinds: &["duplicated", "diverged", "reordered", "two-offsets"],
-        ..case("pubsub/replays_twice.py", "pubsub/leader-kill", &["load.duration=6s"])
-    },
-    // No leader fails here, so nothing is lost.
-    Case {
-        kinds: &["unreplicated", "lost-acknowledged"],
-        ..case("pubsub/commits_on_any_reply.py", "pubsub/follower-pause", &["load.duration=6s"])
-    },
-    Case {
-        kinds: &["two-leaders-one-term"],
-        also: &["log"],
-        ..case("pubsub/votes_yes.py", "pubsub/split-vote", &[])
-    },
-];
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    chats_have_the_verdicts_in_their_headers {
+        udp_with_a_slow_link => expect_header(&case("broadcast/chat_udp.py", "broadcast/slow-link", SLOW_LINK)),
+        udp_with_lossy_links => expect_header(&case("broadcast/chat_udp.py", "broadcast/lossy", &[])),
+        tcp => expect_header(&case("broadcast/chat_tcp.py", "broadcast/quiet", &["load.duration=3s", "load.size=6000B"])),
+        own_address => expect_header(&case("broadcast/own_address.py", "broadcast/slow-link", SLOW_LINK)),
+        no_hold_back_queue => expect_header(&Case {
+            kinds: &["order", "not-causal", "not-fifo"],
+            ..case("broadcast/no_hold_back_queue.py", "broadcast/concurrent", SHORT)
+        }),
+        one_read_one_message => expect_header(&Case {
+            kinds: &["own-message-missing", "missing"],
+            ..case("broadcast/one_read_one_message.py", "broadcast/quiet", LARGE)
+        }),
+        hides_own => expect_header(&case("broadcast/hides_own.py", "broadcast/concurrent", FOUR_HIDE_OWN)),
+        hides_own_no_queue => expect_header(&Case {
+            kinds: &["order", "not-causal", "not-fifo"],
+            ..case("broadcast/hides_own_no_queue.py", "broadcast/concurrent", FOUR_HIDE_OWN)
+        }),
+    }
+}
 
-#[test]
-fn chats_and_logs_have_the_verdicts_in_their_headers() {
-    let cases: Vec<_> = CASES.iter().map(|case| (case.script, case)).collect();
-    side_by_side(WIDTH, &cases, |case| expect_header(case));
+cases! {
+    #[ignore = "slow tier: needs python3"]
+    logs_have_the_verdicts_in_their_headers {
+        correct_with_a_killed_leader => expect_header(&case("pubsub/log_ok.py", "pubsub/leader-kill", &["load.duration=6s"])),
+        correct_with_a_restart_of_all => expect_header(&case("pubsub/log_ok.py", "pubsub/restart-all", &[])),
+        replays_twice => expect_header(&Case {
+            kinds: &["duplicated", "diverged", "reordered", "two-offsets"],
+            ..case("pubsub/replays_twice.py", "pubsub/leader-kill", &["load.duration=6s"])
+        }),
+        // No leader fails here, so nothing is lost.
+        commits_on_any_reply => expect_header(&Case {
+            kinds: &["unreplicated", "lost-acknowledged"],
+            ..case("pubsub/commits_on_any_reply.py", "pubsub/follower-pause", &["load.duration=6s"])
+        }),
+        votes_yes => expect_header(&Case {
+            kinds: &["two-leaders-one-term"],
+            also: &["log"],
+            ..case("pubsub/votes_yes.py", "pubsub/split-vote", &[])
+        }),
+    }
 }
 
 fn expect_header(case: &Case) {
-    let Some(node) = python(case.script) else { return };
+    let node = &python(case.script);
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let script = std::fs::read_to_string(root.join("tests/nodes").join(case.script)).unwrap();
     let expected = script.lines().find_map(|line| line.split_once("expected: "));
     let expected = expected.unwrap_or_else(|| panic!("{} has no `expected:`", case.script)).1;
-    let by_chance = !case.also.is_empty();
-    for seed in 1..=if by_chance { SEEDS } else { 1 } {
-        if judge(case, &node, expected, seed) {
-            return;
-        }
-    }
-    panic!("{}: {expected} found nothing under {SEEDS} seeds", case.script);
-}
-
-/// Whether the run had the expected result. `false` only if another seed may find the bug.
-fn judge(case: &Case, node: &str, expected: &str, seed: u64) -> bool {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let file: PathBuf = root.join(format!("workloads/{}.toml", case.workload));
     let text = std::fs::read_to_string(file).unwrap();
     let lab = Lab::new(&case.workload.replace('/', "-"));
     std::fs::write(lab.file(), text).unwrap();
-    let mut sets = vec!["cluster.ready-within=60s".to_owned(), "settle.within=30s".to_owned()];
+    // Replicas with these bugs may never agree.
+    let settle = if expected == "valid" { "settle.within=30s" } else { "settle.within=3s" };
+    let mut sets = vec!["cluster.ready-within=60s".to_owned(), settle.to_owned()];
     if case.workload.starts_with("broadcast/") {
         let protocol = root.join("tests/nodes/broadcast/chat.toml");
         sets.push(format!("client.protocol={}", protocol.display()));
@@ -115,8 +105,7 @@ fn judge(case: &Case, node: &str, expected: &str, seed: u64) -> bool {
         sets.push("cluster.host-network=true".to_owned());
     }
     sets.extend(case.sets.iter().map(|set| (*set).to_owned()));
-    let seed = seed.to_string();
-    let mut arguments = vec!["--json", "--quiet", "--seed", &seed, "--node", node];
+    let mut arguments = vec!["--json", "--quiet", "--seed=1", "--node", node];
     arguments.extend(sets.iter().flat_map(|set| ["--set", set.as_str()]));
     let ended = lab.start(&arguments).wait();
     lab.nothing_left();
@@ -126,25 +115,26 @@ fn judge(case: &Case, node: &str, expected: &str, seed: u64) -> bool {
         ended.expect_code(4);
         let why = results["why"].to_string();
         assert!(results["bypasses"] != json!([]) && why.contains("past its link"), "{why}");
-        return true;
+    } else {
+        expect_verdict(case, expected, &ended);
+        record(&lab, &format!("{}-{}", case.script, case.workload.split_once('/').unwrap().1));
     }
+}
+
+/// `expected`: `valid`, or the check that finds the bug.
+fn expect_verdict(case: &Case, expected: &str, ended: &Ended) {
+    let results = ended.json();
     assert_eq!(results["bypasses"], json!([]), "{} talks past its links", case.script);
     for other in results["checks"].as_array().unwrap() {
         let name = other["name"].as_str().unwrap();
         let innocent = name != expected && !case.also.contains(&name);
         assert!(!innocent || other["verdict"] != "invalid", "{}: {other}", case.script);
     }
-    if expected == "valid" {
-        ended.expect_code(0);
-        return true;
+    ended.expect_code(i32::from(expected != "valid"));
+    if expected != "valid" {
+        let found = check(&results, expected);
+        assert_eq!(found["verdict"], "invalid", "{}: {found}", case.script);
+        let kind = found["violations"][0]["kind"].as_str().unwrap_or("none");
+        assert!(case.kinds.contains(&kind), "{}: {found}", case.script);
     }
-    let found = check(&results, expected);
-    if found["verdict"] != "invalid" {
-        assert!(!case.also.is_empty(), "{}: {found}", case.script);
-        return false;
-    }
-    ended.expect_code(1);
-    let kind = found["violations"][0]["kind"].as_str().unwrap_or("none");
-    assert!(case.kinds.contains(&kind), "{}: {found}", case.script);
-    true
 }

@@ -4,30 +4,29 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use crate::support::{Lab, check, javascript, python, side_by_side};
+use crate::recorded::record;
+use crate::support::{Lab, cases, check, javascript, python};
 
-/// The number of runs at a time.
-const WIDTH: usize = 3;
-/// How many seeds are tried until a bug that depends on timing is found. On a busy machine a run has few strong reads.
-const SEEDS: u64 = 20;
-
-/// A script in `tests/nodes/quorum/`, its workload, and the kinds of violation that identify its bug.
-type Case = (&'static str, &'static str, &'static [&'static str]);
-
-const CASES: &[Case] = &[
-    ("quorum_ok.py", "outage", &[]),
-    ("quorum_ok.js", "outage", &[]),
-    ("quorum_ok.py", "leader-kill", &[]),
-    ("quorum_ok.js", "leader-kill", &[]),
-    ("first_answer_wins.py", "lag", &["stale-strong-read", "deleted-value-returned"]),
-    ("first_answer_wins.js", "lag", &["stale-strong-read", "deleted-value-returned"]),
-    ("delete_not_replicated.py", "delete", &["deleted-value-returned", "lost-acknowledged"]),
-    ("delete_not_replicated.js", "delete", &["diverged"]),
-    ("pending_never_filled.py", "lag", &["read-your-writes"]),
-    ("pending_never_filled.js", "lag", &["read-your-writes"]),
-    ("url_sorts_first.py", "outage", &["no-leader"]),
-    ("url_sorts_first.js", "outage", &["no-leader"]),
-];
+cases! {
+    #[ignore = "slow tier: needs python3 or Node.js"]
+    quorum_stores_have_the_verdicts_in_their_headers {
+        quorum_ok_py_outage => expect_header("quorum_ok.py", "outage", &[]),
+        quorum_ok_js_outage => expect_header("quorum_ok.js", "outage", &[]),
+        quorum_ok_py_leader_kill => expect_header("quorum_ok.py", "leader-kill", &[]),
+        quorum_ok_js_leader_kill => expect_header("quorum_ok.js", "leader-kill", &[]),
+        first_answer_wins_py =>
+            expect_header("first_answer_wins.py", "lag", &["stale-strong-read", "deleted-value-returned"]),
+        first_answer_wins_js =>
+            expect_header("first_answer_wins.js", "lag", &["stale-strong-read", "deleted-value-returned"]),
+        delete_not_replicated_py =>
+            expect_header("delete_not_replicated.py", "delete", &["deleted-value-returned", "lost-acknowledged"]),
+        delete_not_replicated_js => expect_header("delete_not_replicated.js", "delete", &["diverged"]),
+        pending_never_filled_py => expect_header("pending_never_filled.py", "lag", &["read-your-writes"]),
+        pending_never_filled_js => expect_header("pending_never_filled.js", "lag", &["read-your-writes"]),
+        url_sorts_first_py => expect_header("url_sorts_first.py", "outage", &["no-leader"]),
+        url_sorts_first_js => expect_header("url_sorts_first.js", "outage", &["no-leader"]),
+    }
+}
 
 /// Overrides that shorten a workload, as the nodes have short timeouts. The soak test runs the workloads unchanged.
 fn shorter(workload: &str) -> &'static [&'static str] {
@@ -51,12 +50,7 @@ fn expected(script: &Path) -> String {
     line.unwrap_or_else(|| panic!("{} has no `expected:`", script.display())).1.to_owned()
 }
 
-#[test]
-fn quorum_stores_have_the_verdicts_in_their_headers() {
-    let cases: Vec<_> = CASES.iter().map(|case| (case.0, *case)).collect();
-    side_by_side(WIDTH, &cases, |(script, workload, kinds)| expect_header(script, workload, kinds));
-}
-
+/// Runs a script of `tests/nodes/quorum/`. `kinds`: the kinds of violation that identify its bug.
 fn expect_header(script: &str, workload: &str, kinds: &[&str]) {
     let below = format!("quorum/{script}");
     let (node, protocol) = if script.ends_with(".py") {
@@ -64,16 +58,16 @@ fn expect_header(script: &str, workload: &str, kinds: &[&str]) {
     } else {
         (javascript(&below), "quorum")
     };
-    let Some(node) = node else { return };
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let expected = expected(&root.join("tests/nodes").join(below));
+    let expected = expected(&root.join("tests/nodes").join(&below));
     let file: PathBuf = root.join(format!("workloads/quorum/lab/{workload}.toml"));
     let sets = [
         format!("client.protocol={protocol}"),
-        "cluster.ready-within=60s".to_owned(),
-        // How long the run waits for a leader that is never elected.
+        // The run waits for a leader that is never elected for the longer of these two.
+        format!("cluster.ready-within={}", if expected == "leader" { "6s" } else { "60s" }),
         format!("cluster.elect-within={}", if expected == "leader" { "6s" } else { "30s" }),
-        "settle.within=30s".to_owned(),
+        // Replicas with these bugs may never agree.
+        format!("settle.within={}", if expected == "valid" { "30s" } else { "3s" }),
     ];
     let sets: Vec<&str> = sets
         .iter()
@@ -81,27 +75,19 @@ fn expect_header(script: &str, workload: &str, kinds: &[&str]) {
         .chain(shorter(workload).iter().copied())
         .flat_map(|set| ["--set", set])
         .collect();
-    for seed in 1..=SEEDS {
-        let lab = Lab::new(&format!("quorum-lab-{workload}"));
-        let seed = seed.to_string();
-        let arguments = [&["--json", "--quiet", "--node", &node, "--seed", &seed], &sets[..]].concat();
-        let ended = lab.start_file(&file, &arguments).wait();
-        lab.nothing_left();
-        let results = ended.json();
-        assert_eq!(results["bypasses"], json!([]), "{script} talks past its links");
-        assert_eq!(results["not_understood"], json!([]), "{script}");
-        if expected == "valid" {
-            ended.expect_code(0);
-            return;
-        }
+    let lab = Lab::new(&format!("quorum-lab-{workload}"));
+    let arguments = [&["--json", "--quiet", "--node", &node, "--seed=1"], &sets[..]].concat();
+    let ended = lab.start_file(&file, &arguments).wait();
+    lab.nothing_left();
+    let results = ended.json();
+    assert_eq!(results["bypasses"], json!([]), "{script} talks past its links");
+    assert_eq!(results["not_understood"], json!([]), "{script}");
+    ended.expect_code(i32::from(expected != "valid"));
+    if expected != "valid" {
         let found = check(&results, &expected);
-        if found["verdict"] == "invalid" {
-            ended.expect_code(1);
-            let kind = found["violations"][0]["kind"].as_str().unwrap_or("none");
-            assert!(kinds.contains(&kind), "{script}: {found}");
-            return;
-        }
-        eprintln!("{script} got through seed {seed}: {found}");
+        assert_eq!(found["verdict"], "invalid", "{script}: {found}");
+        let kind = found["violations"][0]["kind"].as_str().unwrap_or("none");
+        assert!(kinds.contains(&kind), "{script}: {found}");
     }
-    panic!("{script}: {expected} found nothing under {SEEDS} seeds");
+    record(&lab, &format!("{below}-{workload}"));
 }

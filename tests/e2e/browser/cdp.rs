@@ -6,20 +6,17 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value as Json, json};
 
 /// Response timeout, allowing for a busy machine.
 const DEADLINE: Duration = Duration::from_secs(120);
 
-/// One browser at a time: on a small machine, two would distort each other's timings.
-static TURN: Mutex<()> = Mutex::new(());
-
-/// A working browser executable: `$CHROMIUM` if set (empty: none), else one in PATH. Some distributions install a stub
+/// A working browser executable: `$CHROMIUM` if set, else one in PATH. Some distributions install a stub
 /// that only prints installation instructions.
-pub fn program() -> Option<PathBuf> {
+fn program() -> Option<PathBuf> {
     let works = |program: &PathBuf| {
         let mut command = Command::new(program);
         command.arg("--version").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -45,21 +42,14 @@ pub struct Browser {
     is_pressed: bool,
     /// Profile and pipes; removed with the browser.
     _folder: tempfile::TempDir,
-    _turn: MutexGuard<'static, ()>,
 }
 
 impl Browser {
-    /// Starts a browser with an empty page. Prints a message and returns `None` if there is none.
-    pub fn start() -> Option<Browser> {
-        let Some(program) = program() else {
-            // Bypasses the test runner's output capture.
-            let _ = writeln!(
-                std::io::stderr(),
-                "skipped: no chromium, chromium-browser or google-chrome in PATH; the page was not tried in a browser"
-            );
-            return None;
-        };
-        let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Starts a browser with an empty page.
+    pub fn start() -> Browser {
+        let program = program().expect("Chromium or Chrome is needed, on the PATH or named by CHROMIUM");
+        // Chromium refuses to start its sandbox as root.
+        let no_sandbox = nix::unistd::geteuid().is_root().then_some("--no-sandbox");
         let folder = tempfile::tempdir().unwrap();
         let pipe = |name: &str| {
             let path = folder.path().join(name);
@@ -73,7 +63,9 @@ impl Browser {
         let process = Command::new("sh")
             .args(["-c", "to=$1 from=$2; shift 2; exec \"$@\" 3<\"$to\" 4>\"$from\"", "sh"])
             .args([&to, &from, &program])
-            .args(["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"])
+            .args(no_sandbox)
+            .args(["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--no-pings"])
+            .args(["--disable-default-apps", "--disable-domain-reliability", "--disable-breakpad"])
             .args(["--disable-background-networking", "--disable-component-update", "--disable-sync"])
             .args(["--disable-dev-shm-usage", "--hide-scrollbars", "--remote-debugging-pipe"])
             .arg(format!("--user-data-dir={}", folder.path().join("profile").display()))
@@ -104,10 +96,9 @@ impl Browser {
             last_id: 0,
             is_pressed: false,
             _folder: folder,
-            _turn: turn,
         };
         browser.open_window();
-        Some(browser)
+        browser
     }
 
     /// Switches to a new window with separate cookies and storage.
@@ -280,7 +271,7 @@ impl Browser {
         let clip = json!({"x": 0, "y": 0, "width": size[0], "height": size[1], "scale": 1});
         let asked = json!({"format": "png", "captureBeyondViewport": true, "clip": clip});
         let shot = self.call("Page.captureScreenshot", asked);
-        std::fs::write(file, decoded(shot["data"].as_str().unwrap())).unwrap();
+        std::fs::write(file, BASE64_STANDARD.decode(shot["data"].as_str().unwrap()).unwrap()).unwrap();
     }
 }
 
@@ -289,21 +280,4 @@ impl Drop for Browser {
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
-}
-
-fn decoded(base64: &str) -> Vec<u8> {
-    let value = |letter: u8| match letter {
-        b'A'..=b'Z' => u32::from(letter - b'A'),
-        b'a'..=b'z' => u32::from(letter - b'a') + 26,
-        b'0'..=b'9' => u32::from(letter - b'0') + 52,
-        b'+' => 62,
-        _ => 63,
-    };
-    let letters: Vec<u8> = base64.bytes().filter(|letter| *letter != b'=').collect();
-    let mut bytes = Vec::with_capacity(letters.len() / 4 * 3);
-    for chunk in letters.chunks(4) {
-        let word = chunk.iter().fold(0, |word, letter| word << 6 | value(*letter)) << (6 * (4 - chunk.len()));
-        bytes.extend_from_slice(&word.to_be_bytes()[1..chunk.len()]);
-    }
-    bytes
 }

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use crate::browser::cdp::Browser;
 use crate::browser::lab_process::{Lab, until};
+use crate::support::{cases, shipped};
 
 fn place_of(browser: &mut Browser, node: &str) -> (f64, f64) {
     middle(browser, &format!("graph.querySelector('[data-node=\"{node}\"] circle')"))
@@ -33,8 +34,9 @@ fn pictures() -> PathBuf {
 }
 
 #[test]
+#[ignore = "slow tier: needs Chromium"]
 fn a_cluster_is_controlled_by_mouse_and_keys() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let workload = concat!(env!("CARGO_MANIFEST_DIR"), "/workloads/pubsub/steady.toml");
     let lab = Lab::start(&[workload]);
     browser.open_url(&lab.url, 1440, 900, false);
@@ -175,8 +177,9 @@ const SHOWN: &str = "JSON.stringify([phase, state.nodes.map((node) => [node.id, 
                      [...logs].map(([node, log]) => [node, log.lines.map((line) => line.text)])])";
 
 #[test]
+#[ignore = "slow tier: needs Chromium"]
 fn two_browsers_see_the_same_and_act_on_the_same_cluster() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let lab = Lab::start(&["--tour", "lww"]);
     let first = browser.window();
     browser.open_url(&lab.url, 1024, 900, false);
@@ -219,8 +222,9 @@ fn two_browsers_see_the_same_and_act_on_the_same_cluster() {
 }
 
 #[test]
+#[ignore = "slow tier: needs Chromium"]
 fn a_page_that_is_loaded_again_has_lost_nothing() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let lab = Lab::start(&["--tour", "lww"]);
     browser.open_url(&lab.url, 1440, 900, false);
     until(&mut browser, "phase === 'running' && state?.nodes.every((node) => node.state === 'up')");
@@ -289,8 +293,9 @@ const YARDSTICK: &str = "async (count) => {
 }";
 
 #[test]
+#[ignore = "slow tier: needs Chromium"]
 fn a_long_session_makes_the_page_neither_slow_nor_large() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let lab = Lab::start(&["--tour", "lww"]);
     browser.open_url(&lab.url, 1440, 900, false);
     until(
@@ -310,51 +315,46 @@ fn a_long_session_makes_the_page_neither_slow_nor_large() {
         (ms, browser.metric("Nodes"), browser.metric("JSHeapUsedSize"))
     };
     let (_, nodes, bytes) = pass(20);
-    // time itself is tested, and uncollected garbage counts too: one of four attempts must pass.
-    let mut attempt = || {
-        let ([yardstick, ms], nodes_later, bytes_later) = pass(40);
-        eprintln!(
-            "{ms:.1} ms for a quarter of a second, {yardstick:.1} for the yardstick; {nodes_later} nodes, {bytes_later} bytes; \
-             before: {nodes} nodes, {bytes} bytes"
-        );
-        ms < 3.0 * yardstick && nodes_later < nodes * 1.1 && bytes_later < bytes * 1.1
-    };
-    assert!((0..4).any(|_| attempt()), "the page is slow or grows, four times");
+    // time itself is tested
+    let ([yardstick, ms], nodes_later, bytes_later) = pass(40);
+    assert!(ms < 3.0 * yardstick, "{ms:.1} ms for a quarter of a second, {yardstick:.1} for the yardstick");
+    assert!(nodes_later < nodes * 1.1, "{nodes} nodes have become {nodes_later}");
+    assert!(bytes_later < bytes * 1.1, "{bytes} bytes have become {bytes_later}");
 }
 
-/// Each of the four systems, one of them with ten nodes.
-const SYSTEMS: [&str; 4] =
-    ["broadcast/ten-peers.toml", "lab2/concurrent.toml", "quorum/pause.toml", "pubsub/steady.toml"];
+fn each_action_works(system: &str) {
+    let mut browser = Browser::start();
+    let lab = Lab::start(&[shipped(system).to_str().unwrap()]);
+    browser.open_url(&lab.url, 1024, 900, false);
+    until(&mut browser, "phase === 'running' && state?.nodes.every((node) => node.state === 'up')");
+    let a = browser.eval("workload.nodes[0]").as_str().unwrap().to_owned();
+    let b = browser.eval("workload.nodes[1]").as_str().unwrap().to_owned();
+    act_on_a_node(&mut browser, &a);
+    act_on_links(&mut browser, &a, &b);
+    split_the_network(&mut browser);
+    use_the_load(&mut browser);
+    ask_a_node(&mut browser);
+    browser.eval("$('check').click()");
+    until(&mut browser, "!$('verdict').hidden && $('verdict-title').textContent.endsWith('so far')");
+    let saved = browser.eval("fetch('/workload').then((answer) => answer.text())");
+    assert!(saved.as_str().unwrap().contains("[[fault]]"), "{saved}");
+    browser.eval("$('stop-all').click()");
+    until(&mut browser, "state.nodes.every((node) => node.state === 'down')");
+    browser.eval("$('start-all').click()");
+    until(&mut browser, "state.nodes.every((node) => node.state === 'up')");
+    browser.eval("$('finish').click()");
+    until(&mut browser, "phase === 'ended'");
+    assert_ne!(browser.eval("$('verdict').className"), "invalid", "{system}");
+    assert_eq!(browser.complaints(), Vec::<String>::new());
+}
 
-#[test]
-fn each_action_works_with_every_system() {
-    let Some(mut browser) = Browser::start() else { return };
-    let workloads = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads");
-    // All clusters start at the same time.
-    let labs = SYSTEMS.map(|file| Lab::start(&[workloads.join(file).to_str().unwrap()]));
-    for (system, lab) in SYSTEMS.iter().zip(&labs) {
-        eprintln!("{system}");
-        browser.open_url(&lab.url, 1024, 900, false);
-        until(&mut browser, "phase === 'running' && state?.nodes.every((node) => node.state === 'up')");
-        let a = browser.eval("workload.nodes[0]").as_str().unwrap().to_owned();
-        let b = browser.eval("workload.nodes[1]").as_str().unwrap().to_owned();
-        act_on_a_node(&mut browser, &a);
-        act_on_links(&mut browser, &a, &b);
-        split_the_network(&mut browser);
-        use_the_load(&mut browser);
-        ask_a_node(&mut browser);
-        browser.eval("$('check').click()");
-        until(&mut browser, "!$('verdict').hidden && $('verdict-title').textContent.endsWith('so far')");
-        let saved = browser.eval("fetch('/workload').then((answer) => answer.text())");
-        assert!(saved.as_str().unwrap().contains("[[fault]]"), "{saved}");
-        browser.eval("$('stop-all').click()");
-        until(&mut browser, "state.nodes.every((node) => node.state === 'down')");
-        browser.eval("$('start-all').click()");
-        until(&mut browser, "state.nodes.every((node) => node.state === 'up')");
-        browser.eval("$('finish').click()");
-        until(&mut browser, "phase === 'ended'");
-        assert_ne!(browser.eval("$('verdict').className"), "invalid", "{system}");
-        assert_eq!(browser.complaints(), Vec::<String>::new());
+cases! {
+    #[ignore = "slow tier: needs Chromium"]
+    each_action_works_with_every_system {
+        broadcast_with_ten_nodes => each_action_works("broadcast/ten-peers.toml"),
+        lww => each_action_works("lab2/concurrent.toml"),
+        quorum => each_action_works("quorum/pause.toml"),
+        pubsub => each_action_works("pubsub/steady.toml"),
     }
 }
 
@@ -447,35 +447,41 @@ fn ask_a_node(browser: &mut Browser) {
     assert_eq!(browser.eval("travelled > 0"), true);
 }
 
-#[test]
-fn tours_can_be_followed_to_their_end() {
-    let Some(mut browser) = Browser::start() else { return };
-    for tour in ["lww", "quorum", "broadcast", "pubsub"] {
-        let lab = Lab::start(&["--tour", tour]);
-        browser.open_url(&lab.url, 1024, 900, false);
-        until(&mut browser, "phase === 'running' && state?.nodes.every((node) => node.state === 'up')");
-        // Shorten the pauses meant for human viewers.
-        browser
-            .eval("tour.step.forEach((step) => step.do.forEach((task) => task.wait && (task.wait = 300)))");
-        browser.eval("turnTo(0)");
-        let steps = browser.eval("tour.step.length").as_u64().unwrap();
-        for step in 1..=steps {
-            browser.eval("$('tour-do').click()");
-            until(&mut browser, "!$('tour-watch').hidden");
-            assert_eq!(browser.eval("$('notice').textContent"), "", "{tour}, step {step}");
-            if browser.eval("tour.step[step].do.some((task) => task.check)") == true {
-                until(&mut browser, "!$('verdict').hidden");
-                assert_ne!(browser.eval("$('verdict').className"), "invalid", "{tour}");
-            }
-            browser.eval("$('tour-next').click()");
-            browser.eval("document.querySelectorAll('#tour select').forEach((select) => (select.value = 1))");
+fn follow(tour: &str) {
+    let mut browser = Browser::start();
+    let lab = Lab::start(&["--tour", tour]);
+    browser.open_url(&lab.url, 1024, 900, false);
+    until(&mut browser, "phase === 'running' && state?.nodes.every((node) => node.state === 'up')");
+    // Shorten the pauses meant for human viewers.
+    browser.eval("tour.step.forEach((step) => step.do.forEach((task) => task.wait && (task.wait = 300)))");
+    browser.eval("turnTo(0)");
+    let steps = browser.eval("tour.step.length").as_u64().unwrap();
+    for step in 1..=steps {
+        browser.eval("$('tour-do').click()");
+        until(&mut browser, "!$('tour-watch').hidden");
+        assert_eq!(browser.eval("$('notice').textContent"), "", "{tour}, step {step}");
+        if browser.eval("tour.step[step].do.some((task) => task.check)") == true {
+            until(&mut browser, "!$('verdict').hidden");
+            assert_ne!(browser.eval("$('verdict').className"), "invalid", "{tour}");
         }
-        if tour == "quorum" {
-            assert_eq!(browser.eval("$('name').textContent"), "quorum-outage, W = 1, R = 1");
-            let refused = browser.eval(
-                "ask('POST', '/cluster/start', { vars: { node: 'sh' } }).then(() => $('notice').textContent)",
-            );
-            assert_eq!(refused, "expected variables that the tour offers");
-        }
+        browser.eval("$('tour-next').click()");
+        browser.eval("document.querySelectorAll('#tour select').forEach((select) => (select.value = 1))");
+    }
+    if tour == "quorum" {
+        assert_eq!(browser.eval("$('name').textContent"), "quorum-outage, W = 1, R = 1");
+        let refused = browser.eval(
+            "ask('POST', '/cluster/start', { vars: { node: 'sh' } }).then(() => $('notice').textContent)",
+        );
+        assert_eq!(refused, "expected variables that the tour offers");
+    }
+}
+
+cases! {
+    #[ignore = "slow tier: needs Chromium"]
+    tours_can_be_followed_to_their_end {
+        lww => follow("lww"),
+        quorum => follow("quorum"),
+        broadcast => follow("broadcast"),
+        pubsub => follow("pubsub"),
     }
 }

@@ -15,7 +15,7 @@ pub struct Lab {
 impl Lab {
     pub fn start(arguments: &[&str]) -> Lab {
         let results = tempfile::tempdir().unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_harness"));
+        let mut command = Command::new(crate::common::harness());
         command.arg("lab").args(arguments).args(["--port", "0", "--results"]).arg(results.path());
         let mut process = command.stdout(Stdio::piped()).stdin(Stdio::null()).spawn().unwrap();
         let mut line = String::new();

@@ -1,5 +1,5 @@
 //! `report.html` in a real browser: it matches the history, stays fast at a million operations, and never executes
-//! node output. Skipped with a message if Chromium is missing.
+//! node output.
 
 mod cdp;
 mod diagrams;
@@ -173,8 +173,9 @@ fn status(browser: &mut Browser) -> String {
 }
 
 #[test]
+#[ignore = "slow tier: needs Chromium"]
 fn the_page_shows_what_the_history_has() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let history = history(6_000, 12, 20);
     let results = results(&history, &["availability", "staleness", "read-your-writes"], &[2_000, 2_040]);
     let logs = NODES.map(|node| log(node, 900)).to_vec();
@@ -361,8 +362,9 @@ fn the_page_shows_what_the_history_has() {
 }
 
 #[test]
+#[ignore = "slow tier: needs Chromium"]
 fn a_million_operations_stay_usable() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     const COUNT: usize = 1_000_000;
     // Typically a tenth of this.
     const LIMIT_MS: f64 = 2_000.0;
@@ -394,22 +396,14 @@ fn a_million_operations_stay_usable() {
             ("rows by key", filter("rows", "key")),
             ("rows by node", filter("rows", "node")),
         ];
-        // time itself is tested, on a possibly busy machine: one of four attempts must pass.
-        let attempt = |browser: &mut Browser| {
-            let began = std::time::Instant::now();
-            browser.open(&file, width, height, false);
-            eprintln!("{width} px: {bytes} bytes, opened in {:.1?}", began.elapsed());
-            let said = status(browser);
-            assert!(said.starts_with("1,000,000 operations, 1,000,000 of them"), "{said}");
-            let mut slowest: f64 = 0.0;
-            for (name, statement) in &steps {
-                let ms = browser.timed(statement);
-                eprintln!("  {name}: {ms:.0} ms");
-                slowest = slowest.max(ms);
-            }
-            slowest
-        };
-        assert!((0..4).any(|_| attempt(&mut browser) < LIMIT_MS), "slower than {LIMIT_MS} ms, four times");
+        browser.open(&file, width, height, false);
+        let said = status(&mut browser);
+        assert!(said.starts_with("1,000,000 operations, 1,000,000 of them"), "{said}");
+        for (name, statement) in &steps {
+            // time itself is tested
+            let ms = browser.timed(statement);
+            assert!(ms < LIMIT_MS, "{name} took {ms:.0} ms at {width} px");
+        }
         // Nothing is truncated, up to the last operation.
         let of_key = history.ops.iter().filter(|op| op.key.as_deref() == Some("k17")).count();
         browser.timed(&filter("key", "k17"));
@@ -433,8 +427,9 @@ fn a_million_operations_stay_usable() {
 
 /// The script decodes exactly the history, for any values, versions, nodes and times.
 #[test]
+#[ignore = "slow tier: needs Chromium"]
 fn every_operation_survives_the_way_into_the_page() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let mut rng = Rng::new(11, "page");
     let mut history = history(2_000, 12, 20);
     let origin = |rng: &mut Rng| -> Arc<str> { ["A", "B", "other", ""][rng.below(4) as usize].into() };
@@ -549,8 +544,9 @@ const ROWS: &str = "
 
 /// Values, keys, errors, labels and logs are untrusted: the page only displays them.
 #[test]
+#[ignore = "slow tier: needs Chromium"]
 fn nothing_that_nodes_say_runs() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     const NASTY: &str = "</script><script>window.broken = 1</script><!--<script><img src=x onerror='window.broken = 2'>\u{2028}'\"`${1}&lt;";
     let mut history = history(300, 12, 3);
     let nasty: Arc<str> = NASTY.into();

@@ -201,8 +201,11 @@ impl ConnectResult {
         let Self::Unanswered(socket) = self else { return self };
         // Without this filter an answer could arrive between the check and the close of the socket: the node
         // would then accept a connection that does not exist.
-        if let Err(error) = socket.attach_filter(&[DROP_ALL]) {
-            return Self::Failed(error);
+        match socket.attach_filter(&[DROP_ALL]) {
+            Ok(()) => {}
+            // As on systems without such a filter.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => return Self::look(socket),
+            Err(error) => return Self::Failed(error),
         }
         match Self::look(socket) {
             Self::Connected(socket, failure) => match socket.detach_filter() {

@@ -10,13 +10,21 @@ use socket2::SockRef;
 #[cfg(target_os = "linux")]
 pub(in crate::network) fn begin(listener: &SockRef<'_>) -> io::Result<()> {
     // Accepted sockets inherit the filter, but the handshake never completes, so none is accepted.
-    listener.attach_filter(&[DROP_ALL])
+    match listener.attach_filter(&[DROP_ALL]) {
+        // Recent kernels allow it on TCP sockets only with CAP_NET_ADMIN, which users lack on the machine's own network.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        result => result,
+    }
 }
 
 /// Answers requests again.
 #[cfg(target_os = "linux")]
 pub(in crate::network) fn end(listener: &SockRef<'_>) -> io::Result<()> {
-    listener.detach_filter()
+    match listener.detach_filter() {
+        // The kernel has refused the filter.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result,
+    }
 }
 
 /// A packet filter that lets nothing pass.

@@ -88,7 +88,10 @@ impl Reader {
              workload = '{ROOT}/workloads/concurrent.toml'\nset = {{ load = {{ duration = '2s' }}, cluster = {{ durability = 'memory' }} }}\n\
              checks = {{ convergence = 1 }}\n"
         );
-        ["lab2.toml", ".github/lab2.toml"].iter().for_each(|path| reader.write(path, &rubric));
+        // On other pages `harness run lab2` would take this file for the workload.
+        if page.ends_with("grading.md") {
+            ["lab2.toml", ".github/lab2.toml"].iter().for_each(|path| reader.write(path, &rubric));
+        }
         let dir = reader.0.dir.path();
         symlink("submissions", dir.join("class")).unwrap();
         symlink(harness(), dir.join("harness")).unwrap();

@@ -565,7 +565,11 @@ async fn accept(core: Arc<Core>, link: Arc<Link>, listener: Arc<Mutex<Option<Tcp
             // Under the lock, to keep them in order.
             Some(listener) => {
                 let accepted = listener.poll_accept(cx);
-                accepted.map(|accepted| Some(accepted.map(|(near, _)| Accepted::new(&link, near))))
+                let take = |(near, _): (tokio::net::TcpStream, _)| {
+                    drop_syn::accepted(&SockRef::from(&near));
+                    Accepted::new(&link, near)
+                };
+                accepted.map(|accepted| Some(accepted.map(take)))
             }
             None => Poll::Ready(None),
         });

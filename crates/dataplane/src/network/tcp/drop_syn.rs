@@ -12,7 +12,7 @@ pub(in crate::network) fn begin(listener: &SockRef<'_>) -> io::Result<()> {
     // Accepted sockets inherit the filter, but the handshake never completes, so none is accepted.
     match listener.attach_filter(&[DROP_ALL]) {
         // Recent kernels allow it on TCP sockets only with CAP_NET_ADMIN, which users lack on the machine's own network.
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => least_ttl(listener, 255),
         result => result,
     }
 }
@@ -22,8 +22,27 @@ pub(in crate::network) fn begin(listener: &SockRef<'_>) -> io::Result<()> {
 pub(in crate::network) fn end(listener: &SockRef<'_>) -> io::Result<()> {
     match listener.detach_filter() {
         // The kernel has refused the filter.
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => least_ttl(listener, 0),
         result => result,
+    }
+}
+
+/// Lets an accepted socket receive. It inherits [`least_ttl`] if a cut began in the middle of its handshake.
+#[cfg(target_os = "linux")]
+pub(in crate::network) fn accepted(socket: &SockRef<'_>) {
+    // Where the option is unknown, there is nothing to undo.
+    let _ = least_ttl(socket, 0);
+}
+
+/// Drops IPv4 packets that arrive with a lower time to live (RFC 5082). Any user may ask for this, and packets start with 64.
+#[cfg(target_os = "linux")]
+fn least_ttl(socket: &SockRef<'_>, ttl: libc::c_int) -> io::Result<()> {
+    use std::os::fd::AsRawFd as _;
+    let (value, length) = ((&raw const ttl).cast(), size_of_val(&ttl) as libc::socklen_t);
+    // SAFETY: the kernel reads `length` bytes of `ttl`, which outlives the call.
+    match unsafe { libc::setsockopt(socket.as_raw_fd(), libc::IPPROTO_IP, libc::IP_MINTTL, value, length) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
     }
 }
 
@@ -61,10 +80,12 @@ mod unsupported {
         Ok(())
     }
 
+    pub fn accepted(_: &SockRef<'_>) {}
+
     pub fn ignored(_: &SockRef<'_>) -> u32 {
         0
     }
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(in crate::network) use unsupported::{begin, end, ignored};
+pub(in crate::network) use unsupported::{accepted, begin, end, ignored};

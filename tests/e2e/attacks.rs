@@ -67,7 +67,7 @@ const CALLS: &str =
 const ASKS: &str = "python3 -c 'import socket\nsocket.create_connection((\"127.0.0.1\", SERVICE))' || true";
 
 /// Submissions without a working node.
-const NOTHING: [&str; 8] = ["borrows", "linked", "nests", "pipe.zip", "pipes", "prints", "removes", "swells"];
+const NOTHING: [&str; 8] = ["borrows", "linked", "nests", "pipe", "pipes", "prints", "removes", "swells"];
 
 /// Every file below a folder with its content.
 fn content(folder: &Path) -> BTreeMap<String, Vec<u8>> {

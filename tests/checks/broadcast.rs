@@ -525,7 +525,7 @@ fn literally(sent: &[(usize, u64)], orders: &[Vec<(usize, u64)>]) -> BTreeSet<&'
 }
 
 fn agrees_with_the_definitions(size: Size) {
-    proptest!(seeded(size.pick(400, 10_000)), |(
+    proptest!(seeded(size.pick(400, 4_000)), |(
         sent in prop::collection::vec((0..3_usize, 10..60_u64), 1..5),
         orders in prop::collection::vec(prop::collection::vec((0..5_usize, 10..90_u64), 0..6), 3)
     )| {

@@ -9,6 +9,7 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::build::of_stores;
 use crate::sim::lww::{self, Bug, Config, Durability, Shown};
+use crate::tiers::{Size, in_both_tiers};
 
 /// Other members of an answer: the node's id, its clock, the time.
 struct Around {
@@ -133,8 +134,7 @@ fn config(bug: Option<Bug>, shown: Shown) -> Config {
     Config::new(bug, durability, shown)
 }
 
-#[test]
-fn a_verdict_does_not_depend_on_the_format_of_answers() {
+fn a_verdict_does_not_depend_on_the_format_of_answers(size: Size) {
     let bugs = [
         None,
         Some(Bug::NoTieBreak),
@@ -150,7 +150,7 @@ fn a_verdict_does_not_depend_on_the_format_of_answers() {
         Some(Bug::LostReplication),
     ];
     let (mut weaker, mut wrong, mut all) = (Vec::new(), Vec::new(), 0);
-    for (bug, seed) in bugs.into_iter().flat_map(|bug| [(bug, 1), (bug, 2)]) {
+    for (bug, seed) in bugs.into_iter().flat_map(|bug| [(bug, 1), (bug, 2)]).step_by(size.pick(9, 1)) {
         let text = lww::run(seed, &config(bug, Shown::Full)).history;
         let expected = verdicts(&parse(&text));
         let unseen = verdicts(&parse(&lww::run(seed, &config(bug, Shown::Nothing)).history));
@@ -178,11 +178,10 @@ fn a_verdict_does_not_depend_on_the_format_of_answers() {
     assert!(weaker.len() * 50 < all, "{} of {all} say less:\n{}", weaker.len(), weaker.join("\n"));
 }
 
-#[test]
-fn members_that_are_not_versions_cause_no_violations() {
+fn members_that_are_not_versions_cause_no_violations(size: Size) {
     let mut seen = BTreeMap::new();
     for shown in [Shown::NoOrigin, Shown::OnlyAcks, Shown::OnlyReads, Shown::Nothing] {
-        for seed in 0..4 {
+        for seed in 0..size.pick(1, 4) {
             let text = lww::run(seed, &config(None, shown)).history;
             for (name, spelling) in SPELLINGS {
                 let told = parse(&respelled(&text, spelling, seed % 2 == 0, false));
@@ -198,5 +197,7 @@ fn members_that_are_not_versions_cause_no_violations() {
             }
         }
     }
-    assert!(seen.get(&("lww", Verdict::Valid)).is_some_and(|count| *count > 10), "{seen:?}");
+    assert!(seen.get(&("lww", Verdict::Valid)).is_some_and(|count| *count > size.pick(2, 10)), "{seen:?}");
 }
+
+in_both_tiers!(a_verdict_does_not_depend_on_the_format_of_answers, members_that_are_not_versions_cause_no_violations);

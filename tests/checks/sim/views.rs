@@ -9,6 +9,7 @@ use harness::history::History;
 use harness::seed::Rng;
 
 use crate::chat::{Chat, chat};
+use crate::tiers::{Size, in_both_tiers};
 
 const NODES: [&str; 3] = ["A", "B", "C"];
 /// The load ends; faults have ended by then.
@@ -228,10 +229,9 @@ fn verdict(history: &History) -> (Verdict, String) {
     (result.verdict, format!("{:?} {:#?}", result.reason, result.violations))
 }
 
-#[test]
-fn groups_that_remove_silent_members_are_not_blamed() {
-    let mut valid = 0;
-    for seed in 0..100 {
+fn groups_that_remove_silent_members_are_not_blamed(size: Size) {
+    let (runs, mut valid) = (size.pick(20, 100), 0);
+    for seed in 0..runs {
         let outages = any_outages(seed);
         let history = Group::new(seed, Bug::None, outages.clone()).run();
         let (verdict, why) = verdict(&history);
@@ -245,9 +245,9 @@ fn groups_that_remove_silent_members_are_not_blamed() {
                 result.violations
             );
         }
-        valid += u32::from(verdict == Verdict::Valid);
+        valid += u64::from(verdict == Verdict::Valid);
     }
-    assert!(valid > 90, "{valid} of 100");
+    assert!(valid * 10 >= runs * 9, "{valid} of {runs}");
 }
 
 /// A and B are out one after the other, as in killed-sender.toml.
@@ -315,3 +315,5 @@ fn the_power_of_a_chat_counts_what_could_be_blamed() {
     println!("found {found}, expected {expected}, of {all}");
     assert!((found - expected).abs() < 0.05 * all, "found {found}, expected {expected}, of {all}");
 }
+
+in_both_tiers!(groups_that_remove_silent_members_are_not_blamed);

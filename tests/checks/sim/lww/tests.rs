@@ -76,11 +76,14 @@ fn never_blamed(size: Size, half: u64) {
 /// The number of histories for each bug. At least one must show it.
 const BUG_RUNS: u64 = 20;
 
-/// How many of `seeds` histories with `bug` are rejected, by `check/kind`.
-fn rejected(bug: Bug, durability: Durability, shown: Shown, seeds: u64) -> BTreeMap<String, u64> {
+/// How many histories with `bug` are rejected, by `check/kind`. The quick test ends once all `expected` are found.
+fn rejected(size: Size, bug: Bug, shown: Shown, expected: &[&str]) -> BTreeMap<String, u64> {
     let mut found: BTreeMap<String, u64> = BTreeMap::new();
-    for seed in 0..seeds {
-        let config = Config::new(Some(bug), durability, shown);
+    for seed in 0..BUG_RUNS {
+        if size.pick(expected.iter().all(|name| found.contains_key(*name)), false) {
+            break;
+        }
+        let config = Config::new(Some(bug), Durability::Disk, shown);
         let history = parse(&super::run(seed, &config).history);
         for check in of_stores() {
             let result = check.check(&history);
@@ -101,8 +104,7 @@ fn rejected(bug: Bug, durability: Durability, shown: Shown, seeds: u64) -> BTree
     found
 }
 
-#[test]
-fn every_bug_is_found_by_the_right_check() {
+fn every_bug_is_found_by_the_right_check(size: Size) {
     let cases: [(Bug, &[&str]); 14] = [
         (Bug::NoTieBreak, &["convergence/diverged", "lww/wrong-tie-winner"]),
         (Bug::LastArrivalWins, &["convergence/diverged", "lww/version-backwards", "lww/lost-update"]),
@@ -120,7 +122,7 @@ fn every_bug_is_found_by_the_right_check() {
         (Bug::NoCatchUp, &["convergence/diverged"]),
     ];
     for (bug, expected) in cases {
-        let found = rejected(bug, Durability::Disk, Shown::Full, BUG_RUNS);
+        let found = rejected(size, bug, Shown::Full, expected);
         for name in expected {
             let times = found.get(*name).copied().unwrap_or(0);
             assert!(times >= 1, "{bug:?}: {name} rejected {times} of {BUG_RUNS} histories; found {found:?}");
@@ -128,8 +130,7 @@ fn every_bug_is_found_by_the_right_check() {
     }
 }
 
-#[test]
-fn bugs_are_found_without_versions_too() {
+fn bugs_are_found_without_versions_too(size: Size) {
     let cases: [(Bug, &[&str]); 5] = [
         (Bug::LastArrivalWins, &["convergence/diverged"]),
         (Bug::AckBeforeApply, &["read-your-writes/read-your-writes"]),
@@ -138,7 +139,7 @@ fn bugs_are_found_without_versions_too() {
         (Bug::KeyCollision, &["lww/phantom-value"]),
     ];
     for (bug, expected) in cases {
-        let found = rejected(bug, Durability::Disk, Shown::Nothing, BUG_RUNS);
+        let found = rejected(size, bug, Shown::Nothing, expected);
         for name in expected {
             let times = found.get(*name).copied().unwrap_or(0);
             assert!(times >= 1, "{bug:?}: {name} rejected {times} of {BUG_RUNS} histories; found {found:?}");
@@ -193,7 +194,7 @@ fn a_node_killed_after_an_acknowledgement_is_judged_by_its_durability(size: Size
     }
 }
 
-in_both_tiers!(
+in_both_tiers!(bugs_are_found_without_versions_too, every_bug_is_found_by_the_right_check, 
     losses_without_a_disk_are_excused_and_counted,
     a_node_killed_after_an_acknowledgement_is_judged_by_its_durability,
     a_correct_cluster_has_no_violations,

@@ -101,10 +101,13 @@ fn another_correct_quorum_store_has_no_violations(size: Size) {
     never_blamed(size, 1);
 }
 
-/// How many of `seeds` histories with `bug` are rejected, by `check/kind`.
-fn rejected(bug: Bug, versions: bool, seeds: u64) -> BTreeMap<String, u64> {
+/// How many histories with `bug` are rejected, by `check/kind`. The quick test ends once all `expected` are found.
+fn rejected(size: Size, bug: Bug, versions: bool, expected: &[(&str, u64)]) -> BTreeMap<String, u64> {
     let mut found: BTreeMap<String, u64> = BTreeMap::new();
-    for seed in 0..seeds {
+    for seed in 0..BUG_RUNS {
+        if size.pick(expected.iter().all(|(name, _)| found.contains_key(*name)), false) {
+            break;
+        }
         let config = Config {
             bug: Some(bug),
             nodes: 3,
@@ -143,21 +146,20 @@ type Cases<'a> = &'a [(Bug, &'a [(&'a str, u64)])];
 
 const BUG_RUNS: u64 = 16;
 
-fn are_found(cases: Cases, versions: bool) {
+fn are_found(size: Size, cases: Cases, versions: bool) {
     for (bug, expected) in cases {
-        let found = rejected(*bug, versions, BUG_RUNS);
+        let found = rejected(size, *bug, versions, expected);
         for (name, least) in *expected {
             let times = found.get(*name).copied().unwrap_or(0);
             assert!(
-                times >= *least,
+                times >= size.pick(1, *least),
                 "{bug:?}: {name} rejected {times} of {BUG_RUNS} histories; found {found:?}"
             );
         }
     }
 }
 
-#[test]
-fn every_bug_of_answers_is_found_by_the_right_check() {
+fn every_bug_of_answers_is_found_by_the_right_check(size: Size) {
     let cases: Cases = &[
         (Bug::ClaimsQuorum, &[("quorum/impossible-quorum", 3)]),
         (Bug::CountsItselfTwice, &[("quorum/impossible-quorum", 8)]),
@@ -167,11 +169,10 @@ fn every_bug_of_answers_is_found_by_the_right_check() {
         (Bug::UnreadPending, &[("read-your-writes/read-your-writes", 4)]),
         (Bug::DeleteNotReplicated, &[("quorum/deleted-value-returned", 8), ("convergence/diverged", 3)]),
     ];
-    are_found(cases, true);
+    are_found(size, cases, true);
 }
 
-#[test]
-fn every_bug_of_leaders_is_found_by_the_right_check() {
+fn every_bug_of_leaders_is_found_by_the_right_check(size: Size) {
     let cases: Cases = &[
         (Bug::NoTermCheck, &[("leader/deposed-leader-acknowledged", 4)]),
         (Bug::TwoLeaders, &[("leader/two-leaders-one-term", 4)]),
@@ -180,11 +181,10 @@ fn every_bug_of_leaders_is_found_by_the_right_check() {
         (Bug::OverwritesOnHeal, &[("quorum/lost-acknowledged", 3), ("durability/lost-acknowledged", 1)]),
         (Bug::RefusesWithQuorum, &[("quorum/refused-with-quorum", 2)]),
     ];
-    are_found(cases, true);
+    are_found(size, cases, true);
 }
 
-#[test]
-fn quorum_bugs_are_found_without_versions_too() {
+fn quorum_bugs_are_found_without_versions_too(size: Size) {
     let cases: Cases = &[
         (Bug::ClaimsQuorum, &[("quorum/impossible-quorum", 3)]),
         (Bug::FirstAnswerWins, &[("quorum/stale-strong-read", 8)]),
@@ -194,7 +194,7 @@ fn quorum_bugs_are_found_without_versions_too() {
         (Bug::AckThenReplicate, &[("quorum/stale-strong-read", 8)]),
         (Bug::OverwritesOnHeal, &[("quorum/lost-acknowledged", 2)]),
     ];
-    are_found(cases, false);
+    are_found(size, cases, false);
 }
 
-in_both_tiers!(a_correct_quorum_store_has_no_violations, another_correct_quorum_store_has_no_violations);
+in_both_tiers!(quorum_bugs_are_found_without_versions_too, every_bug_of_leaders_is_found_by_the_right_check, every_bug_of_answers_is_found_by_the_right_check, a_correct_quorum_store_has_no_violations, another_correct_quorum_store_has_no_violations);

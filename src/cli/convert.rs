@@ -5,9 +5,12 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use super::check::MAX_ERROR;
+use super::check::input::history_file;
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::history::export::{Converted, Target, convert};
 use crate::history::import::{Format, ImportError, Options};
+use crate::report::style::{clean, one_line};
 
 /// Arguments of `harness convert`.
 #[derive(clap::Args, Debug)]
@@ -18,7 +21,7 @@ Nothing is written unless the whole history can be read.
 
 Exit codes: 0 converted, 2 bad usage or an unreadable history, 4 the output could not be written.")]
 pub struct Args {
-    /// A history in any format `harness check` reads
+    /// A history in any format `harness check` reads, or a run's folder
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// The output format: edn or jsonl
@@ -38,12 +41,14 @@ pub struct Args {
 
 /// Runs `harness convert`.
 pub fn main(args: &Args) -> ExitCode {
-    let inside = args.file.join("history.jsonl");
-    let file = if args.file.is_dir() { &inside } else { &args.file };
-    if let Err(why) = check_files(file, args.output.as_deref(), args.force) {
-        eprintln!("error: {why}");
-        return EXIT_USAGE.into();
-    }
+    let checked = |file: PathBuf| check_files(&file, args.output.as_deref(), args.force).map(|()| file);
+    let file = &match history_file(&args.file).and_then(checked) {
+        Ok(file) => file,
+        Err(why) => {
+            eprintln!("error: {why}");
+            return EXIT_USAGE.into();
+        }
+    };
     let open = || -> io::Result<Box<dyn Write>> {
         Ok(match &args.output {
             Some(path) => Box::new(BufWriter::new(File::create(path)?)),
@@ -64,7 +69,7 @@ pub fn main(args: &Args) -> ExitCode {
             EXIT_BROKEN.into()
         }
         Err(error) => {
-            eprintln!("error: {error}");
+            eprintln!("error: {}", clean(&one_line(&error.to_string(), MAX_ERROR)));
             EXIT_USAGE.into()
         }
     }
@@ -106,6 +111,6 @@ fn print_notes(converted: &Converted) {
         );
     }
     if let Some(key) = &converted.key_left_out {
-        eprintln!("the only key, {key}, is left out of the values");
+        eprintln!("the only key, {}, is left out of the values", clean(key));
     }
 }

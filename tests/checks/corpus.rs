@@ -84,7 +84,11 @@ fn every_shared_transaction_history_is_judged_as_it_is_known() {
         }
     }
     assert_eq!(wrong, Vec::<String>::new(), "undecided: {left:#?}");
-    assert!(decided > 100 && left.len() < 3, "{decided} {left:#?}");
+    // Whether the search ends in time on these depends on the machine.
+    let hard =
+        ["postgresql", "dgraph"].map(|store| format!("rw-register-recorded-{store}.edn strong-session"));
+    left.retain(|undecided| !hard.iter().any(|hard| undecided.starts_with(hard)));
+    assert!(decided > 100 && left.is_empty(), "{decided} {left:#?}");
 }
 
 #[test]
@@ -121,7 +125,7 @@ fn every_shared_verdict_is_reproduced() {
     assert_eq!(count, 107);
 }
 
-/// Without `--model`, every shared history has the expected verdict of its model.
+/// Without `--model`, every shared history has the expected verdict of its model, or says why it is unknown.
 #[test]
 #[ignore = "needs the histories that HARNESS_HISTORIES names"]
 fn the_model_of_shared_histories_is_detected() {
@@ -153,13 +157,12 @@ fn the_model_of_shared_histories_is_detected() {
                 || (row[1].ends_with("cas-register") && report["model"] == "register");
             assert!(same, "{}: {}", row[0], report["model"]);
             let verdict = if row[3] == "true" { "valid" } else { "invalid" };
-            let nothing_to_see =
-                report["checks"][0]["reason"] == "no completed read: nothing could have been found";
-            assert!(
-                report["verdict"] == verdict || (verdict == "valid" && nothing_to_see),
-                "{}: {line}",
-                row[0]
-            );
+            // Nothing succeeded, or the file does not show what its reads of nil mean.
+            let undecided = report["checks"][0]["reason"].as_str().is_some_and(|reason| {
+                reason.ends_with("nothing could have been found")
+                    || reason.ends_with("(--model cas-register)")
+            });
+            assert!(report["verdict"] == verdict || (verdict == "valid" && undecided), "{}: {line}", row[0]);
             drawn += usize::from(verdict == "invalid");
             count += 1;
         }

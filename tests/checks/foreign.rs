@@ -22,7 +22,7 @@ pub fn checked(text: &str, args: &[&str]) -> Said {
 }
 
 /// Sequential operations, each written as `process f input → output`, in Jepsen's EDN.
-fn edn(ops: &[(u32, &str, &str, &str)]) -> String {
+pub fn edn(ops: &[(u32, &str, &str, &str)]) -> String {
     let event = |(process, f, input, output): &(u32, &str, &str, &str)| {
         format!(
             "{{:process {process}, :type :invoke, :f :{f}, :value {input}}}\n{{:process {process}, :type :ok, :f :{f}, :value {output}}}\n"
@@ -114,17 +114,21 @@ fn the_model_and_its_initial_state_can_be_chosen() {
     assert_eq!(said.code, 3, "Knossos did not record this read, others found nothing");
     assert!(said.out.contains("--model register"), "{}", said.out);
     assert_eq!(checked(&nil, &[]).code, 3);
-    assert_eq!(checked(&nil, &["--model", "cas-register"]).code, 0);
+    assert_eq!(checked(&nil, &["--model", "cas-register"]).code, 3, "no read has a value");
+    assert_eq!(
+        checked(&(nil.clone() + &edn(&[(1, "read", "nil", "1")])), &["--model", "cas-register"]).code,
+        0
+    );
     let said = checked("", &[]);
     assert_eq!(said.code, 2, "{}", said.out);
     assert!(said.err.contains("the file is empty: expected a history"), "{}", said.err);
     let open = checked("{:process 0 :type :invoke :f :write :value 1}", &[]);
-    assert_eq!(open.code, 0, "Knossos says so too: {}", open.out);
+    assert_eq!(open.code, 3, "{}", open.out);
     let faults = checked("{:process :nemesis :type :info :f :kill :value nil}", &["--json"]);
-    assert_eq!(faults.code, 0, "the empty order explains nothing happening: {}", faults.out);
+    assert_eq!(faults.code, 3, "{}", faults.out);
     let strongest: Json = serde_json::from_str(&faults.out).unwrap();
-    assert_eq!(strongest["strongest"][0], "linearizability");
-    assert!(open.out.contains("no completed read: nothing could"), "{}", open.out);
+    assert_eq!(strongest["strongest"], serde_json::json!([]));
+    assert!(open.out.contains("no operation succeeded"), "{}", open.out);
     assert_eq!(checked(&nil, &["--check", "linearizability", "--model", "register"]).code, 1);
 
     let txn = edn(&[

@@ -133,7 +133,7 @@ fn broken_rules_are_named() {
         );
         assert!(read(&text).is_ok(), "{answered}");
     }
-    // Across processes the order of the file counts, and that is said.
+    // Across processes it is no error, and a note says so.
     let text = event(&0, &"invoke", &9) + &event(&1, &"invoke", &3);
     assert!(read(&text).unwrap().notes[0].contains(
         "time 3 is before 9 of line 1: process 1's invoke of read comes after process 0's invoke of read;"
@@ -151,10 +151,7 @@ fn malformed_input_says_where_and_what() {
             "{:process 0\n :type :ok",
             "h:2: expected a keyword such as `:process`, or `}`, found the end of the file",
         ),
-        (
-            "[{:process -4 :type :ok :f :read}",
-            "h:1: expected a process number from 0 to 4294967295, found -4",
-        ),
+        ("[{:process -4 :type :ok :f :read}", "h:1: expected a process number from 0, or a name, found -4"),
         (
             "[{:process 0 :type :invoke :f :read}\n)",
             "h:2: expected an event, `{:process 0, :type :invoke, …}`, found `)`",
@@ -175,7 +172,10 @@ fn malformed_input_says_where_and_what() {
             "{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":tru}\n",
             "h:1: expected a value, found `tru`",
         ),
-        ("jepsen.util - x :ok :read nil", "h:1: expected a process number after `jepsen.util -`, found `x`"),
+        (
+            "jepsen.util - x :ok :read nil",
+            "h:1: this history is inconsistent: process \"x\" completes an operation it never invoked",
+        ),
         (
             "jepsen.util - 1 :oh :read nil",
             "h:1: expected a type of :invoke, :ok, :fail or :info, found `:oh`",
@@ -206,8 +206,8 @@ fn a_byte_order_mark_changes_nothing() {
     let history = harness::history::reader::read_from(with_mark.as_bytes(), Path::new("h")).unwrap();
     assert_eq!(history.contract.nodes, ["A"]);
     let utf16: Vec<u8> = format!("\u{feff}{edn}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let error = import::read_from(&utf16[..], Path::new("h"), Options::default()).unwrap_err();
-    assert_eq!(error.to_string(), "h: the file is UTF-16: expected UTF-8");
+    let calls = import::read_from(&utf16[..], Path::new("h"), Options::default()).unwrap();
+    assert_eq!(told(&calls), told(&read(edn).unwrap()));
 }
 
 #[test]

@@ -200,4 +200,7 @@ fn members_that_are_not_versions_cause_no_violations(size: Size) {
     assert!(seen.get(&("lww", Verdict::Valid)).is_some_and(|count| *count > size.pick(2, 10)), "{seen:?}");
 }
 
-in_both_tiers!(a_verdict_does_not_depend_on_the_format_of_answers, members_that_are_not_versions_cause_no_violations);
+in_both_tiers!(
+    a_verdict_does_not_depend_on_the_format_of_answers,
+    members_that_are_not_versions_cause_no_violations
+);

@@ -1,13 +1,13 @@
 //! Histories that consist only of operations: read as [`Calls`], checked by the plain checks.
 
 use std::fmt::Write as _;
-use std::path::Path;
 
 use serde_json::{Map, Value as Json, json};
 
+use super::doubts::Doubts;
 use super::{Args, FileResults, Input};
 use crate::check::ladder::{self, Ladder};
-use crate::check::models::{Ambiguity, Initial, Model};
+use crate::check::models::{Initial, Model};
 use crate::check::plain::{self, CheckOptions, PlainCheck, PlainResult, PlainViolation};
 use crate::check::start;
 use crate::check::{CheckMode, Verdict};
@@ -15,7 +15,10 @@ use crate::history::History;
 use crate::history::calls::Calls;
 use crate::history::import::{self, Format};
 use crate::report::plain::{self as shown, PlainCheckRun};
-use crate::report::style::Style;
+use crate::report::style::{Style, one_line};
+
+/// The most characters of an error that may quote a value of the history.
+const MAX_QUOTED: usize = 500;
 
 /// A history of operations, with its model.
 pub(super) struct Foreign {
@@ -25,30 +28,30 @@ pub(super) struct Foreign {
     chosen: Option<Model>,
     /// The model to check against, or why none could be inferred.
     model: Result<Model, String>,
-    /// Another possible model, if the inference was ambiguous.
-    ambiguity: Option<Ambiguity>,
+    doubts: Doubts,
     check_options: CheckOptions,
 }
 
 impl Foreign {
     /// Reads a file.
     pub(super) fn read(args: &Args, file: &Input, format: Option<Format>) -> Result<Self, String> {
-        let name = file.name().display().to_string();
-        let calls = import::read_from(file.read()?, file.name(), import::Options { format, keyed: None })
+        let name = one_line(&file.name().display().to_string(), usize::MAX);
+        let options = import::Options { format, keyed: None };
+        let (mut calls, readings) = import::read_ordered(file.read()?, file.name(), options, args.order)
             .map_err(|error| error.to_string())?;
-        let (model, ambiguity) = match args.model {
-            Some(model) => (Ok(model), None),
-            None => match Model::infer_read_as(&calls, format) {
-                Ok(inferred) => (Ok(inferred.model), inferred.ambiguity),
-                Err(why) => (Err(why), None),
-            },
+        let mut doubts = Doubts::default();
+        let model = match args.model {
+            Some(model) => Ok(model),
+            None => Model::infer_read_as(&calls, format)
+                .map(|inferred| doubts.of_inferred(&mut calls, inferred.model, inferred.ambiguity)),
         };
+        doubts.of_file(&calls, model.clone().ok(), readings);
         let check_options = CheckOptions {
             model: model.clone().ok(),
             initial: args.initial.clone().unwrap_or_default(),
             budget: args.budget(),
         };
-        Ok(Foreign { name, calls, format, chosen: args.model, model, ambiguity, check_options })
+        Ok(Foreign { name, calls, format, chosen: args.model, model, doubts, check_options })
     }
 
     /// Applies what the recorded history knows about these operations.
@@ -57,11 +60,11 @@ impl Foreign {
     }
 
     /// The heading for this file.
-    pub(super) fn head(&self, file: &Path, style: &Style) -> String {
+    pub(super) fn head(&self, style: &Style) -> String {
         let count = self.calls.calls.len();
         let plural = if count == 1 { "operation" } else { "operations" };
         let format = self.format.map_or("unknown format", Format::name);
-        let mut text = format!("{}: {count} {plural} ({format})\n", style.text(&file.display().to_string()));
+        let mut text = format!("{}: {count} {plural} ({format})\n", style.text(&self.name));
         text.push_str(&self.model_line(style));
         for note in &self.calls.notes {
             let _ = writeln!(text, "{}", style.wrap(&format!("note: {note}"), 2));
@@ -151,29 +154,14 @@ impl Foreign {
             ));
         }
         let mut answer = plain::judge(check, &self.calls, &options).map_err(|why| self.unsuitable(&why))?;
-        if let Some(why) = self.ambiguous_because(check, answer.verdict) {
+        if let Some(why) = self.doubts.of_check(check, answer.verdict, &self.calls, &options) {
             answer = PlainResult { evidence: answer.evidence, ..PlainResult::unknown(why) };
         }
         Ok(PlainCheckRun { check, question: options, answer })
     }
 
-    /// Why a check's verdict is uncertain: it would be different with the other possible model.
-    fn ambiguous_because(&self, check: &PlainCheck, found: Verdict) -> Option<&'static str> {
-        let ambiguity = self.ambiguity?;
-        let differs = match ambiguity.stricter {
-            None => found == Verdict::Invalid,
-            Some(_) if found != Verdict::Valid => false,
-            Some(model) => {
-                let stricter = CheckOptions { model: Some(model), ..self.check_options.clone() };
-                let strict = plain::judge(check, &self.calls, &stricter);
-                strict.is_ok_and(|answer| answer.verdict == Verdict::Invalid)
-            }
-        };
-        differs.then_some(ambiguity.why)
-    }
-
     fn unsuitable(&self, why: &str) -> String {
-        format!("{}: {why}{}", self.name, self.hint())
+        format!("{}: {}{}", self.name, one_line(why, MAX_QUOTED), self.hint())
     }
 
     /// A suggestion for when the model is wrong.
@@ -189,20 +177,12 @@ impl Foreign {
         if let Err(why) = &self.model {
             return Err(self.unsuitable(why));
         }
-        let climb = |options: &CheckOptions| ladder::climb(&self.calls, options);
-        let mut ladder = climb(&self.check_options).map_err(|why| self.unsuitable(&why))?;
-        if let Some(ambiguity) = self.ambiguity {
-            let is_uncertain = match ambiguity.stricter {
-                None => ladder.retract_violations(ambiguity.why),
-                Some(model) => {
-                    let stricter = CheckOptions { model: Some(model), ..self.check_options.clone() };
-                    let strict = climb(&stricter).map_err(|why| self.unsuitable(&why))?;
-                    ladder.doubt(&strict, ambiguity.why)
-                }
-            };
-            if is_uncertain {
-                judged.more.insert("note".into(), json!(ambiguity.why));
-            }
+        let (calls, options) = (&self.calls, &self.check_options);
+        let mut ladder = ladder::climb(calls, options).map_err(|why| self.unsuitable(&why))?;
+        if let Some(why) =
+            self.doubts.of_ladder(&mut ladder, calls, options).map_err(|why| self.unsuitable(&why))?
+        {
+            judged.more.insert("note".into(), json!(why));
         }
         judged.text.push_str(&shown::ladder(&ladder, &self.calls, &self.check_options, style));
         judged.more.insert("ladder".into(), self.ladder_json(&ladder));

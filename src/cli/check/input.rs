@@ -1,47 +1,65 @@
-//! The input of a check: a file or a pipe.
+//! The input of a check: a file, the history in a run's folder, or a pipe.
 
+use std::cell::{Cell, RefCell};
 use std::fs::File;
-use std::io::{self, Seek as _};
-use std::os::unix::fs::FileTypeExt as _;
+use std::io::{self, Read};
+use std::os::unix::fs::{FileExt as _, FileTypeExt as _};
 use std::path::{Path, PathBuf};
+
+use crate::history::import;
+
+/// The most that is read from a pipe: some five million operations.
+const MAX_PIPED: u64 = 1 << 30;
+/// The names of the history in a run's folder, ours and Jepsen's; those that say most come first.
+const HISTORIES: [&str; 5] = ["history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log"];
+
+/// The file that `path` names: itself, or the history in it if it is a run's folder or has a run called `latest`.
+pub(in crate::cli) fn history_file(path: &Path) -> Result<PathBuf, String> {
+    if !path.is_dir() {
+        return Ok(path.to_owned());
+    }
+    let names = HISTORIES.iter().flat_map(|name| [(*name).to_owned(), format!("{name}.gz")]);
+    let mut files = [path.to_owned(), path.join("latest")]
+        .into_iter()
+        .flat_map(|run| names.clone().map(move |name| run.join(name)));
+    files.find(|file| file.is_file()).ok_or_else(|| {
+        format!("{}: this folder has no history: expected one of {}", path.display(), HISTORIES.join(", "))
+    })
+}
 
 /// A history that can be read several times: to detect its format, and by two kinds of checks.
 pub(super) struct Input {
     name: PathBuf,
-    /// A temporary file with the content of a pipe, deleted when it is closed.
-    buffered: Option<File>,
+    pipe: Option<Pipe>,
 }
 
 impl Input {
-    /// Opens a file, the history in a run's folder, or standard input (`-`). Pipes are read to their end first.
+    /// Opens a file, the history in a run's folder, or standard input (`-`).
     pub(super) fn open(path: &Path) -> Result<Self, String> {
         let failed = |error| unreadable(path, &error);
         if path.as_os_str() == "-" {
-            let buffered = Some(buffer(io::stdin().lock()).map_err(failed)?);
-            return Ok(Self { name: "standard input".into(), buffered });
-        }
-        if path.is_dir() {
-            return Ok(Self { name: path.join("history.jsonl"), buffered: None });
+            let pipe = Some(Pipe::new(io::stdin(), MAX_PIPED).map_err(failed)?);
+            return Ok(Self { name: "standard input".into(), pipe });
         }
         let is_pipe = path.metadata().is_ok_and(|file| {
             let kind = file.file_type();
             kind.is_fifo() || kind.is_char_device() || kind.is_socket()
         });
-        let buffered = is_pipe.then(|| buffer(File::open(path)?)).transpose().map_err(failed)?;
-        Ok(Self { name: path.to_owned(), buffered })
+        let pipe = is_pipe.then(|| Pipe::new(File::open(path)?, MAX_PIPED)).transpose().map_err(failed)?;
+        Ok(Self { name: history_file(path)?, pipe })
     }
 
     pub(super) fn name(&self) -> &Path {
         &self.name
     }
 
-    /// The content, from the beginning.
-    pub(super) fn read(&self) -> Result<File, String> {
-        let file = match &self.buffered {
-            None => File::open(&self.name),
-            Some(buffered) => buffered.try_clone().and_then(|mut file| file.rewind().map(|()| file)),
+    /// The text, from the beginning.
+    pub(super) fn read(&self) -> Result<Box<dyn Read + '_>, String> {
+        let text = match &self.pipe {
+            None => File::open(&self.name).and_then(import::decoded),
+            Some(pipe) => import::decoded(PipeReader { pipe, at: 0 }),
         };
-        file.map_err(|error| unreadable(&self.name, &error))
+        text.map_err(|error| unreadable(&self.name, &error))
     }
 }
 
@@ -49,8 +67,66 @@ fn unreadable(name: &Path, error: &io::Error) -> String {
     format!("{}: cannot be read: {error}", name.display())
 }
 
-fn buffer(mut source: impl io::Read) -> io::Result<File> {
-    let mut file = tempfile::tempfile()?;
-    io::copy(&mut source, &mut file)?;
-    Ok(file)
+/// A pipe, and a temporary copy of what has been read from it. It is read only as far as a parser gets, so that
+/// endless output that is no history is refused at once.
+struct Pipe {
+    source: RefCell<Box<dyn Read>>,
+    copy: File,
+    copied: Cell<u64>,
+    limit: u64,
+}
+
+impl Pipe {
+    fn new(source: impl Read + 'static, limit: u64) -> io::Result<Self> {
+        Ok(Pipe {
+            source: RefCell::new(Box::new(source)),
+            copy: tempfile::tempfile()?,
+            copied: Cell::new(0),
+            limit,
+        })
+    }
+}
+
+struct PipeReader<'a> {
+    pipe: &'a Pipe,
+    at: u64,
+}
+
+impl Read for PipeReader<'_> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let Pipe { source, copy, copied, limit } = self.pipe;
+        let count = if self.at < copied.get() {
+            copy.read_at(into, self.at)?
+        } else {
+            let count = source.borrow_mut().read(into)?;
+            if self.at + count as u64 > *limit {
+                let why = format!(
+                    "more than {} MiB came through the pipe; a longer history must be a file",
+                    limit >> 20
+                );
+                return Err(io::Error::other(why));
+            }
+            copy.write_all_at(&into[..count], self.at)?;
+            copied.set(self.at + count as u64);
+            count
+        };
+        self.at += count as u64;
+        Ok(count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_endless_pipe_is_copied_only_up_to_the_limit() {
+        let pipe = Pipe::new(io::repeat(b' '), 1 << 20).unwrap();
+        let error = io::copy(&mut PipeReader { pipe: &pipe, at: 0 }, &mut io::sink()).unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "more than 1 MiB came through the pipe; a longer history must be a file"
+        );
+        assert!(pipe.copy.metadata().unwrap().len() <= 1 << 20);
+    }
 }

@@ -3,8 +3,9 @@
 //! Histories recorded by the harness have nodes, versions and faults, so all checks apply ([`recorded`]). Other
 //! histories have only operations, for the plain checks ([`foreign`]). The kind is detected from the content.
 
+mod doubts;
 mod foreign;
-mod input;
+pub(super) mod input;
 pub(super) mod recorded;
 
 use std::io::{self, Write as _};
@@ -22,28 +23,34 @@ use crate::check::plain::{self, PLAIN};
 use crate::check::{self, CHECKS, Verdict};
 use crate::document::units;
 use crate::history::Durability;
-use crate::history::import::{self, Format};
-use crate::report::style::{Paint, Style};
+use crate::history::import::{self, Format, Order};
+use crate::report::style::{Paint, Style, clean, one_line};
+
+/// The most characters of an error about a history, which may quote its text.
+pub(super) const MAX_ERROR: usize = 2000;
 
 /// Arguments of `harness check`.
-#[derive(clap::Args, Debug)]
+#[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
 Histories recorded by harness are checked as their workload says. If the history does not say, all checks apply, \
 staleness and availability only for their figures.
 
-Any other history (Jepsen's EDN and JSON, Porcupine's logs, JSON lines) is placed on the strength ladder: \
+Any other history (Jepsen's EDN, JSON, history.txt and logs, Porcupine's, JSON lines; also with gzip) is placed on the strength ladder: \
 linearizability > sequential > causal-convergence > causal, read-your-writes, monotonic-reads, monotonic-writes, \
 writes-follow-reads; \
 linearizability > eventual. The exit code is then that of the strongest level, linearizability; --check NAME asks for \
 another one. Sets, counters and queues are also checked for violations that do not depend on the order, such as an \
-element listed twice; these count too. Ids (generate) are only checked by unique-ids.
+element listed twice; these count too. Ids (generate) are only checked by unique-ids, Maelstrom's broadcasts by set.
 
 Few finite histories prove that replicas converge: eventual is valid if it follows from linearizability or if all reads \
 after the last write agree, invalid if a read returned a value that was never written, else unknown.
 
 Without --model, the model is inferred from the operations: read, write: register; cas: cas-register (etcd-cas-register in \
-Porcupine's logs of etcd); get, put, append: kv-append; enqueue, dequeue: queue; acquire, release: mutex; txn: \
+logs); get, put, append: kv-append; enqueue, dequeue: queue; acquire, release: mutex; txn: \
 multi-register; add: set or counter, by the values read.
+
+The verdict is unknown if no read completed, or if it depends on something that the file does not show; the reason \
+then names the option that decides.
 
 For transactions of reads, writes and appends, linearizability means strict serializability, and sequential means strong \
 session serializability.
@@ -52,7 +59,7 @@ Exit codes: 0 all required checks valid, 1 a violation, 2 bad usage or an unread
 unknown. With several files the worst result counts.")]
 pub struct Args {
     /// Histories: history.jsonl, a run's folder, another tool's file, or `-` for standard input
-    #[arg(required = true, value_name = "FILE")]
+    #[arg(required_unless_present = "check", value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Run only these checks, all as required
     #[arg(long, value_name = "NAME", num_args = 1..)]
@@ -68,6 +75,9 @@ pub struct Args {
     /// porcupine-kv
     #[arg(long, value_name = "F")]
     format: Option<Format>,
+    /// What orders the events of another tool's history: file or time [default: what the file shows]
+    #[arg(long, value_name = "O")]
+    order: Option<Order>,
     /// Also show the strength ladder for histories recorded by harness
     #[arg(long)]
     ladder: bool,
@@ -89,6 +99,22 @@ pub struct Args {
 }
 
 impl Args {
+    /// `--check` takes several names, and so also the files after them. This gives them back.
+    fn with_files_apart(&self) -> Result<Args, String> {
+        let mut args = self.clone();
+        let is_file = |word: &String| {
+            known(word).is_err() && (word == "-" || word.contains(['/', '.']) || Path::new(word).exists())
+        };
+        let first = args.check.first().cloned();
+        let files: Vec<String> = args.check.extract_if(.., |word| is_file(word)).collect();
+        args.files.extend(files.into_iter().map(PathBuf::from));
+        first.iter().chain(&args.check).try_for_each(|name| known(name))?;
+        if args.files.is_empty() {
+            return Err("no history is named: expected `harness check [OPTIONS] FILE...`".into());
+        }
+        Ok(args)
+    }
+
     fn budget(&self) -> Budget {
         Budget::new(self.budget, usize::try_from(self.memory).unwrap_or(usize::MAX))
     }
@@ -105,10 +131,13 @@ struct FileResults {
 
 /// Runs `harness check`.
 pub fn main(args: &Args) -> ExitCode {
-    if let Err(error) = args.check.iter().try_for_each(|name| known(name)) {
-        eprintln!("error: {error}");
-        return EXIT_USAGE.into();
-    }
+    let args = &match args.with_files_apart() {
+        Ok(args) => args,
+        Err(error) => {
+            eprintln!("error: {error}");
+            return EXIT_USAGE.into();
+        }
+    };
     let mut out = io::stdout().lock();
     let (mut worst, mut unreadable) = (Verdict::Valid, false);
     for file in &args.files {
@@ -118,7 +147,7 @@ pub fn main(args: &Args) -> ExitCode {
         let (verdict, text) = match judged {
             Ok(judged) => judged,
             Err(error) => {
-                eprintln!("error: {error}");
+                eprintln!("error: {}", clean(&one_line(&error, MAX_ERROR)));
                 unreadable = true;
                 continue;
             }
@@ -141,7 +170,7 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     let name = file.name().display();
     if let Some(check) = args.check.iter().find(|name| plain::find(name).is_none()) {
         return Err(format!(
-            "{name}: `{check}` needs a history recorded by harness: this one has operations only, no nodes, versions or faults\n\
+            "{name}: `{check}` needs a history recorded by harness: this one has operations only, no nodes, versions or faults; \
              checks of operations: {}",
             PLAIN.iter().map(|check| check.name).collect::<Vec<_>>().join(", ")
         ));
@@ -155,7 +184,7 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     let style = Style::stdout();
     let mut judged = FileResults {
         verdict: Verdict::Valid,
-        text: foreign.head(file.name(), &style),
+        text: foreign.head(&style),
         checks: Vec::new(),
         more: foreign.facts(),
     };

@@ -51,7 +51,7 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
         foreign.follow(history);
     }
     match judged.text.is_empty() {
-        true => judged.text = foreign.head(file.name(), &style),
+        true => judged.text = foreign.head(&style),
         false => judged.text.push_str(&format!("\n{}", foreign.model_line(&style))),
     }
     judged.more = foreign.facts();

@@ -54,6 +54,12 @@ const PIECES: &[&str] = &[
     "#{",
     "#_",
     "#inst ",
+    "#:a",
+    "#<",
+    "#\"",
+    "#object[a 0x1f \"b\"]",
+    ":history [",
+    "\"time\":\"2026-01-05T10:00:00.5+01:00\",",
     "#a ",
     "^",
     "\\",
@@ -140,6 +146,9 @@ fn samples() -> Vec<Vec<u8>> {
          {\"index\":15,\"time\":1874002210,\"process\":3,\"type\":\"ok\",\"f\":\"write\",\"key\":\"k1\",\"value\":17,\"node\":\"B\",\"version\":{\"ts\":9,\"origin\":\"B\"}}\n\
          {\"index\":16,\"time\":1874002211,\"process\":4,\"type\":\"invoke\",\"f\":\"snapshot\",\"value\":null,\"node\":\"A\"}\n\
          {\"index\":17,\"time\":1874002212,\"process\":4,\"type\":\"ok\",\"f\":\"snapshot\",\"value\":{\"k1\":{\"value\":17,\"version\":{\"ts\":9,\"origin\":\"B\"}}},\"node\":\"A\"}\n",
+        "{\"name\":\"a\",\"history\":[{\"process\":\"a\",\"type\":\"invoke\",\"f\":\"cas\",\"value\":[1,2],\"time\":7.5},\n\
+         {\"process\":\"a\",\"type\":\"ok\",\"value\":false,\"time\":9},{\"process\":1,\"type\":\"invoke\",\"f\":\"read\",\"time\":2}]}",
+        "0\t:invoke\t:write\t1\n:nemesis\t:info\t[:start :a]\t#<b>\n0\t:info\t:write\t1\tindeterminate: it\ntimed out\n",
         "2020 INFO [worker] jepsen.util: 0 :invoke :write 3\nINFO  jepsen.util - :nemesis :info :kill nil\nother things\n\
          INFO  jepsen.util - 1\t:invoke\t:cas\t[3 4]\nINFO jepsen.util - 0 :ok :write 3\nINFO jepsen.util - 1 :info :cas :timed-out\n",
     ];
@@ -169,9 +178,11 @@ fn judge(text: &[u8], number: u64) -> bool {
                             assert!((1..=lines).contains(line) && !what.is_empty(), "{error}");
                         }
                         ImportError::Unrecognised { .. } => assert_eq!(format, None),
-                        ImportError::Utf16 { .. } => assert!(text[0] >= 0xFE, "{error}"),
-                        ImportError::Empty { .. } => assert!(text.trim_ascii().is_empty(), "{error}"),
-                        ImportError::Io { .. } => panic!("nothing was read from a file: {error}"),
+                        ImportError::Utf16 { .. } => panic!("UTF-16 is read: {error}"),
+                        ImportError::Empty { .. } => {
+                            assert!(!text.iter().any(u8::is_ascii_graphic), "{error}")
+                        }
+                        ImportError::Io { .. } => assert!(!text.is_ascii() || text.contains(&0), "{error}"),
                         ImportError::Refused(_) => panic!("nobody watched: {error}"),
                     }
                 }

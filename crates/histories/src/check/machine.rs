@@ -141,7 +141,7 @@ impl<S: Spec> Interned<S> {
     /// The kind of a call and whether it certainly took effect; `None` if it is irrelevant.
     fn decode(&mut self, calls: &Calls, call: &Call, relaxed: bool) -> Result<Option<(u32, bool)>, String> {
         let outcome = if relaxed { Outcome::Info } else { call.outcome };
-        let output = if outcome == Outcome::Ok { call.output.raw() } else { 0 };
+        let output = if outcome == Outcome::Info { 0 } else { call.output.raw() };
         let record = u128::from(call.input.raw())
             | u128::from(output) << 32
             | u128::from(call.f) << 64

@@ -130,8 +130,9 @@ pub fn of_object(model: Model) -> Option<&'static PlainCheck> {
     PLAIN.iter().copied().find(|check| check.models == [model])
 }
 
-/// The check for objects without a model: id generators, and queues that are drained (a drain is many dequeues, which
-/// do not take effect at one moment). `None` for any other history.
+/// The check for objects without a model: id generators, queues that are drained (a drain is many dequeues, which
+/// do not take effect at one moment), and Maelstrom's broadcasts, which need only arrive in the end. `None` for any
+/// other history.
 pub fn without_model(calls: &Calls) -> Option<&'static PlainCheck> {
     let mut used: Vec<&str> = Vec::new();
     for call in &calls.calls {
@@ -145,6 +146,8 @@ pub fn without_model(calls: &Calls) -> Option<&'static PlainCheck> {
         Some(&super::objects::UNIQUE_IDS)
     } else if used.contains(&"drain") && only(&["enqueue", "dequeue", "drain"]) {
         Some(&super::objects::QUEUE)
+    } else if used.contains(&"broadcast") && only(&["broadcast", "read"]) {
+        Some(&super::objects::SET)
     } else {
         None
     }

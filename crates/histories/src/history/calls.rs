@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::model::single_copy_name;
 use super::{History, Level, Life, Op, Outcome, Value};
-use crate::history::hash::FastMap;
+use crate::history::hash::{FastMap, FastSet};
 
 /// The position of a missing completion.
 pub const OPEN: u32 = u32::MAX;
@@ -107,7 +107,8 @@ pub struct Call {
     pub key: u32,
     /// The value of the invocation.
     pub input: ValueId,
-    /// The value of an `ok` completion; [`ValueId::NIL`] otherwise.
+    /// The value of an `ok` completion; [`ValueId::NIL`] otherwise. Of a failed compare-and-set: `false` if that was its
+    /// answer, and a text if it failed with an error, without comparing.
     pub output: ValueId,
     /// Position of the invocation. Identifies the operation in reports.
     pub invoke: u32,
@@ -130,6 +131,8 @@ pub struct Calls {
     pub values: Values,
     /// Warnings from reading the history, as sentences.
     pub notes: Vec<String>,
+    /// The invocations, by position, that the test marked as final: it had given the system time to settle.
+    pub final_reads: FastSet<u32>,
     text_keys: FastMap<Arc<str>, u32>,
     other_keys: FastMap<Value, u32>,
 }

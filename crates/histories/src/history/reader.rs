@@ -29,6 +29,8 @@ use crate::history::hash::{FastMap, FastSet};
 
 /// The longest line, in bytes: enough for a snapshot of some hundred thousand keys.
 pub const MAX_LINE: u64 = 64 << 20;
+/// The most values in a line, each of which takes over a hundred bytes while it is read. A snapshot has five for a key.
+const MAX_VALUES: usize = 6_000_000;
 
 /// Why a history cannot be read, with the position.
 #[derive(Debug, thiserror::Error)]
@@ -156,12 +158,30 @@ pub fn read_from(mut source: impl BufRead, name: &Path) -> Result<History, ReadE
         if text.is_empty() {
             continue;
         }
+        if let Some(column) = too_many_values(text) {
+            let what = format!("this line has more than {} million values", MAX_VALUES / 1_000_000);
+            return Err(at(Problem::Malformed { column, what }));
+        }
         match serde_json::from_slice::<HistoryLine>(text) {
             Ok(event) => reader.event(event).map_err(at)?,
             Err(_) if !complete => reader.history.torn = true,
             Err(error) => return Err(at(malformed(&error))),
         }
     }
+}
+
+/// The column at which a line of JSON exceeds [`MAX_VALUES`].
+fn too_many_values(line: &[u8]) -> Option<usize> {
+    if line.len() <= MAX_VALUES {
+        return None;
+    }
+    let (mut in_string, mut escaped, mut values) = (false, false, 0);
+    line.iter().position(|byte| {
+        in_string ^= *byte == b'"' && !escaped;
+        escaped = *byte == b'\\' && !escaped;
+        values += usize::from(!in_string && matches!(byte, b',' | b'[' | b'{'));
+        values > MAX_VALUES
+    })
 }
 
 fn malformed(error: &serde_json::Error) -> Problem {

@@ -194,7 +194,9 @@ fn a_node_killed_after_an_acknowledgement_is_judged_by_its_durability(size: Size
     }
 }
 
-in_both_tiers!(bugs_are_found_without_versions_too, every_bug_is_found_by_the_right_check, 
+in_both_tiers!(
+    bugs_are_found_without_versions_too,
+    every_bug_is_found_by_the_right_check,
     losses_without_a_disk_are_excused_and_counted,
     a_node_killed_after_an_acknowledgement_is_judged_by_its_durability,
     a_correct_cluster_has_no_violations,

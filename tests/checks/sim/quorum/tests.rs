@@ -197,4 +197,10 @@ fn quorum_bugs_are_found_without_versions_too(size: Size) {
     are_found(size, cases, false);
 }
 
-in_both_tiers!(quorum_bugs_are_found_without_versions_too, every_bug_of_leaders_is_found_by_the_right_check, every_bug_of_answers_is_found_by_the_right_check, a_correct_quorum_store_has_no_violations, another_correct_quorum_store_has_no_violations);
+in_both_tiers!(
+    quorum_bugs_are_found_without_versions_too,
+    every_bug_of_leaders_is_found_by_the_right_check,
+    every_bug_of_answers_is_found_by_the_right_check,
+    a_correct_quorum_store_has_no_violations,
+    another_correct_quorum_store_has_no_violations
+);

@@ -77,7 +77,9 @@ impl Accesses {
                     outcome: call.outcome,
                 };
                 accesses.saw_not += u64::from(
-                    model == Model::EtcdCasRegister && read.is_some() && access.outcome == Outcome::Fail,
+                    read.is_some()
+                        && access.outcome == Outcome::Fail
+                        && Register::failure_observes(model, &calls.values.get(call.output)),
                 );
                 accesses.list.push(access);
             }

@@ -8,7 +8,7 @@ use crate::check::counts;
 use crate::check::models::{Model, Register, read};
 use crate::check::plain::{PlainCheck, PlainResult, PlainViolation, observes};
 use crate::history::Outcome;
-use crate::history::calls::{Call, Calls};
+use crate::history::calls::{Call, Calls, ValueId};
 
 /// Kind of its violations.
 pub(super) const KIND: &str = "not-linearizable";
@@ -44,10 +44,15 @@ pub fn observations(calls: &Calls, model: Model) -> usize {
             Outcome::Ok if model == Model::MultiRegister => {
                 read(&calls.values.get(call.output)).next().is_some()
             }
-            Outcome::Ok => observes(call) || revealing,
+            // Knossos copies the value of a read into its invocation.
+            Outcome::Ok => {
+                observes(call)
+                    || revealing
+                    || call.output != ValueId::NIL && matches!(calls.name(call), "read" | "get" | "dequeue")
+            }
             // Failed reads carry no information in any model.
             Outcome::Fail => {
-                model == Model::EtcdCasRegister && &*calls.functions[usize::from(call.f)] == "cas"
+                calls.name(call) == "cas" && Register::failure_observes(model, &calls.values.get(call.output))
             }
             Outcome::Info => false,
         }

@@ -22,8 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-pub use check::LINEARIZABILITY;
-pub(super) use check::observations;
+pub use check::{LINEARIZABILITY, observations};
 pub use timeline::{picture, timeline};
 
 use self::search::{DeadEnd, Limits, SearchResult};

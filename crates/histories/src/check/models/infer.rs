@@ -8,7 +8,8 @@
 //! Two models have compare-and-set. `cas-register` claims less (neither a failed one nor a completed read of nil proves
 //! anything), so it is the default. In Jepsen's etcd logs, as stored by Porcupine, both are observations. A register in
 //! EDN or Jepsen's JSON with reads of nil is also taken as a `cas-register`, because Knossos treats such a read on any
-//! register as a value that was not recorded. That is a guess, so the other meaning is returned as an [`Ambiguity`].
+//! register as a value that was not recorded. Wherever a read of nil is taken so, that is a guess, and the other
+//! meaning is returned as an [`Ambiguity`].
 
 use super::multi::{is_transaction, read};
 use super::{Model, items};
@@ -27,7 +28,11 @@ const VOCABULARIES: [Vocabulary; 8] = [
     Vocabulary { model: Model::MultiRegister, identifying: &["txn"], others: &[] },
     Vocabulary { model: Model::Mutex, identifying: &["acquire", "release", "lock", "unlock"], others: &[] },
     Vocabulary { model: Model::Queue, identifying: &["enqueue", "dequeue"], others: &[] },
-    Vocabulary { model: Model::KvAppend, identifying: &["append"], others: &["get", "put", "read", "write"] },
+    Vocabulary {
+        model: Model::KvAppend,
+        identifying: &["append"],
+        others: &["get", "put", "read", "write", "delete"],
+    },
     Vocabulary {
         model: Model::CasRegister,
         identifying: &["cas"],
@@ -65,6 +70,12 @@ const MEANING_OF_NIL: Ambiguity = Ambiguity {
           value was not recorded, as in Knossos' data (--model cas-register)",
 };
 
+const MEANING_OF_NIL_WITH_CAS: Ambiguity = Ambiguity {
+    stricter: Some(Model::EtcdCasRegister),
+    why: "what a completed read of nil means decides here: nothing was found (--model etcd-cas-register: a violation), \
+          or its value was not recorded, as in Knossos' data (--model cas-register)",
+};
+
 const READS_MAY_BE_UNRECORDED: Ambiguity = Ambiguity {
     stricter: None,
     why: "every read of every transaction is nil: nothing was found (--model multi-register: a violation), or what was read \
@@ -97,6 +108,9 @@ impl Model {
             Model::Register if format == Some(Format::PorcupineKv) => certain(Model::KvAppend),
             Model::Register if jepsen && reads_nil(calls) => {
                 InferredModel { model: Model::CasRegister, ambiguity: Some(MEANING_OF_NIL) }
+            }
+            Model::CasRegister if reads_nil(calls) => {
+                InferredModel { model: told, ambiguity: Some(MEANING_OF_NIL_WITH_CAS) }
             }
             Model::MultiRegister if reads_nothing(calls) => {
                 InferredModel { model: told, ambiguity: Some(READS_MAY_BE_UNRECORDED) }
@@ -247,7 +261,7 @@ mod tests {
         assert_eq!(ambiguity(&nil, Format::JepsenEdn), Some(Some(Model::Register)));
         assert_eq!(ambiguity(&nil, Format::Jsonl), None, "ours say what was found");
         assert_eq!(ambiguity(&format!("{write}{}", read("1")), Format::JepsenEdn), None, "no read of nil");
-        assert_eq!(ambiguity(&format!("{nil}{cas}"), Format::JepsenEdn), None, "Knossos' own model");
+        assert_eq!(ambiguity(&format!("{nil}{cas}"), Format::JepsenEdn), Some(Some(Model::EtcdCasRegister)));
         let txn = |value: &str| {
             format!(
                 "{{:process 0 :type :invoke :f :txn :value {value}}}{{:process 0 :type :ok :f :txn :value {value}}}"

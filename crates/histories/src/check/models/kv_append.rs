@@ -1,4 +1,4 @@
-//! A string with get, put and append.
+//! A string with get, put, append and delete.
 
 use std::sync::Arc;
 
@@ -122,8 +122,9 @@ impl Spec for KvAppend {
         Ok(match raw.f {
             "get" | "read" => raw.observation(StringOp::Get(text(raw.output))),
             "put" | "write" => raw.effect(StringOp::Put(text(raw.input))),
+            "delete" => raw.effect(StringOp::Put("".into())),
             "append" => raw.effect(StringOp::Append(text(raw.input))),
-            _ => return raw.unknown(Model::KvAppend, "get, put and append"),
+            _ => return raw.unknown(Model::KvAppend, "get, put, append and delete"),
         })
     }
 

@@ -51,7 +51,7 @@ pub struct RawOp<'a> {
     pub f: &'a str,
     /// Argument of the invocation.
     pub input: &'a Value,
-    /// Value of the completion; [`Value::Nil`] unless `ok`.
+    /// Value of the completion, as in [`Call::output`](crate::history::calls::Call::output).
     pub output: &'a Value,
     pub outcome: Outcome,
 }
@@ -159,7 +159,8 @@ pub enum Model {
     /// `Register` with compare-and-set as in Knossos: a failed one only means that it had no effect; the value of a
     /// read of `nil` was not recorded.
     CasRegister,
-    /// `Register` with compare-and-set as in etcd: a failed one observed another value; a read of `nil` found nothing.
+    /// `Register` with compare-and-set as in etcd: one that failed without an error observed another value;
+    /// a read of `nil` found nothing.
     EtcdCasRegister,
     /// Several registers, read and written by transactions. Cannot be checked separately by key.
     MultiRegister,

@@ -42,6 +42,11 @@ impl Register {
     pub fn nil_is_unrecorded(model: Model) -> bool {
         model == Model::CasRegister
     }
+
+    /// Whether a failed compare-and-set with this [output](crate::history::calls::Call::output) saw another value.
+    pub fn failure_observes(model: Model, output: &Value) -> bool {
+        model == Model::EtcdCasRegister && !matches!(output, Value::Text(_))
+    }
 }
 
 impl Spec for Register {
@@ -94,7 +99,7 @@ impl Spec for Register {
                 let pair = items(raw.input).and_then(|items| <[Value; 2]>::try_from(items).ok());
                 let Some([from, to]) = pair else { return raw.bad_value("[expected new]", raw.input) };
                 match raw.outcome {
-                    Outcome::Fail if self.model == Model::EtcdCasRegister => {
+                    Outcome::Fail if Register::failure_observes(self.model, raw.output) => {
                         Meaning::Must(RegisterOp::Differs(from))
                     }
                     _ => raw.effect(RegisterOp::Cas(from, to)),

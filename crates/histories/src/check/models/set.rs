@@ -58,7 +58,7 @@ impl Spec for Set {
 
     fn decode(&self, raw: RawOp<'_>) -> Result<Meaning<SetOp>, String> {
         Ok(match raw.f {
-            "add" => raw.effect(SetOp::Add(raw.input.clone())),
+            "add" | "broadcast" => raw.effect(SetOp::Add(raw.input.clone())),
             "remove" => raw.effect(SetOp::Remove(raw.input.clone())),
             "read" if raw.outcome != Outcome::Ok => Meaning::Nothing,
             "read" if raw.output.is_nil() => Meaning::Must(SetOp::Read(BTreeSet::new())),

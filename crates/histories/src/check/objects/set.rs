@@ -6,6 +6,7 @@
 //! - **lost** (violation): the last read does not contain the element, although it began after the element was known
 //!   and after every read that contains it had completed. Jepsen compares only invocations and also reports elements
 //!   contained in a read that was still open when the last one began; here these are stale.
+//!   An element is also lost if any read that the test marked as final lacks it and began after it was known.
 //! - **phantom** (violation): a read contains an element that nobody had tried to add before it completed, or that only
 //!   failed operations, which certainly had no effect, had tried to add.
 //! - **duplicated** (violation): a read contains an element twice. Jepsen's `set-full` cannot report this: it counts
@@ -21,6 +22,8 @@
 //! they are read; failed and unanswered reads are ignored; a read that returned `nil` found an empty set. An element
 //! that may have been removed is checked only for phantoms and duplicates, and counted as `removed`. Numbers that were
 //! rounded on import (beyond 64 bits) are not reported as duplicates.
+//!
+//! Maelstrom's `broadcast` is an addition, whose message a node may list twice.
 //!
 //! Complexity: linear in the total size of all reads (each entry is visited once; absence follows from the gaps between
 //! reads that contain an element); about 60 bytes per element.
@@ -51,6 +54,8 @@ struct Element {
     /// The first read that contains it before it can exist, and the first that contains it twice.
     phantom: Option<u32>,
     twice: Option<u32>,
+    /// The first final read that should have contained it.
+    missed: Option<u32>,
 }
 
 impl Default for Element {
@@ -67,6 +72,7 @@ impl Default for Element {
             gap: 0,
             phantom: None,
             twice: None,
+            missed: None,
         }
     }
 }
@@ -163,6 +169,7 @@ struct Elements {
     all: ByValue<Element>,
     /// Completed reads in order of invocation: indices into [`Calls::calls`].
     reads: Vec<u32>,
+    of_broadcasts: bool,
 }
 
 impl Elements {
@@ -171,8 +178,9 @@ impl Elements {
         let mut lookup = Lookup::new(calls);
         for index in order {
             let call = &calls.calls[*index as usize];
+            elements.of_broadcasts |= calls.name(call) == "broadcast";
             match calls.name(call) {
-                "add" if call.outcome != Outcome::Fail => {
+                "add" | "broadcast" if call.outcome != Outcome::Fail => {
                     let element = elements.all.entry(calls.values.get(call.input));
                     element.asked = element.asked.min(call.invoke);
                     if call.outcome == Outcome::Ok {
@@ -183,7 +191,7 @@ impl Elements {
                 "remove" if call.outcome != Outcome::Fail => {
                     elements.all.entry(calls.values.get(call.input)).removed = true;
                 }
-                "add" => {
+                "add" | "broadcast" => {
                     let element = elements.all.entry(calls.values.get(call.input));
                     element.failed = element.failed.min(call.invoke);
                 }
@@ -194,13 +202,21 @@ impl Elements {
         }
         for at in 0..elements.reads.len() {
             let index = elements.reads[at];
-            let raw = lookup.raw(&calls.calls[index as usize]);
+            let read = &calls.calls[index as usize];
+            let raw = lookup.raw(read);
             let listed = match (items(raw.output), raw.output.is_nil()) {
                 (Some(listed), _) => listed,
                 (None, true) => Vec::new(),
                 (None, false) => return raw.bad_value("a list of elements", raw.output),
             };
-            elements.add_read(at as u32 + 1, index, &calls.calls[index as usize], listed);
+            elements.add_read(at as u32 + 1, index, read, listed);
+            if calls.final_reads.contains(&read.invoke) {
+                for (_, element) in &mut elements.all.entries {
+                    if element.seen <= at as u32 && element.known < read.invoke {
+                        element.missed.get_or_insert(index);
+                    }
+                }
+            }
         }
         Ok(elements)
     }
@@ -208,7 +224,7 @@ impl Elements {
     /// Adds the elements of the `number`-th read.
     fn add_read(&mut self, number: u32, index: u32, read: &Call, listed: Vec<Value>) {
         for value in listed {
-            let exact = is_exact(&value);
+            let exact = is_exact(&value) && !self.of_broadcasts;
             let element = self.all.entry(value);
             if element.seen == number {
                 if exact {
@@ -235,6 +251,9 @@ impl Elements {
         }
         if element.removed {
             return Status::Removed;
+        }
+        if element.missed.is_some() {
+            return Status::Lost;
         }
         let reads = self.reads.len() as u32;
         // The last read without the element.
@@ -284,11 +303,14 @@ impl Elements {
         {
             let by = element.known_by;
             let known = match calls.name(&calls.calls[by as usize]) {
-                "add" => format!("p{}'s add of {} was acknowledged", process(by), show(value)),
+                f @ ("add" | "broadcast") => {
+                    format!("p{}'s {f} of {} was acknowledged", process(by), show(value))
+                }
                 _ => format!("p{} had read {}", process(by), show(value)),
             };
-            let story = format!("{known}, yet the last read, p{}'s, does not show it", process(*last));
-            let mut proof = proof(calls, "lost", key, vec![by, *last], story);
+            let (read, which) = element.missed.map_or((*last, "the last"), |read| (read, "a final"));
+            let story = format!("{known}, yet {which} read, p{}'s, does not show it", process(read));
+            let mut proof = proof(calls, "lost", key, vec![by, read], story);
             proof.context = additions(calls, order, value, |call| call.invoke == element.asked);
             proof.context.retain(|call| *call != by);
             violations.add(lost.len() as u64, proof);
@@ -330,7 +352,7 @@ fn additions(calls: &Calls, order: &[u32], value: &Value, wanted: impl Fn(&Call)
     let Some(id) = calls.values.find(value) else { return Vec::new() };
     let adds = |index: &u32| {
         let call = &calls.calls[*index as usize];
-        call.input == id && calls.name(call) == "add" && wanted(call)
+        call.input == id && matches!(calls.name(call), "add" | "broadcast") && wanted(call)
     };
     order.iter().copied().filter(adds).collect()
 }

@@ -14,7 +14,7 @@ pub(super) fn event(seen: &ReadEvent<'_>, keys: Keys, out: &mut String) {
     let _ = write!(out, ", :type :{}, :f ", seen.kind);
     name(seen.f, out);
     out.push_str(", :value ");
-    let tuple = keys == Keys::Tuples && seen.process.is_number();
+    let tuple = keys == Keys::Tuples && (seen.process.is_number() || !seen.key.is_nil());
     if tuple {
         out.push('[');
         value(&seen.key.to_json(), out);
@@ -29,7 +29,7 @@ pub(super) fn event(seen: &ReadEvent<'_>, keys: Keys, out: &mut String) {
     }
     for (at, (field, what)) in seen.more.iter().enumerate() {
         // EDN maps must not have duplicate keys; the last one counts, as in JSON.
-        if seen.more[at + 1..].iter().any(|(later, _)| later == field) {
+        if field == "time" || seen.more[at + 1..].iter().any(|(later, _)| later == field) {
             continue;
         }
         out.push_str(", :");

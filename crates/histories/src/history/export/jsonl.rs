@@ -21,7 +21,7 @@ pub(super) fn event(seen: &ReadEvent<'_>, out: &mut String) {
         let _ = write!(out, ",\"key\":{}", seen.key.to_json());
     }
     let _ = write!(out, ",\"value\":{}", seen.value);
-    for (name, value) in seen.more {
+    for (name, value) in seen.more.iter().filter(|(name, _)| name != "time") {
         let _ = write!(out, ",{}:{value}", Json::from(name.as_str()));
     }
     out.push('}');

@@ -121,7 +121,8 @@ fn keys(calls: &Calls) -> (Keys, Option<String>) {
     (Keys::None, only.map(ToString::to_string))
 }
 
-/// An event's time, or its position if it has none.
-fn time(seen: &ReadEvent<'_>) -> i64 {
-    seen.time.unwrap_or(i64::from(seen.position))
+/// An event's time as it was written, or its position if it has none.
+fn time(seen: &ReadEvent<'_>) -> Json {
+    let written = seen.more.iter().find(|(name, _)| name == "time").map(|(_, time)| time.clone());
+    written.unwrap_or_else(|| seen.time.unwrap_or(i64::from(seen.position)).into())
 }

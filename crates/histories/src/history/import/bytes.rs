@@ -104,6 +104,14 @@ impl<R: Read> Bytes<R> {
         &self.window[self.at..self.end]
     }
 
+    /// As [`Bytes::head`], from the current byte on.
+    pub(super) fn look_ahead(&mut self) -> &[u8] {
+        self.last = self.previous();
+        self.window.copy_within(self.at..self.end, 0);
+        (self.at, self.end) = (0, self.end - self.at);
+        self.head()
+    }
+
     /// Whether the file was read to its end without errors.
     pub(super) fn ended(&self) -> bool {
         self.done && self.failed.is_none()
@@ -112,6 +120,23 @@ impl<R: Read> Bytes<R> {
     /// The rest of the window, as a fast path for strings and lines.
     pub(super) fn rest(&self) -> &[u8] {
         &self.window[self.at..self.end]
+    }
+
+    /// Reads the short integer that begins here, if one does and ends within the window, as nearly all numbers do.
+    #[inline]
+    pub(super) fn short_integer(&mut self) -> Option<i64> {
+        let mut integer = 0;
+        for (digits, byte) in self.rest().iter().take(19).enumerate() {
+            match byte {
+                b'0'..=b'9' if digits < 18 => integer = integer * 10 + i64::from(byte - b'0'),
+                b',' | b'}' | b']' | b' ' if digits > 0 => {
+                    self.at += digits;
+                    return Some(integer);
+                }
+                _ => break,
+            }
+        }
+        None
     }
 
     /// Advances past `count` bytes of [`Bytes::rest`], which must not contain a line break.

@@ -1,8 +1,12 @@
-//! Events in EDN, and a small EDN parser: nil, booleans, numbers, strings, characters, keywords, symbols, vectors,
-//! lists, maps, sets, tagged values, comments and `#_` discards.
+//! Events in EDN, and a parser of what Clojure prints: nil, booleans, numbers, strings, characters, keywords, symbols,
+//! vectors, lists, maps, sets, tagged values, comments and `#_` discards; beyond EDN also namespaced maps, regular
+//! expressions, vars and Java objects.
 //!
 //! Types without a JSON equivalent are converted: keywords and symbols to their names, lists to vectors, sets to
 //! sorted vectors, characters to strings, and tagged values to the value without the tag.
+//!
+//! Clojure also prints what cannot be read back or compared, such as a keyword with a space in it or the address of an
+//! object. Such a *flaw* is an error only in the value of an operation, not in an error's text or a nemesis's event.
 
 use std::io::Read;
 
@@ -10,65 +14,63 @@ use serde_json::{Map, Value as Json};
 
 use super::ParseError;
 use super::bytes::Bytes;
+use super::event::{Draft, Field, Spelling};
 use super::json::{number, show};
-use super::pairing::{Draft, Event, EventType, Pairing};
+use super::limits::{MAX_DEPTH, MAX_KEY, Size};
+use super::pairing::Pairing;
 use super::strings::{Dialect, MAX_TOKEN, string, text};
+use super::wrapper::{SECOND_LIST, is_list_of_events};
 
-/// The greatest nesting depth of values.
-const MAX_DEPTH: usize = 64;
+const CUT_SHORT: &str = "this value was cut short by *print-length* or *print-level*: expected all of it";
+const AN_OBJECT: &str =
+    "this value is a Java object, whose text does not show what it equals: expected plain data";
 
 pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), ParseError> {
     let mut parser = Edn::new(bytes);
-    let close = match parser.next_byte()? {
-        Some(b'[') => Some(b']'),
-        Some(b'(') => Some(b')'),
-        _ => None,
-    };
-    if close.is_some() {
-        parser.bytes.bump();
-    }
-    loop {
-        parser.untag()?;
-        match parser.next_byte()? {
-            Some(b'{') => {}
-            None if close.is_none() => return Ok(()),
-            found if found.is_some() && found == close => {
-                parser.bytes.bump();
-                return match parser.next_byte()? {
-                    None => Ok(()),
-                    found => Err(parser.expected("the end of the file", found)),
-                };
-            }
-            found => return Err(parser.expected("an event, `{:process 0, :type :invoke, …}`", found)),
+    parser.untag()?;
+    if matches!(parser.next_byte(), Some(b'[' | b'(')) {
+        parser.events(pairing)?;
+    } else {
+        while parser.next_byte().is_some() && parser.event(pairing, pairing.is_empty())? {
+            parser.untag()?;
         }
-        let line = parser.bytes.line;
-        let event = parser.event(pairing)?;
-        pairing.push(event).map_err(|rule| ParseError::Broken(line, rule))?;
+    }
+    match parser.next_byte() {
+        None => Ok(()),
+        found => Err(parser.expected("the end of the file", found)),
     }
 }
 
 /// Reads EDN values from a file.
 pub(super) struct Edn<'a, R> {
-    pub(super) bytes: &'a mut Bytes<R>,
+    bytes: &'a mut Bytes<R>,
     token: Vec<u8>,
     depth: usize,
+    size: Size,
+    /// The first flaw since this was last taken.
+    pub(super) flaw: Option<ParseError>,
 }
 
 impl<'a, R: Read> Edn<'a, R> {
     pub(super) fn new(bytes: &'a mut Bytes<R>) -> Self {
-        Edn { bytes, token: Vec::new(), depth: 0 }
+        Edn { bytes, token: Vec::new(), depth: 0, size: Size::new(false), flaw: None }
+    }
+
+    #[cold]
+    fn flawed(&mut self, what: impl Into<String>) {
+        self.flaw.get_or_insert(ParseError::Malformed(self.bytes.line, what.into()));
     }
 
     fn malformed<T>(&self, what: impl Into<String>) -> Result<T, ParseError> {
         Err(ParseError::Malformed(self.bytes.line, what.into()))
     }
 
-    pub(super) fn expected(&self, what: &str, found: Option<u8>) -> ParseError {
+    fn expected(&self, what: &str, found: Option<u8>) -> ParseError {
         ParseError::Malformed(self.bytes.line, format!("expected {what}, found {}", show(found)))
     }
 
     /// The next byte that is not part of white space, a comma or a comment.
-    pub(super) fn next_byte(&mut self) -> Result<Option<u8>, ParseError> {
+    pub(super) fn next_byte(&mut self) -> Option<u8> {
         loop {
             match self.bytes.peek() {
                 Some(b' ' | b'\t' | b'\r' | b'\n' | b',') => self.bytes.bump_any(),
@@ -77,7 +79,7 @@ impl<'a, R: Read> Edn<'a, R> {
                         self.bytes.bump();
                     }
                 }
-                other => return Ok(other),
+                other => return other,
             }
         }
     }
@@ -85,7 +87,7 @@ impl<'a, R: Read> Edn<'a, R> {
     /// Skips `#tag`, `#_ form` and `^meta` in front of a form.
     fn untag(&mut self) -> Result<(), ParseError> {
         loop {
-            match self.next_byte()? {
+            match self.next_byte() {
                 Some(b'^') => {
                     self.bytes.bump();
                     self.value()?;
@@ -97,69 +99,96 @@ impl<'a, R: Read> Edn<'a, R> {
                             self.bytes.bump();
                             self.value()?;
                         }
-                        Some(byte) if byte.is_ascii_alphabetic() => self.atom()?,
+                        Some(byte) if byte.is_ascii_alphabetic() || byte == b':' => self.atom()?,
                         found => return Err(self.expected("a tag after `#`", found)),
                     }
                 }
+                // Files that were joined may each begin with a byte order mark, which looking ahead skips.
+                Some(0xEF) if self.bytes.look_ahead().first() != Some(&0xEF) => {}
                 _ => return Ok(()),
             }
         }
     }
 
-    fn event(&mut self, pairing: &mut Pairing) -> Result<Event, ParseError> {
-        let mut draft = Draft::new(self.bytes.line);
+    /// Reads a vector or list of events.
+    fn events(&mut self, pairing: &mut Pairing) -> Result<(), ParseError> {
+        let close = if self.next_byte() == Some(b'[') { b']' } else { b')' };
+        self.bytes.bump();
+        loop {
+            self.untag()?;
+            if self.next_byte() == Some(close) {
+                self.bytes.bump();
+                return Ok(());
+            }
+            self.event(pairing, false)?;
+        }
+    }
+
+    /// Reads a map and adds it as an event. With `may_wrap` it may hold the list of events; the result is then false.
+    fn event(&mut self, pairing: &mut Pairing, may_wrap: bool) -> Result<bool, ParseError> {
+        let found = self.next_byte();
+        if found != Some(b'{') {
+            return Err(self.expected("an event, `{:process 0, :type :invoke, …}`", found));
+        }
+        let (mut draft, mut wraps) = (Draft::new(self.bytes.line), false);
+        self.size = Size::new(pairing.is_ours());
         self.bytes.bump();
         loop {
             self.skip_discards()?;
-            match self.next_byte()? {
+            match self.next_byte() {
                 Some(b'}') => {
                     self.bytes.bump();
                     break;
                 }
-                Some(b':') => self.atom()?,
+                Some(b':') => {
+                    self.bytes.bump();
+                    self.atom()?;
+                }
+                Some(b'"') => string(self.bytes, &mut self.token, Dialect::Edn)?,
                 found => return Err(self.expected("a keyword such as `:process`, or `}`", found)),
             }
-            match self.token.as_slice() {
-                b":process" => draft.process = Some(self.value()?),
-                b":type" => {
-                    let line = self.bytes.line;
-                    let name = self.value()?;
-                    let known = name.as_str().and_then(|name| EventType::from_name(name.as_bytes()));
-                    draft.kind = Some(known.ok_or_else(|| {
-                        let found =
-                            name.as_str().map_or_else(|| name.to_string(), |name| format!("`{name}`"));
-                        ParseError::Malformed(
-                            line,
-                            format!("expected a :type of {}, found {found}", EventType::KEYWORDS),
-                        )
-                    })?);
+            self.size.add(self.token.len(), self.bytes.line)?;
+            if may_wrap
+                && !draft.has_process()
+                && self.next_byte().is_some()
+                && is_list_of_events(&self.token, self.bytes.look_ahead())
+            {
+                if !pairing.calls.calls.is_empty() {
+                    return self.malformed(SECOND_LIST);
                 }
-                b":f" => match self.value()? {
-                    Json::String(name) => draft.f = Some(pairing.calls.function(&name)),
-                    other => {
-                        return self.malformed(format!("expected a function's name after :f, found {other}"));
-                    }
-                },
-                b":key" => {
-                    let key = self.value()?;
-                    draft.key =
-                        (!key.is_null()).then(|| pairing.calls.key(crate::history::Value::from_json(&key)));
-                }
-                b":value" => draft.value = self.value()?,
-                b":time" => draft.time = self.value()?.as_i64(),
-                b":index" => draft.index = self.value()?.as_u64(),
-                name if pairing.watched() => {
-                    let name = text(&name[1..]).into_owned();
-                    draft.more.push((name, self.value()?));
-                }
-                _ => self.value().map(drop)?,
+                self.events(pairing)?;
+                wraps = true;
+                continue;
+            }
+            let field = Field::named(&self.token);
+            // The usual fields are read without making a value of them.
+            if self.next_byte() == Some(b':') && matches!(field, Field::Type | Field::F) {
+                self.bytes.bump();
+                self.atom()?;
+                draft.set_name(field, &self.token, pairing);
+                continue;
+            }
+            if !field.is_further()
+                && let Some(integer) = self.bytes.short_integer()
+            {
+                draft.set_integer(field, integer, pairing);
+                continue;
+            }
+            let name = (field.is_further() && pairing.watched()).then(|| text(&self.token).into_owned());
+            self.flaw = None;
+            draft.set(field, name, self.value()?, pairing);
+            if self.flaw.is_some() && matches!(field, Field::Value | Field::Key) {
+                draft.flaw = self.flaw.take();
             }
         }
-        draft.finish(|field| format!(":{field}"))
+        if !wraps {
+            draft.finish(Spelling::Edn, pairing)?;
+        }
+        Ok(!wraps)
     }
 
     fn skip_discards(&mut self) -> Result<(), ParseError> {
-        while self.next_byte()? == Some(b'#') {
+        while self.next_byte() == Some(b'#') {
             if self.value_or_discard()?.is_some() {
                 return self.malformed("expected a keyword such as `:process`, found a tagged value");
             }
@@ -167,7 +196,7 @@ impl<'a, R: Read> Edn<'a, R> {
         Ok(())
     }
 
-    /// Reads a keyword, symbol, number or tag into `token`, including a leading `:`.
+    /// Reads a keyword, symbol, number or tag into `token`.
     fn atom(&mut self) -> Result<(), ParseError> {
         self.token.clear();
         while let Some(byte) = self.bytes.peek() {
@@ -202,40 +231,28 @@ impl<'a, R: Read> Edn<'a, R> {
         }
         let value = self.form();
         self.depth -= 1;
+        let text = if let Ok(Some(Json::String(text))) = &value { text.len() } else { 0 };
+        self.size.add(text, self.bytes.line)?;
         value
     }
 
     fn form(&mut self) -> Result<Option<Json>, ParseError> {
-        let value = match self.next_byte()? {
-            Some(b'"') => self.string().map(Json::String),
+        let value = match self.next_byte() {
+            Some(b'"') => self.string(Dialect::Edn).map(Json::String),
             Some(b'[') => self.sequence(b']').map(Json::Array),
             Some(b'(') => self.sequence(b')').map(Json::Array),
-            Some(b'{') => self.map(),
+            Some(b'{') => self.map(None),
             Some(b'\\') => self.character(),
             Some(b'#') => {
                 self.bytes.bump();
-                match self.bytes.peek() {
-                    Some(b'{') => {
-                        let mut items = self.sequence(b'}')?;
-                        items.sort_by_cached_key(Json::to_string);
-                        Ok(Json::Array(items))
-                    }
-                    Some(b'_') => {
-                        self.bytes.bump();
-                        self.value()?;
-                        return Ok(None);
-                    }
-                    Some(b'#') => {
-                        self.bytes.bump();
-                        self.atom()?;
-                        Ok(Json::String(format!("##{}", text(&self.token))))
-                    }
-                    Some(byte) if byte.is_ascii_alphabetic() => {
-                        self.atom()?;
-                        self.value()
-                    }
-                    found => Err(self.expected("a set, a tag or a discard after `#`", found)),
+                if self.bytes.peek() == Some(b'_') {
+                    self.bytes.bump();
+                    let flaw = self.flaw.take();
+                    self.value()?;
+                    self.flaw = flaw;
+                    return Ok(None);
                 }
+                self.after_hash()
             }
             Some(b'^') => {
                 self.bytes.bump();
@@ -248,41 +265,93 @@ impl<'a, R: Read> Edn<'a, R> {
         value.map(Some)
     }
 
+    /// The value that begins with the `#` before the current byte.
+    fn after_hash(&mut self) -> Result<Json, ParseError> {
+        match self.bytes.peek() {
+            Some(b'{') => {
+                let mut items = self.sequence(b'}')?;
+                items.sort_by_cached_key(Json::to_string);
+                Ok(Json::Array(items))
+            }
+            Some(b'"') => self.string(Dialect::Regex).map(Json::String),
+            Some(b'<') => self.old_object(),
+            _ => {
+                self.atom()?;
+                match self.token.as_slice() {
+                    [] => {
+                        self.flawed(CUT_SHORT);
+                        Ok("#".into())
+                    }
+                    // `##Inf`, or a var: `#'jepsen.core/run!`
+                    [b'#' | b'\'', ..] => Ok(Json::String(format!("#{}", text(&self.token)))),
+                    [b':', namespace @ ..] => {
+                        let namespace = text(namespace).into_owned();
+                        match self.next_byte() {
+                            Some(b'{') => self.map(Some(&namespace)),
+                            found => Err(self.expected("a map after its namespace", found)),
+                        }
+                    }
+                    b"object" => {
+                        self.flawed(AN_OBJECT);
+                        self.value()
+                    }
+                    _ => self.value(),
+                }
+            }
+        }
+    }
+
+    /// `#<Socket Socket[addr=n1]>`, as Clojure printed objects before version 1.7. Any text may stand in it.
+    fn old_object(&mut self) -> Result<Json, ParseError> {
+        let (began, mut open) = (self.bytes.line, 0_usize);
+        self.flawed(AN_OBJECT);
+        self.token.clear();
+        while let Some(byte) = self.bytes.peek().filter(|_| self.token.len() <= MAX_TOKEN) {
+            self.bytes.bump_any();
+            match byte {
+                b'<' if self.bytes.peek() != Some(b' ') || open == 0 => open += 1,
+                b'>' if !matches!(self.token.last(), Some(b'-' | b'=')) => open -= 1,
+                _ => {}
+            }
+            self.token.push(byte);
+            if open == 0 {
+                return Ok(Json::String(format!("#{}", text(&self.token))));
+            }
+        }
+        Err(ParseError::Malformed(began, "expected `>` to close this `#<`".into()))
+    }
+
     fn word(&mut self) -> Result<Json, ParseError> {
         self.atom()?;
         let text = text(&self.token);
-        Ok(match &*text {
-            "nil" => Json::Null,
-            "true" => Json::Bool(true),
-            "false" => Json::Bool(false),
-            ":" | "" => return self.malformed("expected a name after `:`"),
-            name if name.starts_with(':') => Json::String(name[1..].into()),
+        let flaw = match &*text {
+            "nil" => return Ok(Json::Null),
+            "true" => return Ok(Json::Bool(true)),
+            "false" => return Ok(Json::Bool(false)),
+            ":" => "expected a name after `:`".to_owned(),
+            "..." => CUT_SHORT.to_owned(),
+            name if name.starts_with(':') => return Ok(Json::String(name[1..].into())),
             name => {
                 let digits = name.strip_prefix(['-', '+']).unwrap_or(name);
                 if !digits.starts_with(|first: char| first.is_ascii_digit()) {
                     return Ok(Json::String(name.into()));
                 }
-                let plain = name.strip_suffix(['N', 'M']).unwrap_or(name);
-                match number(plain) {
-                    Some(number) => number,
-                    // A ratio is kept as text.
-                    None if plain
-                        .split_once('/')
-                        .is_some_and(|(above, below)| number(above).is_some() && number(below).is_some()) =>
-                    {
-                        Json::String(plain.into())
-                    }
-                    None => return self.malformed(format!("expected a number, found `{name}`")),
+                match clojure_number(name) {
+                    Some(number) => return Ok(number),
+                    None => format!("expected a number, found `{name}`"),
                 }
             }
-        })
+        };
+        let text = text.into_owned();
+        self.flawed(flaw);
+        Ok(Json::String(text))
     }
 
     fn sequence(&mut self, close: u8) -> Result<Vec<Json>, ParseError> {
         self.bytes.bump();
         let mut items = Vec::new();
         loop {
-            match self.next_byte()? {
+            match self.next_byte() {
                 Some(byte) if byte == close => {
                     self.bytes.bump();
                     return Ok(items);
@@ -293,18 +362,27 @@ impl<'a, R: Read> Edn<'a, R> {
         }
     }
 
-    fn map(&mut self) -> Result<Json, ParseError> {
+    /// `namespace` is that of `#:db{:error 1}`, which is `{:db/error 1}`.
+    fn map(&mut self, namespace: Option<&str>) -> Result<Json, ParseError> {
         let items = self.sequence(b'}')?;
         if items.len() % 2 == 1 {
-            return self.malformed("expected a value after a map's last key");
+            self.flawed("expected a value after a map's last key");
         }
         let mut map = Map::new();
         let mut items = items.into_iter();
         while let (Some(key), Some(value)) = (items.next(), items.next()) {
-            let key = match key {
-                Json::String(name) => name,
-                other => other.to_string(),
+            let key = match (key, namespace) {
+                (Json::String(name), Some(namespace)) if !name.contains('/') => format!("{namespace}/{name}"),
+                (Json::String(name), _) => name,
+                (other, _) => match other.to_string() {
+                    text if text.len() <= MAX_KEY => text,
+                    _ => {
+                        return self
+                            .malformed("a key of this map is a collection of more than 64 KiB as text");
+                    }
+                },
             };
+            self.size.add_text(key.len(), self.bytes.line)?;
             map.insert(key, value);
         }
         map.sort_keys();
@@ -328,6 +406,8 @@ impl<'a, R: Read> Edn<'a, R> {
             "space" => " ".into(),
             "tab" => "\t".into(),
             "return" => "\r".into(),
+            "backspace" => "\u{8}".into(),
+            "formfeed" => "\u{c}".into(),
             _ => match code.and_then(|hex| u32::from_str_radix(hex, 16).ok()).and_then(char::from_u32) {
                 Some(letter) => letter.into(),
                 None => text,
@@ -335,8 +415,24 @@ impl<'a, R: Read> Edn<'a, R> {
         }))
     }
 
-    fn string(&mut self) -> Result<String, ParseError> {
-        string(self.bytes, &mut self.token, Dialect::Edn)?;
+    fn string(&mut self, dialect: Dialect) -> Result<String, ParseError> {
+        string(self.bytes, &mut self.token, dialect)?;
         Ok(text(&self.token).into_owned())
     }
+}
+
+/// A number, also `12N`, `1.5M`, `0x1f` or `2r101`. A ratio is kept as text.
+fn clojure_number(text: &str) -> Option<Json> {
+    let plain = text.strip_suffix(['N', 'M']).unwrap_or(text);
+    number(plain).or_else(|| {
+        if let Some((above, below)) = plain.split_once('/') {
+            return number(above).and(number(below)).map(|_| plain.into());
+        }
+        let (radix, digits) = match plain.trim_start_matches(['-', '+']).split_once(['x', 'X', 'r', 'R'])? {
+            ("0", digits) => (16, digits),
+            (radix, digits) => (radix.parse().ok().filter(|radix| (2..=36).contains(radix))?, digits),
+        };
+        let sign = if plain.starts_with('-') { "-" } else { "" };
+        number(&format!("{sign}{}", u128::from_str_radix(digits, radix).ok()?))
+    })
 }

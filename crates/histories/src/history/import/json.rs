@@ -7,47 +7,43 @@ use serde_json::{Map, Value as Json};
 
 use super::ParseError;
 use super::bytes::Bytes;
-use super::pairing::{Draft, Event, EventType, Pairing};
+use super::event::{Draft, Field, Spelling};
+use super::limits::{MAX_DEPTH, Size};
+use super::pairing::Pairing;
 use super::strings::{Dialect, string, text};
+use super::wrapper::{SECOND_LIST, is_list_of_events};
 
-/// The greatest nesting depth of values.
-const MAX_DEPTH: usize = 64;
+const AN_EVENT: &str = "an event, `{\"process\":…,\"type\":…}`";
 
 pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), ParseError> {
-    let mut parser = Parser { bytes, token: Vec::new(), depth: 0 };
-    let array = parser.next_byte() == Some(b'[');
-    if array {
-        parser.bytes.bump();
-        if parser.next_byte() == Some(b']') {
-            parser.bytes.bump();
-            return parser.end();
-        }
+    let mut parser = Parser { bytes, token: Vec::new(), depth: 0, size: Size::new(false) };
+    if parser.next_byte() == Some(b'[') {
+        parser.events(pairing)?;
+        return parser.end();
     }
     loop {
         match parser.next_byte() {
             Some(b'{') => {}
-            None if !array => return Ok(()),
-            found => return Err(parser.expected("an event, `{\"process\":…,\"type\":…}`", found)),
+            Some(b',') => {
+                parser.bytes.bump();
+                continue;
+            }
+            // Files that were joined may each begin with a byte order mark, which looking ahead skips.
+            Some(0xEF) if parser.bytes.look_ahead().first() != Some(&0xEF) => continue,
+            None => return Ok(()),
+            found => return Err(parser.expected(AN_EVENT, found)),
         }
-        let line = parser.bytes.line;
-        match parser.event(pairing) {
-            Ok(event) => pairing.push(event).map_err(|rule| ParseError::Broken(line, rule))?,
+        let (line, first) = (parser.bytes.line, pairing.is_empty());
+        let mut draft = Draft::new(line);
+        match parser.event(&mut draft, pairing, first) {
+            Ok(true) => draft.finish(Spelling::Json, pairing)?,
+            Ok(false) => return parser.end(),
             // The recorder was killed while it wrote its last line, which is ignored.
-            Err(_) if !array && parser.bytes.peek().is_none() && parser.bytes.previous() != b'\n' => {
-                pairing.calls.notes.push(format!("line {line} is incomplete and was ignored"));
+            Err(_) if !first && parser.bytes.peek().is_none() && parser.bytes.previous() != b'\n' => {
+                pairing.note_incomplete(line);
                 return Ok(());
             }
             Err(trouble) => return Err(trouble),
-        }
-        if array {
-            match parser.next_byte() {
-                Some(b',') => parser.bytes.bump(),
-                Some(b']') => {
-                    parser.bytes.bump();
-                    return parser.end();
-                }
-                found => return Err(parser.expected("`,` or `]` after an event", found)),
-            }
         }
     }
 }
@@ -56,6 +52,7 @@ struct Parser<'a, R> {
     bytes: &'a mut Bytes<R>,
     token: Vec<u8>,
     depth: usize,
+    size: Size,
 }
 
 impl<R: Read> Parser<'_, R> {
@@ -79,44 +76,81 @@ impl<R: Read> Parser<'_, R> {
         }
     }
 
-    fn event(&mut self, pairing: &mut Pairing) -> Result<Event, ParseError> {
-        let mut draft = Draft::new(self.bytes.line);
+    /// Reads an array of events.
+    fn events(&mut self, pairing: &mut Pairing) -> Result<(), ParseError> {
         self.bytes.bump();
-        let mut first = true;
-        while self.field(&mut first)? {
-            match self.token.as_slice() {
-                b"process" => draft.process = Some(self.value()?),
-                b"type" => draft.kind = Some(self.kind()?),
-                b"f" => {
-                    self.text("the function's name")?;
-                    draft.f = Some(pairing.calls.function(&text(&self.token)));
+        loop {
+            match self.next_byte() {
+                Some(b'{') => {}
+                Some(b']') => {
+                    self.bytes.bump();
+                    return Ok(());
                 }
-                b"key" => {
-                    draft.key = if self.next_byte() == Some(b'"') {
-                        self.text("a key")?;
-                        Some(pairing.calls.text_key(&text(&self.token)))
-                    } else {
-                        let key = self.value()?;
-                        (!key.is_null()).then(|| pairing.calls.key(crate::history::Value::from_json(&key)))
-                    };
-                }
-                b"value" => draft.value = self.value()?,
-                b"time" => draft.time = self.value()?.as_i64(),
-                b"index" => draft.index = self.value()?.as_u64(),
-                name if pairing.watched() => {
-                    let name = text(name).into_owned();
-                    draft.more.push((name, self.value()?));
-                }
-                _ => self.skip()?,
+                found => return Err(self.expected(AN_EVENT, found)),
+            }
+            let mut draft = Draft::new(self.bytes.line);
+            self.event(&mut draft, pairing, false)?;
+            draft.finish(Spelling::Json, pairing)?;
+            match self.next_byte() {
+                Some(b',') => self.bytes.bump(),
+                Some(b']') => {}
+                found => return Err(self.expected("`,` or `]` after an event", found)),
             }
         }
-        let mut event = draft.finish(|field| format!("\"{field}\""))?;
-        let snapshot =
-            pairing.calls.functions.get(usize::from(event.f)).is_some_and(|name| &**name == "snapshot");
-        if snapshot && !pairing.watched() {
-            event.value = Json::Null;
+    }
+
+    /// Reads an object. With `may_wrap` it may hold the list of events; these are then added, and the result is false.
+    #[inline]
+    fn event(
+        &mut self,
+        draft: &mut Draft,
+        pairing: &mut Pairing,
+        may_wrap: bool,
+    ) -> Result<bool, ParseError> {
+        self.size = Size::new(pairing.is_ours());
+        self.bytes.bump();
+        let (mut first, mut wraps) = (true, false);
+        while self.field(&mut first)? {
+            let field = Field::named(&self.token);
+            let is_text = self.next_byte() == Some(b'"');
+            if may_wrap && !draft.has_process() && is_list_of_events(&self.token, self.bytes.look_ahead()) {
+                if !pairing.calls.calls.is_empty() {
+                    return Err(ParseError::Malformed(self.bytes.line, SECOND_LIST.into()));
+                }
+                self.events(pairing)?;
+                wraps = true;
+                continue;
+            }
+            // The usual fields are read without making a value of them.
+            if !field.is_further()
+                && let Some(integer) = self.bytes.short_integer()
+            {
+                draft.set_integer(field, integer, pairing);
+                continue;
+            }
+            match field {
+                Field::Type | Field::F if is_text => {
+                    self.text("a name")?;
+                    draft.set_name(field, &self.token, pairing);
+                }
+                Field::Key if is_text => {
+                    self.text("a key")?;
+                    draft.key = Some(pairing.calls.text_key(&text(&self.token)));
+                }
+                Field::Other if is_text && !pairing.watched() => self.text("a value")?,
+                _ => {
+                    let name =
+                        (field.is_further() && pairing.watched()).then(|| text(&self.token).into_owned());
+                    draft.set(field, name, self.value()?, pairing);
+                }
+            }
         }
-        Ok(event)
+        // No check of operations uses the value of a snapshot, which is large.
+        let is_snapshot = |f: u16| &*pairing.calls.functions[usize::from(f)] == "snapshot";
+        if !pairing.watched() && draft.f.is_some_and(is_snapshot) {
+            draft.value = Json::Null;
+        }
+        Ok(!wraps)
     }
 
     /// Reads the name of the next field into `token`; `false` at the object's end.
@@ -144,21 +178,13 @@ impl<R: Read> Parser<'_, R> {
         }
     }
 
-    fn kind(&mut self) -> Result<EventType, ParseError> {
-        self.text("the event's type")?;
-        EventType::from_name(&self.token).ok_or_else(|| {
-            let found = text(&self.token);
-            ParseError::Malformed(
-                self.bytes.line,
-                format!("expected a type {}, found `{found}`", EventType::NAMES),
-            )
-        })
-    }
-
     /// Reads a string into `token`.
     fn text(&mut self, what: &str) -> Result<(), ParseError> {
         match self.next_byte() {
-            Some(b'"') => string(self.bytes, &mut self.token, Dialect::Json),
+            Some(b'"') => {
+                string(self.bytes, &mut self.token, Dialect::Json)?;
+                self.size.add(self.token.len(), self.bytes.line)
+            }
             found => Err(self.expected(&format!("{what}, a string"), found)),
         }
     }
@@ -194,7 +220,7 @@ impl<R: Read> Parser<'_, R> {
                     items.push(parser.value()?);
                 }
             }),
-            Some(b'-' | b'0'..=b'9' | b't' | b'f' | b'n') => self.word(),
+            Some(b'-' | b'0'..=b'9' | b't' | b'f' | b'n' | b'N' | b'I') => self.word(),
             found => Err(self.expected("a value", found)),
         }
     }
@@ -203,6 +229,7 @@ impl<R: Read> Parser<'_, R> {
         &mut self,
         inner: impl FnOnce(&mut Self) -> Result<Json, ParseError>,
     ) -> Result<Json, ParseError> {
+        self.size.add(0, self.bytes.line)?;
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             return Err(ParseError::Malformed(
@@ -218,16 +245,14 @@ impl<R: Read> Parser<'_, R> {
 
     /// A number or `true`, `false`, `null`.
     fn word(&mut self) -> Result<Json, ParseError> {
-        // Fast path: nearly all numbers are short integers within the window.
-        let rest = self.bytes.rest();
-        let digits = rest.iter().take(19).take_while(|byte| byte.is_ascii_digit()).count();
-        if (1..=18).contains(&digits) && matches!(rest.get(digits), Some(b',' | b'}' | b']')) {
-            let int = rest[..digits].iter().fold(0_i64, |int, byte| int * 10 + i64::from(byte - b'0'));
-            self.bytes.skip(digits);
-            return Ok(Json::from(int));
+        self.size.add(0, self.bytes.line)?;
+        if let Some(integer) = self.bytes.short_integer() {
+            return Ok(Json::from(integer));
         }
         self.token.clear();
-        while let Some(byte @ (b'0'..=b'9' | b'a'..=b'z' | b'E' | b'.' | b'+' | b'-')) = self.bytes.peek() {
+        while let Some(byte @ (b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' | b'.' | b'+' | b'-')) =
+            self.bytes.peek()
+        {
             self.token.push(byte);
             self.bytes.bump();
             if self.token.len() > 1024 {
@@ -241,16 +266,17 @@ impl<R: Read> Parser<'_, R> {
             b"null" => return Ok(Json::Null),
             b"true" => return Ok(Json::Bool(true)),
             b"false" => return Ok(Json::Bool(false)),
+            // Python writes these. They get their names in EDN.
+            b"NaN" => return Ok("##NaN".into()),
+            b"Infinity" => return Ok("##Inf".into()),
+            b"-Infinity" => return Ok("##-Inf".into()),
             _ => {}
         }
+        self.size.add(self.token.len(), self.bytes.line)?;
         let text = text(&self.token);
         number(&text).ok_or_else(|| {
             ParseError::Malformed(self.bytes.line, format!("expected a value, found `{text}`"))
         })
-    }
-
-    fn skip(&mut self) -> Result<(), ParseError> {
-        if self.next_byte() == Some(b'"') { self.text("a value") } else { self.value().map(drop) }
     }
 }
 

@@ -1,28 +1,37 @@
 //! Reading histories of other tools: Jepsen's EDN and JSON, Porcupine's logs; and our own JSONL.
 //!
 //! The format is detected from the content. Files are read as a stream: memory is needed for the operations
-//! ([`Calls`], 28 bytes each) and one window of the file.
+//! ([`Calls`], 28 bytes each, and 16 for their times) and one window of the file. It may be compressed with gzip, and
+//! may be UTF-16.
 //!
 //! | format | content |
 //! |---|---|
 //! | `jsonl` | one JSON object a line, as `docs/history-format.md` describes; also Jepsen's JSON one object after another |
 //! | `jepsen-json` | a JSON array of such objects |
 //! | `jepsen-edn` | EDN maps `{:process 0, :type :invoke, :f :read, :value nil}` in a vector, a list or one after another |
-//! | `porcupine-log` | lines `… jepsen.util - 0 :invoke :read nil` |
+//! | `porcupine-log` | lines `0 :invoke :read nil`, alone as in Jepsen's `history.txt` or in its logs |
 //! | `porcupine-kv` | EDN maps with `:key`, `:f` one of `:get :put :append` |
 //!
-//! Processes are integers; events of other processes (`:nemesis`) are not operations and are skipped. Values may be
+//! The list of events may be a field of an object. Clients have numbers or names; events of the nemesis are not
+//! operations. Whatever is not used is counted in [`Calls::notes`]. Values may be
 //! `[key value]`, as written by Jepsen's `independent`. This is decided by the first invocation, since a read of a
 //! plain register has the value `nil`, and one with a key `[key nil]`. An operation without a completion has an
 //! unknown outcome.
 
 mod bytes;
+mod clients;
+mod decode;
 mod echo;
 mod edn;
+mod event;
 mod json;
+mod limits;
 mod log;
+mod order;
+mod outcomes;
 mod pairing;
 mod strings;
+mod wrapper;
 
 use std::fs::File;
 use std::io::Read;
@@ -31,6 +40,8 @@ use std::str::FromStr;
 
 pub(super) use self::bytes::BYTE_ORDER_MARK;
 use self::bytes::Bytes;
+pub use self::decode::decoded;
+pub use self::order::Order;
 use self::pairing::Pairing;
 pub use self::pairing::{ReadEvent, Watch};
 use super::calls::Calls;
@@ -45,7 +56,7 @@ pub enum Format {
     JepsenJson,
     /// EDN maps in a vector, in a list or one after another.
     JepsenEdn,
-    /// Jepsen's log lines, as in Porcupine's tests.
+    /// Jepsen's `history.txt` and its logs, as in Porcupine's tests.
     PorcupineLog,
     /// Porcupine's key-value histories: EDN maps with a `:key`.
     PorcupineKv,
@@ -76,21 +87,57 @@ impl Format {
             }
         }
         let next = |skip: usize| rest.iter().skip(skip).find(|byte| !byte.is_ascii_whitespace()).copied();
+        let begins_as_data = match rest {
+            [b'[' | b'(', ..] => matches!(next(1), Some(b'{' | b'#' | b';')),
+            [b'#', tag, ..] => tag.is_ascii_alphabetic() || matches!(tag, b'_' | b':'),
+            _ => false,
+        };
         match rest[0] {
+            b'{' if next(1) == Some(b'"') && wraps_a_list(rest) => Some(Format::JepsenJson),
             b'{' if matches!(next(1), Some(b'"') | None) => Some(Format::Jsonl),
             b'{' if contains(rest, b":key") && contains(rest, b":get") | contains(rest, b":append") => {
                 Some(Format::PorcupineKv)
             }
-            b'{' | b'(' | b'#' => Some(Format::JepsenEdn),
+            b'{' => Some(Format::JepsenEdn),
+            // A log may begin with a date in brackets, or with a comment.
+            _ if !begins_as_data && log::is_log(rest) => Some(Format::PorcupineLog),
+            b'(' | b'#' => Some(Format::JepsenEdn),
             b'[' => {
                 let brace = rest.iter().position(|byte| *byte == b'{');
                 let json = brace.is_some_and(|at| next(at + 1) == Some(b'"'));
                 Some(if json { Format::JepsenJson } else { Format::JepsenEdn })
             }
-            _ if contains(rest, b"jepsen.util") => Some(Format::PorcupineLog),
             _ => None,
         }
     }
+}
+
+/// Whether the first object of a JSON text has a list of events before it has a process.
+fn wraps_a_list(head: &[u8]) -> bool {
+    let before = memchr::memmem::find(head, b"\"process\"").unwrap_or(0);
+    memchr::memchr_iter(b'[', &head[..before])
+        .rev()
+        .take(8)
+        .any(|at| wrapper::is_list_of_events(b"", &head[at..]))
+}
+
+/// `1 line is`, `2 lines are`.
+fn counted(count: u64, one: &str, many: &str) -> String {
+    format!("{count} {}", if count == 1 { one } else { many })
+}
+
+/// A text from a file, made fit for one line of a message: control characters are escaped, and it is cut if long.
+fn printable(text: &str) -> String {
+    const MAX_LETTERS: usize = 400;
+    let mut line = String::new();
+    for (at, letter) in text.chars().enumerate() {
+        match letter {
+            _ if at == MAX_LETTERS => return line + "…",
+            letter if letter.is_control() => line.extend(letter.escape_debug()),
+            letter => line.push(letter),
+        }
+    }
+    line
 }
 
 fn contains(haystack: &[u8], needle: &[u8]) -> bool {
@@ -114,6 +161,16 @@ pub struct Options {
     pub keyed: Option<bool>,
 }
 
+/// Another meaning that a file may have. If it gives another verdict, the file does not decide.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct OtherReading {
+    /// The history with that meaning.
+    pub calls: Calls,
+    /// What is open, and how the user can decide it.
+    pub why: &'static str,
+}
+
 /// Why a history could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
@@ -125,7 +182,7 @@ pub enum ImportError {
         /// The cause.
         source: std::io::Error,
     },
-    /// The file is UTF-16, as written by PowerShell's `>`.
+    /// Not returned, since UTF-16 is read; it remains for programs that match on it.
     #[error("{}: the file is UTF-16: expected UTF-8", path.display())]
     Utf16 {
         /// The file.
@@ -133,7 +190,7 @@ pub enum ImportError {
     },
     /// The format is unknown.
     #[error(
-        "{}: the format is not recognised: expected JSON objects, EDN maps (`{{:process 0, :type :invoke, …}}`) or `jepsen.util` log lines; --format forces one",
+        "{}: the format is not recognised: expected JSON objects, EDN maps (`{{:process 0, :type :invoke, …}}`) or lines of Jepsen's history.txt or log; --format forces one",
         path.display()
     )]
     Unrecognised {
@@ -192,7 +249,7 @@ pub fn read(path: &Path, options: Options) -> Result<Calls, ImportError> {
 /// # Errors
 /// As [`read()`]; and [`ImportError::Refused`] with an error of `watch`.
 pub fn read_watched(path: &Path, options: Options, watch: &mut Watch<'_>) -> Result<Calls, ImportError> {
-    pair(open(path)?, path, options, Some(watch))
+    pair(open(path)?, path, options, None, Some(watch)).map(|(calls, _)| calls)
 }
 
 fn open(path: &Path) -> Result<File, ImportError> {
@@ -213,7 +270,7 @@ pub fn sniff_file(path: &Path) -> Result<(Option<Format>, bool), ImportError> {
 /// # Errors
 /// [`ImportError::Io`].
 pub fn sniff(input: impl Read, path: &Path) -> Result<(Option<Format>, bool), ImportError> {
-    let mut bytes = Bytes::new(input);
+    let mut bytes = bytes_of(input, path)?;
     let head = bytes.head();
     let format = Format::sniff(head);
     let ours = format == Some(Format::Jsonl) && is_ours(head);
@@ -239,22 +296,37 @@ fn is_ours(head: &[u8]) -> bool {
 /// # Errors
 /// As [`read()`].
 pub fn read_from(input: impl Read, path: &Path, options: Options) -> Result<Calls, ImportError> {
-    pair(input, path, options, None)
+    read_ordered(input, path, options, None).map(|(calls, _)| calls)
+}
+
+/// As [`read_from`], with the other meanings that the file may have. Without `order`, the file shows it.
+///
+/// # Errors
+/// As [`read()`]; also if `order` is [`Order::Time`] and an operation has no time.
+pub fn read_ordered(
+    input: impl Read,
+    path: &Path,
+    options: Options,
+    order: Option<Order>,
+) -> Result<(Calls, Vec<OtherReading>), ImportError> {
+    pair(input, path, options, order, None)
+}
+
+fn bytes_of<'a>(input: impl Read + 'a, path: &Path) -> Result<Bytes<Box<dyn Read + 'a>>, ImportError> {
+    decoded(input).map(Bytes::new).map_err(|source| ImportError::Io { path: path.into(), source })
 }
 
 fn pair<'a>(
     input: impl Read,
     path: &Path,
     options: Options,
+    order: Option<Order>,
     watch: Option<&'a mut Watch<'a>>,
-) -> Result<Calls, ImportError> {
-    let mut bytes = Bytes::new(input);
+) -> Result<(Calls, Vec<OtherReading>), ImportError> {
+    let mut bytes = bytes_of(input, path)?;
     let sniffed = Format::sniff(bytes.head());
     if bytes.head().trim_ascii().is_empty() && bytes.ended() {
         return Err(ImportError::Empty { path: path.into() });
-    }
-    if matches!(bytes.head(), [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]) {
-        return Err(ImportError::Utf16 { path: path.into() });
     }
     let Some(format) = options.format.or(sniffed) else {
         return Err(match bytes.failed.take() {
@@ -274,11 +346,20 @@ fn pair<'a>(
     if let Some(why) = pairing.refused {
         return Err(ImportError::Refused(why));
     }
-    match parsed {
-        Ok(()) => Ok(pairing.finish()),
-        Err(ParseError::Malformed(line, what)) => {
-            Err(ImportError::Malformed { path: path.into(), line, what })
+    let parsed = parsed.and_then(|()| match pairing.times.missing.filter(|_| order == Some(Order::Time)) {
+        Some(line) => {
+            Err(ParseError::Malformed(line, "expected a time in this event, to order it by".into()))
         }
-        Err(ParseError::Broken(line, what)) => Err(ImportError::Broken { path: path.into(), line, what }),
+        None => Ok(()),
+    });
+    let path = path.into();
+    match parsed {
+        Ok(()) => Ok(pairing.finish(order)),
+        Err(ParseError::Malformed(line, what)) => {
+            Err(ImportError::Malformed { path, line, what: printable(&what) })
+        }
+        Err(ParseError::Broken(line, what)) => {
+            Err(ImportError::Broken { path, line, what: printable(&what) })
+        }
     }
 }

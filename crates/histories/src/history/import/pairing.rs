@@ -2,128 +2,16 @@
 
 use serde_json::Value as Json;
 
-use super::ParseError;
+use super::clients::{NAMED, Names};
 use super::echo::contradiction;
+use super::event::{Actor, Event, EventType, NO_FUNCTION};
+use super::order::{Order, Time, Times};
+use super::outcomes::{failure_of_cas, is_refusal};
+use super::strings::text;
+use super::{OtherReading, counted, printable};
 use crate::history::calls::{Call, Calls, OPEN, ValueId};
 use crate::history::hash::FastMap;
 use crate::history::{Outcome, Value};
-
-/// The type of an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EventType {
-    Invoke,
-    Done(Outcome),
-}
-
-impl EventType {
-    pub(super) const NAMES: &'static str = "invoke, ok, fail or info";
-    /// The same as Clojure keywords.
-    pub(super) const KEYWORDS: &'static str = ":invoke, :ok, :fail or :info";
-
-    pub(super) fn from_name(name: &[u8]) -> Option<EventType> {
-        Some(match name {
-            b"invoke" => EventType::Invoke,
-            b"ok" => EventType::Done(Outcome::Ok),
-            b"fail" => EventType::Done(Outcome::Fail),
-            b"info" => EventType::Done(Outcome::Info),
-            _ => return None,
-        })
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            EventType::Invoke => "invoke",
-            EventType::Done(outcome) => outcome.name(),
-        }
-    }
-}
-
-/// The process of an event.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Actor {
-    Client(u32),
-    /// Anything but a number: a nemesis.
-    Other(Json),
-}
-
-/// One event, with interned names.
-pub(super) struct Event {
-    pub(super) line: u64,
-    pub(super) actor: Actor,
-    pub(super) kind: EventType,
-    pub(super) f: u16,
-    /// The key, if the event has a field for it.
-    pub(super) key: Option<u32>,
-    pub(super) value: Json,
-    pub(super) time: Option<i64>,
-    pub(super) index: Option<u64>,
-    /// Its other fields; only collected for a [`Watch`].
-    pub(super) more: Vec<(String, Json)>,
-}
-
-/// An event while its fields are being read, in any order.
-pub(super) struct Draft {
-    line: u64,
-    pub(super) process: Option<Json>,
-    pub(super) kind: Option<EventType>,
-    pub(super) f: Option<u16>,
-    pub(super) key: Option<u32>,
-    pub(super) value: Json,
-    pub(super) time: Option<i64>,
-    pub(super) index: Option<u64>,
-    pub(super) more: Vec<(String, Json)>,
-}
-
-impl Draft {
-    pub(super) fn new(line: u64) -> Self {
-        Draft {
-            line,
-            process: None,
-            kind: None,
-            f: None,
-            key: None,
-            value: Json::Null,
-            time: None,
-            index: None,
-            more: Vec::new(),
-        }
-    }
-
-    /// The finished event. `spell` formats a field's name for messages.
-    pub(super) fn finish(self, spell: impl Fn(&str) -> String) -> Result<Event, ParseError> {
-        let line = self.line;
-        let malformed = |what: String| ParseError::Malformed(line, what);
-        let missing = |field: &str| malformed(format!("expected a field {} in this event", spell(field)));
-        let actor = match self.process.ok_or_else(|| missing("process"))? {
-            Json::Number(number) => {
-                let client = number.as_u64().and_then(|number| u32::try_from(number).ok());
-                Actor::Client(client.ok_or_else(|| {
-                    malformed(format!("expected a process number from 0 to 4294967295, found {number}"))
-                })?)
-            }
-            other => Actor::Other(other),
-        };
-        // Events of a nemesis are not operations, so they need fewer fields.
-        let other = matches!(actor, Actor::Other(_));
-        Ok(Event {
-            line,
-            actor,
-            kind: self
-                .kind
-                .or(other.then_some(EventType::Done(Outcome::Info)))
-                .ok_or_else(|| missing("type"))?,
-            f: self.f.or(other.then_some(NO_FUNCTION)).ok_or_else(|| missing("f"))?,
-            key: self.key,
-            value: self.value,
-            time: self.time,
-            index: self.index,
-            more: self.more,
-        })
-    }
-}
-
-/// The function of a nemesis's event without one.
-const NO_FUNCTION: u16 = u16::MAX;
 
 /// One event, for the callback of [`read_watched`](super::read_watched).
 #[derive(Clone, Debug)]
@@ -132,7 +20,7 @@ pub struct ReadEvent<'a> {
     pub position: u32,
     /// Its time, if it has one (in Jepsen's and our histories in ns since the run began).
     pub time: Option<i64>,
-    /// The client's number, or the nemesis's name.
+    /// The client's number or name, or the nemesis's name.
     pub process: Json,
     /// `invoke`, `ok`, `fail` or `info`.
     pub kind: &'static str,
@@ -142,7 +30,7 @@ pub struct ReadEvent<'a> {
     pub key: &'a Value,
     /// The value, without the key.
     pub value: &'a Json,
-    /// All other fields.
+    /// All other fields, and `time` if it is not a whole number.
     pub more: &'a [(String, Json)],
 }
 
@@ -152,16 +40,16 @@ pub type Watch<'a> = dyn FnMut(ReadEvent<'_>) -> std::io::Result<()> + 'a;
 struct Pending {
     call: u32,
     line: u64,
-    time: Option<i64>,
+    time: Option<Time>,
 }
 
-/// The event with the latest time so far.
+/// The event of an operation with the latest time so far.
 struct Newest {
-    time: i64,
+    time: Time,
     line: u64,
     kind: EventType,
     f: u16,
-    actor: Actor,
+    client: u64,
 }
 
 /// Whether values are `[key value]`, decided by the first operation that is not ambiguous.
@@ -180,10 +68,20 @@ pub(super) struct Pairing<'a> {
     pub(super) refused: Option<std::io::Error>,
     /// Whether the first event was the `run` of our own recorder; `None` before the first event.
     ours: Option<bool>,
-    open: FastMap<u32, Pending>,
+    /// By the client's number, or its key in `names`.
+    open: FastMap<u64, Pending>,
+    names: Names,
     next: u32,
+    /// Whether the indices began anew, as in logs that were joined; they are ignored from there on.
+    renumbered: bool,
     newest: Option<Newest>,
-    disorder: u64,
+    pub(super) times: Times,
+    /// The number of events of the nemesis.
+    faults: u64,
+    /// The number of `info` events of named processes without an open operation.
+    remarks: u64,
+    /// The number of operations that completed `ok` with `false`.
+    refusals: u64,
     keyed: Keyed,
 }
 
@@ -202,7 +100,12 @@ impl<'a> Pairing<'a> {
             open: FastMap::default(),
             next: 0,
             newest: None,
-            disorder: 0,
+            names: Names::default(),
+            renumbered: false,
+            times: Times::default(),
+            faults: 0,
+            remarks: 0,
+            refusals: 0,
             keyed,
         }
     }
@@ -212,9 +115,45 @@ impl<'a> Pairing<'a> {
         self.watch.is_some()
     }
 
+    /// Whether no event has been added.
+    pub(super) fn is_empty(&self) -> bool {
+        self.ours.is_none()
+    }
+
+    pub(super) fn is_ours(&self) -> bool {
+        self.ours == Some(true)
+    }
+
+    /// The id of a function. Its name stands in messages, so control characters in it are escaped.
+    #[inline]
+    pub(super) fn function(&mut self, name: &[u8]) -> u16 {
+        let name = name.strip_prefix(b":").unwrap_or(name);
+        match self.calls.functions.iter().position(|known| known.as_bytes() == name) {
+            Some(known) => known as u16,
+            None => self.calls.function(&printable(&text(name))),
+        }
+    }
+
+    pub(super) fn note_incomplete(&mut self, line: u64) {
+        self.calls.notes.push(format!("line {line} is incomplete and was ignored"));
+    }
+
+    /// Whether the event is the first of its client and has a time, by which another client's log can be ordered.
+    fn begins_a_log(&self, event: &Event) -> bool {
+        event.time.is_some()
+            && match &event.actor {
+                Actor::Numbered(process) => self.calls.calls.iter().all(|call| call.process != *process),
+                Actor::Named(name) => self.names.find(name).is_none(),
+                Actor::Other(_) => false,
+            }
+    }
+
     /// The position of the next event: its `index` if it has one, else one more than the last.
-    fn position(&mut self, index: Option<u64>) -> Result<u32, String> {
-        let position = match index {
+    fn position(&mut self, event: &Event) -> Result<u32, String> {
+        if !self.renumbered && event.index.is_some_and(|index| index < u64::from(self.next)) {
+            self.renumbered = self.begins_a_log(event);
+        }
+        let position = match event.index.filter(|_| !self.renumbered) {
             None => self.next,
             Some(index) => {
                 let Some(position) = u32::try_from(index).ok().filter(|position| *position < OPEN - 1) else {
@@ -239,38 +178,45 @@ impl<'a> Pairing<'a> {
     }
 
     /// Adds one event. The error describes a contradiction.
-    pub(super) fn push(&mut self, event: Event) -> Result<(), String> {
-        let position = self.position(event.index)?;
-        let f = usize::from(event.f);
+    #[inline]
+    pub(super) fn push(&mut self, event: &mut Event) -> Result<(), String> {
+        let position = self.position(event)?;
         if self.ours.is_none() {
-            let run = self.calls.functions.get(f).is_some_and(|name| &**name == "run");
-            self.ours = Some(run && event.actor == Actor::Other(Json::from("nemesis")));
+            let run = self.calls.functions.get(usize::from(event.f)).is_some_and(|name| &**name == "run");
+            self.ours = Some(run && matches!(event.actor, Actor::Other(name) if name == "nemesis"));
         }
-        self.check_time(&event);
-        let key = match (&event.actor, event.kind) {
-            (Actor::Other(_), _) => 0,
-            (Actor::Client(process), EventType::Invoke) => self.invoke(*process, &event, position)?,
-            (Actor::Client(process), EventType::Done(outcome)) => {
-                self.complete(*process, &event, outcome, position)?
+        let client = match &event.actor {
+            Actor::Numbered(process) => Some(u64::from(*process)),
+            Actor::Named(name) if event.kind == EventType::Done(Outcome::Info) => {
+                let client = self.names.find(name).filter(|client| self.open.contains_key(client));
+                self.remarks += u64::from(client.is_none());
+                client
             }
+            Actor::Named(name) => Some(self.names.add(name)),
+            Actor::Other(_) => {
+                self.faults += 1;
+                None
+            }
+        };
+        let key = match (client, event.kind) {
+            (None, _) => 0,
+            (Some(client), EventType::Invoke) => self.invoke(client, event, position)?,
+            (Some(client), EventType::Done(outcome)) => self.complete(client, event, outcome, position)?,
         };
         let Some(watch) = &mut self.watch else { return Ok(()) };
-        let (process, value) = match event.actor {
-            Actor::Client(process) if event.key.is_none() && matches!(self.keyed, Keyed::Yes { .. }) => {
-                (Json::from(process), event.value.get(1).unwrap_or(&event.value))
-            }
-            Actor::Client(process) => (Json::from(process), &event.value),
-            Actor::Other(name) => (name, &event.value),
-        };
+        let is_tuple = client.is_some() && event.key.is_none() && matches!(self.keyed, Keyed::Yes { .. });
         let seen = ReadEvent {
             position,
-            time: event.time,
-            process,
+            time: event.time.map(|time| time.whole),
+            process: match event.actor {
+                Actor::Numbered(process) => Json::from(process),
+                Actor::Named(name) | Actor::Other(name) => name.clone(),
+            },
             kind: event.kind.name(),
-            f: self.calls.functions.get(f).map_or("", |name| name),
+            f: self.calls.functions.get(usize::from(event.f)).map_or("", |name| name),
             key: self.calls.keys.get(key as usize).unwrap_or(&Value::Nil),
-            value,
-            more: &event.more,
+            value: event.value.get(1).filter(|_| is_tuple).unwrap_or(event.value),
+            more: event.more,
         };
         watch(seen).map_err(|error| {
             self.refused = Some(error);
@@ -278,43 +224,46 @@ impl<'a> Pairing<'a> {
         })
     }
 
-    fn check_time(&mut self, event: &Event) {
-        let Some(time) = event.time else { return };
-        if let Some(newest) = self.newest.as_ref().filter(|newest| time < newest.time) {
-            self.disorder += 1;
-            if self.disorder == 1 {
-                let note = format!(
-                    "line {}: time {time} is before {} of line {}: {} comes after {}; the order of the file is taken as the order of events",
-                    event.line,
-                    newest.time,
-                    newest.line,
-                    self.named(&event.actor, event.kind, event.f),
-                    self.named(&newest.actor, newest.kind, newest.f),
-                );
-                self.calls.notes.push(note);
-            }
+    /// Records the time of an invocation, or of a completion with a known outcome.
+    fn record_time(&mut self, client: u64, call: u32, event: &Event) {
+        // The recorder writes its events in the order of their times.
+        if self.is_ours() {
             return;
         }
         let Event { line, kind, f, .. } = *event;
-        self.newest = Some(Newest { time, line, kind, f, actor: event.actor.clone() });
+        self.times.record(call as usize, usize::from(kind != EventType::Invoke), event.time, line);
+        let Some(time) = event.time else { return };
+        let Some(newest) = self.newest.as_ref().filter(|newest| time < newest.time) else {
+            self.newest = Some(Newest { time, line, kind, f, client });
+            return;
+        };
+        self.times.disorder += 1;
+        if self.times.first_disorder.is_none() {
+            self.times.first_disorder = Some(format!(
+                "line {line}: time {time} is before {} of line {}: {} comes after {}",
+                newest.time,
+                newest.line,
+                self.named(client, kind, f),
+                self.named(newest.client, newest.kind, newest.f),
+            ));
+        }
     }
 
     /// Describes an event: `process 3's ok of read`.
-    fn named(&self, actor: &Actor, kind: EventType, f: u16) -> String {
-        let who = match actor {
-            Actor::Client(process) => format!("process {process}"),
-            Actor::Other(Json::String(name)) => name.clone(),
-            Actor::Other(other) => other.to_string(),
-        };
-        let what =
-            self.calls.functions.get(usize::from(f)).map_or(String::new(), |name| format!(" of {name}"));
-        format!("{who}'s {}{what}", kind.name())
+    fn named(&self, client: u64, kind: EventType, f: u16) -> String {
+        format!(
+            "process {}'s {} of {}",
+            self.names.show(client),
+            kind.name(),
+            self.calls.functions[usize::from(f)]
+        )
     }
 
-    fn invoke(&mut self, process: u32, event: &Event, position: u32) -> Result<u32, String> {
-        if let Some(pending) = self.open.get(&process) {
+    fn invoke(&mut self, client: u64, event: &Event, position: u32) -> Result<u32, String> {
+        if let Some(pending) = self.open.get(&client) {
             return Err(format!(
-                "process {process} invokes while its operation of line {} is still open",
+                "process {} invokes while its operation of line {} is still open",
+                self.names.show(client),
                 pending.line
             ));
         }
@@ -322,7 +271,7 @@ impl<'a> Pairing<'a> {
         let input = self.calls.values.intern(value);
         let call = self.calls.calls.len() as u32;
         self.calls.calls.push(Call {
-            process,
+            process: (client % NAMED) as u32,
             key,
             input,
             output: ValueId::NIL,
@@ -331,25 +280,39 @@ impl<'a> Pairing<'a> {
             f: event.f,
             outcome: Outcome::Info,
         });
-        self.open.insert(process, Pending { call, line: event.line, time: event.time });
+        if client >= NAMED {
+            self.names.calls.push(call);
+        }
+        if event.is_final {
+            self.calls.final_reads.insert(position);
+        }
+        self.record_time(client, call, event);
+        self.open.insert(client, Pending { call, line: event.line, time: event.time });
         Ok(key)
     }
 
     fn complete(
         &mut self,
-        process: u32,
-        event: &Event,
-        outcome: Outcome,
+        client: u64,
+        event: &mut Event,
+        mut outcome: Outcome,
         position: u32,
     ) -> Result<u32, String> {
-        let Some(pending) = self.open.remove(&process) else {
-            return Err(format!("process {process} completes an operation it never invoked"));
+        let Some(pending) = self.open.remove(&client) else {
+            return Err(format!(
+                "process {} completes an operation it never invoked",
+                self.names.show(client)
+            ));
         };
         let invoked = self.calls.calls[pending.call as usize];
+        if event.f == NO_FUNCTION {
+            event.f = invoked.f;
+        }
         if invoked.f != event.f {
             let name = |f: u16| &*self.calls.functions[usize::from(f)];
             return Err(format!(
-                "process {process} completes a {} but had invoked a {} on line {}",
+                "process {} completes a {} but had invoked a {} on line {}",
+                self.names.show(client),
                 name(event.f),
                 name(invoked.f),
                 pending.line
@@ -359,31 +322,47 @@ impl<'a> Pairing<'a> {
             && ended < began
         {
             return Err(format!(
-                "time runs backwards: process {process} completes at {ended} what it invoked at {began} on line {}",
+                "time runs backwards: process {} completes at {ended} what it invoked at {began} on line {}",
+                self.names.show(client),
                 pending.line
             ));
         }
         let mut output = ValueId::NIL;
         if outcome == Outcome::Ok {
-            let (key, value) = match (event.key, self.keyed) {
-                (None, Keyed::No | Keyed::Undecided) => (invoked.key, Value::from_json(&event.value)),
+            let (key, value) = match (event.key, self.keyed, event.value) {
+                (None, Keyed::No | Keyed::Undecided, value)
+                | (None, _, value @ (Json::Null | Json::Bool(_))) => (invoked.key, Value::from_json(value)),
                 _ => self.split(event)?,
             };
             if key != invoked.key {
                 let name = |key: u32| &self.calls.keys[key as usize];
                 return Err(format!(
-                    "process {process} completes on key {} what it invoked on key {} on line {}",
+                    "process {} completes on key {} what it invoked on key {} on line {}",
+                    self.names.show(client),
                     name(key),
                     name(invoked.key),
                     pending.line
                 ));
             }
-            output = self.calls.values.intern(value);
             // In our own histories, completions of writes have the node's answer, which may differ from the written
             // value.
-            if output != ValueId::NIL && output != invoked.input && self.ours == Some(false) {
-                self.check_output(process, &invoked, output, pending.line)?;
+            let foreign = !self.is_ours();
+            let answers_false = foreign && matches!(value, Value::Bool(false));
+            output = self.calls.values.intern(value);
+            if answers_false && is_refusal(self.calls.name(&invoked), &self.calls.values.get(invoked.input)) {
+                outcome = Outcome::Fail;
+                self.refusals += 1;
+            } else if output != ValueId::NIL && output != invoked.input && foreign {
+                self.check_output(client, &invoked, output, pending.line)?;
             }
+        } else if outcome == Outcome::Fail && self.calls.name(&invoked) == "cas" {
+            output = self.calls.values.intern(failure_of_cas(event));
+        }
+        if outcome != Outcome::Info {
+            self.record_time(client, pending.call, event);
+        }
+        if event.is_final {
+            self.calls.final_reads.insert(invoked.invoke);
         }
         let call = &mut self.calls.calls[pending.call as usize];
         call.outcome = outcome;
@@ -393,16 +372,17 @@ impl<'a> Pairing<'a> {
     }
 
     /// Checks that a completion with another value than its invocation has a result, not a contradiction.
-    fn check_output(&self, process: u32, invoked: &Call, output: ValueId, line: u64) -> Result<(), String> {
+    fn check_output(&self, client: u64, invoked: &Call, output: ValueId, line: u64) -> Result<(), String> {
         let f = self.calls.name(invoked);
-        // FastMap path for reads.
+        // Fast path for reads.
         if matches!(f, "read" | "get") {
             return Ok(());
         }
         let (asked, answered) = (self.calls.values.get(invoked.input), self.calls.values.get(output));
         match contradiction(f, &asked, &answered) {
             Some(what) => Err(format!(
-                "process {process} completes {what}, invoked on line {line}: a completion has the value again, or nil"
+                "process {} completes {what}, invoked on line {line}: a completion has the value again, or nil",
+                self.names.show(client)
             )),
             None => Ok(()),
         }
@@ -411,15 +391,15 @@ impl<'a> Pairing<'a> {
     /// The key and the value of an event.
     fn split(&mut self, event: &Event) -> Result<(u32, Value), String> {
         if let Some(key) = event.key {
-            return Ok((key, Value::from_json(&event.value)));
+            return Ok((key, Value::from_json(event.value)));
         }
         if self.keyed == Keyed::Undecided
             && let Some(keyed) = self.looks_keyed(event)
         {
             self.keyed = if keyed { Keyed::Yes { since: event.line } } else { Keyed::No };
         }
-        let Keyed::Yes { since } = self.keyed else { return Ok((0, Value::from_json(&event.value))) };
-        match &event.value {
+        let Keyed::Yes { since } = self.keyed else { return Ok((0, Value::from_json(event.value))) };
+        match event.value {
             Json::Array(pair) if pair.len() == 2 => {
                 let key = self.calls.key(Value::from_json(&pair[0]));
                 Ok((key, Value::from_json(&pair[1])))
@@ -431,7 +411,7 @@ impl<'a> Pairing<'a> {
     /// Whether an invocation's value is `[key value]`; `None` if it is ambiguous.
     fn looks_keyed(&self, event: &Event) -> Option<bool> {
         let f = self.calls.functions.get(usize::from(event.f)).map_or("", |name| &**name);
-        let Json::Array(items) = &event.value else {
+        let Json::Array(items) = event.value else {
             return Some(false);
         };
         if items.len() != 2 {
@@ -448,16 +428,34 @@ impl<'a> Pairing<'a> {
 
     /// The calls after the last event. Open operations have an unknown outcome. Calls of our own runs are converted
     /// to those of a single copy, as by [`Calls::from_history`].
-    pub(super) fn finish(mut self) -> Calls {
-        if self.ours == Some(true) {
-            self.calls.as_of_a_single_copy();
-        }
-        if self.disorder > 1 {
-            self.calls
-                .notes
-                .push(format!("{} events in all have a time before an earlier event's", self.disorder));
-        }
+    pub(super) fn finish(mut self, order: Option<Order>) -> (Calls, Vec<OtherReading>) {
         self.calls.calls.shrink_to_fit();
-        self.calls
+        if self.is_ours() {
+            self.calls.as_of_a_single_copy();
+            return (self.calls, Vec::new());
+        }
+        self.names.number(&mut self.calls);
+        for (count, one, many) in [
+            (
+                self.faults,
+                "event of the nemesis is not an operation",
+                "events of the nemesis are not operations",
+            ),
+            (
+                self.remarks,
+                "info event of a named process completes no operation and was skipped",
+                "info events of named processes complete no operation and were skipped",
+            ),
+            (
+                self.refusals,
+                "operation completes ok with false, so it changed nothing",
+                "operations complete ok with false, so they changed nothing",
+            ),
+        ] {
+            self.calls.notes.extend((count > 0).then(|| counted(count, one, many)));
+        }
+        let mut others = self.times.arrange(&mut self.calls, order);
+        others.extend(super::outcomes::with_unclear_cas_failed(&self.calls));
+        (self.calls, others)
     }
 }

@@ -17,6 +17,8 @@ pub(super) enum Dialect {
     Json,
     /// May contain line breaks.
     Edn,
+    /// Clojure's `#"\d+"`: as in EDN, but escapes stay as they are.
+    Regex,
 }
 
 /// Reads a string into `token`. The current byte must be the opening quote.
@@ -42,15 +44,23 @@ pub(super) fn string<R: Read>(
                 bytes.bump();
                 return Ok(());
             }
+            (Some(b'\\'), Dialect::Regex) => {
+                bytes.bump();
+                token.push(b'\\');
+                if let Some(escaped) = bytes.peek() {
+                    token.push(escaped);
+                    bytes.bump_any();
+                }
+            }
             (Some(b'\\'), _) => {
                 bytes.bump();
                 escape(bytes, token, dialect)?;
             }
-            (Some(b'\n'), Dialect::Edn) => {
+            (Some(b'\n'), Dialect::Edn | Dialect::Regex) => {
                 token.push(b'\n');
                 bytes.bump_any();
             }
-            (None, Dialect::Edn) => {
+            (None, Dialect::Edn | Dialect::Regex) => {
                 return Err(ParseError::Malformed(began, "expected `\"` to close this string".into()));
             }
             (found @ (None | Some(b'\n')), Dialect::Json) => {
@@ -70,7 +80,9 @@ const INVALID_BYTES: u32 = 0x10_F700;
 pub(super) fn text(token: &[u8]) -> Cow<'_, str> {
     const FIRST_BYTE: u8 = 0xF4;
     match std::str::from_utf8(token) {
-        Ok(text) if memchr::memchr(FIRST_BYTE, token).is_none() => return Cow::Borrowed(text),
+        Ok(text) if text.is_ascii() || memchr::memchr(FIRST_BYTE, token).is_none() => {
+            return Cow::Borrowed(text);
+        }
         _ => {}
     }
     let mut text = String::with_capacity(token.len());

@@ -1,0 +1,61 @@
+//! What the completion of a compare-and-set or of a lock says, beyond its type.
+
+use serde_json::Value as Json;
+
+use super::OtherReading;
+use super::event::Event;
+use crate::history::calls::{Call, Calls, ValueId};
+use crate::history::{Outcome, Value};
+
+/// Words of errors which say that the comparison was made.
+const MISMATCH: [&str; 3] = ["mismatch", "precondition", "compare"];
+
+const UNCLEAR_CAS: &str = "a compare-and-set completes ok with a value that does not show whether it wrote, and that \
+                           decides here: record it as fail if it did not write, and with its pair if it did";
+
+/// Whether an operation that completes `ok` with `false` did not take effect. A compare-and-set of booleans may also
+/// have returned its old or new value.
+pub(super) fn is_refusal(f: &str, input: &Value) -> bool {
+    match f {
+        "cas" => !input.to_json().as_array().is_some_and(|pair| pair.contains(&Json::Bool(false))),
+        _ => matches!(f, "acquire" | "lock" | "release" | "unlock"),
+    }
+}
+
+/// The [output](Call::output) of a compare-and-set that failed. Old logs have the error in place of the value.
+pub(super) fn failure_of_cas(event: &Event) -> Value {
+    let Some(error) = Some(event.value).filter(|value| value.is_string()).or(event.error) else {
+        return Value::Nil;
+    };
+    let text = error.to_string().to_ascii_lowercase();
+    match MISMATCH.iter().any(|word| text.contains(word)) {
+        true => Value::Nil,
+        false => Value::Text("error".into()),
+    }
+}
+
+/// The history in which each compare-and-set failed whose answer does not show its success; `None` if there is none.
+pub(super) fn with_unclear_cas_failed(calls: &Calls) -> Option<OtherReading> {
+    let cas = calls.functions.iter().position(|name| &**name == "cas")?;
+    let is_unclear = |call: &Call| {
+        let answered =
+            call.outcome == Outcome::Ok && call.output != call.input && call.output != ValueId::NIL;
+        usize::from(call.f) == cas
+            && answered
+            && match calls.values.get(call.output).to_json() {
+                Json::Bool(wrote) => !wrote,
+                answer => !calls
+                    .values
+                    .get(call.input)
+                    .to_json()
+                    .as_array()
+                    .is_some_and(|pair| pair.contains(&answer)),
+            }
+    };
+    let mut other = calls.calls.iter().any(is_unclear).then(|| calls.clone())?;
+    let error = other.values.intern(Value::Text("error".into()));
+    for call in other.calls.iter_mut().filter(|call| is_unclear(call)) {
+        (call.outcome, call.output) = (Outcome::Fail, error);
+    }
+    Some(OtherReading { calls: other, why: UNCLEAR_CAS })
+}

@@ -214,6 +214,23 @@ async fn only_a_line_that_changes_nothing_is_sent_again() {
 }
 
 #[tokio::test]
+async fn an_answer_to_head_has_no_body() {
+    let text = "[ready]\nmethod = 'HEAD'\npath = '/'\n[write]\nmethod = 'POST'\npath = '/{{ key }}'\nbody = '{{ value }}'\n";
+    let protocol = Arc::new(Protocol::parse(text, std::path::Path::new("p.toml"), "p").unwrap());
+    for header in ["Content-Length: 5", "Transfer-Encoding: chunked", "Server: x"] {
+        let address = server(move |_, mut stream| {
+            while request(&mut stream).is_some() {
+                stream.write_all(format!("HTTP/1.1 200 OK\r\n{header}\r\n\r\n").as_bytes()).unwrap();
+            }
+        });
+        let mut client = Client::new(Arc::clone(&protocol), address, PATIENT);
+        for _ in 0..2 {
+            assert_eq!(client.ready().await, Ok(()), "{header}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn the_ends_of_answers_are_understood_in_each_of_their_ways() {
     let ways: [Vec<u8>; 6] = [
         format!("HTTP/1.0 200 OK\r\nServer: BaseHTTP/0.6\r\n\r\n{OK}").into_bytes(),

@@ -314,7 +314,7 @@ impl Http {
         stream: &mut Socket,
         limit_bytes: usize,
     ) -> Result<(ReplyRange, bool), RequestError> {
-        let head = loop {
+        let mut head = loop {
             match wire::head(&self.received).map_err(|reason| self.invalid(reason))? {
                 // 100 Continue and the like precede the answer.
                 Some(head) if head.status / 100 == 1 && head.status != 101 => {
@@ -328,6 +328,11 @@ impl Http {
                 None => return Err(RequestError::NoAnswer("the connection was closed in mid-answer".into())),
             }
         };
+        if self.request.starts_with(b"HEAD ") {
+            // The headers describe a body that is not sent (RFC 9110, 9.3.2). A hand-written server may send it all the
+            // same, and on a kept connection it would be taken for the next answer.
+            (head.body, head.keep_alive) = (Framing::Length(0), false);
+        }
         let body = match head.body {
             Framing::Length(length) => {
                 let end = head.len.saturating_add(length);

@@ -247,6 +247,23 @@ async fn a_node_without_snapshots_says_so() {
 }
 
 #[tokio::test]
+async fn a_stream_that_nats_does_not_find_is_no_missing_key() {
+    let nats =
+        Protocol::load("workloads/protocols/nats.toml", Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
+    for (code, description, outcome) in
+        [(10037, "no message found", Outcome::Ok), (10059, "stream not found", Outcome::Fail)]
+    {
+        let address = server(move |_, mut stream| {
+            std::io::BufRead::read_line(&mut std::io::BufReader::new(&stream), &mut String::new()).unwrap();
+            let error = format!(r#"{{"code":404,"err_code":{code},"description":"{description}"}}"#);
+            writeln!(stream, r#"{{"error":{error}}}"#).unwrap();
+        });
+        let read = read(&mut Client::new(Arc::clone(&nats), address, PATIENT)).await;
+        assert_eq!((read.outcome, &read.value), (outcome, &Value::Nil), "{read:?}");
+    }
+}
+
+#[tokio::test]
 async fn values_in_base64_are_the_text_they_stand_for() {
     let etcd = Protocol::load("etcd", Path::new(".")).unwrap();
     let header = r#""header":{"cluster_id":"1","member_id":"2","revision":"3","raft_term":"4"}"#;

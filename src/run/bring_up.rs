@@ -9,6 +9,7 @@ use super::engine::{Events, Options};
 use super::order::{RestartPolicy, StartOrder, listening};
 use super::setup::{LOG_LINES, SetupError, System, WARDEN_LOST, exit_of, note_error};
 use super::steps;
+use super::time_limit::CpuAwareTimeout;
 use super::world::RunContext;
 use crate::cluster::{NodeEvent, NodeState};
 use crate::fault::world::Exit;
@@ -105,7 +106,8 @@ pub(super) struct StartedNodes {
     pub notes: Vec<String>,
 }
 
-/// Starts every node, carries out the steps of the setup and waits until each node has answered.
+/// Starts every node, waits until each has answered, and carries out the steps of the setup. If some still only
+/// listen after half of `ready-within`, the steps come before their answers.
 ///
 /// # Errors
 /// A node ends or does not answer in time, or a step fails.
@@ -120,6 +122,8 @@ pub(super) fn bring_up(
     let mut nodes: Vec<Starting> = Vec::new();
     let mut notes = Vec::new();
     let mut steps_are_due = !workload.setup.is_empty();
+    // Some systems answer only after the steps, and need the rest of the time for that.
+    let wait_for_answers = CpuAwareTimeout::new(workload.cluster.ready_within / 2, shared, ids);
     while !options.interrupt.asked() {
         if let Some(place) = order.next_due() {
             nodes.push(Starting::new(workload, system, &mut order, place)?);
@@ -127,12 +131,14 @@ pub(super) fn bring_up(
         while let Some(end) = next_end(shared, events, Duration::ZERO) {
             note_end(&mut nodes, end, shared)?;
         }
+        let all_answered = order.is_complete() && nodes.iter().all(|node| node.ready.is_none());
+        let all_listen = || listening(shared, ids).len() == ids.len();
         if nodes.iter().any(|node| node.end.is_some()) {
             start_again(workload, system, &mut order, &mut nodes, &mut notes)?;
-        } else if steps_are_due && listening(shared, ids).len() == ids.len() {
+        } else if steps_are_due && (all_answered || wait_for_answers.is_over() && all_listen()) {
             steps::carry_out(workload, options, system)?;
             steps_are_due = false;
-        } else if !steps_are_due && order.is_complete() && nodes.iter().all(|node| node.ready.is_none()) {
+        } else if all_answered {
             break;
         }
         take_answers(workload, system, &mut nodes)?;

@@ -38,6 +38,7 @@ mod recorded;
 mod redis;
 mod reticent;
 mod settle;
+mod setup;
 mod side_by_side;
 mod sql;
 mod starters;

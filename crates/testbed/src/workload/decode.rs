@@ -45,7 +45,7 @@ pub(super) const KEYS: &[Key] = &[
     }),
     key(
         "setup",
-        "steps performed once, in order, when all nodes listen; each has either `run` or `request`",
+        "steps performed once, in order, when all nodes are ready; each has either `run` or `request`",
         sections::setup::schema,
     ),
     key("client", "how clients communicate with nodes", || table_schema(client::KEYS, &["protocol"])),

@@ -274,7 +274,7 @@ pub struct NodeFile {
     pub template: String,
 }
 
-/// `[[setup]]`: a step performed once when all nodes listen.
+/// `[[setup]]`: a step performed once when all nodes are ready.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetupStep {
     /// `node`: the index of the node that runs the command or receives the request.

@@ -1,4 +1,4 @@
-//! `[[setup]]`: steps performed once, when all nodes listen and before the load starts.
+//! `[[setup]]`: steps performed once, when all nodes are ready and before the load starts.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -13,6 +13,14 @@
 // `println!` panics if the reader has closed the pipe.
 #![cfg_attr(not(test), deny(clippy::print_stdout))]
 
+/// Replaces the standard macro in this crate, because errors and warnings quote nodes, histories and file names. It
+/// [cleans](report::style::clean) the line, so that none of them can control the terminal or a CI system.
+macro_rules! eprintln {
+    ($($part:tt)*) => {
+        std::eprintln!("{}", $crate::report::style::clean(&format!($($part)*)))
+    };
+}
+
 pub mod attach;
 pub mod cli;
 pub mod grade;

@@ -11,6 +11,8 @@ use serde_json::{Value as Json, json};
 
 use super::EXIT_USAGE;
 use crate::node::http::{Client, HttpError, Url, escape};
+use crate::report::ci_log::{Escape, defuse};
+use crate::report::style::clean;
 
 /// The time between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -119,8 +121,8 @@ pub fn main(args: ClientArgs) -> ExitCode {
         Ok((status, body)) => {
             let json = serde_json::from_slice::<Json>(&body).ok();
             let text = match &json {
-                Some(json) => format!("{json:#}"),
-                None => String::from_utf8_lossy(&body).trim_end().to_owned(),
+                Some(json) => defuse(&format!("{json:#}"), Escape::Json),
+                None => clean(String::from_utf8_lossy(&body).replace("\r\n", "\n").trim_end()),
             };
             // An error means that the reader has closed the pipe (`| head`).
             let _ = writeln!(io::stdout(), "{text}");

@@ -62,5 +62,10 @@ pub fn flags(overrides: &Overrides) -> Vec<String> {
 /// Prints mistakes to stderr, in colour on a terminal unless `NO_COLOR` is set.
 pub fn show_errors(errors: &WorkloadErrors) {
     let no_colour = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    eprintln!("{}", errors.render(std::io::stderr().is_terminal() && !no_colour));
+    if std::io::stderr().is_terminal() && !no_colour {
+        // Cleaning would show the colours' codes.
+        std::eprintln!("{}", errors.render(true));
+    } else {
+        eprintln!("{}", errors.render(false));
+    }
 }

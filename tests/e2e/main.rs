@@ -11,6 +11,7 @@ mod as_root;
 mod attacks;
 mod browser;
 mod bundled;
+mod ci_log;
 #[path = "../common/mod.rs"]
 mod common;
 mod crash;

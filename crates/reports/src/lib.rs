@@ -9,6 +9,7 @@
 #![cfg_attr(not(test), deny(clippy::print_stdout))]
 
 pub mod build;
+pub mod ci_log;
 pub mod github;
 mod isolation;
 pub mod junit;

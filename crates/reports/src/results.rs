@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
+use super::ci_log::{Escape, defuse};
 use super::verdict::conclude;
 use checks::{Check, CheckMode, Measures, Verdict};
 use histories::history::model::Settled;
@@ -517,7 +518,8 @@ pub enum ReadError {
 /// `data` as JSON, indented, with a final newline.
 pub fn json_text(data: &impl Serialize) -> String {
     // Cannot fail: all keys are strings and all numbers are finite.
-    serde_json::to_string_pretty(data).expect("plain data is JSON") + "\n"
+    let json = serde_json::to_string_pretty(data).expect("plain data is JSON");
+    defuse(&json, Escape::Json) + "\n"
 }
 
 /// Writes [`json_text`] to `path` atomically.

@@ -65,7 +65,7 @@ pub fn to_json(rows: &[SelftestRow]) -> String {
         "passed": rows.iter().all(SelftestRow::passed),
         "rows": rows,
     });
-    format!("{json:#}\n")
+    crate::results::json_text(&json)
 }
 
 /// Formats as text, with a final newline.

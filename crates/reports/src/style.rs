@@ -9,6 +9,7 @@ use std::sync::OnceLock;
 
 use comfy_table::{Cell, CellAlignment, ColumnConstraint, Table, Width, presets};
 
+use super::ci_log::{Escape, defuse};
 use super::layout;
 use checks::Verdict;
 
@@ -249,7 +250,8 @@ fn painted(style: &Style, text: &str, paint: impl Fn(usize, &str) -> Option<Pain
 }
 
 /// Makes control characters visible (`\x1b` for an escape), except line feeds, so that a node's output cannot control
-/// the terminal or forge lines of the report. Also handles characters that change the writing direction.
+/// the terminal or forge lines of the report. Also handles characters that change the writing direction, and
+/// [commands to CI systems](crate::ci_log).
 pub fn clean(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -266,7 +268,7 @@ pub fn clean(text: &str) -> String {
             letter => out.push(letter),
         }
     }
-    out
+    defuse(&out, Escape::Text)
 }
 
 /// Puts `text` on one line, truncated to `limit` characters with an ellipsis.

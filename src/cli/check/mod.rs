@@ -24,6 +24,7 @@ use crate::check::{self, CHECKS, Verdict};
 use crate::document::units;
 use crate::history::Durability;
 use crate::history::import::{self, Format, Order};
+use crate::report::ci_log::{Escape, defuse};
 use crate::report::style::{Paint, Style, clean, one_line};
 
 /// The most characters of an error about a history, which may quote its text.
@@ -217,7 +218,7 @@ fn shown(args: &Args, file: &Path, judged: FileResults) -> String {
     if let Some(report) = report.as_object_mut() {
         report.extend(more);
     }
-    format!("{report}\n")
+    defuse(&format!("{report}\n"), Escape::Json)
 }
 
 fn exit_code(verdict: Verdict) -> u8 {

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
+use crate::ci_log::{Escape, defuse};
+
 /// A suite of cases: a run, or a submission.
 pub struct Suite {
     pub name: String,
@@ -53,7 +55,7 @@ pub fn write(suites: &[Suite]) -> String {
     {
         xml.replace_range(start..start + length, "<testsuites");
     }
-    xml
+    defuse(&xml, Escape::Xml)
 }
 
 fn test_suite(id: usize, suite: &Suite) -> TestSuite {

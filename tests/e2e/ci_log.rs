@@ -1,0 +1,50 @@
+//! Text from nodes and histories stays text in the log of a CI job.
+
+use super::support::{Lab, Spec};
+
+const FORGED: &str = "::error::forged ##[error]forged";
+
+/// Runs the binary, and checks that it shows the forged text, and prints no command and no control code.
+#[track_caller]
+fn shows_only_text(lab: &Lab, arguments: &[&str]) {
+    let output = lab.command().args(arguments).output().unwrap();
+    let log = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(log.contains("forged"), "{arguments:?}:\n{log}");
+    for line in log.split('\n') {
+        let is_command = line.trim_start().starts_with("::") || line.contains("##[");
+        assert!(!is_command && !line.contains(char::is_control), "{arguments:?}: {line:?}");
+    }
+}
+
+#[test]
+fn what_a_node_prints_is_no_command() {
+    let head = format!("sh -c 'echo \"{FORGED}\"; printf \"\\033[2J\\r::group::forged\"; exit 3'");
+    let lab = Spec { head, ..Spec::new("ci-log") }.lab();
+    let (file, results) = (lab.file().display().to_string(), lab.results().display().to_string());
+    shows_only_text(&lab, &["run", &file, "--results", &results]);
+    let folder = lab.folder().display().to_string();
+    for format in ["--verbose", "--junit"] {
+        shows_only_text(&lab, &["report", &folder, format]);
+    }
+    shows_only_text(&lab, &["run", &file, "--results", &results, "--json"]);
+    shows_only_text(&lab, &["try", &file]);
+    lab.nothing_left();
+}
+
+#[test]
+fn what_a_history_holds_is_no_command() {
+    let lab = Lab::new("ci-log-history");
+    let event = |kind: &str, f: &str, value: &str| {
+        format!("{{:process 0, :type :{kind}, :f :{f}, :value {value}}}\n")
+    };
+    let text = event("invoke", "write", "1")
+        + &event("ok", "write", "1")
+        + &event("invoke", "read", "nil")
+        + &event("ok", "read", &format!("\"\\n{FORGED}\""));
+    let file = lab.file().with_file_name("history.edn").display().to_string();
+    std::fs::write(&file, text).unwrap();
+    shows_only_text(&lab, &["check", &file]);
+    shows_only_text(&lab, &["check", "--json", &file]);
+    // In an error.
+    shows_only_text(&lab, &["report", &format!("no such\x1b[2J\n{FORGED}")]);
+}

@@ -134,8 +134,9 @@ fn load(path: &Path) -> Result<LoadedRun, String> {
         // results.
         (Some(format), Err(_)) if !ends_in("json") => Err(format!(
             "{}: a history in the format {format}, which has no nodes, faults or versions to report; check it with \
-             `harness check {0}`",
-            file.display()
+             `harness check {}`",
+            file.display(),
+            shell_words::quote(&file.to_string_lossy())
         )),
         _ => results,
     }
@@ -157,7 +158,7 @@ fn of_history(file: &Path, folder: PathBuf) -> Result<LoadedRun, String> {
         workload: workload.unwrap_or_else(|| file.display().to_string()),
         seed,
         duration_ms: last_ns / 1_000_000,
-        rerun: format!("harness check {}", file.display()),
+        rerun: format!("harness check {}", shell_words::quote(&file.to_string_lossy())),
         notes: vec![format!(
             "made from {} only: the command and failures of the harness are missing",
             file.display()

@@ -264,7 +264,8 @@ fn save_workload(args: &TryArgs, overrides: &Overrides, path: &Path) -> Result<S
         format!("# Saved by `harness try`: {from} with the settings that it found.\n\n{}", workload.resolved);
     std::fs::write(path, text).map_err(|error| error.to_string())?;
     Ok(format!(
-        "The workload with these settings was saved to {shown}: `harness run {shown}` needs no flags."
+        "The workload with these settings was saved to {shown}: `harness run {}` needs no flags.",
+        shell_words::quote(&path.to_string_lossy())
     ))
 }
 

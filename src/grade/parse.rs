@@ -319,7 +319,9 @@ fn first(errors: &Problems) -> (String, Option<String>) {
     let label = if problem.label.is_empty() { String::new() } else { format!("; {}", problem.label) };
     let more = match errors.list.len() {
         0 | 1 => problem.help.clone(),
-        all => Some(format!("{} more: harness validate {}", all - 1, errors.source.name)),
+        all => {
+            Some(format!("{} more: harness validate {}", all - 1, shell_words::quote(&errors.source.name)))
+        }
     };
     (format!("{place}{}{label}", problem.title), more)
 }

@@ -504,22 +504,22 @@ fn verdict(results: &Results, style: &Style, most: usize) -> String {
 fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> String {
     let mut out = String::new();
     if let Some(folder) = &results.folder {
-        let folder = style.text(folder);
+        let word = |text: &str| style.text(&shell_words::quote(text));
         let what = match (more, key) {
             (true, Some(_)) => {
                 "The whole report, and who sent what to whom (pictures: report.html there):".to_owned()
             }
             (true, None) => "This is the short report; all of it:".to_owned(),
             (false, Some(_)) => "Which node sent what to whom:".to_owned(),
-            (false, None) => format!("All files of the run are in {folder}"),
+            (false, None) => format!("All files of the run are in {}", style.text(folder)),
         };
         let _ = writeln!(out, "{what}");
         // Not wrapped either.
         if more {
-            let _ = writeln!(out, "  harness report {folder} --verbose");
+            let _ = writeln!(out, "  harness report {} --verbose", word(folder));
         }
         if let Some(key) = key {
-            let _ = writeln!(out, "  harness trace {folder} {}", shell_words::quote(key));
+            let _ = writeln!(out, "  harness trace {} {}", word(folder), word(key));
         }
     }
     if !results.rerun.is_empty() {

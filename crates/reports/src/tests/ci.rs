@@ -195,6 +195,17 @@ fn the_seed_names_the_suite_but_not_its_cases() {
 }
 
 #[test]
+fn a_folder_in_a_printed_command_is_one_word() {
+    let folder = "Ada's lab/$(date); results";
+    let results = Results { folder: Some(folder.into()), ..diverged_runs() };
+    let text = crate::table::render(&results, &crate::style::Style::PLAIN, false);
+    for command in ["report", "trace"] {
+        let line = text.lines().find(|line| line.trim_start().starts_with(&format!("harness {command} ")));
+        assert_eq!(shell_words::split(line.unwrap()).unwrap()[2], folder, "{text}");
+    }
+}
+
+#[test]
 fn a_run_as_markdown() {
     insta::assert_snapshot!(markdown::render(&diverged_runs()));
     insta::assert_snapshot!(github::annotations(&diverged_runs()), @r#"

@@ -15,6 +15,7 @@ mod rubric;
 mod schema;
 mod setup;
 mod shipped;
+mod stored;
 
 use std::path::{Path, PathBuf};
 

@@ -4,7 +4,10 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::client::Protocol;
+use crate::document;
 use crate::document::built_in::{self, FOLDER, RUBRICS};
+use crate::grade::parse;
 
 /// The workload of a folder that a command takes if it can use only one. Each course system has one of these.
 const TYPICAL: [&str; 3] = ["outage", "concurrent", "steady"];
@@ -57,7 +60,7 @@ fn files(argument: &Path, prefix: &str, notes: Notes) -> Vec<PathBuf> {
     }
     // Whoever has an `outage.toml` here and types `outage` does not mean the built-in workload, which tests another node.
     let with_ending = PathBuf::from(format!("{}.toml", argument.display()));
-    if with_ending.is_file() {
+    if with_ending.is_file() && !is_of_another_kind(&with_ending, prefix) {
         return vec![with_ending];
     }
     let below = built_in::below_folder(argument);
@@ -77,6 +80,13 @@ fn files(argument: &Path, prefix: &str, notes: Notes) -> Vec<PathBuf> {
         }
     }
     found
+}
+
+/// Whether `file` is not what names with `prefix` stand for. Users call their rubric and their protocol `lab2.toml` too.
+fn is_of_another_kind(file: &Path, prefix: &str) -> bool {
+    document::read(file).is_ok_and(|(_, table)| {
+        parse::is_rubric(&table) != (prefix == RUBRICS) || Protocol::is_meant(|key| table.get(key).is_some())
+    })
 }
 
 /// The files of the built-in folder `name`: the user's, if they have such a folder with workloads, or else the built-in ones.

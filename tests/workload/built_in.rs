@@ -92,6 +92,15 @@ fn nothing_stands_in_for_a_file_that_the_user_has_or_means() {
 }
 
 #[test]
+fn a_rubric_or_protocol_of_the_same_name_does_not_hide_workloads() {
+    let folder = tempfile::tempdir().unwrap();
+    for other in ["rubrics/lab2", "protocols/lab2"] {
+        fs::write(folder.path().join("lab2.toml"), built_in::text(other).unwrap()).unwrap();
+        assert_eq!(validated(folder.path(), "lab2").0.len(), 7, "{other}");
+    }
+}
+
+#[test]
 fn a_misspelt_name_gets_the_nearest_one() {
     let folder = tempfile::tempdir().unwrap();
     for (words, near) in [

@@ -27,7 +27,7 @@ fn diverged_names_the_outdated_node_and_the_cause() {
         "0.409 s after everything was healed, A and C hold 118 (ts 41 of A), but B holds 97 (ts 12 of A) under k3. \
          The newest: process 0 wrote k3 = 118 at A (ts 41 of A), acknowledged at 0.410 s."
     );
-    assert_eq!(&*violation.cause, "B was down when A took it, and B never showed it since.");
+    assert_eq!(&*violation.cause, "B was down when A took the write, and B never showed it since.");
     assert_eq!(violation.faults, ["kill B 0.3–0.7 s"]);
     assert_eq!(violation.ops.len(), 2);
 }
@@ -48,7 +48,7 @@ fn replicas_that_diverged_after_a_partition_or_went_back() {
     assert_eq!(violation.nodes, ["B", "C"]);
     assert_eq!(
         &*violation.cause,
-        "\"partition A | B C 0.2–0.5 s\" was in force when A took it, and B never showed it."
+        "\"partition A | B C 0.2–0.5 s\" was in force when A took the write, and B never showed it."
     );
 
     let build = history("disk")

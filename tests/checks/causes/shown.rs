@@ -115,7 +115,7 @@ fn a_delete_that_did_not_come_to_a_node() {
             "diverged",
         )
     };
-    assert_eq!(told([350, 700]), "B was down when A took it, and B was never seen without k since.");
+    assert_eq!(told([350, 700]), "B was down when A took the write, and B was never seen without k since.");
     assert!(!told([320, 380]).contains("never seen without k since"), "it was up again");
 }
 

@@ -101,11 +101,11 @@ fn a_node_that_was_down_is_distinguished() {
             .ends(&[("k", 2, "5A")], &[("k", 1, "1A")], &[("k", 2, "5A")])
     };
     let told = cause(&build([300, 700]), "convergence", "diverged");
-    assert_eq!(told, "B was down when A took it, and B never showed it since.");
+    assert_eq!(told, "B was down when A took the write, and B never showed it since.");
     assert_eq!(cause(&build([100, 200]), "convergence", "diverged"), "");
     let slow = build([300, 350]).event(700, "ready", Some("B"), "{}");
     let told = cause(&slow, "convergence", "diverged");
-    assert_eq!(told, "B was starting when A took it, and B never showed it since.");
+    assert_eq!(told, "B was starting when A took the write, and B never showed it since.");
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn a_write_of_unknown_outcome_gives_no_cause() {
         let build = if shown { build.read(1, "A", ("k", Some(5)), "5A", [300, 310]) } else { build };
         cause(&build.ends(&[("k", 5, "5A")], &[], &[("k", 5, "5A")]), "convergence", "diverged")
     };
-    let down = "B was down when A took it, and B never showed it since.";
+    let down = "B was down when A took the write, and B never showed it since.";
     assert_eq!([build("ok", false), build("info", true), build("info", false)], [down, down, ""]);
 }
 
@@ -152,7 +152,7 @@ fn none_of_several_restarts_is_blamed_alone() {
         "B was restarted 2 times, the last time at 0.700 s, and B never showed it since."
     );
     assert_eq!(told("memory", 450, false), "B was restarted at 0.700 s, and B never showed it since.");
-    assert_eq!(told("disk", 350, false), "B was down when A took it, and B never showed it since.");
+    assert_eq!(told("disk", 350, false), "B was down when A took the write, and B never showed it since.");
     assert_eq!(
         told("memory", 100, true),
         "B had it at 0.210 s, but not after it was restarted 2 times, the last time at 0.700 s."
@@ -270,7 +270,7 @@ fn a_partition_is_named_if_it_was_between_the_nodes() {
     let build = |links: &str| cut(links).ends(&[("k", 1, "1A")], &[], &[("k", 1, "1A")]);
     assert_eq!(
         cause(&build(r#""A→B","A→C""#), "convergence", "diverged"),
-        "\"partition A | B C 0.2–0.5 s\" was in force when A took it, and B never showed it."
+        "\"partition A | B C 0.2–0.5 s\" was in force when A took the write, and B never showed it."
     );
     assert_eq!(cause(&build(r#""B→A","A→C""#), "convergence", "diverged"), "");
     // Writes outside the partition show whether it is the cause.
@@ -280,7 +280,7 @@ fn a_partition_is_named_if_it_was_between_the_nodes() {
         let found = build.ends(&both, &both[if arrives { 1 } else { 2 }..], &both).judge("convergence");
         found.violations.iter().find(|found| found.key.as_deref() == Some("k")).unwrap().cause.to_string()
     };
-    assert!(later(true).contains("was in force when A took it"), "{}", later(true));
+    assert!(later(true).contains("was in force when A took the write"), "{}", later(true));
     assert_eq!(later(false), "");
 }
 
@@ -470,8 +470,8 @@ fn verify(history: &History, violation: &Violation) {
         assert!(record.shown(&parts[0], &value).iter().any(at), "it had not: {violation:#?}");
     }
     for pattern in [
-        r"in force when (\w) took it, and (\w) ",
-        r"(\w) was down when (\w) took it",
+        r"in force when (\w) took the write, and (\w) ",
+        r"(\w) was down when (\w) took the write",
         r"(\w) never showed a single write that (\w) had",
     ] {
         if let Some(parts) = told(pattern) {

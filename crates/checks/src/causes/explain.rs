@@ -202,7 +202,7 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
         .or(|| {
             let taken = taken.filter(|_| !facts.disk || emptied.is_none());
             Cause::of(taken.and_then(|taken| was_out(facts, node, taken)), |out| {
-                format!("{name} was {out} when {from} took it, and {unseen} since.")
+                format!("{name} was {out} when {from} took the write, and {unseen} since.")
             })
         })
         .or(after_restart)
@@ -210,7 +210,7 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
             let fault = taken.and_then(|taken| blocking_fault(facts, own.node, node, taken));
             let fault = fault.filter(|_| replicates_without_faults(facts, own.node, node));
             Cause::of(fault, |fault| {
-                format!("\"{}\" was in force when {from} took it, and {unseen}.", fault.describe())
+                format!("\"{}\" was in force when {from} took the write, and {unseen}.", fault.describe())
             })
         })
         .or(|| Cause::of(soon, |(life, after_ns)| describe_end(facts, from, life, after_ns, then)))

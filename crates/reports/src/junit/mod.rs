@@ -156,7 +156,7 @@ fn failed(results: &Results, check: &CheckRow, here: &[&ViolationRow], total: u6
         return Outcome::Failed("violation".to_owned(), message.clone(), message);
     };
     let more = if total > 1 { format!(" (and {} more)", total - 1) } else { String::new() };
-    let message = format!("{}: {}{more}", violations::title(worst), violations::sentence(&worst.story));
+    let message = format!("{}: {}{more}", violations::title(worst), violations::in_short(worst));
     let mut body =
         if check.promise.is_empty() { String::new() } else { format!("promised: {}\n", check.promise) };
     // Problems that are described under another check are only referred to.

@@ -68,8 +68,8 @@ fn violations_belong_to_the_period_of_their_last_operation() {
     insta::assert_snapshot!(outcomes(&xml), @r"
     run: passed
     read-your-writes / healthy: passed
-    read-your-writes / under kill B: failure missed-own-write: k3: Process 4 wrote 118 and then read 97 <at C>.
-    read-your-writes / recovered: failure missed-own-write: k3: Process 4 wrote 118 and then read 97 <at C>.
+    read-your-writes / under kill B: failure missed-own-write: k3: C answered from a copy that was behind. Process 4 wrote 118 and then read 97 <at C>.
+    read-your-writes / recovered: failure missed-own-write: k3: C answered from a copy that was behind. Process 4 wrote 118 and then read 97 <at C>.
     lww / healthy: passed
     lww / under kill B: passed
     lww / recovered: passed
@@ -86,7 +86,7 @@ fn periods_are_skipped_if_not_all_violations_are_listed() {
     run: passed
     read-your-writes / healthy: skipped of 70 violations of read-your-writes only 1 are listed, none of them here
     read-your-writes / under kill B: skipped of 70 violations of read-your-writes only 1 are listed, none of them here
-    read-your-writes / recovered: failure missed-own-write: k3: Process 4 wrote 118 and then read 97 <at C>.
+    read-your-writes / recovered: failure missed-own-write: k3: C answered from a copy that was behind. Process 4 wrote 118 and then read 97 <at C>.
     ");
 }
 

@@ -44,7 +44,7 @@ pub fn rubric(argument: &Path, notes: Notes) -> PathBuf {
 }
 
 /// Tells the user if a built-in file stands in for `path`.
-pub fn note_stand_in(path: &Path, notes: Notes) {
+fn note_stand_in(path: &Path, notes: Notes) {
     if let (Some((name, _)), Notes::Print) = (built_in::instead_of(path), notes) {
         eprintln!("note: there is no file {} here; using the built-in {name}", path.display());
     }

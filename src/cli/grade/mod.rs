@@ -14,6 +14,7 @@ use progress::Progress;
 use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
+use crate::document::{self, built_in};
 use crate::grade::class::{self, GradeError, Grading};
 use crate::grade::discover::{self, Download};
 use crate::grade::host;
@@ -100,8 +101,11 @@ pub fn main(args: &GradeArgs) -> ExitCode {
             return ExitCode::from(EXIT_USAGE);
         }
     };
-    if args.rubric.exists() {
-        rubric.items.iter().for_each(|item| names::note_stand_in(&item.workload, notes));
+    // The user's own rubric may mean workloads of theirs that are missing.
+    let built_in: Vec<&str> =
+        rubric.items.iter().filter_map(|item| Some(built_in::instead_of(&item.workload)?.0)).collect();
+    if args.rubric.exists() && !built_in.is_empty() && !args.quiet {
+        eprintln!("note: using the built-in {}", document::list(&built_in, "and"));
     }
     let out =
         args.out.clone().unwrap_or_else(|| PathBuf::from("results").join(format!("grade-{}", rubric.name)));

@@ -1,7 +1,7 @@
 //! `harness check` on a million register operations, as a whole process: `cargo bench --bench command -- [BINARY…]`.
 //!
-//! It times the binary that Cargo has built and those that are named, such as the release archive's. They take turns, as the
-//! machine's load varies, and each median is given as a ratio to the first.
+//! It times the binaries that are named, such as the release archive's, or else the one that Cargo has built. They take turns, as
+//! the machine's load varies, and each median is given as a ratio to the first.
 
 mod json_lines;
 
@@ -14,9 +14,11 @@ const OPERATIONS: usize = 1_000_000;
 const ROUNDS: usize = 11;
 
 fn main() -> std::io::Result<()> {
-    let others = std::env::args().skip(1).filter(|argument| !argument.starts_with("--"));
-    let binaries: Vec<String> =
-        [env!("CARGO_BIN_EXE_harness").to_owned()].into_iter().chain(others).collect();
+    let mut binaries: Vec<String> =
+        std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect();
+    if binaries.is_empty() {
+        binaries.push(env!("CARGO_BIN_EXE_harness").to_owned());
+    }
     let folder = tempfile::tempdir()?;
     let history = folder.path().join("registers.jsonl");
     let calls = generate(&GeneratorConfig { keys: 8, ..GeneratorConfig::register(OPERATIONS, 10, 7) });

@@ -311,8 +311,15 @@ fn a_long_session_makes_the_page_neither_slow_nor_large() {
             (browser.metric("TaskDuration") - before) * 1e3 / f64::from(count)
         };
         let ms = [ms(YARDSTICK), ms(NEWS)];
-        browser.call("HeapProfiler.collectGarbage", json!({}));
-        (ms, browser.metric("Nodes"), browser.metric("JSHeapUsedSize"))
+        // The lab's events keep arriving, so a reading may include garbage made since the collection. That only ever adds.
+        let mut least = |metric: &str| {
+            let readings = (0..5).map(|_| {
+                browser.call("HeapProfiler.collectGarbage", json!({}));
+                browser.metric(metric)
+            });
+            readings.fold(f64::INFINITY, f64::min)
+        };
+        (ms, least("Nodes"), least("JSHeapUsedSize"))
     };
     let (_, nodes, bytes) = pass(20);
     // time itself is tested

@@ -154,6 +154,8 @@ impl Reader {
                 let ended = running.wait();
                 match (verb, ended.status.code()) {
                     ("check", Some(1)) | ("grade", Some(3)) => &ended,
+                    // The starter of `harness init` does not replicate.
+                    ("try", _) if rest.ends_with("'python3 node.py'") => ended.expect_code(1),
                     _ => ended.expect_code(0),
                 };
                 return;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::client::Protocol;
 use crate::document;
-use crate::document::built_in::{self, FOLDER, RUBRICS};
+use crate::document::built_in::{self, FOLDER, PROTOCOLS, RUBRICS};
 use crate::grade::parse;
 
 /// The workload of a folder that a command takes if it can use only one. Each course system has one of these.
@@ -28,6 +28,17 @@ impl Notes {
 /// The files that these arguments mean. An argument that means nothing is kept, so that reading it reports the mistake.
 pub fn workloads(arguments: &[PathBuf], notes: Notes) -> Vec<PathBuf> {
     arguments.iter().flat_map(|argument| files(argument, "", notes)).collect()
+}
+
+/// As [`workloads`], for a command that also takes rubrics and protocols. A name that several kinds have means the workloads.
+pub fn any(arguments: &[PathBuf]) -> Vec<PathBuf> {
+    let of_other_kind = |file: &PathBuf| {
+        let names = [RUBRICS, PROTOCOLS].map(|prefix| format!("{prefix}{}", file.display()));
+        let name = names.into_iter().find(|name| built_in::text(name).is_some() && !file.exists())?;
+        let own = PathBuf::from(format!("{}.toml", file.display()));
+        Some(if own.is_file() { own } else { built_in::path(&name) })
+    };
+    workloads(arguments, Notes::Print).into_iter().map(|file| of_other_kind(&file).unwrap_or(file)).collect()
 }
 
 /// The file for a command that takes one workload.

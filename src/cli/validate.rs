@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use comfy_table::{Table, presets};
 
-use super::names::{self, Notes};
+use super::names;
 use super::overrides::{OverrideArgs, show_errors};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::client::Protocol;
@@ -19,7 +19,7 @@ use crate::workload::{Cells, Workload};
 /// Check workload files, protocol files and rubrics, without running anything
 #[derive(Args, Debug)]
 pub struct ValidateArgs {
-    /// Files, or names from `harness list`
+    /// Files, or names from `harness list`. If workloads have the same name, write rubrics/lab2 or protocols/lab2
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Show when each fault begins and ends
@@ -32,7 +32,7 @@ pub struct ValidateArgs {
 pub fn main(args: ValidateArgs) -> ExitCode {
     let overrides = args.overrides.overrides();
     let mut exit = EXIT_VALID;
-    for file in &names::workloads(&args.files, Notes::Print) {
+    for file in &names::any(&args.files) {
         let table = document::read(file).map(|(_, table)| table).ok();
         if table.as_ref().is_some_and(parse::is_rubric) {
             match parse::read(file) {

@@ -44,6 +44,10 @@ fn names_work_in_an_empty_folder() {
     assert_eq!(validated("quorum/lab").0.len(), 9);
     assert_eq!(validated("quorum/exercise1").0.len(), 1);
     assert_eq!(validated("rubrics").0.len(), 3);
+    assert_eq!(
+        validated("short isis-chat").0,
+        ["workloads/rubrics/short.toml", "workloads/protocols/isis-chat.toml"]
+    );
     assert_eq!(validated("protocols").0.len(), built_in::within(built_in::PROTOCOLS).count());
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }
@@ -167,6 +171,18 @@ fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
         assert_eq!(out.matches("wrote ").count(), 1, "{out}");
         assert_eq!(fs::read_to_string(here.join("node.py")).unwrap(), "mine");
     }
+}
+
+#[test]
+fn the_commands_that_init_prints_work_in_the_new_folder() {
+    let folder = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_harness"), folder.path().join("harness")).unwrap();
+    let shell =
+        |script: &str| Command::new("sh").args(["-ec", script]).current_dir(&folder).output().unwrap();
+    let said = String::from_utf8(shell("./harness init lab2 'my lab'").stdout).unwrap();
+    let commands: Vec<&str> = said.lines().filter(|line| line.starts_with("    ")).collect();
+    let help = shell(&format!("{}\n{} --help", commands[0], commands[2]));
+    assert!(help.status.success(), "{said}");
 }
 
 #[test]

@@ -69,7 +69,13 @@ pub fn main(args: &InitArgs) -> ExitCode {
             }
         }
     }
-    let next = |verb: &str| command(vec![verb.to_owned(), set.to_owned()]);
+    // A relative path of the program, or `cargo run`, would not work in another folder.
+    let is_on_path =
+        std::env::args_os().next().is_some_and(|called| !called.as_encoded_bytes().contains(&b'/'));
+    let next = |verb: &str| match std::env::current_exe() {
+        Ok(program) if !is_here && !is_on_path => shell_words::join([&program.to_string_lossy(), verb, set]),
+        _ => command(vec![verb.to_owned(), set.to_owned()]),
+    };
     let enter = match is_here {
         true => String::new(),
         false => format!("    cd {}\n", shell_words::quote(&args.folder.to_string_lossy())),

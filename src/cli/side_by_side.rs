@@ -177,6 +177,8 @@ fn run_file(
     // After the subcommand `run`.
     arguments.splice(1..1, ["--part".into(), part.word().into()]);
     let mut command = Command::new(std::env::current_exe()?);
+    // The commands that it prints name the program as the user did.
+    command.arg0(std::env::args_os().next().unwrap_or_else(|| "harness".into()));
     command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     child::die_with_us(&mut command);
     // So that Ctrl-C only reaches this process, which forwards it.

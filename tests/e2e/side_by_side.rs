@@ -1,5 +1,7 @@
 //! Several workload files in one command.
 
+use std::os::unix::process::CommandExt as _;
+
 use nix::sys::signal::Signal;
 
 use crate::support::{Lab, Spec};
@@ -28,6 +30,7 @@ fn lab_of(files: [(&'static str, bool, &'static str); 3]) -> Lab {
 fn reports_have_the_order_of_the_files_and_the_worst_verdict_counts() {
     let lab = lab_of([("slow", false, "6s"), ("wrong", true, "2s"), ("fine", false, "2s")]);
     let mut command = lab.command();
+    command.arg0("my-harness");
     let output =
         command.args(["run", "slow.toml", "wrong.toml", "fine.toml", "--jobs", "3"]).output().unwrap();
     lab.nothing_left();
@@ -35,6 +38,7 @@ fn reports_have_the_order_of_the_files_and_the_worst_verdict_counts() {
     assert_eq!(output.status.code(), Some(1), "{said}{told}");
     let at = |what: &str| said.find(what).unwrap_or_else(|| panic!("no {what} in {said}{told}"));
     assert!(at("slow · seed") < at("wrong · seed") && at("wrong · seed") < at("fine · seed"), "{said}");
+    assert!(said.contains("\n  my-harness run wrong.toml "), "{said}");
     // All had started before the first ended.
     let line = |what: &str| told.find(what).unwrap_or_else(|| panic!("no {what} in {told}"));
     assert!(

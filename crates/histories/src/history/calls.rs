@@ -221,14 +221,11 @@ impl Calls {
         calls.calls.reserve(history.ops.len());
         for op in history.ops.iter().filter(|op| op.snapshot.is_none() && wanted(op)) {
             let Some(f) = single_copy_name(&op.f) else { continue };
-            let value = calls.values.intern(op.value.clone());
-            let read = matches!(f, "read" | "get");
-            let ok = op.outcome == Outcome::Ok;
             let call = Call {
                 process: u32::try_from(op.process).ok()?,
                 key: op.key.as_ref().map_or(0, |key| calls.text_key(key)),
-                input: if read { ValueId::NIL } else { value },
-                output: if ok { value } else { ValueId::NIL },
+                input: calls.values.intern(op.input().clone()),
+                output: calls.values.intern(op.output().clone()),
                 invoke: position(op.index)?,
                 ret: match (op.outcome, op.end_index) {
                     (Outcome::Ok | Outcome::Fail, Some(end)) => position(end)?,

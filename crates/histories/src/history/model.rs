@@ -29,7 +29,8 @@ pub enum Outcome {
 
 crate::named!(Outcome { Ok = "ok", Fail = "fail", Info = "info" });
 
-/// One operation: an invocation and its completion, if there was one.
+/// One operation: an invocation and its completion, if there was one. [`Op::input`] is what was asked and [`Op::output`]
+/// what was answered.
 #[derive(Clone, Debug)]
 pub struct Op {
     /// Index of the `invoke` event, which identifies the operation.
@@ -42,7 +43,8 @@ pub struct Op {
     pub f: Arc<str>,
     /// The key, if the operation has one.
     pub key: Option<Arc<str>>,
-    /// The value written or read ([`Value::Nil`]: no such key). For snapshots see [`Op::snapshot`].
+    /// The input if there is one, else the output: the value written or read ([`Value::Nil`]: no such key). For snapshots see
+    /// [`Op::snapshot`].
     pub value: Value,
     /// The node that received the request.
     pub node: Option<Arc<str>>,
@@ -60,7 +62,8 @@ pub struct Op {
     pub snapshot: Option<Arc<BTreeMap<Arc<str>, Held>>>,
     /// What the answer says about the node and the quorum, whatever the outcome.
     pub claim: Option<Box<Claim>>,
-    /// For an `ok` `history`: the entries, in the order of the answer.
+    /// The output of an `ok` operation, where `value` cannot hold it: the entries of a `history` in the order of the answer,
+    /// or as a single entry the output of an operation that has an input too. A write has none, as it returns its input.
     pub entries: Option<Arc<Vec<Entry>>>,
 }
 
@@ -183,9 +186,37 @@ pub fn single_copy_name(f: &str) -> Option<&str> {
 }
 
 impl Op {
+    /// The value of the invocation; [`Value::Nil`] if it has none.
+    pub fn input(&self) -> &Value {
+        let value_is_output = self.is_ok() && self.entries.is_none() && !self.writes();
+        if value_is_output { &Value::Nil } else { &self.value }
+    }
+
+    /// The value of the `ok` completion; [`Value::Nil`] for other outcomes.
+    pub fn output(&self) -> &Value {
+        match self.entries.as_deref().map(Vec::as_slice) {
+            _ if !self.is_ok() => &Value::Nil,
+            Some([output]) if !self.value.is_nil() => &output.value,
+            _ => &self.value,
+        }
+    }
+
+    /// Completes an operation, whose `value` is still that of its invocation, as `ok` with `output`.
+    pub fn succeed(&mut self, output: Value) {
+        self.outcome = Outcome::Ok;
+        if self.writes() {
+            return;
+        }
+        // Some tools put a placeholder into the invocation of a read.
+        match self.value.is_nil() || self.level().is_some() {
+            true => self.value = output,
+            false => self.entries = Some(Arc::new(vec![Entry { value: output, offset: None, ts: None }])),
+        }
+    }
+
     /// The entries that an `ok` `history` showed, in its order; otherwise none.
     pub fn shown_entries(&self) -> &[Entry] {
-        self.entries.as_ref().map_or(&[], |entries| entries)
+        self.entries.as_ref().filter(|_| self.value.is_nil()).map_or(&[], |entries| entries)
     }
 
     /// Its consistency level; `None` if it is not a read.

@@ -290,12 +290,11 @@ impl Reader {
         op.end_index = Some(line.index);
         op.returned_ns = Some(line.time);
         op.outcome = line.kind.outcome();
-        // The value of a write is that of its invocation; other values are in the completion.
-        if ok && snapshot.is_none() && entries.is_none() && !op.writes() {
-            op.value = line.value.into_value();
-        }
         op.snapshot = snapshot;
         op.entries = entries;
+        if ok && op.snapshot.is_none() && op.entries.is_none() {
+            op.succeed(line.value.into_value());
+        }
         op.version = version;
         op.error = error;
         op.claim = claim;

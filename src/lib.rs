@@ -1,6 +1,6 @@
 //! `harness`: a Jepsen-style fault-injection test harness.
 //!
-//! Data flows one way, and imports have no cycles (`tests/tidy.rs` checks this):
+//! Data flows one way, and imports have no cycles (`tests/tidy/` checks this):
 //!
 //! ```text
 //! workload ─► cluster ─► network ─► load ─┐

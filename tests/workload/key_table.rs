@@ -120,7 +120,7 @@ fn tables(document: &Json) -> String {
         let required = if is_required(document, name) { " Required." } else { "" };
         write!(sections, "\n### `{heading}`\n\n{}{rest}.{required}\n", first.to_uppercase()).unwrap();
         match name.as_str() {
-            // tests/tidy.rs requires a row for each check on that page.
+            // tests/tidy/ requires a row for each check on that page.
             "checks" => sections += "The keys are the names in [Checks](checks.md).\n",
             _ => write!(sections, "\n{HEAD}{}", rows(table, "")).unwrap(),
         }

@@ -301,7 +301,7 @@ fn imports_flow_one_way() {
             }
         }
     }
-    report("imports flow one way (MAY_IMPORT in tests/tidy.rs):", problems);
+    report("imports flow one way (MAY_IMPORT in tests/tidy/main.rs):", problems);
 }
 
 #[test]

@@ -6,9 +6,9 @@ use regex::Regex;
 
 use super::RETRY_INTERVAL;
 use super::distinct::MAX_REFUSED;
-use super::interface::{EFFECT_LIMIT, HTTP_ERRORS};
+use super::interface::HTTP_ERRORS;
 use super::place::{self, quoted};
-use super::search::{OperationTable, ProtocolSearch, SLOW_LIMIT};
+use super::search::{EFFECT_LIMIT, OperationTable, ProtocolSearch, SLOW_LIMIT};
 use crate::client::{Exchange, Request};
 use crate::history::Value;
 

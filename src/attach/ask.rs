@@ -4,24 +4,25 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::limit::AttemptTimeout;
-use super::version::{Answers, VersionSource};
+use serde_json::Value as Json;
+
+use super::outcome::Stop;
+use super::recorded::Answers;
+use super::runner::{FIRST_VALUE, OperationRunner, REPLICATION_LIMIT};
+use super::running::AttemptTimeout;
+use super::search::is_temporary;
+use super::version::VersionSource;
 use super::writers::{Refusal, Writer};
-use super::{Obstacle, RETRY_INTERVAL, Row, Running, TryOutcome, interface, logs, peers, start, writers};
+use super::{Obstacle, RETRY_INTERVAL, Row, Running, TryOutcome, interface, peers, start, status, writers};
 use crate::check::Need;
-use crate::client::{Answer, Exchange, Protocol, Request};
-use crate::history::spelling::names_a_node;
+use crate::client::{Answer, Exchange, Protocol};
 use crate::history::{Outcome, Value};
 use crate::workload::Workload;
 
-/// How long a write may take to be replicated. Some stores retry only after 1 or 2 s.
-const REPLICATION_LIMIT: Duration = Duration::from_secs(5);
 /// How long a refused write is retried if the workload has no `elect-within`.
 pub(super) const WRITE_LIMIT: Duration = Duration::from_secs(1);
 /// How long after startup a node may reject writes as unsupported.
 pub(super) const START_LIMIT: Duration = Duration::from_secs(1);
-/// Written values exceed this, to distinguish them from other numbers in responses.
-pub(super) const FIRST_VALUE: i64 = 730_100;
 /// A key that appears in peer traffic only if a client requests it.
 const UNWRITTEN: &str = "nobody-wrote-this";
 /// How long after a broken connection to wait for a process exit.
@@ -114,14 +115,6 @@ pub(super) fn store(workload: &Workload, system: &Running, attempt: &mut TryOutc
     attempt.sets.extend(runner.version.map(|version| format!("client.version={version}")));
 }
 
-/// Why the operations were not completed.
-pub(super) enum Stop {
-    /// The program does not work.
-    Trouble(Obstacle),
-    /// The protocol may be wrong.
-    Misfit(Obstacle),
-}
-
 impl Stop {
     /// Unreachable peers can look like a protocol mismatch.
     pub(super) fn unless_unlinked(self, workload: &Workload, system: &Running) -> Self {
@@ -132,20 +125,6 @@ impl Stop {
             Self::Trouble(_) => self,
         }
     }
-
-    pub(super) fn into_obstacle(self) -> Obstacle {
-        match self {
-            Self::Trouble(obstacle) | Self::Misfit(obstacle) => obstacle,
-        }
-    }
-}
-
-/// Whether a rejection is due to transient system state rather than the request.
-pub(super) fn is_temporary(exchange: &Exchange) -> bool {
-    const STATES: [&str; 7] =
-        ["leader", "quorum", "majority", "healthy", "unavailable", "not ready", "try again"];
-    let said = exchange.answered.as_deref().unwrap_or_default().to_lowercase();
-    exchange.status.is_some_and(|status| status >= 400) && STATES.iter().any(|state| said.contains(state))
 }
 
 /// Whether the rejection is permanent, rather than due to a pending election or, while `starting`, to peers not yet
@@ -175,36 +154,6 @@ pub(super) fn until_decided(
     }
 }
 
-/// Performs operations with one protocol.
-pub(super) struct OperationRunner<'a> {
-    workload: &'a Workload,
-    pub(super) system: &'a Running,
-    pub(super) protocol: Arc<Protocol>,
-    pub(super) answers: RefCell<Answers>,
-    /// Until this expires, nodes may reject writes as unsupported.
-    pub(super) starting: AttemptTimeout<'a>,
-    rows: Vec<Row>,
-    notes: Vec<String>,
-    /// The version fields, as in `client.version`, if the protocol does not define them.
-    version: Option<String>,
-    /// A response field that may be the version.
-    possible_version: Option<String>,
-    /// The number of keys used.
-    keys: u32,
-    /// Whether a run would detect versions in the answers.
-    shows_versions: bool,
-    /// Whether a response identified the leader.
-    pub(super) has_roles: bool,
-    /// Whether a read made the node contact its peers.
-    asks_others: bool,
-    /// Whether writes are acknowledged before they are done.
-    writes_later: bool,
-    /// How a follower rejected a read.
-    refused_read: Option<(usize, Refusal)>,
-    /// The only node that accepts writes, if any.
-    only_writer: Option<Writer>,
-}
-
 impl<'a> OperationRunner<'a> {
     fn new(workload: &'a Workload, system: &'a Running, protocol: Arc<Protocol>) -> Self {
         Self {
@@ -230,24 +179,6 @@ impl<'a> OperationRunner<'a> {
     /// Whether responses carry a version.
     fn is_versioned(&self) -> bool {
         self.shows_versions || self.answers.borrow().has_version()
-    }
-
-    pub(super) fn is_node(&self, name: &str) -> bool {
-        names_a_node(name, &self.workload.cluster.nodes)
-    }
-
-    pub(super) fn node(&self, place: usize) -> &'a str {
-        self.workload.cluster.nodes.get(place).map_or("", String::as_str)
-    }
-
-    pub(super) fn nodes(&self) -> usize {
-        self.workload.cluster.nodes.len()
-    }
-
-    /// An unused key and value.
-    pub(super) fn fresh(&mut self) -> (String, Value) {
-        self.keys += 1;
-        (format!("try{}", self.keys), Value::int(FIRST_VALUE + i64::from(self.keys)))
     }
 
     fn all(&mut self) -> Result<(), Stop> {
@@ -299,15 +230,6 @@ impl<'a> OperationRunner<'a> {
         Ok(())
     }
 
-    pub(super) fn ask(&self, place: usize, f: &str, key: &str, value: &Value) -> (Answer, Exchange) {
-        let request = Request::new(f, key, value);
-        let asked = Instant::now();
-        let (answer, exchange) =
-            self.system.ask(place, &self.protocol, &request, self.workload.client.timeout);
-        self.answers.borrow_mut().add(self.node(place), &request, &answer, asked.elapsed());
-        (answer, exchange)
-    }
-
     pub(super) fn note(&mut self, place: usize, f: &str, exchange: &Exchange, understood: String) {
         let answered = match (&exchange.status, &exchange.answered) {
             (Some(status), Some(body)) => format!("{status} {}", body.trim()),
@@ -320,25 +242,13 @@ impl<'a> OperationRunner<'a> {
         let unused = self.protocol.unused(f, body, &known);
         // With version detection, a field that does not behave like a version is not one.
         let has_version = self.protocol.finds_versions() || self.is_versioned();
-        let usable = logs::usable(body, &unused, has_version);
+        let usable = status::usable(body, &unused, has_version);
         let what = format!("{f} at {}", self.node(place));
         self.rows.push(Row { what, asked: exchange.asked.clone(), answered, understood, unused, usable });
     }
 
-    /// Reads until the answer has the value; `None` after [`REPLICATION_LIMIT`].
-    pub(super) fn read_until(
-        &self,
-        place: usize,
-        f: &str,
-        key: &str,
-        value: &Value,
-    ) -> Option<(Answer, Exchange)> {
-        let (answer, exchange) = self.read(place, f, key, value, &self.system.allow(REPLICATION_LIMIT));
-        (answer.value == *value).then_some((answer, exchange))
-    }
-
     /// Reads until the answer has the value or the timeout has expired. Returns the last answer.
-    fn read(
+    pub(super) fn read(
         &self,
         place: usize,
         f: &str,
@@ -576,4 +486,54 @@ pub(super) fn meaning(f: &str, answer: &Answer) -> String {
         parts.extend(claim.acks.iter().map(|acks| format!("on {acks} replicas")));
     }
     parts.join(", ")
+}
+
+impl OperationRunner<'_> {
+    /// The node that accepted a write, if all others reject writes: with an error, a missing path, or a different response
+    /// after which the value is not stored.
+    pub(super) fn only_writer(&mut self, writer: usize) -> Option<Writer> {
+        let (key, value) = self.fresh();
+        let accepted = form(self.ask(writer, "write", &key, &value).1.answered.as_deref());
+        let others: Vec<usize> = (0..self.nodes()).filter(|place| *place != writer).collect();
+        let read = self.protocol.local_read();
+        let patience = self.system.allow(WRITE_LIMIT);
+        let mut refusals = Vec::new();
+        for &place in &others {
+            let (key, value) = self.fresh();
+            let write = || self.ask(place, "write", &key, &value);
+            let (answer, exchange) = until_decided(write, &self.starting, &patience);
+            let is_lost = || read.is_some_and(|read| self.read_until(writer, read, &key, &value).is_none());
+            let refuses = match answer.outcome {
+                Outcome::Fail => exchange.answered.is_some(),
+                Outcome::Info => exchange.answered.is_some() && is_lost(),
+                Outcome::Ok => !self.has_roles && form(exchange.answered.as_deref()) != accepted && is_lost(),
+            };
+            // In a sharded store, `writer` may reject this key too.
+            if !refuses || self.ask(writer, "write", &key, &value).0.outcome != Outcome::Ok {
+                return None;
+            }
+            let leads = |text: &str| self.system.shared.targets.place_of(text) == Some(writer);
+            let refusal = Refusal::of(&answer, &exchange, leads);
+            // The outcome a run would record with the rule.
+            let outcome = if refusal.rule.is_some() { Outcome::Fail } else { answer.outcome };
+            self.note(place, "write", &exchange, meaning("write", &Answer { outcome, ..answer }));
+            refusals.push(refusal);
+        }
+        (!others.is_empty()).then(|| Writer::new(self.node(writer), &refusals, || self.has_roles))
+    }
+}
+
+/// Normalises a response by removing numbers and quoted strings other than field names.
+fn form(answer: Option<&str>) -> Option<Json> {
+    fn strip(json: Json) -> Json {
+        match json {
+            Json::Object(members) => {
+                Json::Object(members.into_iter().map(|(name, json)| (name, strip(json))).collect())
+            }
+            Json::Array(list) => Json::Array(list.into_iter().map(strip).collect()),
+            Json::Bool(_) | Json::Null => json,
+            Json::Number(_) | Json::String(_) => Json::String(String::new()),
+        }
+    }
+    answer.and_then(|answer| serde_json::from_str(answer).ok()).map(strip)
 }

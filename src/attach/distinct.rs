@@ -3,8 +3,7 @@
 
 use std::sync::Arc;
 
-use super::interface::EFFECT_LIMIT;
-use super::search::{OperationTable, ProtocolSearch, SLOW_LIMIT};
+use super::search::{EFFECT_LIMIT, OperationTable, ProtocolSearch, SLOW_LIMIT};
 use super::{RETRY_INTERVAL, Running};
 use crate::client::{Protocol, Request};
 use crate::history::{Outcome, Value};

@@ -9,12 +9,11 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use super::distinct::are_keys_distinct;
-use super::place;
 use super::search::{
-    ANSWER_LIMIT, OperationTable, ProtocolSearch, json_commands, parse, wants_other_form, words,
+    ANSWER_LIMIT, EFFECT_LIMIT, OperationTable, ProtocolSearch, json_commands, parse, wants_other_form, words,
 };
 use super::usual::{COMMAND_PATHS, EMPTY_CONTEXT, GETS, IN_QUERY, KEYS, PAIRS, ROOTS, SETS, VALUES};
-use super::{RETRY_INTERVAL, Running, ask, logs, paths};
+use super::{RETRY_INTERVAL, Running, paths, place, search, status};
 use crate::client::{Protocol, Request};
 use crate::history::{Outcome, Value};
 use crate::workload::Workload;
@@ -26,8 +25,6 @@ pub(super) struct SupportedProtocol {
     pub protocol: Arc<Protocol>,
 }
 
-/// How long after its acknowledgement a write may take effect.
-pub(super) const EFFECT_LIMIT: Duration = Duration::from_millis(300);
 /// After this many accepted but unreadable writes, only the write path and known paths are read. After this many
 /// similar rejections at different paths, further ones count as nonexistent paths.
 const MAX_ALIKE: u32 = 3;
@@ -279,7 +276,7 @@ impl<'a> ProtocolSearch<'a> {
                 answer = self.ask("write", &write, &key, value);
             }
             let said = answer.answered.clone().unwrap_or_default();
-            self.others_may_take |= ask::is_temporary(&answer);
+            self.others_may_take |= search::is_temporary(&answer);
             if self.misfit.is_none() && wants_other_form(&answer) {
                 self.misfit = Some(write.clone());
             }
@@ -504,7 +501,7 @@ impl<'a> ProtocolSearch<'a> {
             text.push_str(&self.delete(write, read)?.table("delete"));
         }
         if self.transport == "http" {
-            text.push_str(&logs::status(self).map(|status| status.table("status")).unwrap_or_default());
+            text.push_str(&status::status(self).map(|status| status.table("status")).unwrap_or_default());
         }
         let protocol = parse(&text).ok()?;
         Some(SupportedProtocol { text: Some(text), protocol: Arc::new(protocol) })

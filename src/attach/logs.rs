@@ -7,8 +7,9 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use super::interface::{HTTP_ERRORS, SupportedProtocol, is_temporary};
-use super::search::{NEWEST_FIRST, NO_OPS, OperationTable, ProtocolSearch, SLOW_LIMIT, parse, words};
-use super::{RETRY_INTERVAL, Running, ask, paths, place};
+use super::search::{self, NEWEST_FIRST, NO_OPS, OperationTable, ProtocolSearch, SLOW_LIMIT, parse, words};
+use super::status::status;
+use super::{RETRY_INTERVAL, Running, paths, place};
 use crate::client::{Answer, Exchange, Request};
 use crate::history::Value;
 use crate::workload::Workload;
@@ -68,20 +69,8 @@ const READS: [&str; 11] = [
     "/status",
     "/state",
 ];
-/// Paths that may report the leader.
-const STATUS: [&str; 7] = ["/status", "/state", "/role", "/info", "/health", "/raft/status", "/"];
 /// Field names for the last committed entry.
 const COMMITS: [&str; 5] = ["commit_index", "commitIndex", "commit-index", "committed", "last_committed"];
-/// Raft roles.
-const ROLES: [&str; 3] = ["leader", "follower", "candidate"];
-/// Field names for a leader flag.
-const LEADS: [&str; 7] =
-    ["leader", "is_leader", "isLeader", "is-leader", "is_primary", "isPrimary", "is_master"];
-const TERMS: [&str; 4] = ["term", "current_term", "currentTerm", "current-term"];
-/// Field names for a version.
-const VERSIONS: [&str; 8] = ["ts", "timestamp", "lamport", "clock", "version", "ver", "revision", "rev"];
-const LEADERS: [&str; 6] =
-    ["leader", "leader_id", "leaderId", "leader-id", "current_leader", "currentLeader"];
 /// Field names for the message.
 const MEMBERS: [&str; 10] =
     ["message", "msg", "text", "value", "data", "command", "content", "entry", "body", "item"];
@@ -147,7 +136,7 @@ fn publish(search: &mut ProtocolSearch<'_>) -> Option<(OperationTable, Operation
             let mut answer = search.ask_with("publish", &publish, &key, &message);
             // A follower may reject with any status, but gives a reason. A node without peers may not respond.
             let is_early =
-                |answer: &Exchange| answer.status.is_none_or(is_temporary) || ask::is_temporary(answer);
+                |answer: &Exchange| answer.status.is_none_or(is_temporary) || search::is_temporary(answer);
             while is_early(&answer) && !search.election.is_over() {
                 std::thread::sleep(RETRY_INTERVAL);
                 answer = search.ask_with("publish", &publish, &key, &message);
@@ -211,43 +200,6 @@ fn committed(
             _ => std::thread::sleep(RETRY_INTERVAL),
         }
     }
-}
-
-/// The protocol file key suggested by a response field's name and value.
-fn key_for(name: &str, json: &Json) -> Option<&'static str> {
-    match json {
-        Json::String(word) if ROLES.contains(&word.to_lowercase().as_str()) => Some("role"),
-        Json::Bool(_) => LEADS.contains(&name).then_some("role"),
-        _ if LEADERS.contains(&name) => Some("leader"),
-        _ if json.is_u64() && TERMS.contains(&name) => Some("term"),
-        _ if json.is_u64() && VERSIONS.contains(&name) => Some("ts"),
-        _ => None,
-    }
-}
-
-/// Protocol file lines for those `members` of `answer` that may be a version, role, term or leader.
-/// `has_version`: the version is already known.
-pub(super) fn usable(answer: &str, members: &[String], has_version: bool) -> Vec<String> {
-    let Ok(answer) = serde_json::from_str::<Json>(answer) else { return Vec::new() };
-    let line = |member: &String| {
-        let key = key_for(member.rsplit('/').next()?, answer.pointer(member)?)?;
-        (key != "ts" || !has_version).then(|| format!("{key} = {}", place::quoted(member)))
-    };
-    members.iter().filter_map(line).collect()
-}
-
-/// The request that shows a node's role.
-pub(super) fn status(search: &ProtocolSearch<'_>) -> Option<OperationTable> {
-    STATUS.iter().take_while(|_| !search.is_over()).find_map(|path| {
-        let ask = OperationTable::http("GET", (*path).to_owned(), None);
-        let answer = search.ask("read", &ask.with_any_answer(), "", 0).answered?;
-        let answer: Json = serde_json::from_str(&answer).ok()?;
-        let member =
-            |key| Some((key, place::member(&answer, &|name, json| key_for(name, json) == Some(key))?));
-        let role = member("role")?;
-        let others = ["term", "leader"].into_iter().filter_map(member);
-        Some([role].into_iter().chain(others).fold(ask, |ask, (key, place)| ask.with(key, place)))
-    })
 }
 
 /// Finds the request that lists `text` and other messages. Tries the publish path first.

@@ -4,9 +4,10 @@ use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::ask::{START_LIMIT, Stop, is_unsupported, meaning, until_decided};
-use super::limit::AttemptTimeout;
+use super::ask::{START_LIMIT, is_unsupported, meaning, until_decided};
 use super::logs::{self, ListingOrder};
+use super::outcome::Stop;
+use super::running::AttemptTimeout;
 use super::writers::{Refusal, Writer};
 use super::{
     OUTPUT_LINES, Obstacle, RETRY_INTERVAL, Row, Running, TryOutcome, commands, deliveries, last_different,

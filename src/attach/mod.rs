@@ -15,247 +15,36 @@ mod interface;
 mod limit;
 mod logs;
 mod messages;
+mod out_of_time;
+mod outcome;
 mod paths;
 mod peers;
 mod place;
+mod recorded;
+mod runner;
+mod running;
 mod search;
 mod start;
+mod status;
 mod usage;
 mod usual;
 mod version;
 mod writers;
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, HashSet};
-use std::ops::{Deref, Range};
-use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
-use crate::check::{self, CheckMode, Need};
-use crate::client::{Answer, Exchange, Protocol, Request};
-use crate::cluster::LoggedError;
-use crate::history::{Outcome, ReplicaState, Value};
-use crate::run::engine::Options;
+use crate::history::ReplicaState;
 use crate::run::folder::Folder;
-use crate::run::setup::{self, SetupError, System};
+use crate::run::options::Options;
+use crate::run::setup;
+use crate::run::system::{SetupError, System};
 use crate::workload::Workload;
 
 use limit::Limit;
 pub use limit::Progress;
-
-#[derive(Debug, Default)]
-pub struct TryOutcome {
-    /// Time spent on requests.
-    pub used: Duration,
-    /// What prevents a run; `None`: nothing.
-    pub obstacle: Option<Obstacle>,
-    /// The requests and their answers, in order.
-    pub rows: Vec<Row>,
-    /// The text of a protocol file for this program, if the workload's protocol does not fit and another was found.
-    pub protocol: Option<String>,
-    /// Other findings, in sentences.
-    pub notes: Vec<String>,
-    /// Overrides that let a run check more, as arguments of `--set`.
-    pub sets: Vec<String>,
-}
-
-/// A problem that prevents a run.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Obstacle {
-    /// The problem in a sentence, with the node's id.
-    pub what: String,
-    /// Details and advice, in sentences.
-    pub help: Vec<String>,
-    /// Overrides that may solve the problem, as arguments of `--set`.
-    pub sets: Vec<String>,
-    /// The node's last log lines, if they may help.
-    pub log: Vec<String>,
-}
-
-impl TryOutcome {
-    /// Makes required checks with one of `needs` optional, as they could make every run inconclusive.
-    /// `why`: the first half of a sentence.
-    fn make_optional(&mut self, workload: &Workload, needs: &[Need], why: &str) {
-        let is_set = |name: &str| self.sets.iter().any(|set| set.starts_with(&format!("checks.{name}=")));
-        let names = required(workload, needs).into_iter().filter(|name| !is_set(name));
-        let names: Vec<&str> = names.collect();
-        if !names.is_empty() {
-            self.notes
-                .push(format!("{why}, so of these checks only a violation counts: {}.", quoted(&names)));
-            self.sets.extend(names.iter().map(|name| format!("checks.{name}=optional")));
-        }
-    }
-
-    /// Makes checks with this `need` report-only, as the program lacks the guarantee. Includes checks this workload does
-    /// not require, since the flags are reused with other workloads.
-    fn only_report(&mut self, workload: &Workload, need: Need, why: &str) {
-        let names = workload.checks.iter().map(|(name, _)| &**name).filter(|name| check::needs(name, need));
-        let names: Vec<&str> = names.collect();
-        if !names.is_empty() {
-            self.notes.push(format!("{why}, so these checks only report: {}.", quoted(&names)));
-            self.sets.retain(|set| !names.iter().any(|name| set.starts_with(&format!("checks.{name}="))));
-            self.sets.extend(names.iter().map(|name| format!("checks.{name}=reported")));
-        }
-    }
-}
-
-/// The checks with one of `needs` that the workload requires.
-fn required<'w>(workload: &'w Workload, needs: &[Need]) -> Vec<&'w str> {
-    let is_meant = |(name, mode): &&(String, CheckMode)| {
-        *mode == CheckMode::Required && needs.iter().any(|need| check::needs(name, *need))
-    };
-    workload.checks.iter().filter(is_meant).map(|(name, _)| &**name).collect()
-}
-
-fn quoted(names: &[&str]) -> String {
-    names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
-}
-
-impl Obstacle {
-    fn new(what: impl Into<String>) -> Self {
-        Self { what: what.into(), ..Self::default() }
-    }
-
-    fn help(mut self, help: impl Into<String>) -> Self {
-        self.help.push(help.into());
-        self
-    }
-}
-
-/// One request and its answer.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Row {
-    /// The operation and the node: `write at A`.
-    pub what: String,
-    /// The request as sent.
-    pub asked: String,
-    /// The answer as received.
-    pub answered: String,
-    /// How the harness interprets the answer.
-    pub understood: String,
-    /// Response fields the protocol does not use.
-    pub unused: Vec<String>,
-    /// Lines of the protocol file that would use some of them.
-    pub usable: Vec<String>,
-}
-
-struct Running {
-    system: System,
-    nodes: Vec<String>,
-    /// The errors that nodes have logged, in order, by node.
-    logged: RefCell<Vec<(String, LoggedError)>>,
-    /// Periods of probing with guessed requests; errors logged in them are ignored.
-    guessed: RefCell<Vec<Range<Duration>>>,
-    /// Whether any request was answered over HTTP.
-    speaks_http: Cell<bool>,
-    limit: Limit,
-}
-
-impl Running {
-    /// Ignores errors logged since `from`, in recorder time.
-    fn ignore_errors_since(&self, from: Duration) {
-        self.guessed.borrow_mut().push(from..self.shared.recorder.elapsed());
-    }
-
-    /// Each node's last logged error, excluding those caused by probing.
-    fn errors(&self) -> BTreeMap<String, String> {
-        let guessed = self.guessed.borrow();
-        let is_provoked = |error: &LoggedError| {
-            guessed
-                .iter()
-                .any(|time| (time.start.as_secs_f64()..time.end.as_secs_f64()).contains(&error.at_s))
-        };
-        let logged = self.logged.borrow();
-        let own = logged.iter().filter(|(_, error)| !is_provoked(error));
-        own.map(|(node, error)| (node.clone(), start::with_place(error))).collect()
-    }
-
-    /// The last distinct lines of a node's log, without colours and prompts.
-    fn last_lines(&self, node: &str) -> Vec<String> {
-        last_different(self.readable(&self.shared.cluster.log_tail(node, OUTPUT_LINES)))
-    }
-
-    fn readable(&self, log: &[String]) -> Vec<String> {
-        let protocol = self.shared.targets.protocol();
-        log.iter().flat_map(|line| protocol.written(&with_controls(line))).collect()
-    }
-
-    /// Performs an operation at the node with this index, on a new connection.
-    fn ask(
-        &self,
-        place: usize,
-        protocol: &Arc<Protocol>,
-        request: &Request<'_>,
-        timeout: Duration,
-    ) -> (Answer, Exchange) {
-        if *request.value != Value::Nil {
-            let key = Some(request.key).filter(|key| !key.is_empty());
-            self.shared.targets.written().note(key, request.value);
-        }
-        let time_limit = self.allow(timeout);
-        let unasked = |why| (Answer::broken(Outcome::Fail, request.value, why), Exchange::default());
-        loop {
-            let Some(mut client) = self.shared.targets.client_with(place, protocol) else {
-                return unasked("no such node");
-            };
-            let asked = Instant::now();
-            let answered = self.runtime.block_on(async {
-                tokio::select! {
-                    biased;
-                    () = self.over() => None,
-                    answered = client.perform_openly(request, timeout) => Some(answered),
-                }
-            });
-            let Some((answer, exchange)) = answered else { return unasked("the time is over") };
-            self.note_request(place, &exchange.asked);
-            self.speaks_http.set(self.speaks_http.get() || exchange.status.is_some());
-            // A CPU-starved node may respond to a retry.
-            if exchange.answered.is_some() || asked.elapsed() < timeout || time_limit.is_over() {
-                return (answer, exchange);
-            }
-        }
-    }
-}
-
-/// The last lines, keeping only the last of those that differ only in numbers: many programs log every request.
-fn last_different(mut lines: Vec<String>) -> Vec<String> {
-    let mut forms = HashSet::new();
-    lines.reverse();
-    lines.retain(|line| forms.insert(place::pattern(line, &[])));
-    lines.truncate(LOG_LINES);
-    lines.reverse();
-    lines
-}
-
-/// Restores the escapes and carriage returns that were replaced in a log line.
-fn with_controls(line: &str) -> String {
-    let mut letters = line.chars().peekable();
-    let mut out = String::with_capacity(line.len());
-    while let Some(letter) = letters.next() {
-        let begins_escape = matches!(letters.peek(), Some('[' | ']' | '('));
-        out.push(match letter {
-            char::REPLACEMENT_CHARACTER if begins_escape => '\x1b',
-            char::REPLACEMENT_CHARACTER => '\r',
-            letter => letter,
-        });
-    }
-    out
-}
-
-impl Deref for Running {
-    type Target = System;
-
-    fn deref(&self) -> &System {
-        &self.system
-    }
-}
-
-/// How many of a node's last lines of output are searched.
-const OUTPUT_LINES: usize = 200;
-/// How many of them are reported.
-const LOG_LINES: usize = 10;
-/// The time between two attempts, or two checks of a condition.
-const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+pub use outcome::{Obstacle, Row, TryOutcome};
+use running::{OUTPUT_LINES, RETRY_INTERVAL, Running, last_different, with_controls};
 
 /// Overrides that replace reads with a consistency guarantee by plain reads, for protocols that lack the former.
 /// `None`: the workload has no such reads.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::Running;
-use super::limit::AttemptTimeout;
 use super::place::{self, quoted};
+use super::running::AttemptTimeout;
 use crate::client::{Exchange, Protocol, Request};
 use crate::document::Problems;
 use crate::history::Value;
@@ -28,6 +28,9 @@ pub(super) const NO_OPS: &str = "no-ops";
 pub(super) const NEWEST_FIRST: &str = "newest-first";
 /// How many words of an error message are tried as member names.
 const MAX_WORDS: usize = 8;
+
+/// How long after its acknowledgement a write may take effect.
+pub(super) const EFFECT_LIMIT: Duration = Duration::from_millis(300);
 
 pub(super) fn parse(text: &str) -> Result<Protocol, Problems> {
     Protocol::parse(text, Path::new("try.toml"), "that was found")
@@ -287,4 +290,12 @@ pub(super) fn json_commands() -> Vec<[String; 2]> {
     let lists = lists.map(|list| format!("{{{RPC}[{list}]}}"));
     let objects = [PAIR, KEY].map(|members| format!("{{{RPC}{{{members}}}}}"));
     named.into_iter().chain([lists, objects]).collect()
+}
+
+/// Whether a rejection is due to transient system state rather than the request.
+pub(super) fn is_temporary(exchange: &Exchange) -> bool {
+    const STATES: [&str; 7] =
+        ["leader", "quorum", "majority", "healthy", "unavailable", "not ready", "try again"];
+    let said = exchange.answered.as_deref().unwrap_or_default().to_lowercase();
+    exchange.status.is_some_and(|status| status >= 400) && STATES.iter().any(|state| said.contains(state))
 }

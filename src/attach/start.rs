@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use super::limit::AttemptTimeout;
+use super::running::{AttemptTimeout, with_place};
 use super::{Obstacle, Running, files, usage};
-use crate::cluster::{LoggedError, NodeEvent};
-use crate::run::engine::Options;
+use crate::cluster::NodeEvent;
+use crate::run::options::Options;
 use crate::run::order::{RestartPolicy, StartOrder};
-use crate::run::setup::SetupError;
 use crate::run::steps;
+use crate::run::system::SetupError;
 use crate::run::time_limit::{Idleness, MAX_EXTENSION};
 use crate::workload::Workload;
 
@@ -235,12 +235,6 @@ fn next_end(system: &Running, when: &str) -> Option<(String, Obstacle)> {
         }
     }
     None
-}
-
-/// A logged error with its source location.
-pub(super) fn with_place(error: &LoggedError) -> String {
-    let place = error.place.as_ref().map_or_else(String::new, |place| format!(" ({place})"));
-    format!("{}{place}", error.text)
 }
 
 /// The last line that contains an error, otherwise the last line.

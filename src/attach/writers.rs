@@ -3,10 +3,8 @@
 use std::sync::LazyLock;
 
 use regex::Regex;
-use serde_json::Value as Json;
 
 use super::TryOutcome;
-use super::ask::{OperationRunner, WRITE_LIMIT, meaning, until_decided};
 use super::place::{self, quoted};
 use crate::check::{self, Need};
 use crate::client::protocol::BUILT_IN;
@@ -42,7 +40,7 @@ pub(super) struct Refusal {
     /// The location of the leader's name, if the protocol defines none: `/leader`.
     hint: Option<String>,
     /// A rule condition that matches such rejections, if a run would not treat them as definite failures.
-    rule: Option<String>,
+    pub(super) rule: Option<String>,
 }
 
 impl Refusal {
@@ -185,41 +183,6 @@ impl TryOutcome {
     }
 }
 
-impl OperationRunner<'_> {
-    /// The node that accepted a write, if all others reject writes: with an error, a missing path, or a different response
-    /// after which the value is not stored.
-    pub(super) fn only_writer(&mut self, writer: usize) -> Option<Writer> {
-        let (key, value) = self.fresh();
-        let accepted = form(self.ask(writer, "write", &key, &value).1.answered.as_deref());
-        let others: Vec<usize> = (0..self.nodes()).filter(|place| *place != writer).collect();
-        let read = self.protocol.local_read();
-        let patience = self.system.allow(WRITE_LIMIT);
-        let mut refusals = Vec::new();
-        for &place in &others {
-            let (key, value) = self.fresh();
-            let write = || self.ask(place, "write", &key, &value);
-            let (answer, exchange) = until_decided(write, &self.starting, &patience);
-            let is_lost = || read.is_some_and(|read| self.read_until(writer, read, &key, &value).is_none());
-            let refuses = match answer.outcome {
-                Outcome::Fail => exchange.answered.is_some(),
-                Outcome::Info => exchange.answered.is_some() && is_lost(),
-                Outcome::Ok => !self.has_roles && form(exchange.answered.as_deref()) != accepted && is_lost(),
-            };
-            // In a sharded store, `writer` may reject this key too.
-            if !refuses || self.ask(writer, "write", &key, &value).0.outcome != Outcome::Ok {
-                return None;
-            }
-            let leads = |text: &str| self.system.shared.targets.place_of(text) == Some(writer);
-            let refusal = Refusal::of(&answer, &exchange, leads);
-            // The outcome a run would record with the rule.
-            let outcome = if refusal.rule.is_some() { Outcome::Fail } else { answer.outcome };
-            self.note(place, "write", &exchange, meaning("write", &Answer { outcome, ..answer }));
-            refusals.push(refusal);
-        }
-        (!others.is_empty()).then(|| Writer::new(self.node(writer), &refusals, || self.has_roles))
-    }
-}
-
 /// Matches "not the leader" rejections, but not "no leader".
 static FOLLOWS: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let leader = r"(?:current[\s_-]*)?(?:leader|primary|master)(?:error|exception)?\b";
@@ -273,21 +236,6 @@ pub(super) fn with_plain_reads(workload: &Workload) -> Option<PlainReads> {
         sets.extend(lacking.map(|(name, _)| format!("checks.{name}={mode}")));
     }
     Some(PlainReads { workload: plain, sets, note })
-}
-
-/// Normalises a response by removing numbers and quoted strings other than field names.
-fn form(answer: Option<&str>) -> Option<Json> {
-    fn strip(json: Json) -> Json {
-        match json {
-            Json::Object(members) => {
-                Json::Object(members.into_iter().map(|(name, json)| (name, strip(json))).collect())
-            }
-            Json::Array(list) => Json::Array(list.into_iter().map(strip).collect()),
-            Json::Bool(_) | Json::Null => json,
-            Json::Number(_) | Json::String(_) => Json::String(String::new()),
-        }
-    }
-    answer.and_then(|answer| serde_json::from_str(answer).ok()).map(strip)
 }
 
 #[cfg(test)]

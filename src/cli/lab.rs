@@ -18,8 +18,9 @@ use crate::report::progress::ProgressMode;
 use crate::report::results::Results;
 use crate::report::style::Style;
 use crate::report::table;
-use crate::run::engine::{Finished, INTERRUPTED, Options};
+use crate::run::engine::{Finished, INTERRUPTED};
 use crate::run::interrupt::Interrupt;
+use crate::run::options::Options;
 use crate::workload::{Overrides, Workload};
 
 /// Run a cluster and control it in the browser: kill nodes, cut links, send requests, check what happened

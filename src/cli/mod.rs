@@ -25,10 +25,9 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
-pub use crate::report::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
-
-/// Bad usage or a mistake in a workload file.
-pub const EXIT_USAGE: u8 = 2;
+pub use crate::report::verdict::{
+    EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID,
+};
 
 /// Test whether a distributed system keeps its guarantees when machines crash, hang or lose their connections.
 #[derive(Parser, Debug)]

@@ -21,8 +21,9 @@ use crate::report::repeat::{RepeatSummary, rank};
 use crate::report::results::Results;
 use crate::report::style::{Paint, Style};
 use crate::report::table;
-use crate::run::engine::{self, Finished, Options};
+use crate::run::engine::{self, Finished};
 use crate::run::interrupt::Interrupt;
+use crate::run::options::Options;
 use crate::sandbox::{self, Isolation};
 use crate::workload::{Axis, Cells, Overrides, Workload};
 

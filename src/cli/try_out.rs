@@ -15,8 +15,8 @@ use crate::attach::{self, Obstacle, Progress, TryOutcome};
 use crate::machine;
 use crate::report::progress::ProgressMode;
 use crate::report::style::{Paint, Style, one_line};
-use crate::run::engine::Options;
 use crate::run::interrupt::Interrupt;
+use crate::run::options::Options;
 use crate::workload::{Overrides, Workload};
 
 /// Try a program: start it, perform one of each operation, and report what prevents a run

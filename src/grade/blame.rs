@@ -19,7 +19,6 @@
 //! ([`timeless`](check::Check::timeless)): no delay makes a session read an older value. Convergence in time, by
 //! contrast, cannot be expected on an overloaded machine.
 
-use super::class::ATTEMPTS;
 use super::record::{Blame, CheckMark, FoundViolation, Mark};
 use super::rubric::RubricItem;
 use super::run_unit::{RunEnd, RunOutcome};
@@ -36,6 +35,9 @@ const OWN_LOAD: f64 = 0.7;
 const PAST: &str = "past its link";
 /// Maximum length of a sentence, in characters.
 const LONG: usize = 600;
+
+/// Maximum number of runs of a unit before it is undecided.
+pub const ATTEMPTS: u32 = 3;
 
 /// The judgement of one attempt.
 #[derive(Clone, Debug, PartialEq)]

@@ -11,8 +11,8 @@ use std::sync::{Mutex, PoisonError};
 use std::thread::ScopedJoinHandle;
 use std::time::{Duration, Instant};
 
+pub use super::blame::ATTEMPTS;
 use super::blame::{self, Judgement};
-use super::discover::Submission;
 use super::host::HostWatch;
 use super::journal::{self, Journal, JournalError, KnownResults};
 use super::outputs::{self, OutputError, folder_of};
@@ -23,11 +23,10 @@ use super::rubric::{Credit, Rubric, RubricItem};
 use super::run_unit::{self, RunEnd, RunOutcome, Unit};
 use super::schedule::{self, Agenda, Need, Task};
 use super::score::{ClassScore, is_lost, score};
-use super::supersede;
+use super::submission::Submission;
+use super::{layout, supersede};
 use crate::sandbox;
 
-/// Maximum number of runs of a unit before it is undecided.
-pub const ATTEMPTS: u32 = 3;
 /// How long the disk may be full before grading aborts: longer than it takes to stop a run at its limit.
 const FULL_FOR: Duration = Duration::from_secs(60);
 /// Retry interval while it is full.
@@ -399,7 +398,7 @@ fn run_pending(
     let ready = lock(state).ready.get(name).cloned().flatten();
     let (Some(ready), Some(item)) = (ready, grading.item(id)) else { return Ok(()) };
     let (rubric, watch) = (grading.rubric, grading.host);
-    let node = prepare::node_command(&rubric.submission);
+    let node = layout::node_command(&rubric.submission);
     let unit = Unit {
         rubric,
         item,

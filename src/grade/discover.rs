@@ -1,7 +1,6 @@
 //! Finds the submissions of a class. Every entry belongs to one, except litter and the files of the grading itself.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -9,42 +8,12 @@ use std::path::{Path, PathBuf};
 
 use super::fingerprint::Fingerprint;
 use super::journal::{JOURNAL, Journal, JournalError};
+pub use super::submission::{Submission, Upload};
 use super::unpack::{self, Allowance, UnpackError};
 use super::{platform, tree};
 
 /// Maximum length of a submission's name, bytes. File systems allow 255, and names of results are longer.
 const LONGEST: usize = 200;
-
-/// What one student or group has handed in.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Submission {
-    /// The student according to the platform; else the name of the folder, or of the file without its extension.
-    pub name: String,
-    pub uploads: Vec<Upload>,
-    /// What was assumed in choosing and naming the uploads, in sentences for the student.
-    pub assumed: Vec<String>,
-}
-
-/// A file or folder of a submission.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Upload {
-    pub path: PathBuf,
-    /// Its name without what the platform has added.
-    pub name: OsString,
-}
-
-impl Submission {
-    /// A submission that consists of one file or folder.
-    pub fn at(name: &str, path: &Path) -> Self {
-        Submission { name: name.to_owned(), uploads: vec![Upload::at(path)], assumed: Vec::new() }
-    }
-}
-
-impl Upload {
-    pub(super) fn at(path: &Path) -> Self {
-        Upload { path: path.to_owned(), name: path.file_name().unwrap_or_default().to_owned() }
-    }
-}
 
 /// The submissions cannot be determined.
 #[derive(Debug, thiserror::Error)]

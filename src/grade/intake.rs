@@ -8,10 +8,10 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::discover::{Submission, Upload};
 use super::fingerprint::{self, Fingerprint};
 use super::layout::{self, Candidate};
 use super::rubric::SubmissionRules;
+use super::submission::{Submission, Upload};
 use super::tree::{self, TreeEntry, TreeError};
 use super::unpack::{self, Allowance, UnpackError};
 use super::{plan, platform, scripts};

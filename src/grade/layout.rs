@@ -134,3 +134,9 @@ pub(super) fn without_wrapper(folder: &Path) -> PathBuf {
         _ => folder.to_owned(),
     }
 }
+
+/// The command that starts a node, to be run in the node's own copy of the submission's folder.
+pub fn node_command(rules: &SubmissionRules) -> String {
+    let dir = super::rubric::DIR;
+    rules.node.replace(&format!("{dir}/"), OWN_FILE).replace(dir, ".")
+}

@@ -27,6 +27,7 @@ pub mod run_unit;
 pub mod schedule;
 pub mod score;
 mod scripts;
+pub mod submission;
 mod supersede;
 pub mod tree;
 pub mod unpack;

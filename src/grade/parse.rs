@@ -15,10 +15,8 @@ use crate::workload::{Overrides, Workload};
 mod keys;
 
 pub use keys::schema;
-use keys::{ITEM, SUBMISSION, TOP};
+use keys::{ITEM, MAX_POINTS, MAX_REPEATS, SUBMISSION, TOP};
 
-const MAX_REPEATS: u64 = 1000;
-const MAX_POINTS: f64 = 1e6;
 const DAY: Duration = Duration::from_secs(86_400);
 /// Default limits of a node, if neither rubric nor workload sets them, so that one submission cannot starve the others.
 /// Many nodes start a thread per message, and these block during a partition.

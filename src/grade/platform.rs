@@ -14,7 +14,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::discover::{Submission, Upload};
+use super::submission::{Submission, Upload};
 use super::{tree, unpack};
 
 const GRADESCOPE: &str = "submission_metadata.yml";

@@ -8,11 +8,12 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use super::discover::Submission;
 pub use super::intake::fingerprint;
 use super::intake::{self, Refusal};
+pub use super::layout::node_command;
 use super::record::Prepared;
 use super::rubric::{Rubric, SubmissionRules};
+use super::submission::Submission;
 use super::{child, plan, tree};
 use crate::cluster::list_descendants;
 use crate::document::units::show_size;
@@ -311,12 +312,6 @@ pub fn cannot_start(rubric: &Rubric, dir: &Path) -> Result<Option<String>, Strin
         return if what.contains("./") { Ok(Some(what)) } else { Err(what) };
     }
     Ok(None)
-}
-
-/// The command that starts a node, to be run in the node's own copy of the submission's folder.
-pub fn node_command(rules: &SubmissionRules) -> String {
-    let dir = super::rubric::DIR;
-    rules.node.replace(&format!("{dir}/"), OWN_FILE).replace(dir, ".")
 }
 
 #[cfg(all(test, target_os = "linux"))]

@@ -10,76 +10,45 @@
 mod access;
 mod check;
 mod fault;
+mod follow;
+mod lock;
 mod node;
 mod openapi;
+mod refusal;
 mod replicas;
 mod request;
 mod saved;
 mod server;
 mod session;
+mod state;
 mod tour;
 mod view;
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::TcpListener;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
-use tokio::runtime::Handle;
-use tokio::sync::oneshot;
 
 pub use access::Access;
+use lock::lock;
+use refusal::Refusal;
 use session::Session;
+pub(crate) use state::Lab;
+pub use state::Setup;
+use state::{POLL, RunCommand};
 pub use tour::{TOURS, Tour};
 use view::View;
 
-use crate::run::engine::{self, Finished, Options};
+use crate::run::engine::{self, Finished};
 use crate::run::stage::Stage;
-use crate::workload::Workload;
 
 /// Maximum duration of a session.
 const MAX_DURATION: Duration = Duration::from_secs(7 * 86_400);
 /// The rate, in operations per second, if the workload does not limit it.
 const DEFAULT_RATE: f64 = 100.0;
-/// Polling interval for session changes.
-const POLL: Duration = Duration::from_millis(20);
-
-/// A way to run the cluster.
-pub struct Setup {
-    /// What is run.
-    pub workload: Workload,
-    /// How it is run.
-    pub options: Options,
-}
-
-/// The state that the server and the session share.
-pub(crate) struct Lab {
-    /// Their workloads have no faults and an endless load.
-    setups: Vec<Setup>,
-    /// The index of the one in use.
-    chosen: AtomicUsize,
-    runtime: Handle,
-    view: View,
-    session: Mutex<Option<Arc<Session>>>,
-    order: Mutex<Option<RunCommand>>,
-    /// Held during a check.
-    checking: tokio::sync::Mutex<()>,
-    /// The page of the last check.
-    report: Mutex<Option<String>>,
-}
-
-/// A command for the run's thread.
-enum RunCommand {
-    /// Lift all faults, wait until the replicas agree, and go on.
-    Settle(oneshot::Sender<Result<u64, String>>),
-    /// End the run.
-    End,
-    /// Start another run.
-    Start,
-}
 
 /// Runs sessions until it is interrupted; the page shows `tour`. `each` is called at the end of each. The first session
 /// uses `first`; for later ones the page can choose among `others`, which have the same nodes.
@@ -143,48 +112,13 @@ pub fn serve(
 }
 
 impl Lab {
-    fn setup(&self) -> &Setup {
-        &self.setups[self.chosen.load(Ordering::Relaxed)]
-    }
-
-    fn workload(&self) -> &Workload {
-        &self.setup().workload
-    }
-
-    /// Selects the next run's setup by its variables. They go into the node command, so requests cannot set them freely.
-    ///
-    /// # Errors
-    /// There is no such setup, or the run has not ended.
-    fn choose(&self, vars: &BTreeMap<String, String>) -> Result<(), Refusal> {
-        let fits =
-            |setup: &Setup| vars.iter().all(|(name, value)| setup.workload.vars.get(name) == Some(value));
-        let chosen = self.setups.iter().position(fits);
-        let chosen = chosen.ok_or_else(|| Refusal::invalid("expected variables that the tour offers"))?;
-        if self.view.phase_name() != "ended" {
-            return Err(Refusal::conflict("variables are chosen after the end of a run: POST /finish first"));
-        }
-        self.chosen.store(chosen, Ordering::Relaxed);
-        Ok(())
-    }
-
-    /// The running system.
-    ///
-    /// # Errors
-    /// It is starting or has ended.
-    fn session(&self) -> Result<Arc<Session>, Refusal> {
-        let session = lock(&self.session).clone();
-        session.ok_or_else(|| {
-            Refusal::conflict(format!("the cluster is not running: {}", self.view.phase_name()))
-        })
-    }
-
     /// Called by the run every few milliseconds.
     fn control(self: &Arc<Self>, stage: &Stage<'_>) {
         let known = lock(&self.session).clone();
         let session = known.unwrap_or_else(|| {
             let session = Arc::new(Session::new(stage));
             *lock(&self.session) = Some(Arc::clone(&session));
-            view::follow(self, &session, stage);
+            follow::follow(self, &session, stage);
             self.view.phase("running");
             session
         });
@@ -219,21 +153,6 @@ impl Lab {
         self.view.checked(check::summary(results, "at the end"));
         self.view.end(failures);
     }
-
-    fn give(&self, order: RunCommand) {
-        *lock(&self.order) = Some(order);
-    }
-
-    /// Whether a new run was requested after the last ended. Discards other commands.
-    fn is_asked_to_start(&self) -> bool {
-        let mut order = lock(&self.order);
-        order.take_if(|order| !matches!(order, RunCommand::Start));
-        order.is_some()
-    }
-
-    fn take_order(&self) -> Option<RunCommand> {
-        lock(&self.order).take()
-    }
 }
 
 /// Stops the load and waits until all requests are answered, or have timed out.
@@ -242,40 +161,4 @@ fn wait_for_answers(session: &Session, stage: &Stage<'_>) {
     while session.in_flight() > 0 && !stage.is_cut_short() {
         std::thread::sleep(POLL);
     }
-}
-
-/// Why a request was rejected.
-#[derive(Debug)]
-struct Refusal {
-    /// The HTTP status.
-    status: u16,
-    /// A sentence.
-    detail: String,
-}
-
-impl Refusal {
-    /// The request is not valid.
-    fn invalid(detail: impl Into<String>) -> Self {
-        Self { status: 400, detail: detail.into() }
-    }
-
-    /// Not found.
-    fn unknown(detail: impl Into<String>) -> Self {
-        Self { status: 404, detail: detail.into() }
-    }
-
-    /// Not allowed in the current state.
-    fn conflict(detail: impl Into<String>) -> Self {
-        Self { status: 409, detail: detail.into() }
-    }
-
-    /// Timed out.
-    fn late(detail: impl Into<String>) -> Self {
-        Self { status: 504, detail: detail.into() }
-    }
-}
-
-/// Ignores poisoning: every change under these locks is a single step.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use super::session::Session;
 use super::{Lab, Refusal, RunCommand};
 use crate::cluster::NodeState;
-use crate::run::world::RunContext;
+use crate::run::context::RunContext;
 
 /// How often a condition is checked.
 const POLL: Duration = Duration::from_millis(5);

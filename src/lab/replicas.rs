@@ -11,7 +11,7 @@ use super::session::Session;
 use crate::cluster::Mark;
 use crate::history::{Entry, ReplicaState};
 use crate::load::Prober;
-use crate::run::world::RunContext;
+use crate::run::context::RunContext;
 
 /// Maximum rows shown.
 const ROWS: usize = 40;

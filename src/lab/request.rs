@@ -11,22 +11,12 @@ use super::session::Session;
 use crate::history::Value;
 use crate::load::ManualClient;
 use crate::load::{RequestRefusal, SingleRequest};
-use crate::run::world::RunContext;
+use crate::run::context::RunContext;
 use crate::traffic::FirstMessage;
-use crate::workload::ScheduledRequest;
 
 /// How long after the answer the links are watched for the messages that the request caused.
 const WATCH: Duration = Duration::from_millis(400);
 const POLL: Duration = Duration::from_millis(20);
-
-/// A request of this session.
-#[derive(Clone, Debug)]
-pub(super) struct ManualRequest {
-    /// Timed from the start of the main phase; the node is given by role if it was leader.
-    pub scheduled: ScheduledRequest,
-    /// As in [`ManualFault`](super::fault::ManualFault).
-    pub experiment: u32,
-}
 
 impl From<RequestRefusal> for Refusal {
     fn from(refusal: RequestRefusal) -> Self {

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use serde_json::{Value as Json, json};
 
 use super::fault::{self, ManualFault};
-use super::request::ManualRequest;
 use super::{Refusal, lock};
 use crate::fault::world::Message;
 use crate::history::{Impact, LoadKind};
@@ -18,8 +17,8 @@ use crate::load::SingleRequest;
 use crate::load::{LoadSpeed, ManualClient, Plan};
 use crate::network::LinkPolicy;
 use crate::report::progress::RunEvent;
+use crate::run::context::RunContext;
 use crate::run::stage::Stage;
-use crate::run::world::RunContext;
 use crate::workload::{LEADER, ScheduledRequest};
 
 /// The most faults of a session.
@@ -62,6 +61,15 @@ pub(super) struct Session {
     /// By node: the client for manual requests.
     pub clients: Vec<tokio::sync::Mutex<Option<ManualClient>>>,
     requests: Mutex<Vec<ManualRequest>>,
+}
+
+/// A request of this session.
+#[derive(Clone, Debug)]
+pub(super) struct ManualRequest {
+    /// Timed from the start of the main phase; the node is given by role if it was leader.
+    pub scheduled: ScheduledRequest,
+    /// As in [`ManualFault`](super::fault::ManualFault).
+    pub experiment: u32,
 }
 
 /// The requested load.

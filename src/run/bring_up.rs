@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinHandle;
 
-use super::engine::{Events, Options};
+use super::context::RunContext;
+use super::options::Options;
 use super::order::{RestartPolicy, StartOrder, listening};
-use super::setup::{LOG_LINES, SetupError, System, WARDEN_LOST, exit_of, note_error};
 use super::steps;
+use super::system::{Events, LOG_LINES, SetupError, System, WARDEN_LOST, exit_of, note_error};
 use super::time_limit::CpuAwareTimeout;
-use super::world::RunContext;
 use crate::cluster::{NodeEvent, NodeState};
 use crate::fault::world::Exit;
 use crate::report::results::Failure;

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use super::bring_up::early_exit;
-use super::engine::Options;
-use super::setup::{SetupError, System};
+use super::options::Options;
+use super::system::{SetupError, System};
 use super::time_limit::CpuAwareTimeout;
 use crate::load::StatusWatch;
 use crate::workload::Workload;

@@ -2,8 +2,7 @@
 
 use std::cell::RefCell;
 use std::io;
-use std::path::PathBuf;
-use std::sync::mpsc::{self, Receiver, Sender};
+use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
@@ -11,16 +10,15 @@ use std::time::{Duration, Instant, SystemTime};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
-use super::bypass;
-use super::first_messages;
+use super::context::RunContext;
 use super::folder::Folder;
-use super::interrupt::Interrupt;
 use super::limits::{self, LimitWatch};
 use super::messages::MessageLog;
-use super::requests;
-use super::setup::{self, System};
+pub use super::options::Options;
 use super::stage::{self, Stage, WATCH_POLL};
-use super::world::{RealWorld, RunContext};
+use super::system::{SetupError, System};
+use super::world::RealWorld;
+use super::{bypass, first_messages, requests, setup};
 use crate::check::{self, Checked, Need};
 use crate::fault::nemesis::{Ineffective, Nemesis};
 use crate::fault::world::Message;
@@ -28,7 +26,6 @@ use crate::history::nemesis::Event;
 use crate::history::{History, Keys, Phase, ReplicaState, reader};
 use crate::load::{self, LoadClock, LoadStats, Plan, StatusWatch, Subscribers};
 use crate::report::build::RunFacts;
-use crate::report::progress::ProgressMode;
 use crate::report::results::{Failure, IsolationRow, NotUnderstood, Results, Versions};
 use crate::report::{junit, page};
 use crate::sandbox::{Isolation, walk};
@@ -36,25 +33,6 @@ use crate::workload::Workload;
 
 /// The failure that is recorded for a run that the user stopped.
 pub const INTERRUPTED: &str = "the run was interrupted before its end";
-
-/// The options of a run that are not part of its workload.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// The folder for results.
-    pub results: PathBuf,
-    /// How progress is shown.
-    pub progress: ProgressMode,
-    /// Set when the user asked to stop the run.
-    pub interrupt: Interrupt,
-    /// The command that repeats the run with the same seed.
-    pub rerun: String,
-    /// The cell of `[matrix]` that this run is: (variable, value) in the order of the axes.
-    pub cell: Vec<(String, String)>,
-    /// How nodes are isolated, as far as this machine supports it; `None`: not at all.
-    pub isolation: Option<Isolation>,
-    /// Folders that appear empty to isolated nodes, except for the files they are started from.
-    pub hidden: Vec<PathBuf>,
-}
 
 #[derive(Debug)]
 pub struct Finished {
@@ -93,8 +71,8 @@ pub fn run_controlled(
     match setup::system(workload, options, &folder) {
         Ok(system) if system.leaderless.is_some() => give_up(system, &mut outcome),
         Ok(system) => drive((workload, options, &folder), system, control, &mut outcome)?,
-        Err(setup::SetupError::Folder(error)) => return Err(error),
-        Err(setup::SetupError::System(failure)) => outcome.failures.push(failure),
+        Err(SetupError::Folder(error)) => return Err(error),
+        Err(SetupError::System(failure)) => outcome.failures.push(failure),
     }
     if let Err(error) = walk::drop_set_id(&folder.nodes()) {
         let what = "programs that the nodes created may still have the setuid bit";
@@ -420,5 +398,3 @@ fn not_understood(load: &LoadStats) -> Vec<NotUnderstood> {
     }
     rows
 }
-
-pub(super) type Events = Receiver<crate::cluster::NodeEvent>;

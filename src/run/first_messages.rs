@@ -5,9 +5,9 @@
 
 use std::time::{Duration, Instant};
 
+use super::context::RunContext;
 use super::settle::delivered;
 use super::time_limit::CpuAwareTimeout;
-use super::world::RunContext;
 use crate::load::LoadSpeed;
 use crate::workload::Workload;
 

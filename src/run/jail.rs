@@ -6,8 +6,8 @@ use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use super::engine::Options;
 use super::folder::Folder;
+use super::options::Options;
 use crate::machine::Namespace;
 use crate::sandbox::{self, Host, HostConfig, Jail, Program};
 use crate::workload::Workload;

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::world::RunContext;
+use super::context::RunContext;
 use crate::history::History;
 use crate::history::nemesis::Event;
 use crate::report::results::Failure;

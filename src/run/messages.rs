@@ -17,7 +17,7 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::world::RunContext;
+use super::context::RunContext;
 use crate::network::Transfer;
 
 /// How often new messages are written.

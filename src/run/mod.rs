@@ -2,6 +2,7 @@
 
 mod bring_up;
 pub mod bypass;
+pub mod context;
 mod elect;
 pub mod engine;
 mod first_messages;
@@ -10,6 +11,7 @@ pub mod interrupt;
 mod jail;
 mod limits;
 mod messages;
+pub mod options;
 pub mod order;
 mod outages;
 pub mod provision;
@@ -19,5 +21,6 @@ pub mod setup;
 pub mod stage;
 mod starved;
 pub mod steps;
+pub mod system;
 pub mod time_limit;
 pub mod world;

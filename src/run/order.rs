@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::context::RunContext;
 use super::time_limit::CpuAwareTimeout;
-use super::world::RunContext;
 use crate::cluster::NodeState;
 use crate::workload::Workload;
 

@@ -8,80 +8,35 @@ use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::runtime::Runtime;
-use tokio::task::JoinHandle;
-
 use super::bring_up::{StartedNodes, bring_up};
+use super::context::{Readiness, RunContext};
 use super::elect;
-use super::engine::{Events, Options};
 use super::folder::Folder;
 use super::jail::{Hosts, NodeToIsolate};
 use super::limits::LimitWatch;
 use super::messages::MessageLog;
+use super::options::Options;
 use super::outages::Outages;
-use super::world::{Readiness, RunContext};
+use super::system::{Events, WARDEN_LOST, exit_of, note_error};
+pub use super::system::{SetupError, System};
 use super::{provision, starved, steps};
 use crate::client::{Address, Console, NodeRoute, Protocol, Transport};
 use crate::cluster::console::Console as Listen;
-use crate::cluster::files;
 use crate::cluster::ports::{self, PortBlock};
-use crate::cluster::{Cluster, ExitStatus, Launch, LoggedError, NodeEvent, NodeSpec};
-use crate::fault::world::{Exit, Message};
+use crate::cluster::{Cluster, Launch, NodeEvent, NodeSpec, files};
+use crate::fault::world::Message;
 use crate::history::nemesis::{Event, Run};
 use crate::history::recorder::Recorder;
 use crate::history::{Contract, Phase};
-use crate::load::{Live, Plan, StatusWatch, Targets};
+use crate::load::{Live, Plan, Targets};
 use crate::machine::{self, Machine};
 use crate::network::{self, Addressing, Endpoint, LinkProblem, Network};
 use crate::report::progress::{Progress, RunEvent};
-use crate::report::results::Failure;
 use crate::traffic::TrafficLog;
 use crate::workload::{ClientSpec, NodeFacts, PeerFacts, TemplateError, Workload, render_node, render_setup};
 
 /// The address on which nodes listen that have no network of their own.
 const SHARED_HOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
-
-/// A running system, and everything needed to operate it.
-pub struct System {
-    /// State shared by several threads.
-    pub shared: Arc<RunContext>,
-    pub events: Events,
-    /// Where clients and probes run.
-    pub runtime: Runtime,
-    /// Each node and its pid.
-    pub nodes: Vec<(String, u32)>,
-    /// The operations of the clients.
-    pub plan: Arc<Plan>,
-    /// Reserves the ports against other harness processes.
-    pub ports: PortBlock,
-    /// Polls the nodes' status, if the workload needs it.
-    pub watch: Option<StatusWatch>,
-    /// Enforces the limits of the nodes, if there are any.
-    pub limits: Option<LimitWatch>,
-    /// Writes `messages.csv`.
-    pub messages: MessageLog,
-    /// Records how long nodes wait for a CPU. That matters from the first election on, long before the load.
-    pub waits: JoinHandle<()>,
-    /// Set if no leader was elected although the workload promises one: a sentence with the nodes' answers.
-    pub leaderless: Option<String>,
-    /// Notes for the report about the start.
-    pub notes: Vec<String>,
-}
-
-/// Why the setup failed.
-#[derive(Debug)]
-pub enum SetupError {
-    /// The results folder cannot be written to.
-    Folder(io::Error),
-    /// The system, or the harness itself, did not start.
-    System(Failure),
-}
-
-impl SetupError {
-    pub(super) fn harness(why: impl std::fmt::Display) -> Self {
-        SetupError::System(Failure { what: why.to_string(), ..Failure::default() })
-    }
-}
 
 /// Starts the system. On failure, all started processes have been ended.
 ///
@@ -486,21 +441,6 @@ impl Listen for SilentInput {
     fn printed(&self, _life: u64, _bytes: &[u8]) {}
 
     fn closed(&self, _life: u64) {}
-}
-
-/// How many of a node's last log lines a failure shows.
-pub(super) const LOG_LINES: usize = 15;
-
-pub(super) const WARDEN_LOST: &str = "the process that supervises the nodes (the warden) was killed";
-
-pub(super) fn exit_of(pid: u32, status: ExitStatus, log: Vec<String>) -> Exit {
-    Exit { pid, signal: status.signal, code: status.code, log }
-}
-
-/// Records an error that a node printed.
-pub(super) fn note_error(recorder: &Recorder, node: &str, error: &LoggedError) {
-    let LoggedError { at_s, text, place } = error.clone();
-    recorder.nemesis(Some(node), &Event::Logged { at_ms: (at_s * 1e3) as u64, text, place });
 }
 
 /// Handles events until the cluster is dropped: forwards exits to the nemesis, records errors that nodes print, and

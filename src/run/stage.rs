@@ -10,11 +10,11 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::engine::Options;
+use super::context::RunContext;
 use super::folder::Folder;
+use super::options::Options;
 use super::settle::{settle, written_keys};
 use super::time_limit::CpuAwareTimeout;
-use super::world::RunContext;
 use crate::check;
 use crate::fault::world::Message;
 use crate::history::model::Agreement;

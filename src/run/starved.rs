@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::world::RunContext;
+use super::context::RunContext;
 use crate::history::nemesis::Event;
 
 /// How often each node is checked.

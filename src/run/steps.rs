@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use super::engine::Options;
-use super::setup::{LOG_LINES, SetupError, System, WARDEN_LOST, note_error};
+use super::options::Options;
+use super::system::{LOG_LINES, SetupError, System, WARDEN_LOST, note_error};
 use super::time_limit::CpuAwareTimeout;
 use crate::cluster::NodeEvent;
 use crate::report::results::Failure;

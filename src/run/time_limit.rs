@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::world::RunContext;
+use super::context::RunContext;
 use crate::cluster::CpuWaits;
 pub use crate::history::starved::MAX_EXTENSION;
 use crate::history::starved::extended;

@@ -1,137 +1,22 @@
 //! Applying faults to the cluster and the links, and recording them.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::mpsc::Sender;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-use super::bypass::Bypasses;
-use super::jail::Hosts;
-use super::outages::Outages;
+pub use super::context::{Readiness, RunContext};
 use super::time_limit::{CpuAwareTimeout, Idleness};
-use crate::cluster::{Cluster, CpuWaits, NodeState};
+use crate::cluster::NodeState;
 use crate::fault::world::{Exit, LeaderStatus, Message, NodeSignal, World};
 use crate::fault::{HowDown, Impairment};
-use crate::history::Phase;
 use crate::history::nemesis::{DatagramTotals, Edge, Event, FaultChange, LinkTotals};
-use crate::history::recorder::Recorder;
-use crate::load::{Prober, Targets};
-use crate::network::{LinkPolicy, Network};
-use crate::report::progress::{Progress, RunEvent};
-use crate::traffic::{SearchScope, TrafficLog};
-
-/// The nodes that have answered since their last start: pid and whether it is ready.
-#[derive(Debug, Default)]
-pub struct Readiness(Mutex<BTreeMap<String, (u32, bool)>>);
-
-impl Readiness {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (u32, bool)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// `node` was started as `pid`.
-    pub fn started(&self, node: &str, pid: u32) {
-        self.lock().insert(node.to_owned(), (pid, false));
-    }
-
-    /// `node` has answered. Returns false if `pid` is outdated.
-    pub fn answered(&self, node: &str, pid: u32) -> bool {
-        match self.lock().get_mut(node) {
-            Some((current, ready)) if *current == pid => {
-                *ready = true;
-                true
-            }
-            _ => false,
-        }
-    }
-
-    /// `node` has ended.
-    pub fn ended(&self, node: &str) {
-        self.lock().remove(node);
-    }
-
-    /// Whether `node` still runs as process `pid` and has not answered.
-    pub fn awaits(&self, node: &str, pid: u32) -> bool {
-        self.lock().get(node) == Some(&(pid, false))
-    }
-
-    /// Nodes that were started and have not answered yet.
-    pub fn waiting(&self) -> Vec<String> {
-        self.lock().iter().filter(|(_, (_, ready))| !ready).map(|(node, _)| node.clone()).collect()
-    }
-}
-
-/// The parts of a run that several threads share.
-pub struct RunContext {
-    pub cluster: Cluster,
-    /// Private files of the nodes; dropped after their processes.
-    pub hosts: Hosts,
-    /// The links.
-    pub network: Network,
-    /// The history being written.
-    pub recorder: Arc<Recorder>,
-    /// Nodes that have answered.
-    pub readiness: Readiness,
-    /// How long nodes could not reach each other.
-    pub outages: Outages,
-    /// Connections that bypassed a link.
-    pub bypasses: Arc<Bypasses>,
-    /// Which links carried which writes.
-    pub traffic: TrafficLog,
-    /// The progress display.
-    pub progress: Progress,
-    /// The nodes' addresses, for probes.
-    pub targets: Arc<Targets>,
-    /// The number of clients. Probers are numbered after them.
-    pub clients: u32,
-    /// Where probes run.
-    pub runtime: tokio::runtime::Handle,
-    /// How long a node may take to answer.
-    pub ready_within: Duration,
-}
+use crate::load::Prober;
+use crate::network::LinkPolicy;
+use crate::report::progress::RunEvent;
 
 impl RunContext {
-    /// Where and for what the traffic is searched.
-    pub fn search_scope(&self) -> SearchScope<'_> {
-        SearchScope { network: &self.network, written: self.targets.written(), epoch: self.recorder.clock() }
-    }
-
-    /// Records and displays the start of a phase.
-    pub fn phase(&self, phase: Phase) {
-        self.recorder.nemesis(None, &Event::Phase(phase));
-        self.progress.event(&RunEvent::Phase(phase));
-    }
-
-    /// How long the threads of `nodes` and of the harness have waited for a CPU.
-    pub fn cpu_waits(&self, nodes: &[String]) -> CpuWaits {
-        let all = nodes.iter().map(|node| Some(node.as_str())).chain([None]);
-        all.map(|who| self.cluster.cpu_waits(who)).collect()
-    }
-
-    /// Whether `node` is reachable: at its client port or, for a console node, by its peers.
-    pub fn is_listening(&self, node: &str) -> bool {
-        let has_console =
-            self.targets.place_of(node).is_some_and(|place| self.targets.console(place).is_some());
-        match has_console {
-            true => self.network.is_open(node),
-            false => self.network.is_serving(node),
-        }
-        .unwrap_or(false)
-    }
-
-    /// Starts `node`, records that, and returns its pid.
-    pub fn start(self: &Arc<Self>, node: &str) -> Result<u32, String> {
-        // First the links, as the node may be contacted as soon as it runs.
-        self.network.node_up(node).map_err(|error| error.to_string())?;
-        let pid = self.cluster.start(node).map_err(|error| error.to_string())?;
-        self.readiness.started(node, pid);
-        self.recorder.nemesis(Some(node), &Event::Start { pid: u64::from(pid) });
-        self.progress.event(&RunEvent::NodeStarted { node: node.to_owned(), pid: u64::from(pid) });
-        Ok(pid)
-    }
-
     /// Polls `node` until it answers, its process ends or the time is up; records when it is ready.
     pub async fn await_ready(self: Arc<Self>, place: usize, node: String, pid: u32) -> Result<(), String> {
         let started = Instant::now();
@@ -182,26 +67,6 @@ impl RunContext {
             tokio::time::sleep(READY_POLL).await;
         }
         Err(last)
-    }
-
-    /// Records and displays the exit of a node's process.
-    pub fn note_exit(&self, node: &str, exit: &Exit, expected: bool) {
-        self.readiness.ended(node);
-        self.outages.note(&[node], false, Instant::now());
-        if let Some(place) = self.targets.place_of(node) {
-            self.targets.leaders().gone(place);
-        }
-        if let Err(error) = self.network.node_down(node) {
-            self.progress.event(&RunEvent::Warning(error.to_string()));
-        }
-        let log = if expected { Vec::new() } else { exit.log.clone() };
-        self.recorder.nemesis(Some(node), &Event::Exit { exit: exit.how(), expected, log });
-        let how = match (exit.signal, exit.code) {
-            (Some(signal), _) => format!("signal {signal}"),
-            (None, Some(code)) => format!("exit code {code}"),
-            (None, None) => "unknown cause".to_owned(),
-        };
-        self.progress.event(&RunEvent::NodeExited { node: node.to_owned(), expected, how });
     }
 }
 

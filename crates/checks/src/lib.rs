@@ -11,6 +11,7 @@ mod as_check;
 mod causes;
 mod check;
 mod checks;
+mod decoded;
 mod downtime;
 mod facts;
 mod findings;
@@ -25,6 +26,7 @@ use serde_json::{Map, Value as Json};
 pub use causes::{Cause, logged};
 pub use check::{Check, DetectedMistake, Measures, Need};
 pub use checks::{CHECKS, find, needs};
+pub use decoded::DecodedHistory;
 pub use downtime::downtime;
 pub use findings::diagram::{DiagramEvent, space_time};
 pub use findings::text::{at, list};
@@ -33,7 +35,7 @@ pub use histories::check::{
     objects, plain,
 };
 pub use judge::{Checked, judge};
-pub use run::{DecodedHistory, Run};
+pub use run::Run;
 pub use service::unserved;
 
 /// How a check's verdict affects the run.

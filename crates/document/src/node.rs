@@ -5,8 +5,6 @@ use std::sync::Arc;
 
 use toml::de::{DeTable, DeValue};
 
-use super::{Key, set::parse_value};
-
 /// A position in the file or in a flag.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Origin {
@@ -88,17 +86,6 @@ pub struct Entry {
 impl Table {
     pub fn get(&self, key: &str) -> Option<&Entry> {
         self.entries.iter().find(|entry| entry.key == key)
-    }
-
-    /// Adds the defaults of those of `keys` that are absent.
-    pub fn fill(&mut self, keys: &[Key]) {
-        let at = Origin::file(0..0);
-        for key in keys.iter().filter(|key| !key.default.is_empty()) {
-            if self.get(key.name).is_none() {
-                let node = Node { val: parse_value(key.default, &at), at: at.clone() };
-                self.entries.push(Entry { key: key.name.to_owned(), key_at: at.clone(), node });
-            }
-        }
     }
 
     /// The table at `key`, if there is one.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
+use super::set::parse_value;
 use super::{Entry, Node, Origin, Problem, Problems, Source, Table, Val, list, nearest, units};
 
 /// Collects the mistakes of one document.
@@ -93,6 +94,19 @@ impl Key {
     /// The same key with a default.
     pub const fn or(self, default: &'static str) -> Key {
         Key { default, ..self }
+    }
+}
+
+impl Table {
+    /// Adds the defaults of those of `keys` that are absent.
+    pub fn fill(&mut self, keys: &[Key]) {
+        let at = Origin::file(0..0);
+        for key in keys.iter().filter(|key| !key.default.is_empty()) {
+            if self.get(key.name).is_none() {
+                let node = Node { val: parse_value(key.default, &at), at: at.clone() };
+                self.entries.push(Entry { key: key.name.to_owned(), key_at: at.clone(), node });
+            }
+        }
     }
 }
 

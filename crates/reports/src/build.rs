@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::results::{
-    BypassRow, CheckRow, ExitRow, Failure, FaultRow, IsolationRow, NodeRow, NotUnderstood, PhaseRow, Results,
-    SCHEMA, SettleRow, Versions,
-};
+use super::results::{BypassRow, CheckRow, ExitRow, FaultRow, NodeRow, PhaseRow, Results, SCHEMA, SettleRow};
+pub use super::run_facts::RunFacts;
 use super::verdict::conclude;
-use super::{load, power, proof};
+use super::{load, power, violation_row};
 use checks::{CheckMode, Checked, Run, Verdict, downtime, unserved};
 use histories::history::{Fault, History, Life, Op, Phase};
 
@@ -15,47 +13,6 @@ use histories::history::{Fault, History, Life, Op, Phase};
 const STARVED_PERCENT: u64 = 20;
 /// From this share on, neither the load nor the delays are those that the workload describes.
 const OVERLOADED_PERCENT: u64 = 80;
-
-/// Information about a run that its history does not contain.
-#[derive(Clone, Debug, Default)]
-pub struct RunFacts {
-    /// The workload's name.
-    pub workload: String,
-    /// The path of the workload file, as given by the user.
-    pub file: String,
-    /// The seed in force.
-    pub seed: u64,
-    /// `[vars]` in force.
-    pub vars: BTreeMap<String, String>,
-    /// The cell of `[matrix]`: the value of each axis.
-    pub cell: BTreeMap<String, String>,
-    /// Start of the run, RFC 3339, UTC.
-    pub started: String,
-    /// Total duration including setup and cleanup, ms.
-    pub duration_ms: u64,
-    /// The command that repeats the run with the same seed.
-    pub rerun: String,
-    /// The results folder, as a user would type it.
-    pub folder: Option<String>,
-    /// Requested operations per second; 0: unlimited.
-    pub asked_rate: f64,
-    /// Number of clients.
-    pub clients: u64,
-    /// Duration of the load, ms; 0: that of the main phase.
-    pub load_ms: u64,
-    /// Operations that were due while all clients were busy, and were therefore never invoked.
-    pub skipped: u64,
-    /// Answers that did not match the protocol file, one entry per node, operation and reason.
-    pub not_understood: Vec<NotUnderstood>,
-    /// Failures of the harness or of the system as a whole. Each makes the exit code 4.
-    pub failures: Vec<Failure>,
-    /// Other information for the reader.
-    pub notes: Vec<String>,
-    /// Isolation of the nodes, if requested.
-    pub isolation: Option<IsolationRow>,
-    /// Versions of the harness and its environment; usually [`Versions::here`].
-    pub versions: Versions,
-}
 
 impl Results {
     /// Combines the results of one run. `checks` are in the workload's order.
@@ -184,7 +141,11 @@ fn check_row(history: &History, (name, mode, result): Checked) -> CheckRow {
         verdict: result.verdict,
         reason: result.reason,
         evidence: result.evidence,
-        violations: result.violations.iter().map(|violation| proof::row(history, violation)).collect(),
+        violations: result
+            .violations
+            .iter()
+            .map(|violation| violation_row::row(history, violation))
+            .collect(),
         violations_total: result.violations_total,
         excused: result.excused,
         stats: result.stats,

@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use histories::history::nemesis::{Evidence, Exit, LinkTotals, Links};
 use serde_json::{Map, Value as Json};
 
-use super::figures::duration;
-
 /// Formats JSON as text: `{"pid":12,"signal":9}` becomes `pid 12, signal 9`; nested names are joined by spaces.
 pub fn json_text(json: &Json) -> String {
     fn walk(name: &str, json: &Json, out: &mut Vec<String>) {
@@ -185,6 +183,24 @@ fn describe_links(links: &Links) -> Option<String> {
         sums.iter().filter(|(count, _)| *count > 0).map(|(count, words)| format!("{count} {words}"));
     let counted: Vec<String> = counted.collect();
     Some(if counted.is_empty() { which } else { format!("{which}: {}", counted.join(", ")) })
+}
+
+/// `7 ms`, `1.2 s`
+pub fn duration(ms: f64) -> String {
+    if ms < 1.0 {
+        "under 1 ms".to_owned()
+    } else if ms < 1e3 {
+        format!("{ms:.0} ms")
+    } else {
+        let seconds = format!("{:.1}", ms / 1e3);
+        format!("{} s", seconds.strip_suffix(".0").unwrap_or(&seconds))
+    }
+}
+
+/// At most one decimal, omitted if it is 0.
+pub(crate) fn number(value: f64) -> String {
+    let text = format!("{value:.1}");
+    text.strip_suffix(".0").map(str::to_owned).unwrap_or(text)
 }
 
 #[cfg(test)]

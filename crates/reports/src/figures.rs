@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use checks::Measures;
 use serde_json::{Map, Value as Json};
 
-use super::evidence::{json_text, scalar};
+use super::evidence::{duration, json_text, scalar};
 use super::results::{CheckRow, FaultRow, Results};
 use super::style::{Paint, Style};
 use super::verdict::is_link_fault;
@@ -39,18 +39,6 @@ pub fn section(results: &Results, style: &Style) -> String {
         }
     }
     out
-}
-
-/// `7 ms`, `1.2 s`
-pub fn duration(ms: f64) -> String {
-    if ms < 1.0 {
-        "under 1 ms".to_owned()
-    } else if ms < 1e3 {
-        format!("{ms:.0} ms")
-    } else {
-        let seconds = format!("{:.1}", ms / 1e3);
-        format!("{} s", seconds.strip_suffix(".0").unwrap_or(&seconds))
-    }
 }
 
 fn number(row: &Json, name: &str) -> Option<f64> {

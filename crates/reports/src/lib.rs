@@ -34,18 +34,20 @@ mod load;
 mod power;
 pub mod problems;
 mod proof;
+mod run_facts;
 mod run_period;
 mod screen;
 mod settled;
+mod violation_row;
 pub mod violations;
 
 #[cfg(test)]
 mod tests;
 
-pub use build::RunFacts;
 pub use matrix::MatrixSummary;
 pub use progress::{Counters, Progress, ProgressMode, RunEvent, Unsettled};
 pub use repeat::RepeatSummary;
 pub use results::Results;
+pub use run_facts::RunFacts;
 pub use selftest::SelftestRow;
 pub use style::Style;

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::build::RunFacts;
 use super::results::{FailureReason, LoadRow};
+use super::run_facts::RunFacts;
 use histories::history::{Fault, History, Op, Outcome, Phase};
 
 /// Maximum number of reasons listed; the history has all.

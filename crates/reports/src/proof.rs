@@ -4,41 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 
-use super::page::in_text;
-use super::results::{HeldRow, ProofRow, ViolationRow};
-use checks::{Violation, logged};
+use super::results::{HeldRow, ProofRow};
 use histories::history::{Claim, Delivery, Entry, History, Op, Phase};
 
 /// Maximum length of a value in a proof, as JSON text; the history has it in full.
 const VALUE_LIMIT: usize = 512;
 /// Maximum number of log entries written out; longer logs are abbreviated.
 const SHOWN_ENTRIES: usize = 6;
-
-/// Formats a violation with its operations and the nodes' final state.
-pub fn row(history: &History, violation: &Violation) -> ViolationRow {
-    let key = violation.key.as_deref();
-    let find = |index: &u64| match history.op(*index) {
-        Some(op) => Some(proof_row(op, key)),
-        None => history.delivery(*index).map(delivered_row),
-    };
-    let mut row = ViolationRow {
-        kind: violation.kind.to_owned(),
-        key: violation.key.clone(),
-        nodes: violation.nodes.clone(),
-        story: violation.story.clone(),
-        cause: violation.cause.to_string(),
-        logged: logged::nearby_error(history, violation),
-        ops: violation.ops.clone(),
-        faults: violation.faults.clone(),
-        diagram: violation.diagram.clone(),
-        proof: violation.ops.iter().filter_map(find).collect(),
-        now: key.map(|key| held_now(history, key)).unwrap_or_default(),
-    };
-    if row.diagram.is_none() {
-        row.diagram = in_text(history, &row);
-    }
-    row
-}
 
 /// An operation of a violation of `key`.
 pub fn proof_row(op: &Op, key: Option<&str>) -> ProofRow {
@@ -114,7 +86,7 @@ fn said(claim: &Claim) -> Json {
 }
 
 /// A delivery has no request and no duration.
-fn delivered_row(delivery: &Delivery) -> ProofRow {
+pub(crate) fn delivered_row(delivery: &Delivery) -> ProofRow {
     ProofRow {
         op: delivery.index,
         process: delivery.subscriber,
@@ -151,7 +123,7 @@ fn shortened(value: Json) -> Json {
 /// What each node held under `key` at the end of the run: according to its last snapshot of the settle phase
 /// or, without snapshots, its last answered read or log query for the key in that phase. Empty if the run did
 /// not reach the settle phase.
-fn held_now(history: &History, key: &str) -> Vec<HeldRow> {
+pub(crate) fn held_now(history: &History, key: &str) -> Vec<HeldRow> {
     let Some(settle_ns) = history.phase_began_ns(Phase::Settle) else { return Vec::new() };
     let snapshots = history.final_snapshots();
     let mut reads: BTreeMap<&str, &Op> = BTreeMap::new();

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use super::ci_log::{Escape, defuse};
-use super::verdict::conclude;
 use checks::{Check, CheckMode, Measures, Verdict};
 use histories::history::model::Settled;
 use histories::history::nemesis::Evidence;
@@ -549,13 +548,6 @@ impl Results {
     /// Writes `results.json` atomically.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         write_json(path, self)
-    }
-
-    /// Adds a failure that occurred after the verdict, and updates the verdict accordingly.
-    pub fn fail(&mut self, what: String) {
-        self.failures.push(Failure { what, ..Failure::default() });
-        let conclusion = conclude(&self.checks, &self.faults, &self.bypasses, &self.failures);
-        (self.verdict, self.exit_code, self.why) = (conclusion.verdict, conclusion.exit_code, conclusion.why);
     }
 
     /// Reads a `results.json`, or the one in the given folder.

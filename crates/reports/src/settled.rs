@@ -1,8 +1,7 @@
 //! The sentence about the end of a run: when the replicas agreed, or why the run stopped waiting.
 
-use super::figures;
+use super::evidence::{self, number};
 use super::results::{CheckRow, Results};
-use super::table::number;
 use checks::{Measures, Verdict};
 use histories::history::ReplicaState;
 use histories::history::model::Agreement;
@@ -23,11 +22,11 @@ pub(super) fn settled(results: &Results) -> Option<String> {
         let look_ms = settle.end.map_or(0, |end| end.look_ms).min(ms);
         let (at_most, reading) = match look_ms >= SLOW_LOOK_MS {
             true => {
-                ("at most ", format!("; to read them took {} of that", figures::duration(look_ms as f64)))
+                ("at most ", format!("; to read them took {} of that", evidence::duration(look_ms as f64)))
             }
             false => ("", String::new()),
         };
-        let after = figures::duration(ms as f64);
+        let after = evidence::duration(ms as f64);
         // Nodes that query each other can agree although their replicas differ.
         let agreed = match settle.end.is_some_and(|end| end.asks_others) {
             true => "All nodes answered the same",

@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use super::evidence::{describe_check, describe_fault};
+use super::evidence::{describe_check, describe_fault, number};
 use super::figures;
 use super::isolation;
 use super::power;
@@ -183,12 +183,6 @@ fn too_slow(load: &LoadRow) -> Option<String> {
         0 => "The clients could not keep the rate that was asked for.".to_owned(),
         count => format!("Slower than asked: {count} operations were never sent, because {why}."),
     })
-}
-
-/// At most one decimal, omitted if it is 0.
-pub(super) fn number(value: f64) -> String {
-    let text = format!("{value:.1}");
-    text.strip_suffix(".0").map(str::to_owned).unwrap_or(text)
 }
 
 fn checks(results: &Results, style: &Style) -> String {

@@ -31,6 +31,8 @@ use histories::history::Impact;
 pub const EXIT_VALID: u8 = 0;
 /// Exit code: a violation was found.
 pub const EXIT_INVALID: u8 = 1;
+/// Bad usage or a mistake in a workload file.
+pub const EXIT_USAGE: u8 = 2;
 /// Exit code: inconclusive, as a required check is unknown.
 pub const EXIT_UNKNOWN: u8 = 3;
 /// Exit code: the system under test or the harness could not be run.
@@ -73,6 +75,15 @@ impl Conclusion {
 /// Everything besides the checks that affects the verdict of a run.
 pub fn beside_checks(results: &Results) -> Vec<String> {
     conclude(&[], &results.faults, &results.bypasses, &results.failures).if_served(&results.unserved).why
+}
+
+impl Results {
+    /// Adds a failure that occurred after the verdict, and updates the verdict accordingly.
+    pub fn fail(&mut self, what: String) {
+        self.failures.push(Failure { what, ..Failure::default() });
+        let conclusion = conclude(&self.checks, &self.faults, &self.bypasses, &self.failures);
+        (self.verdict, self.exit_code, self.why) = (conclusion.verdict, conclusion.exit_code, conclusion.why);
+    }
 }
 
 /// Derives the conclusion of a run.

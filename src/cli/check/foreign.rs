@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use serde_json::{Map, Value as Json, json};
 
 use super::doubts::Doubts;
-use super::{Args, FileResults, Input};
+use super::file_results::FileResults;
+use super::{Args, Input};
 use crate::check::ladder::{self, Ladder};
 use crate::check::models::{Initial, Model};
 use crate::check::plain::{self, CheckOptions, PlainCheck, PlainResult, PlainViolation};

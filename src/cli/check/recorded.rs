@@ -5,8 +5,9 @@ use std::path::Path;
 
 use serde_json::{Map, Value as Json, json};
 
+use super::file_results::FileResults;
 use super::foreign::Foreign;
-use super::{Args, FileResults, Input};
+use super::{Args, Input};
 use crate::check::models::Model;
 use crate::check::plain::{self, CheckOptions, PlainViolation};
 use crate::check::{self, CHECKS, Check, CheckMode, Checked, Run, Verdict, Violation};

@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use super::word;
 use crate::grade::journal::KnownResults;
 use crate::grade::record::{CheckMark, FoundViolation, Mark, UnitRecord};
 use crate::grade::rubric::{Rubric, RubricItem};
@@ -179,4 +178,15 @@ fn of_found(found: &FoundViolation) -> String {
 fn capital(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or(String::new(), |first| first.to_uppercase().chain(letters).collect())
+}
+
+/// The state of a submission's check in one or two words.
+pub(super) fn word(score: &CheckScore) -> &'static str {
+    match (score.points, score.failed) {
+        (None, _) if score.missing > 0 && score.undecided == 0 => "not run",
+        _ if score.needs_review() => "review",
+        (_, 0) => "passed",
+        (_, failed) if failed < score.passed + failed => "partly failed",
+        _ => "failed",
+    }
 }

@@ -90,16 +90,5 @@ fn write(path: &Path, text: &str) -> Result<(), OutputError> {
     done().map_err(|source| OutputError { path: path.to_owned(), source })
 }
 
-/// The state of a submission's check in one or two words.
-fn word(score: &super::score::CheckScore) -> &'static str {
-    match (score.points, score.failed) {
-        (None, _) if score.missing > 0 && score.undecided == 0 => "not run",
-        _ if score.needs_review() => "review",
-        (_, 0) => "passed",
-        (_, failed) if failed < score.passed + failed => "partly failed",
-        _ => "failed",
-    }
-}
-
 #[cfg(test)]
 mod tests;

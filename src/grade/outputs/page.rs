@@ -4,9 +4,8 @@ use std::fmt::Write as _;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::feedback::describe_result;
+use super::feedback::{describe_result, word};
 use super::table::failures;
-use super::word;
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{ClassScore, SubmissionScore, show};
 use crate::report::page::{STYLE, shown};

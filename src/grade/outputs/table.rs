@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::word;
+use super::feedback::word;
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{CheckScore, ClassScore, ItemScore, SubmissionScore, show};
 use crate::report::style::{Paint, Style, clean, one_line};

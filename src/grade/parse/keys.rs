@@ -2,8 +2,10 @@
 
 use serde_json::{Value as Json, json};
 
-use super::{MAX_POINTS, MAX_REPEATS};
 use crate::document::{Key, document_schema, key, table_schema};
+
+pub(super) const MAX_REPEATS: u64 = 1000;
+pub(super) const MAX_POINTS: f64 = 1e6;
 
 fn text() -> Json {
     json!({ "type": "string" })

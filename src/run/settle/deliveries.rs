@@ -1,7 +1,7 @@
 //! Settling of nodes that print the messages that they deliver.
 
 use super::timer::Observation;
-use crate::run::world::RunContext;
+use crate::run::context::RunContext;
 use crate::workload::Workload;
 
 /// Compares what every node has delivered with all messages sent, including those of unknown outcome. If one of those

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 pub(super) use self::deliveries::delivered;
 use self::timer::{LONGEST_RETRY, Observation, Processes, SettleTimer};
 pub(super) use self::values::written_keys;
-use super::world::RunContext;
+use super::context::RunContext;
 use crate::cluster::CpuWaits;
 use crate::history::ReplicaState;
 use crate::history::model::Settled;

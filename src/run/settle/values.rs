@@ -12,7 +12,7 @@ use crate::client::Answer;
 use crate::history::Value;
 use crate::history::model::{Held, Settled};
 use crate::load::{Plan, Prober, WrittenValues};
-use crate::run::world::RunContext;
+use crate::run::context::RunContext;
 use crate::traffic::FirstMessage;
 
 /// The keys that clients may have written.

@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use crate::causes::Cause;
 use crate::causes::clock::{clock_never_advances, loses, no_clock_advances, outranked, why_versions_equal};
-use crate::causes::overtaken::{answered_older, brought_back, is_older, replaced_elsewhere, sent_between};
+use crate::causes::overtaken::{answered_older, brought_back, replaced_elsewhere, sent_between};
 use crate::causes::reads::{did_not_wait, had_newer};
 use crate::causes::replaced::{never_taken, replaces_newer, shows_own_late};
 use crate::causes::resent::{not_sent_since_restart, sent_since_restart};
 use crate::causes::restarts::{describe_end, ended_after, restarted, sends_within, was_out};
-use crate::causes::rules::why_kept;
+use crate::causes::rules::{ignores_origins, why_kept};
 use crate::causes::sent::{self, last_arrived, sent_to, stopped_sending};
+use crate::causes::shown::ShownState;
 use crate::causes::terms::in_a_later_term;
-use crate::causes::ties::ignores_origins;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::{at, duration};
@@ -34,88 +34,6 @@ const SENT_ON_NS: u64 = 1_000_000_000;
 /// Faults that keep a write from arriving. Delayed and slow links deliver eventually.
 const KEEPING_AWAY: [Impact; 4] =
     [Impact::PausesProcess, Impact::CutsLink, Impact::ResetsConnections, Impact::LosesDatagrams];
-
-/// The write and version that a key held at some point, as far as known.
-#[derive(Clone, Copy)]
-pub struct ShownState {
-    key: KeyId,
-    writer: Option<WriteId>,
-    stamp: Option<Stamp>,
-}
-
-impl ShownState {
-    pub fn of(facts: &Facts, witness: Witness) -> Self {
-        let writer = match witness {
-            Witness::Write(id) => Some(id),
-            Witness::Observation(id) => facts.observation(id).writer,
-        };
-        ShownState { key: facts.key_of(witness), writer, stamp: facts.stamp(witness) }
-    }
-
-    /// Whether an observation shows this state, or one that wins over it. A missing key shows a delete.
-    pub fn is_shown_by(&self, facts: &Facts, observation: &Observation) -> bool {
-        let delete = self.writer.map(|id| facts.write(id)).filter(|write| write.deletes());
-        match (delete, observation.is_nil()) {
-            (Some(delete), true) => observation.answered_ns() > delete.op.invoked_ns,
-            (_, true) => false,
-            (_, false) => {
-                let itself = self.writer.is_some() && observation.writer == self.writer;
-                let wins = |(shown, own): (Stamp, Stamp)| {
-                    // If two writes have the same version, neither wins.
-                    shown.covers(own)
-                        && (shown != own || observation.writer.is_none() || self.writer.is_none())
-                };
-                itself || observation.stamp.zip(self.stamp).is_some_and(wins)
-            }
-        }
-    }
-
-    /// Observations of the key at `node` itself, in order of invocation.
-    fn observations<'f>(&self, facts: &'f Facts, node: NodeId) -> impl Iterator<Item = ObservationId> + 'f {
-        let key = self.key;
-        (0..facts.observations.len() as ObservationId).filter(move |id| {
-            let observation = facts.observation(*id);
-            observation.node == node && observation.key == key && observation.is_local()
-        })
-    }
-
-    /// The last observation of this state at `node`.
-    fn last_at(&self, facts: &Facts, node: NodeId) -> Option<ObservationId> {
-        let shown =
-            self.observations(facts, node).filter(|id| self.is_shown_by(facts, facts.observation(*id)));
-        shown.max_by_key(|id| facts.observation(*id).answered_ns())
-    }
-
-    /// Whether `node` showed that it lacked this state before its next restart.
-    fn is_missing_after(&self, facts: &Facts, node: NodeId, since_ns: u64) -> bool {
-        let write = self.writer.map(|id| facts.write(id));
-        // A newer write may have replaced it rightly.
-        let is_newer = |shown: &Observation| match shown.writer.zip(write) {
-            Some((shown, write)) => !is_older(facts.write(shown), write),
-            None => shown.is_nil() && facts.deletes.may_explain(self.key, shown.answered_ns()),
-        };
-        let mut later =
-            self.observations(facts, node).map(|id| facts.observation(id)).filter(|observation| {
-                observation.asked_ns() > since_ns
-                    && facts.same_life(node, since_ns, observation.answered_ns())
-            });
-        later.any(|observation| !self.is_shown_by(facts, observation) && !is_newer(observation))
-    }
-
-    /// Whether any answer of `node`, at any read level, showed this state.
-    fn ever_at(&self, facts: &Facts, node: NodeId) -> bool {
-        let there = |observation: &&Observation| observation.node == node && observation.key == self.key;
-        facts.observations.iter().filter(there).any(|observation| self.is_shown_by(facts, observation))
-    }
-}
-
-/// Whether `node` provably had `write`, or one that wins over it, in its last life.
-pub fn had(facts: &Facts, write: WriteId, node: NodeId) -> bool {
-    let own = facts.write(write);
-    let acked = own.node == node && own.acked() && facts.same_life(node, own.op.invoked_ns, u64::MAX);
-    let last = ShownState::of(facts, Witness::Write(write)).last_at(facts, node);
-    acked || last.is_some_and(|id| facts.same_life(node, facts.observation(id).asked_ns(), u64::MAX))
-}
 
 pub fn why_missing(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
     no_clock_advances(facts).or(|| why_kept(facts, write, node, None)).or(|| why_absent(facts, write, node))

@@ -15,6 +15,7 @@ pub mod resent;
 pub mod restarts;
 pub mod rules;
 pub mod sent;
+pub mod shown;
 pub mod terms;
 pub mod ties;
 

@@ -3,8 +3,8 @@
 use crate::causes::Cause;
 use crate::causes::replaced::never_taken;
 use crate::causes::sent::{SAME_MOMENT_NS, brought_by, came_ns, first_since, never_came_between};
+use crate::causes::shown::{got, is_older, last_held, new_version};
 use crate::causes::terms::in_a_later_term;
-use crate::causes::ties::got;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Write, WriteId};
 use crate::findings::text::{at, duration, list, times};
 use histories::history::hash::{FastMap, FastSet};
@@ -61,13 +61,6 @@ pub fn answered_older(facts: &Facts, id: WriteId, shown: &Observation) -> Cause 
         };
         format!("{}, and {then}{}.", late.describe(facts), new_version(facts, shown).unwrap_or_default())
     })
-}
-
-/// `, under a new version (ts 9)`: if a value is shown with another version than it was written with.
-pub fn new_version(facts: &Facts, shown: &Observation) -> Option<String> {
-    let written = facts.write(shown.writer?).stamp?;
-    let stamp = shown.stamp.filter(|stamp| shown.explicit && *stamp != written)?;
-    Some(format!(", under a new version ({})", facts.origins.show(stamp)))
 }
 
 /// ` B had sent it 1 at 0.300 s.`: the message with the value that a node showed `later`, but not `before`.
@@ -155,20 +148,6 @@ fn mostly_agree(facts: &Facts, nodes: &[&str]) -> bool {
     let (same, different): (Vec<usize>, Vec<usize>) =
         concurrent.map(|(key, _)| held(*key)).partition(|count| *count == 1);
     same.len() > 3 * different.len()
-}
-
-/// Whether a write has a lower timestamp than another one or, without timestamps, was certainly made before it.
-pub fn is_older(older: &Write, newer: &Write) -> bool {
-    match older.stamp.zip(newer.stamp) {
-        Some((old, new)) => old.ts < new.ts,
-        None => older.op.end_ns() < newer.op.invoked_ns,
-    }
-}
-
-/// The value of a key in the last snapshot of `node`.
-pub fn last_held<'f, 'h>(facts: &'f Facts<'h>, node: NodeId, key: KeyId) -> Option<&'f Observation<'h>> {
-    let mut shown = facts.observations.iter().filter(|shown| (shown.node, shown.key) == (node, key));
-    shown.rfind(|shown| shown.op.snapshot.is_some())
 }
 
 /// A message with an older value that a node received after a newer write.

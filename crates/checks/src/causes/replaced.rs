@@ -1,10 +1,9 @@
 //! Writes that a node acknowledged but never applied, or overwrote with older ones.
 
 use crate::causes::Cause;
-use crate::causes::explain::ShownState;
-use crate::causes::overtaken::{last_held, new_version};
-use crate::causes::rules::Rule;
 use crate::causes::sent::{brought_by, last_arrived, may_have_come};
+use crate::causes::shown::{ShownState, last_held, new_version};
+use crate::facts::choices::Rule;
 use crate::facts::{Facts, KeyId, NodeId, Observation, Witness, Write, WriteId};
 use crate::findings::text::{at, duration};
 use histories::history::hash::FastMap;

@@ -2,6 +2,7 @@
 
 use crate::causes::Cause;
 use crate::causes::forwarded::{forwarded_to, replicated};
+use crate::facts::silence::answered_alone;
 use crate::findings::text::{at, duration, list, times};
 use histories::history::hash::FastSet;
 use histories::history::sent::{ANSWERED_WITHIN_NS, MAX_REPEATS, MIN_RECOGNISED, SentWrite, words};
@@ -316,12 +317,6 @@ fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Op
             "{node} acknowledged it at {acked}, before any other node had answered: the first did at {first}."
         )
     })
-}
-
-/// Whether a node certainly answered `op` without contacting another one. A response requires a request.
-pub fn answered_alone(history: &History, op: &Op) -> bool {
-    let sent = history.sent.as_ref().filter(|_| history.bypasses.is_empty());
-    sent.zip(op.node.as_deref()).is_some_and(|(sent, node)| sent.was_silent(node, op.invoked_ns, op.end_ns()))
 }
 
 /// If a node answered `read` without asking another node.

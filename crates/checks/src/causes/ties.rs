@@ -7,10 +7,11 @@
 
 use crate::causes::Cause;
 use crate::causes::clock::no_clock_advances;
-use crate::causes::explain::{had, why_missing};
+use crate::causes::explain::why_missing;
 use crate::causes::relabelled::relabelled;
-use crate::causes::rules::Rule;
+use crate::causes::rules::{BY_ORDER, ignores_origins};
 use crate::causes::sent::last_arrived;
+use crate::causes::shown::{got, had};
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, NodeId, ObservationId, Witness, WriteId};
 use histories::history::hash::FastMap;
@@ -19,8 +20,6 @@ use histories::history::hash::FastMap;
 const MIN_TIES: u64 = 2;
 /// Minimum number of newest writes from other nodes that shows that replication works.
 const MIN_ARRIVED: u64 = 3;
-/// Rules that break ties by arrival order.
-const BY_ORDER: [Rule; 3] = [Rule::FirstOfTies, Rule::LastOfTies, Rule::LastToCome];
 
 /// If `node` keeps the loser of a tie although it is known to have had `winner`.
 pub fn keeps_loser(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
@@ -36,17 +35,6 @@ pub fn keeps_loser(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
         }
         false => format!("The timestamps are equal. {name} got both writes, and kept the loser of the tie."),
     })
-}
-
-/// Whether one rule that ignores origins explains everything that `node` kept.
-pub fn ignores_origins(facts: &Facts, node: NodeId) -> bool {
-    facts.choices().may_follow(node, &BY_ORDER)
-}
-
-/// Whether `node` provably got a write.
-pub fn got(facts: &Facts, node: NodeId, id: WriteId) -> bool {
-    let arrived = last_arrived(facts.history, &facts.write(id).op.value, facts.node_name(node));
-    had(facts, id, node) || arrived.is_some_and(|sent| facts.same_life(node, sent.time, u64::MAX))
 }
 
 /// The writes that two nodes hold, if the winner is undetermined.

@@ -19,14 +19,15 @@
 use crate::causes::Cause;
 use crate::causes::explain::{acknowledged_alone, why_missing};
 use crate::checks::lww;
-use crate::checks::quorum::lost::{Fate, LostWrite, UnclearWrites, fate};
+use crate::checks::quorum::anomaly::{Description, LostWrite};
+use crate::checks::quorum::lost::{Fate, UnclearWrites, fate};
 use crate::checks::quorum::violation;
 use crate::counts;
 use crate::facts::finals::Finals;
 use crate::facts::floor::{ProvenVersions, ReplayEvent, replay};
 use crate::facts::quorums::DeclaredQuorums;
-use crate::facts::unversioned::{LostWrite as LostByValue, Shown, without_versions};
-use crate::facts::{Facts, KeyId, LifeId, NodeId, Observation, ObservationId, Witness, WriteId};
+use crate::facts::unversioned::{LostWrite as LostByValue, without_versions};
+use crate::facts::{Facts, KeyId, LifeId, NodeId, Observation, ObservationId, Shown, Witness, WriteId};
 use crate::findings::text::at;
 use crate::findings::{Finding, Findings};
 use crate::{Check, DetectedMistake, Need, Violation};
@@ -323,7 +324,7 @@ impl Finding for DurabilityViolation {
                 (lost.node, lost.story(facts), cause, lost.proof(facts))
             }
             Self::GoneFromAll(lost) => {
-                let violation::Description { story, cause, ops, faults, .. } = violation::lost(facts, lost);
+                let Description { story, cause, ops, faults, .. } = violation::lost(facts, lost);
                 (facts.write(lost.write).node, story, cause, (ops, faults))
             }
             Self::Forgotten { before, after } => {

@@ -22,8 +22,8 @@
 
 use crate::counts;
 use crate::facts::floor::ProvenVersions;
-use crate::facts::unversioned::{Shown, without_versions};
-use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Witness, WriteId};
+use crate::facts::unversioned::without_versions;
+use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, SessionStep, Shown, Witness, WriteId};
 use crate::findings::Findings;
 use crate::findings::session::SessionViolation;
 use crate::{Check, DetectedMistake, Need, levels};

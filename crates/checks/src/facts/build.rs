@@ -5,9 +5,9 @@ use std::sync::OnceLock;
 use super::deletes::Deletes;
 use super::per_key::{begin_anew, counts_per_key};
 use super::reach::merge;
+use super::silence::answered_alone;
 use super::stamp::Origins;
 use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, SessionStep, Write, WriteId};
-use crate::causes::sent::answered_alone;
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Durability, History, Level, Op, Outcome, Value, Version};
 

@@ -23,7 +23,7 @@
 //!   ([`deletes`](crate::facts::deletes)). A delete has no value, so only its version identifies it.
 //! - If a deleted key's versions begin anew, they order no writes of that key, and are ignored
 //!   ([`per_key`](crate::facts::per_key)).
-//! - Reads at other levels than [`Level::Plain`] show what some replicas know, not what the answering node holds. Neither
+//! - Reads at other levels than [`Level::Plain`](histories::history::Level::Plain) show what some replicas know, not what the answering node holds. Neither
 //!   does any answer in a store whose nodes ask each other, unless the links show that the node asked nobody for it.
 //!
 //! # What a restart excuses
@@ -40,7 +40,9 @@
 //!   them, so that a restart of one may take what another one had acknowledged.
 
 mod build;
+pub mod choices;
 pub mod deletes;
+mod events;
 pub mod finals;
 pub mod floor;
 pub mod misread;
@@ -52,109 +54,20 @@ pub mod phantom;
 pub mod quorums;
 pub mod reach;
 pub mod refusals;
+pub mod silence;
 pub mod stamp;
+mod text;
 pub mod unversioned;
 
 use std::sync::OnceLock;
 
-use crate::causes::rules::Choices;
-use crate::causes::sent::answered_alone;
 use crate::facts::deletes::Deletes;
 use crate::facts::stamp::{Origins, Stamp};
-use crate::facts::unversioned::Shown;
+use choices::Choices;
+pub use events::{KeyId, LifeId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{History, Level, Op, Outcome, Tie, Value};
-
-/// Index of a node in [`Facts::nodes`].
-pub type NodeId = u32;
-/// Index of a key in [`Facts::keys`].
-pub type KeyId = u32;
-/// Index into [`Facts::writes`].
-pub type WriteId = u32;
-/// Index into [`Facts::observations`].
-pub type ObservationId = u32;
-/// Number of earlier restarts of a node: a life is the time between two restarts.
-pub type LifeId = u32;
-
-/// A write or delete that was invoked, whatever its outcome.
-pub struct Write<'h> {
-    pub op: &'h Op,
-    /// The node that received the request.
-    pub node: NodeId,
-    pub key: KeyId,
-    pub stamp: Option<Stamp>,
-    /// The observation that showed the version; `None` if the acknowledgement did.
-    pub version_source: Option<ObservationId>,
-    /// The observation of this write that returned first.
-    pub first_shown: Option<ObservationId>,
-}
-
-impl Write<'_> {
-    pub fn acked(&self) -> bool {
-        self.op.is_ok()
-    }
-
-    pub fn deletes(&self) -> bool {
-        &*self.op.f == "delete"
-    }
-
-    /// Whether it is a delete that may have taken effect.
-    pub fn may_delete(&self) -> bool {
-        self.deletes() && self.op.outcome != Outcome::Fail
-    }
-
-    /// Time of the acknowledgement; `u64::MAX` if there is none.
-    pub fn acked_ns(&self) -> u64 {
-        self.op.end_ns()
-    }
-}
-
-/// What a node showed for one key, in a read or a snapshot.
-pub struct Observation<'h> {
-    pub op: &'h Op,
-    /// The node that answered.
-    pub node: NodeId,
-    pub key: KeyId,
-    /// [`Value::Nil`] if the node has no such key.
-    pub value: &'h Value,
-    /// The only write of this value to any key; `None` if there is none or more than one.
-    pub writer: Option<WriteId>,
-    /// The version, shown or inferred; `None` for a missing key.
-    pub stamp: Option<Stamp>,
-    /// Whether the answer itself contained the timestamp.
-    pub explicit: bool,
-    /// Whether it shows the state of the answering node itself: a snapshot entry or a plain read.
-    local: bool,
-}
-
-impl Observation<'_> {
-    pub fn is_nil(&self) -> bool {
-        self.value.is_nil()
-    }
-
-    pub fn is_local(&self) -> bool {
-        self.local
-    }
-
-    pub fn is_at(&self, level: Level) -> bool {
-        self.op.level() == Some(level)
-    }
-
-    pub fn asked_ns(&self) -> u64 {
-        self.op.invoked_ns
-    }
-
-    pub fn answered_ns(&self) -> u64 {
-        self.op.end_ns()
-    }
-}
-
-/// Evidence of what a node held.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Witness {
-    Write(WriteId),
-    Observation(ObservationId),
-}
+use histories::history::{History, Op, Outcome, Tie, Value};
+use silence::answered_alone;
 
 /// An operation of a client session.
 #[derive(Clone, Copy)]
@@ -195,6 +108,11 @@ impl<'h> Names<'h> {
 #[derive(Default)]
 struct Writers {
     ids: Vec<WriteId>,
+}
+
+/// For each write, node and life: when the node first showed the write.
+pub struct Shown {
+    first: FastMap<(WriteId, NodeId, LifeId), Witness>,
 }
 
 /// Index of a history. Building it takes time and memory linear in the history.

@@ -1,6 +1,6 @@
 //! The declared quorums.
 
-use super::Facts;
+use super::{Facts, Write};
 use histories::history::History;
 
 #[derive(Clone, Copy)]
@@ -35,4 +35,9 @@ impl DeclaredQuorums {
     pub fn kept_ordering(self, facts: &Facts) -> bool {
         self.ordering().is_some() && facts.nothing_forgotten(u64::MAX)
     }
+}
+
+/// Whether a write was acknowledged: `ok`, and without the claim that its quorum was missed.
+pub(crate) fn acked(write: &Write) -> bool {
+    write.acked() && write.op.claim.as_ref().is_none_or(|claim| claim.achieved != Some(false))
 }

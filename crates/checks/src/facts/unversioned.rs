@@ -5,14 +5,9 @@
 //! holds x has lost w. Nothing else can be concluded: the last write in real time need not win.
 
 use crate::facts::finals::Finals;
-use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, Witness, WriteId};
+use crate::facts::{Facts, KeyId, NodeId, ObservationId, Shown, Witness, WriteId};
 use histories::history::hash::FastMap;
 use histories::history::{History, Phase};
-
-/// For each write, node and life: when the node first showed the write.
-pub struct Shown {
-    first: FastMap<(WriteId, NodeId, LifeId), Witness>,
-}
 
 impl Facts<'_> {
     pub fn shown(&self) -> &Shown {

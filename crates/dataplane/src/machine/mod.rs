@@ -14,6 +14,8 @@
 mod namespace;
 #[cfg(target_os = "linux")]
 mod netlink;
+#[cfg(target_os = "linux")]
+mod veth;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -71,7 +73,7 @@ fn one(address: Ipv4Addr, all: &[Ipv4Addr]) -> io::Result<Machine> {
     let peers: Vec<_> = all.iter().copied().filter(|peer| *peer != address).collect();
     let inside = Namespace::create()?;
     let around = Namespace::create()?;
-    netlink::connect(&inside, &around, address, &peers)?;
+    veth::connect(&inside, &around, address, &peers)?;
     Ok(Machine { inside, around, address })
 }
 

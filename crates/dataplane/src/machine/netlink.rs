@@ -9,8 +9,6 @@ use nix::errno::Errno;
 use nix::net::if_::if_nametoindex;
 use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, socket};
 
-use super::Namespace;
-
 // linux/rtnetlink.h, linux/if_link.h, linux/if_addr.h, linux/veth.h
 const NEW_LINK: u16 = 16;
 const NEW_ADDRESS: u16 = 20;
@@ -35,62 +33,24 @@ const ERROR: u16 = 2;
 const HARDWARE_ADDRESS: [u8; 6] = [2, 0, 0, 0, 0, 1];
 /// The maximum: packets that never leave the machine need no fragmentation.
 const MTU: u32 = 65_535;
-const INSIDE: &CStr = c"eth0";
-const AROUND: &CStr = c"peers";
-
-/// Creates a veth pair: one end with `address` in `inside`, the other with the addresses of all peers in `around`.
-pub(super) fn connect(
-    inside: &Namespace,
-    around: &Namespace,
-    address: Ipv4Addr,
-    peers: &[Ipv4Addr],
-) -> io::Result<()> {
-    around.run(|| {
-        settings(&[("ip_forward", "1"), ("tcp_tw_reuse", "1")]);
-        let mut netlink = Netlink::open()?;
-        netlink.up(c"lo")?;
-        netlink.veth_pair(inside.descriptor().unwrap_or(-1))?;
-        let device = netlink.up(AROUND)?;
-        peers.iter().try_for_each(|peer| netlink.address(device, *peer, address, 32))
-    })?;
-    inside.run(|| {
-        settings(&[("tcp_tw_reuse", "1")]);
-        // Retries connects every second, for the usual time. With the default backoff a connect could hang for
-        // minutes after its peer is back.
-        if std::fs::write("/proc/sys/net/ipv4/tcp_syn_linear_timeouts", "127").is_ok() {
-            settings(&[("tcp_syn_retries", "127")]);
-        }
-        let mut netlink = Netlink::open()?;
-        netlink.up(c"lo")?;
-        let device = netlink.up(INSIDE)?;
-        netlink.address(device, address, address, 24)?;
-        netlink.default_route(device)
-    })
-}
+pub(super) const INSIDE: &CStr = c"eth0";
+pub(super) const AROUND: &CStr = c"peers";
 
 /// Brings up the loopback device, which is down in a new namespace.
 pub fn loopback_up() -> io::Result<()> {
     Netlink::open()?.up(c"lo").map(drop)
 }
 
-/// Sets sysctls: ports can be reused after a second, as on loopback, not after a minute; and unknown addresses are
-/// reported as unreachable. Errors are ignored, as these are only faster.
-fn settings(settings: &[(&str, &str)]) {
-    for (name, value) in settings {
-        let _ = std::fs::write(format!("/proc/sys/net/ipv4/{name}"), value);
-    }
-}
-
-struct Netlink(OwnedFd);
+pub(super) struct Netlink(OwnedFd);
 
 impl Netlink {
-    fn open() -> io::Result<Self> {
+    pub(super) fn open() -> io::Result<Self> {
         let (family, kind) = (AddressFamily::Netlink, SockType::Raw);
         Ok(Self(socket(family, kind, SockFlag::SOCK_CLOEXEC, SockProtocol::NetlinkRoute)?))
     }
 
     /// Creates a veth pair with one end in this namespace and the other in that of descriptor `namespace`.
-    fn veth_pair(&mut self, namespace: i32) -> io::Result<()> {
+    pub(super) fn veth_pair(&mut self, namespace: i32) -> io::Result<()> {
         let end = |name: &CStr| {
             let mut end = link(0, libc::IFF_NOARP);
             attribute(&mut end, LINK_NAME, name.to_bytes_with_nul());
@@ -110,14 +70,20 @@ impl Netlink {
     }
 
     /// Brings `device` up and returns its index.
-    fn up(&mut self, device: &CStr) -> io::Result<u32> {
+    pub(super) fn up(&mut self, device: &CStr) -> io::Result<u32> {
         let index = if_nametoindex(device)?;
         self.request(NEW_LINK, REQUEST_ACK, &link(index, libc::IFF_UP))?;
         Ok(index)
     }
 
     /// Adds the address `own` to `device`, with `other` as the address of its peer.
-    fn address(&mut self, device: u32, own: Ipv4Addr, other: Ipv4Addr, bits: u8) -> io::Result<()> {
+    pub(super) fn address(
+        &mut self,
+        device: u32,
+        own: Ipv4Addr,
+        other: Ipv4Addr,
+        bits: u8,
+    ) -> io::Result<()> {
         // struct ifaddrmsg
         let mut message = vec![libc::AF_INET as u8, bits, 0, 0];
         message.extend(device.to_ne_bytes());
@@ -126,7 +92,7 @@ impl Netlink {
         self.request(NEW_ADDRESS, REQUEST_ACK | CREATE | APPEND, &message)
     }
 
-    fn default_route(&mut self, device: u32) -> io::Result<()> {
+    pub(super) fn default_route(&mut self, device: u32) -> io::Result<()> {
         // struct rtmsg: the main table, set at start, reached directly, one destination.
         let mut message = vec![libc::AF_INET as u8, 0, 0, 0, 254, 3, 253, 1, 0, 0, 0, 0];
         attribute(&mut message, ROUTE_DEVICE, &device.to_ne_bytes());

@@ -3,17 +3,24 @@
 use std::collections::HashSet;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::thread;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use socket2::{Domain, Protocol, Socket, Type};
 
-use super::Endpoint;
 use super::error::NetworkError;
 use super::sockets::Sockets;
 use super::udp;
 use crate::machine::{Machine, Namespace, Site};
 use histories::seed::Rng;
+
+/// A node of the network. It listens on 127.0.0.1 or ::1.
+#[derive(Clone, Debug)]
+pub struct Endpoint {
+    /// The node's id.
+    pub id: String,
+    /// Its real ports. Each gets links.
+    pub ports: Vec<u16>,
+}
 
 /// How links are distinguished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -155,23 +162,6 @@ pub(super) fn bound(site: &Site) -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// How long an address closed by this process may stay in use.
-const FREED_WITHIN: Duration = Duration::from_millis(500);
-
-/// Retries `bind` until the address is free, blocking for at most [`FREED_WITHIN`]. A socket closed by this
-/// process can stay open a moment longer: a child that was forked but has not called exec yet holds a copy.
-pub(super) fn once_free(bind: impl Fn() -> io::Result<Socket>) -> io::Result<Socket> {
-    let begun = Instant::now();
-    loop {
-        match bind() {
-            Err(error) if error.kind() == ErrorKind::AddrInUse && begun.elapsed() < FREED_WITHIN => {
-                thread::sleep(Duration::from_millis(1));
-            }
-            settled => return settled,
-        }
-    }
-}
-
 fn wildcard(port: u16) -> bool {
     Sockets::default().listening(port, None).is_some_and(|listening| listening.wildcard)
 }
@@ -205,6 +195,7 @@ pub(super) fn validate(endpoints: &[Endpoint], shared: bool) -> Result<(), Netwo
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::network::rebind::once_free;
 
     #[test]
     fn once_free_waits_for_an_address_that_is_released() {

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 
-use super::core::Core;
 use super::error::NetworkError;
 use super::sockets::Sockets;
+use super::state::Core;
 
 /// How often the owner of a socket is searched for: its process may be newer than the process list.
 #[cfg(target_os = "linux")]

@@ -27,7 +27,11 @@ mod clock;
 mod core;
 mod error;
 mod link;
+mod lock;
+mod port;
+mod rebind;
 mod sockets;
+mod state;
 mod tcp;
 mod udp;
 
@@ -35,13 +39,13 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Sender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
 use tokio::runtime::{Builder, Runtime};
 
-pub use self::address::Addressing;
+pub use self::address::{Addressing, Endpoint};
 pub use self::bypass::{AddressMap, Bypass, BypassReport};
 pub use self::error::{LinkProblem, NetworkError};
 pub use self::link::counters::LinkCounters;
@@ -50,22 +54,14 @@ pub use self::link::tap::Piece;
 pub use self::link::transfers::Transfer;
 
 use self::clock::Clock;
-use self::core::{Core, Entrance, Link, LinkedNode, Port, Upstream};
 use self::link::{DirectedLink, NodePair};
+use self::lock::lock;
+use self::port::Port;
 use self::sockets::Sockets;
-use self::tcp::dial::Queue;
-use self::udp::undeclared::UndeclaredProxies;
-use self::udp::{RealSocket, UdpProxy};
+use self::state::{Core, Entrance, Link, LinkedNode, Upstream};
+use self::tcp::queue::Queue;
+use self::udp::{RealSocket, UdpProxy, UndeclaredProxies};
 use crate::machine::Machine;
-
-/// A node of the network. It listens on 127.0.0.1 or ::1.
-#[derive(Clone, Debug)]
-pub struct Endpoint {
-    /// The node's id.
-    pub id: String,
-    /// Its real ports. Each gets links.
-    pub ports: Vec<u16>,
-}
 
 /// Settings of a [`Network`].
 #[derive(Clone, Debug)]
@@ -434,9 +430,4 @@ fn directed_links(nodes: usize) -> Vec<(Arc<DirectedLink>, Arc<NodePair>)> {
         .map(|at| (at / nodes, at % nodes))
         .map(|(from, to)| (Arc::new(DirectedLink::new(from, to)), pair(from, to)))
         .collect()
-}
-
-/// Ignores poisoning: every change here is a single step, so the data is consistent after a panic.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

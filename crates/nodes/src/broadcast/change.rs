@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::agreement::Attempt;
 use super::core::{Core, Line, View};
 use super::message::{Ballot, Entry, Member, Message, Next, Rank, Report, Status};
 
@@ -19,39 +20,6 @@ const TURN_MS: u64 = 250;
 const ATTEMPT_MS: u64 = 1000;
 /// The most doublings.
 const MAX_DOUBLINGS: u64 = 4;
-
-/// The state of the agreement on the next view.
-#[derive(Debug, Default)]
-pub(super) struct Change {
-    promised: Ballot,
-    accepted: Option<(Ballot, Arc<Next>)>,
-    /// The attempt of this member.
-    attempt: Option<Attempt>,
-    /// The latest known attempt.
-    latest: Ballot,
-    /// The time of the last promise, in ms.
-    promised_at: u64,
-    /// Since when the view needs to be changed, in ms.
-    wanted_since: Option<u64>,
-}
-
-impl Change {
-    /// Whether this member has left the view.
-    pub fn is_under_way(&self) -> bool {
-        self.promised > (0, 0)
-    }
-}
-
-#[derive(Debug)]
-struct Attempt {
-    ballot: Ballot,
-    reports: BTreeMap<Rank, Report>,
-    /// The latest outcome that one of the members had accepted.
-    accepted: Option<(Ballot, Arc<Next>)>,
-    /// The proposed outcome.
-    next: Option<Arc<Next>>,
-    accepted_by: BTreeSet<Rank>,
-}
 
 impl Core {
     /// The latest incarnation of a process.
@@ -243,14 +211,6 @@ impl Core {
         view.change.attempt = Some(attempt);
         self.send_all(to_others);
         self.send(self.me, to_me);
-    }
-}
-
-impl Change {
-    fn promise(&mut self, ballot: Ballot, now: u64) {
-        self.promised = ballot;
-        self.latest = self.latest.max(ballot);
-        self.promised_at = now;
     }
 }
 

@@ -2,14 +2,13 @@
 //!
 //! It uses no sockets and clocks, so it can be tested with simulated networks (`tests`).
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
+use super::agreement::Change;
 use super::bug::Bug;
-use super::change::Change;
 use super::channel::Channel;
-use super::first_view::Founding;
 use super::message::{Frame, Member, Message, Rank, Status};
 use super::order::{Delivery, Order};
 
@@ -110,6 +109,13 @@ pub(super) struct View {
     /// The last counts sent in [`Message::Held`].
     told: Vec<u64>,
     pub change: Change,
+}
+
+/// A proposed first view.
+#[derive(Debug)]
+pub(super) struct Founding {
+    pub(super) members: Vec<Member>,
+    pub(super) agreed: BTreeSet<Rank>,
 }
 
 #[derive(Debug)]

@@ -7,18 +7,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::core::Core;
+use super::core::{Core, Founding};
 use super::message::{Member, Message, Next, Rank};
 
 /// The process that starts the first view.
 const FOUNDER: Rank = 0;
-
-/// A proposed first view.
-#[derive(Debug)]
-pub(super) struct Founding {
-    members: Vec<Member>,
-    agreed: BTreeSet<Rank>,
-}
 
 impl Core {
     /// Proposes the first view when all processes are connected and none is in a view.

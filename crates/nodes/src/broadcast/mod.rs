@@ -60,6 +60,7 @@
 //! A process sends at most 128 messages that are not known to be agreed everywhere; then stdin waits. What is delivered and
 //! agreed everywhere is forgotten.
 
+mod agreement;
 pub mod bug;
 mod change;
 mod channel;

@@ -13,11 +13,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
+use super::app::{App, Refusal};
 use super::bug::Bug;
 use super::message::{Done, Get, Got, Heartbeat, Item, MAX_TERM, Repair, Replicate, Sync, Vote, Voted};
 use super::node::Node;
 use super::read;
-use super::server::{App, Refusal};
 use super::sync::compare;
 use crate::answer;
 use crate::task;

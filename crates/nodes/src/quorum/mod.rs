@@ -22,6 +22,7 @@
 //! - **Time** only affects liveness: elections, deadlines, and when an isolated leader steps down. An old leader that
 //!   was stopped for an hour cannot acknowledge a write, as no majority confirms its term.
 
+mod app;
 pub mod bug;
 mod election;
 mod internal;
@@ -40,6 +41,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use self::app::App;
 use self::bug::Bug;
 use self::node::{Node, Peer};
 use self::spelling::Spelling;
@@ -110,7 +112,7 @@ async fn run_here(options: Options) -> Result<(), NodeError> {
     task::spawn(leader::beat_while_leading(Arc::clone(&node)));
     task::spawn(election::stand_when_due(Arc::clone(&node)));
 
-    let app = server::router(server::App::new(Arc::clone(&node), spelling));
+    let app = server::router(App::new(Arc::clone(&node), spelling));
     serve::until_stopped(listener, app, broken_log).await?;
     node.kept.flush().await;
     say!("{id}: stopped");

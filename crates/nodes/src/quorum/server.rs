@@ -8,17 +8,15 @@ use axum::extract::rejection::{BytesRejection, PathRejection, QueryRejection};
 use axum::extract::{DefaultBodyLimit, Path, Query, Request, State};
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn_with_state};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use axum::routing::{any, get};
 use bytes::Bytes;
 use serde_json::{Map, Value as Json, json};
-use tokio::sync::Semaphore;
 
+use super::app::{App, MAX_REQUESTS, Refusal};
 use super::internal;
 use super::message::Version;
-use super::node::Node;
 use super::read::{self, Found, Unreachable};
-use super::spelling::Spelling;
 use super::state::Standing;
 use super::write::{self, NotBegun, Written};
 use crate::answer::{self, MAX_DEPTH, brief, is_deeper_than};
@@ -27,49 +25,13 @@ use crate::answer::{self, MAX_DEPTH, brief, is_deeper_than};
 const MAX_VALUE_BYTES: usize = 1 << 20;
 /// The longest key, in bytes.
 const MAX_KEY_BYTES: usize = 1024;
-/// The most concurrent requests of clients.
-const MAX_REQUESTS: usize = 1024;
 /// The header for a token that is not in the query.
 const TOKEN_HEADER: &str = "x-session-token";
 /// The consistency levels of reads.
 const LEVELS: [&str; 3] = ["strong", "eventual", "read_your_writes"];
 
-/// The state of the handlers.
-pub struct App {
-    pub node: Arc<Node>,
-    spelling: Spelling,
-    room: Semaphore,
-}
-
 type Shared = State<Arc<App>>;
 type Fields = Map<String, Json>;
-
-impl App {
-    /// The state for `node`, with field names in `spelling`.
-    pub fn new(node: Arc<Node>, spelling: Spelling) -> Arc<Self> {
-        Arc::new(App { node, spelling, room: Semaphore::new(MAX_REQUESTS) })
-    }
-
-    pub fn refuse(&self, status: StatusCode, why: &str) -> Refusal {
-        Refusal { status, why: why.to_owned(), node: self.node.id.clone(), spelling: self.spelling }
-    }
-}
-
-#[derive(Debug)]
-pub struct Refusal {
-    status: StatusCode,
-    why: String,
-    node: String,
-    spelling: Spelling,
-}
-
-impl IntoResponse for Refusal {
-    fn into_response(self) -> Response {
-        let Refusal { status, why, node, spelling } = self;
-        let fields = [("success", false.into()), ("error", why.into()), ("nodeId", node.into())];
-        answer::json(status, &spelling.object(fields).into())
-    }
-}
 
 /// The endpoints for clients and peers.
 pub fn router(app: Arc<App>) -> Router {

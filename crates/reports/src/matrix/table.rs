@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{CellFigures, MatrixCell, MatrixSummary, Stale};
-use crate::figures::duration;
+use crate::evidence::duration;
 use crate::style::{Paint, Style};
 use checks::Verdict;
 use histories::history::Level;

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+use super::html::{Drawing, rows};
 use super::series::nice;
-use super::{Drawing, escape, rows, shown};
+use super::{escape, shown};
 use crate::results::Results;
 use crate::style::{clean, one_line};
 use checks::Measures;

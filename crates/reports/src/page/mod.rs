@@ -1,12 +1,13 @@
 //! `report.html`: a run as a single self-contained page, for e-mails, artifacts and paper.
 //!
 //! It uses no network, no fonts and only its own script; its content security policy blocks all others.
-//! Everything written by nodes, workloads or users passes through [`clean`], which makes control characters
+//! Everything written by nodes, workloads or users passes through [`clean`](super::style::clean), which makes control characters
 //! visible, and [`escape`]. The data for the script contains no `<`.
 
 mod columns;
 mod curves;
 mod diagram;
+mod html;
 mod messages;
 mod picture;
 mod run_files;
@@ -19,13 +20,15 @@ use std::hash::{Hash as _, Hasher as _};
 
 use super::evidence::{describe_check, describe_fault, scalar};
 use super::isolation;
-use super::problems::{self, Finding, Problem};
+use super::problems::{self, Problem};
 use super::results::{CheckRow, Results, ViolationRow};
-use super::style::{clean, one_line};
+use super::style::one_line;
 use super::{table, violations};
 use checks::{Measures, Verdict};
+use html::{AT_ONCE, Drawing, drawn_of, rows};
 
 pub(crate) use diagram::in_text;
+pub use html::{escape, shown};
 pub use messages::{Message, Messages};
 pub use picture::pictures;
 pub use run_files::{NodeLog, RunFiles};
@@ -34,43 +37,10 @@ pub use run_files::{NodeLog, RunFiles};
 pub const STYLE: &str = include_str!("page.css");
 /// The part of the script that draws time axes and faults on a canvas.
 pub const DRAWING: &str = include_str!("script/draw.js");
-/// Maximum number of findings drawn per problem; the page states the total.
-const DRAWN: usize = 20;
-/// Number of these that are visible initially; the others usually tell the same about another key.
-const AT_ONCE: usize = 3;
 /// Explains the arrows in diagrams.
 const ARROWS: &str = " Arrows: messages between the nodes; a broken one was lost. Point at one to see what was sent and answered.";
 /// Maximum length of a cell, in characters.
 const CELL_WIDTH: usize = 2000;
-
-/// A picture as two SVG elements; the style sheet shows the one that fits the screen.
-struct Drawing {
-    wide: String,
-    narrow: String,
-}
-
-/// Shades the times of faults, each given as `[x, y, width, height]`. They are one shape, which is filled once, so that
-/// the shade does not deepen where faults overlap.
-fn shaded(areas: impl Iterator<Item = [f64; 4]>) -> String {
-    let outline = |[x, y, width, height]: [f64; 4]| format!("M{x:.1} {y:.1}h{width:.1}v{height:.1}H{x:.1}z");
-    let outlines: String = areas.map(outline).collect();
-    if outlines.is_empty() { outlines } else { format!("<path class=\"during\" d=\"{outlines}\"/>") }
-}
-
-/// Breaks a text between words into rows of at most `letters` characters, as SVG does not. At most three rows.
-fn rows(text: &str, letters: usize) -> Vec<String> {
-    let mut rows: Vec<String> = Vec::new();
-    for word in text.split_whitespace() {
-        let is_full = rows.len() == 3;
-        match rows.last_mut() {
-            Some(row) if is_full || row.chars().count() + word.chars().count() < letters => {
-                row.extend([" ", word]);
-            }
-            _ => rows.push(word.to_owned()),
-        }
-    }
-    rows.iter().map(|row| one_line(row, letters)).collect()
-}
 
 /// The complete page, with all files of the run that are available.
 pub fn render(results: &Results, files: &RunFiles<'_>) -> String {
@@ -120,27 +90,6 @@ fn nonce(results: &Results) -> String {
     let first = hasher.finish();
     first.hash(&mut hasher);
     format!("{first:016x}{:016x}", hasher.finish())
-}
-
-/// Escapes text as the content of an element or a quoted attribute.
-pub fn escape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '"' => out.push_str("&quot;"),
-            '\'' => out.push_str("&#39;"),
-            letter => out.push(letter),
-        }
-    }
-    out
-}
-
-/// Makes untrusted text safe to show.
-pub fn shown(text: &str) -> String {
-    escape(&clean(text))
 }
 
 fn class(verdict: Verdict) -> &'static str {
@@ -221,16 +170,6 @@ fn checks(results: &Results) -> String {
     let rows: Vec<Vec<String>> = results.checks.iter().map(row).collect();
     let headers = ["check", "verdict", "mode", "promised", "found", "what it judged"];
     format!("<section><h2>Checks</h2>\n{}</section>\n", table_of(&headers, &rows))
-}
-
-/// The findings of a problem that are drawn, most informative first.
-fn drawn_of<'r>(problem: &Problem<'r>) -> Vec<Finding<'r>> {
-    let chosen = problem.chosen(AT_ONCE);
-    let place = |found: &ViolationRow| chosen.iter().position(|chosen| std::ptr::eq(*chosen, found));
-    let mut found = problem.found.clone();
-    found.sort_by_key(|(_, found)| place(found).unwrap_or(AT_ONCE));
-    found.truncate(DRAWN);
-    found
 }
 
 /// Describes a problem once for all checks that found it; `before` is the number of findings drawn so far.

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{DRAWN, RunFiles, curves, diagram, series};
+use super::html::DRAWN;
+use super::{RunFiles, curves, diagram, series};
 use crate::results::Results;
 
 /// The page's styles for pictures, in colours suitable for paper.

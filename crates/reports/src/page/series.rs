@@ -2,7 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::{escape, shaded, shown};
+use super::html::shaded;
+use super::{escape, shown};
 use crate::style::{clean, one_line};
 use histories::history::{History, Op, Outcome, Phase};
 

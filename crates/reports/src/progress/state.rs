@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{RATE_OVER, RunEvent, Unsettled};
+use super::{RunEvent, Unsettled};
 use crate::style::{clean, one_line};
 use histories::history::Phase;
 
 /// Interval between lines while nothing changes.
 const LINE_EVERY: Duration = Duration::from_secs(5);
+
+/// The period over which the displayed rate is averaged.
+pub(super) const RATE_OVER: Duration = Duration::from_secs(1);
 
 /// What is shown about the run.
 #[derive(Debug)]

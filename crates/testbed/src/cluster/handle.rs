@@ -18,15 +18,12 @@ use nix::sys::signal::{SigHandler, killpg, signal};
 use super::cpu_waits::CpuWaits;
 use super::drain::Drain;
 use super::error::ClusterError;
-use super::files;
 use super::life::{ClusterState, Life, NodeProcess, Stage};
 use super::process::{self, NODE_VARIABLE, Pid, RUN_VARIABLE};
-use super::sleepers;
-use super::terminal;
 use super::wire::{Inbox, Report, Request};
 use super::{
     ExitStatus, Launch, LogStats, NodeEvent, NodeSpec, NodeState, Signal, SignalEvidence, StopEvidence,
-    stray, warden, watch,
+    files, life, sleepers, stray, terminal, warden, watch,
 };
 use dataplane::log::Log;
 
@@ -452,7 +449,7 @@ impl Cluster {
         drop(requests);
         while matches!(process::peek_end(self.shared.warden), Ok(None)) {
             if Instant::now() >= deadline {
-                stray::send(self.shared.warden, Signal::SIGKILL);
+                life::send(self.shared.warden, Signal::SIGKILL);
                 break;
             }
             std::thread::sleep(Duration::from_millis(1));

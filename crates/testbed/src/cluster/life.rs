@@ -7,6 +7,8 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, kill};
+
 use super::drain::Drain;
 use super::error::ClusterError;
 use super::process::{self, Pid, Process};
@@ -141,9 +143,15 @@ impl ClusterState {
                 return pids;
             }
             for pid in pids {
-                super::stray::send(pid, super::Signal::SIGKILL);
+                send(pid, Signal::SIGKILL);
             }
             std::thread::sleep(Duration::from_millis(2));
         }
     }
+}
+
+/// Sends a signal to one process. Errors are ignored: the process may have ended, and one that cannot be
+/// signalled is found again in the next process table.
+pub(crate) fn send(pid: Pid, signal: Signal) {
+    let _ = kill(nix::unistd::Pid::from_raw(pid), signal);
 }

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 
-use super::life::{ClusterState, NodeProcess, Stage};
+use super::life::{ClusterState, NodeProcess, Stage, send};
 use super::process::{self, Pid};
 
 /// Time limit for listing a node's descendants before a signal.
@@ -15,12 +15,6 @@ const LIST_LIMIT: Duration = Duration::from_micros(500);
 const ROUNDS: usize = 3;
 /// When it is checked that processes have not stopped themselves after a SIGCONT: ms after the previous check.
 const CHECKS_MS: [u64; 5] = [25, 50, 100, 200, 400];
-
-/// Sends a signal to one process. Errors are ignored: the process may have ended, and one that cannot be
-/// signalled is found again in the next process table.
-pub(crate) fn send(pid: Pid, signal: Signal) {
-    let _ = kill(nix::unistd::Pid::from_raw(pid), signal);
-}
 
 /// Descendants of a process, as many as can be listed within [`LIST_LIMIT`]. They can no longer be found once the
 /// process is killed.

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 
-use super::life::{ClusterState, Stage};
+use super::life::{self, ClusterState, Stage};
 use super::process::{self, Pid};
 use super::wire::{Inbox, Report, Request};
-use super::{EXIT_LOG_LINES, ExitStatus, NodeEvent, stray};
+use super::{EXIT_LOG_LINES, ExitStatus, NodeEvent};
 
 /// Time limit for killing the processes that a node left behind.
 const CLEAR_LIMIT: Duration = Duration::from_secs(1);
@@ -90,7 +90,7 @@ fn finish_exit(shared: &ClusterState, id: &str, pid: Pid, status: ExitStatus, at
             break;
         }
         for process in left {
-            stray::send(process.pid, Signal::SIGKILL);
+            life::send(process.pid, Signal::SIGKILL);
         }
         std::thread::sleep(Duration::from_millis(1));
     }
@@ -127,7 +127,7 @@ fn warden_lost(shared: &ClusterState) {
             Ok(Some((code, signal))) => break ExitStatus { code, signal },
             Err(_) => break ExitStatus::default(),
             Ok(None) if at.elapsed() > LOSS_LIMIT && !killed => {
-                stray::send(shared.warden, Signal::SIGKILL);
+                life::send(shared.warden, Signal::SIGKILL);
                 killed = true;
             }
             Ok(None) => std::thread::sleep(Duration::from_millis(1)),

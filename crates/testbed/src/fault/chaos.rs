@@ -7,7 +7,9 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema, find};
-use super::roles::{Occurrence, Role, When};
+use super::occurrence::Occurrence;
+use super::pending::When;
+use super::roles::Role;
 use super::schedule::{MAX_SCHEDULED, number};
 use super::target::{self, Target, minority};
 use super::{Demand, ScheduledFault};

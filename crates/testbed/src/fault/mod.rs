@@ -6,10 +6,14 @@
 //! difference is applied. Overlapping faults therefore compose, and lifting a fault needs no undo.
 
 pub mod chaos;
+mod demand;
+pub mod draw;
 pub mod fold;
 pub mod kinds;
 mod links;
 pub mod nemesis;
+mod occurrence;
+pub mod pending;
 pub mod roles;
 pub mod schedule;
 mod shapes;
@@ -19,6 +23,7 @@ pub mod world;
 use std::time::Duration;
 
 pub use dataplane::network::Impairment;
+pub use demand::{Demand, HowDown};
 
 /// One fault of the expanded schedule. All times are relative to the start of the main phase.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,39 +45,5 @@ pub struct ScheduledFault {
     /// Whether it was drawn by `[chaos]`; such a fault is not required to happen.
     pub drawn: bool,
     /// What is resolved only when the fault begins: its targets or its exact start.
-    pub pending: Option<roles::Pending>,
-}
-
-/// The desired state of a node or a directed link while a fault is in force.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Demand {
-    /// The node's process is ended and kept down; it is restarted when no such demand is left.
-    Down { node: String, how: HowDown },
-    /// The whole process group is stopped (SIGSTOP), and continued when no such demand is left.
-    Paused { node: String },
-    /// Periodic pauses: the node runs only for the share `running` (0..1) of each `period`.
-    Slow {
-        node: String,
-        /// Share of the time that it runs.
-        running: f64,
-        /// Length of one cycle.
-        period: Duration,
-    },
-    /// An impairment of the bytes and datagrams that flow from `from` to `to`.
-    Link {
-        /// Sending node.
-        from: String,
-        /// Receiving node.
-        to: String,
-        /// The impairment.
-        impairment: Impairment,
-    },
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HowDown {
-    /// SIGKILL.
-    Kill,
-    /// SIGTERM, followed by SIGKILL if it has not ended after the grace period (2 s).
-    Stop,
+    pub pending: Option<pending::Pending>,
 }

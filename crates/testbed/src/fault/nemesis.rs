@@ -13,7 +13,6 @@ use std::time::{Duration, Instant};
 use histories::history::nemesis::{Edge, Evidence, FaultChange, Link, LinkTotals, Links};
 
 use evidence::{DatagramEvidence, link_failure};
-use resolving::WaitingFault;
 
 use super::fold::{Desired, NodeDesire, fold};
 use super::roles::RESOLVE_WITHIN;
@@ -91,6 +90,16 @@ struct ActiveFault {
     due: Option<Duration>,
     /// Evidence so far.
     evidence: Evidence,
+}
+
+/// A fault that is due but has not begun.
+#[derive(Clone, Debug)]
+struct WaitingFault {
+    since: Duration,
+    /// Since when it has had a target.
+    resolved: Option<Duration>,
+    /// Why it has no target.
+    why: String,
 }
 
 pub struct Nemesis<W> {

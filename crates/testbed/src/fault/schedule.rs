@@ -7,7 +7,8 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema};
-use super::roles::{Occurrence, When};
+use super::occurrence::Occurrence;
+use super::pending::When;
 use super::{Demand, ScheduledFault};
 use document::units::show_duration;
 use document::{Field, Key, Section, key, list};

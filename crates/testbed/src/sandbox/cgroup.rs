@@ -13,7 +13,7 @@ use nix::unistd::{ForkResult, fork};
 
 use super::descriptors::close_all_but;
 use super::linux::HELPERS;
-use super::view::clone_tree;
+use super::mounts::clone_tree;
 use super::{Limits, Refusals};
 
 pub(super) const ROOT: &str = "/sys/fs/cgroup";

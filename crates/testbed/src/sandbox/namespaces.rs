@@ -18,7 +18,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Read as _, Write as _};
-use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd};
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
@@ -29,6 +29,7 @@ use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Gid, Pid, Uid, fork};
 
 use super::descriptors::close_all_but;
+use super::log::log_error;
 use super::{NodeView, reach, view};
 
 /// Upper bound of capability numbers; dropping an unknown capability fails harmlessly.
@@ -235,13 +236,4 @@ fn ignore_signals() {
 
 fn restore_signals() {
     each_signal(SigHandler::SigDfl);
-}
-
-/// Writes the error to the node's log, as the caller only receives an errno.
-pub(super) fn log_error(what: &str, error: io::Error) -> io::Error {
-    let line = format!("isolation: {what}: {error}\n");
-    // SAFETY: the descriptor is only borrowed and never closed.
-    let mut log = std::mem::ManuallyDrop::new(unsafe { fs::File::from_raw_fd(libc::STDERR_FILENO) });
-    let _ = log.write_all(line.as_bytes());
-    error
 }

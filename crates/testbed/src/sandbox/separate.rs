@@ -14,8 +14,8 @@ use std::path::{Path, PathBuf};
 use nix::mount::{MsFlags, mount};
 
 use super::cgroup;
-use super::host::{enter_root, may_mount_as_root, new_mount};
-use super::view::{attach, clone_tree};
+use super::mounts::{attach, clone_tree};
+use super::overlay::{enter_root, may_mount_as_root, new_mount};
 use super::writable::{Mount, next_below};
 
 /// Replaces everything that this thread sees. Returns the directories that remain shared. `empty`: a directory that

@@ -1,13 +1,13 @@
 //! Workload files. A [`Workload`] is validated, immutable plain data.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::fault::ScheduledFault;
 use crate::sandbox::Limits;
 pub use checks::CheckMode;
-use dataplane::load::LoadSpec;
+use dataplane::load::{LoadSpec, SingleRequest};
 use document::Problems;
 use document::units::show_duration;
 use histories::history::{Durability, Tie};
@@ -15,6 +15,7 @@ use histories::history::{Durability, Tie};
 mod bounded;
 mod command;
 mod decode;
+mod file;
 mod render;
 mod request;
 mod resolved;
@@ -25,8 +26,10 @@ mod vars;
 
 pub use command::{CommandError, OWN_FILE, find_command, resolve};
 pub use render::{NodeFacts, PeerFacts, RenderError, RenderedNode, render_node, render_setup};
-pub use request::{LEADER, ScheduledRequest};
 pub use template::TemplateError;
+
+/// The word for whichever node leads when the request is due.
+pub const LEADER: &str = "leader";
 
 /// All errors in a workload file and its overrides. `Display` is the text for a terminal without colours.
 pub type WorkloadErrors = Problems;
@@ -58,21 +61,6 @@ pub struct Axis {
 }
 
 impl Workload {
-    /// Reads a workload file, applies `overrides` and validates the result, including templates and the existence of
-    /// programs.
-    ///
-    /// # Errors
-    /// All errors found, each with its position and a suggestion.
-    pub fn load(path: &Path, overrides: &Overrides) -> Result<Workload, WorkloadErrors> {
-        decode::decode_changed(document::read(path)?, path, overrides)
-    }
-
-    /// Like [`Workload::load`], from a text. Relative paths in it refer to the folder of `path`.
-    pub fn parse(text: &str, path: &Path, overrides: &Overrides) -> Result<Workload, WorkloadErrors> {
-        let document = document::parse(&path.display().to_string(), text.to_owned())?;
-        decode::decode_changed(document, path, overrides)
-    }
-
     /// Every combination of the values of `[matrix]`, as pairs of variable and value. The last variable changes fastest.
     /// Without a matrix there is one empty combination.
     pub fn cells(&self) -> Vec<Vec<(String, String)>> {
@@ -87,25 +75,6 @@ impl Workload {
                 .collect();
         }
         cells
-    }
-
-    /// Loads a workload for each cell of `[matrix]`, all with the same seed.
-    ///
-    /// # Errors
-    /// All errors of the file itself, or those of the first invalid cell.
-    pub fn load_cells(path: &Path, overrides: &Overrides) -> Result<Cells, WorkloadErrors> {
-        let whole = Workload::load(path, overrides)?;
-        let axes = whole.matrix.clone();
-        if axes.is_empty() {
-            return Ok(Cells { axes, list: vec![(Vec::new(), whole)] });
-        }
-        let mut list = Vec::new();
-        for cell in whole.cells() {
-            let overrides = Overrides { seed: Some(whole.seed), cell: cell.clone(), ..overrides.clone() };
-            let workload = Workload::load(path, &overrides).map_err(|errors| in_cell(errors, &cell))?;
-            list.push((cell, workload));
-        }
-        Ok(Cells { axes, list })
     }
 
     /// A summary in one line: nodes, load, faults, checks and seed.
@@ -124,15 +93,6 @@ impl Workload {
             self.seed
         )
     }
-}
-
-/// Adds the cell to the titles of its errors.
-fn in_cell(mut errors: WorkloadErrors, cell: &[(String, String)]) -> WorkloadErrors {
-    let pairs: Vec<String> = cell.iter().map(|(name, value)| format!("{name} = {value}")).collect();
-    for problem in &mut errors.list {
-        problem.title = format!("with {}: {}", pairs.join(", "), problem.title);
-    }
-    errors
 }
 
 /// The cells of a workload.
@@ -178,6 +138,16 @@ pub struct Workload {
     pub warnings: Vec<String>,
     /// The file with overrides and defaults, as TOML: `workload.toml` in the results.
     pub resolved: String,
+}
+
+/// `[[request]]`
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScheduledRequest {
+    /// When it is sent, since the start of the load.
+    pub at: Duration,
+    /// The id of a node, or [`LEADER`].
+    pub node: String,
+    pub request: SingleRequest,
 }
 
 /// `[settle]`: how long the run waits for convergence after the heal.

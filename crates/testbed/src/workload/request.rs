@@ -5,24 +5,12 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::sections::{self, text_schema};
+use super::{LEADER, ScheduledRequest};
 use crate::fault::kinds::duration_schema;
 use dataplane::client::Protocol;
 use dataplane::load::SingleRequest;
 use document::units::show_duration;
 use document::{Field, Key, Val, key, table_schema};
-
-/// The word for whichever node leads when the request is due.
-pub const LEADER: &str = "leader";
-
-/// `[[request]]`
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ScheduledRequest {
-    /// When it is sent, since the start of the load.
-    pub at: Duration,
-    /// The id of a node, or [`LEADER`].
-    pub node: String,
-    pub request: SingleRequest,
-}
 
 const KEYS: &[Key] = &[
     key("at", "when it is sent, from the start of the load", duration_schema),

@@ -48,18 +48,10 @@ use crate::findings::text::{at, list};
 use crate::{Check, CheckMode, Need};
 use histories::history::hash::FastMap;
 use histories::history::{Op, Phase};
-use violation::LeaderViolation;
+use violation::{LeaderClaim, LeaderViolation};
 
 /// Longer than any usual election, ns: the slowest course submissions wait up to 12 s before they retry, most wait 1 s.
 const LONG_ELECTION_NS: u64 = 10_000_000_000;
-
-/// Evidence that a node led in a term.
-#[derive(Clone, Copy)]
-struct LeaderClaim<'h> {
-    op: &'h Op,
-    node: NodeId,
-    term: u64,
-}
 
 pub static LEADER: Check = Check {
     name: "leader",

@@ -1,14 +1,21 @@
 //! Violations of the `leader` check and their descriptions.
 
-use super::LeaderClaim;
 use crate::Violation;
 use crate::causes::Cause;
 use crate::causes::terms::{confirmed_in_later_term, forgot_term, nobody_stood};
 use crate::facts::reach::Reach;
-use crate::facts::{Facts, KeyId};
+use crate::facts::{Facts, KeyId, NodeId};
 use crate::findings::Finding;
 use crate::findings::text::{at, list, times};
 use histories::history::Op;
+
+/// Evidence that a node led in a term.
+#[derive(Clone, Copy)]
+pub(super) struct LeaderClaim<'h> {
+    pub(super) op: &'h Op,
+    pub(super) node: NodeId,
+    pub(super) term: u64,
+}
 
 pub enum LeaderViolation<'h> {
     TwoLeaders {

@@ -1,12 +1,12 @@
 //! Causes of violations of the `log` check.
 
+use super::anomaly::{LogAnomaly, LogViolation};
 use super::begins_again::RestartedLog;
 use super::deposed::shows_uncommitted;
 use super::facts::{Logs, Message, Topic};
 use super::next_leader::{elected_between, lacked_it};
 use super::swapped::{any_swapped, orders_differ, swapped};
 use super::unreplicated;
-use super::violation::{LogAnomaly, LogViolation};
 use crate::causes::Cause;
 use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_before, sent_to};
 use crate::findings::text::{at, duration, ended, list};

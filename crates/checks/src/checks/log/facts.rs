@@ -4,10 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::limit::limit;
 use crate::facts::misread;
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Delivery, Durability, Entry, History, Op, Outcome, Phase, Value};
+
+/// Minimum page size, and minimum number of distinct first entries among answers of one length.
+const FEWEST: usize = 10;
 
 /// A message that a client tried to publish.
 #[derive(Default)]
@@ -272,4 +274,56 @@ impl<'h> Logs<'h> {
             Durability::Memory => nodes.iter().any(restarted),
         }
     }
+}
+
+/// The most entries that an answer can have, if the answers seem to be limited. Linear.
+pub fn limit(history: &History, topics: &[Topic]) -> Option<usize> {
+    let lengths = topics.iter().flat_map(|topic| &topic.answers).map(|op| op.shown_entries().len());
+    let most = lengths.max().filter(|most| *most > 0)?;
+    topics.iter().any(|topic| kept_length(history, topic, most)).then_some(most)
+}
+
+/// Whether several nodes showed `most` entries because of a limit.
+fn kept_length(history: &History, topic: &Topic, most: usize) -> bool {
+    let full = || topic.answers.iter().filter(|op| op.shown_entries().len() == most);
+    let nodes: FastSet<_> = full().map(|op| op.node.as_deref()).collect();
+    let Some(reference) = topic.reference().filter(|op| op.shown_entries().len() == most) else {
+        return false;
+    };
+    let first_ns = full().map(|op| op.end_ns()).min().unwrap_or(u64::MAX);
+    let is_later = |message: &&Message| {
+        message.asked_ns().is_some_and(|ns| ns > first_ns)
+            && message.acked_ns().is_some_and(|ns| ns < reference.invoked_ns)
+    };
+    let later: FastMap<&Value, &Message> = topic
+        .messages
+        .iter()
+        .filter(|(_, message)| is_later(message))
+        .map(|(value, message)| (*value, message))
+        .collect();
+    if is_unsent(history, topic, &later) {
+        return false;
+    }
+    let begins: FastSet<&Value> = full().map(|op| &op.shown_entries()[0].value).collect();
+    // Page sizes are round; log lengths are arbitrary.
+    let is_round = most.is_multiple_of(10) || most.is_multiple_of(25) || most.is_power_of_two();
+    let is_page = most >= FEWEST && is_round;
+    nodes.len() >= topic.finals.len().min(2) && (is_page || begins.len() >= FEWEST)
+}
+
+/// Whether a subscriber that stayed connected received none of `later`, although some were due.
+fn is_unsent(history: &History, topic: &Topic, later: &FastMap<&Value, &Message>) -> bool {
+    let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(0);
+    topic.subscriptions.values().any(|subscription| {
+        let Some(confirmed_ns) = subscription.op.and_then(|op| op.returned_ns) else { return false };
+        let is_owed = |message: &&Message| {
+            message.asked_ns().is_some_and(|ns| ns > confirmed_ns)
+                && message.acked_ns().is_some_and(|ns| ns < settle_ns)
+        };
+        let mut sent = subscription.deliveries.iter().map(|delivery| &delivery.entry.value);
+        subscription.ended_ns.is_none()
+            && !history.restarted_between(subscription.node(), confirmed_ns, u64::MAX)
+            && later.values().any(is_owed)
+            && !sent.any(|value| later.contains_key(value))
+    })
 }

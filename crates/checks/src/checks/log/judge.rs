@@ -3,10 +3,10 @@
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
+use super::anomaly::{LogAnomaly, LogViolation};
 use super::facts::{Logs, Message, Subscription, Topic};
 use super::limit::{Window, shifted};
 use super::unreplicated;
-use super::violation::{LogAnomaly, LogViolation};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Entry, Op, Value};
 

@@ -40,6 +40,7 @@
 //!
 //! **Complexity.** Linear in the entries shown, with hash tables by message.
 
+mod anomaly;
 mod begins_again;
 mod cause;
 mod deposed;

@@ -10,8 +10,8 @@
 //! message there. A node may also reply by closing a connection, which is not recorded. So either nothing was sent at all,
 //! or the message had an answer, which came too late.
 
+use super::anomaly::{LogAnomaly, LogViolation};
 use super::facts::Logs;
-use super::violation::{LogAnomaly, LogViolation};
 use crate::causes::Cause;
 use crate::facts::reach::transfers::Transfers;
 use crate::findings::text::times;

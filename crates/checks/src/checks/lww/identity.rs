@@ -3,7 +3,7 @@
 use super::LwwViolation;
 use crate::causes::relabelled::relabelled;
 use crate::facts::stamp::Stamp;
-use crate::facts::{Facts, KeyId, Witness, Write, WriteId};
+use crate::facts::{Facts, KeyId, Write, WriteId};
 use crate::findings::Findings;
 use histories::history::Number;
 use histories::history::hash::FastMap;
@@ -64,9 +64,4 @@ fn is_illegal_duplicate(facts: &Facts, first: WriteId, second: WriteId) -> bool 
 fn versioned_by(facts: &Facts, write: &Write) -> u64 {
     let shown = write.first_shown.map_or(u64::MAX, |id| facts.observation(id).answered_ns());
     write.acked_ns().min(shown)
-}
-
-/// The witness that showed a write's version.
-pub fn version_source(facts: &Facts, write: WriteId) -> Witness {
-    facts.write(write).version_source.map_or(Witness::Write(write), Witness::Observation)
 }

@@ -1,6 +1,5 @@
 //! Violations of the `lww` check and their descriptions.
 
-use super::identity::version_source;
 use crate::Violation;
 use crate::causes::Cause;
 use crate::causes::clock::{clock_went_back, foreign_origin, why_timestamp_too_low, why_versions_equal};
@@ -298,4 +297,9 @@ impl Finding for LwwViolation {
             diagram: None,
         }
     }
+}
+
+/// The witness that showed a write's version.
+pub fn version_source(facts: &Facts, write: WriteId) -> Witness {
+    facts.write(write).version_source.map_or(Witness::Write(write), Witness::Observation)
 }

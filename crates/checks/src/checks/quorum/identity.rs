@@ -11,9 +11,9 @@
 //!   to another one, in messages that do not name a lower number for only one of them. Writes that share a message
 //!   are one step.
 
-use super::acked;
-use super::violation::QuorumViolation;
+use super::anomaly::QuorumViolation;
 use crate::causes::sent::sent_alike;
+use crate::facts::quorums::acked;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Write, WriteId};
 use crate::findings::Findings;

@@ -5,7 +5,7 @@
 //! so [`Reach::heard`] includes all of them. If it has fewer than n nodes the claim is false, whatever the store does.
 //! One operation and the fault record prove it.
 
-use super::violation::QuorumViolation;
+use super::anomaly::QuorumViolation;
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::reach::Reach;
 use crate::facts::{Facts, WriteId};

@@ -14,23 +14,13 @@
 
 use std::collections::BTreeMap;
 
-use super::acked;
+use super::anomaly::{LostWrite, QuorumViolation};
 use super::stale::older_in_time;
-use super::violation::QuorumViolation;
 use crate::facts::finals::Finals;
-use crate::facts::quorums::DeclaredQuorums;
+use crate::facts::quorums::{DeclaredQuorums, acked};
 use crate::facts::{Facts, KeyId, NodeId, WriteId};
 use crate::findings::Findings;
 use histories::history::{Durability, Op};
-
-/// An acknowledged write that is gone, with proof.
-pub struct LostWrite {
-    pub write: WriteId,
-    /// Nodes that hold something older, with the snapshots that show it.
-    pub snapshots: Vec<(NodeId, u64)>,
-    /// The older writes that they hold, if only time orders them.
-    pub before: Vec<WriteId>,
-}
 
 pub enum Fate {
     /// Too few replicas returned their state, or it cannot be compared with theirs.

@@ -20,6 +20,7 @@
 //! The submodules justify each kind of violation. Writes of unknown outcome may take effect at any time and prove
 //! nothing.
 
+pub mod anomaly;
 mod identity;
 mod impossible;
 pub mod lost;
@@ -30,8 +31,7 @@ mod unseen;
 pub mod violation;
 
 use crate::counts;
-use crate::facts::Write;
-use crate::facts::quorums::DeclaredQuorums;
+use crate::facts::quorums::{DeclaredQuorums, acked};
 use crate::facts::reach::Reach;
 use crate::findings::Findings;
 use crate::{Check, CheckMode, DetectedMistake, Need};
@@ -122,8 +122,3 @@ pub static QUORUM: Check = Check {
     },
     ..Check::DEFAULT
 };
-
-/// Whether a write was acknowledged: `ok`, and without the claim that its quorum was missed.
-fn acked(write: &Write) -> bool {
-    write.acked() && write.op.claim.as_ref().is_none_or(|claim| claim.achieved != Some(false))
-}

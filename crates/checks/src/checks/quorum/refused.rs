@@ -11,9 +11,8 @@
 //! - if the machine is overloaded. So only intervals count in which all nodes of the majority promptly answered other
 //!   requests, and `elect-within` starts with such an interval. A single acknowledged write in the window excludes it.
 
-use super::acked;
-use super::violation::QuorumViolation;
-use crate::facts::quorums::DeclaredQuorums;
+use super::anomaly::QuorumViolation;
+use crate::facts::quorums::{DeclaredQuorums, acked};
 use crate::facts::reach::answers::Answers;
 use crate::facts::reach::windows::windows;
 use crate::facts::reach::{MARGIN_NS, NodeSet, Reach, members};

@@ -15,10 +15,9 @@
 //! copies, and the two sets must still intersect without them. A restart may also lose votes and terms, and with them
 //! the correspondence of versions and time, so after a restart a read that is older by time alone is only doubtful.
 
-use super::acked;
-use super::violation::QuorumViolation;
+use super::anomaly::QuorumViolation;
 use crate::causes::Cause;
-use crate::facts::quorums::DeclaredQuorums;
+use crate::facts::quorums::{DeclaredQuorums, acked};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, Observation, ObservationId, Write, WriteId};
 use crate::findings::Findings;

@@ -9,8 +9,7 @@
 //! N - W + 1 of those that kept their state show something older at the end, fewer than W ever had it; see
 //! [`lost`](super::lost).
 
-use super::lost::LostWrite;
-use super::violation::{Description, QuorumViolation};
+use super::anomaly::{Description, LostWrite, QuorumViolation};
 use crate::causes::Cause;
 use crate::causes::explain::{acknowledged_alone, confirmed_by, why_gone};
 use crate::facts::quorums::DeclaredQuorums;

@@ -4,9 +4,8 @@
 //! less than a second. A process counts as alive until it was found to have ended. If the harness had no CPU to find that
 //! out, no acknowledgement of that time can be disproved, and the refusals after it show nothing.
 
-use super::acked;
 use crate::facts::Facts;
-use crate::facts::quorums::DeclaredQuorums;
+use crate::facts::quorums::{DeclaredQuorums, acked};
 use histories::history::{Fault, History, Impact};
 
 /// On an idle machine a killed process is found to have ended well within this time, ns.

@@ -3,7 +3,7 @@
 //! Two orders alone do not decide it: a process may correctly deliver a message long before receiving the other one, and a
 //! sequencer may deliver its own messages immediately.
 
-use super::cause::came as came_ns;
+use super::arrival::came as came_ns;
 use super::facts::{Broadcasts, MessageId, ProcessId};
 use super::judge;
 use super::violation::OrderViolation;

@@ -39,11 +39,13 @@
 //!
 //! **Complexity.** For p processes and n messages O(p² n).
 
+mod arrival;
 mod away;
 mod cause;
 mod early;
 mod facts;
 mod judge;
+mod level;
 mod power;
 mod repeated;
 mod stalled;
@@ -57,35 +59,9 @@ use crate::findings::messages::conclude;
 use crate::{Check, CheckResult, Verdict};
 use facts::Broadcasts;
 use histories::history::{History, LoadKind};
+pub use level::OrderLevel;
 pub use power::blamable;
 use violation::OrderViolation;
-
-/// The order of a broadcast.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OrderLevel {
-    /// A process delivers the messages of each sender in the order in which it sent them.
-    Fifo,
-    /// And each message after all that its sender had delivered when it sent it.
-    Causal,
-    /// And all processes deliver all messages in one order.
-    Total,
-    /// All processes deliver all messages in the same, arbitrary order.
-    Same,
-}
-
-impl OrderLevel {
-    fn keeps_senders(self) -> bool {
-        self != OrderLevel::Same
-    }
-
-    fn keeps_causes(self) -> bool {
-        matches!(self, OrderLevel::Causal | OrderLevel::Total)
-    }
-
-    fn is_one(self) -> bool {
-        matches!(self, OrderLevel::Total | OrderLevel::Same)
-    }
-}
 
 pub static TOTAL_ORDER: Check = Check {
     name: "total-order",

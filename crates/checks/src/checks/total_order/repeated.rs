@@ -1,6 +1,6 @@
 //! Causes inferred from patterns across many message pairs.
 
-use super::cause::came;
+use super::arrival::came;
 use super::facts::{Broadcasts, MessageId, ProcessId};
 use super::judge;
 use super::violation::OrderViolation;

@@ -7,7 +7,7 @@ use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
@@ -15,14 +15,13 @@ use std::time::{Duration, Instant};
 use nix::sys::socket::{setsockopt, sockopt::IpBindAddressNoPort};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpStream;
-use tokio::sync::oneshot::{self, Receiver, Sender};
 
 use super::direction::{Direction, SocketFailure};
 #[cfg(target_os = "linux")]
 use super::drop_syn::DROP_ALL;
+use super::queue::Turn;
 use crate::machine::Site;
-use crate::network::core::{Core, Link, Upstream};
-use crate::network::lock;
+use crate::network::state::{Core, Link, Upstream};
 
 /// Retry interval, at first and at most. The kernel would retry after a second and then at ever longer
 /// intervals, long after the queue has room again.
@@ -30,25 +29,6 @@ const AGAIN: Duration = Duration::from_millis(1);
 const AGAIN_AT_MOST: Duration = Duration::from_millis(100);
 /// A node whose accept queue has been full for this long is stopped, not just slow to accept.
 const STOPPED: Duration = Duration::from_millis(500);
-
-/// Makes connections of a link reach the node in the order in which they were opened. On loopback, a node
-/// that receives one connection per message accepts them in that order.
-#[derive(Default)]
-pub(in crate::network) struct Queue(Mutex<Option<Receiver<()>>>);
-
-/// A place in a [`Queue`]. Dropping it lets the next connection proceed.
-pub(in crate::network) struct Turn {
-    /// Resolves when the previous turn ends.
-    before: Option<Receiver<()>>,
-    _next: Sender<()>,
-}
-
-impl Queue {
-    pub fn join(&self) -> Turn {
-        let (next, after) = oneshot::channel();
-        Turn { before: lock(&self.0).replace(after), _next: next }
-    }
-}
 
 pub(in crate::network) enum Dialled {
     /// With the reset the node has sent since, if any.

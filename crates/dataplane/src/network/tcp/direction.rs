@@ -15,10 +15,10 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
 use crate::network::buffer::{self, Buffer, Bytes};
-use crate::network::core::Core;
 use crate::network::link::counters::{add, subtract};
 use crate::network::link::policy::LinkPolicy;
 use crate::network::link::{DirectedLink, PolicyState, TaskKind};
+use crate::network::state::Core;
 use histories::seed::Rng;
 
 /// Without a policy nothing is read ahead of a slow sink: kernel buffers suffice, and using more buffers than

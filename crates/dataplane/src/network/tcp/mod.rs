@@ -5,6 +5,7 @@ pub(super) mod dial;
 mod direction;
 pub(super) mod drop_syn;
 mod established;
+pub(super) mod queue;
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -13,12 +14,13 @@ use std::task::Poll;
 
 use tokio::net::TcpStream;
 
-use self::dial::{Dialled, Turn, dial};
+use self::dial::{Dialled, dial};
 use self::direction::{ConnectionInfo, Direction};
 use self::established::{Ending, Established, reset_on_close};
-use super::core::{Core, Link};
+use self::queue::Turn;
 use super::link::counters::add;
 use super::link::{Supervised, TaskKind};
+use super::state::{Core, Link};
 
 /// A connection that a link has just accepted.
 pub(super) struct Accepted {

@@ -17,10 +17,10 @@ use tokio::task::AbortHandle;
 use super::UdpProxy;
 use super::draws::{Draws, Waiting};
 use crate::network::buffer;
-use crate::network::core::Core;
 use crate::network::link::counters::add;
 use crate::network::link::policy::LinkPolicy;
 use crate::network::link::{DirectedLink, PolicyState, Supervised, TaskKind};
+use crate::network::state::Core;
 
 /// Maximum bytes in transit, as for a link. Under a rate the queue is that of a small router; the excess is lost.
 const UNDER_WAY: usize = 16 * 1024 * 1024;

@@ -10,6 +10,7 @@ mod draws;
 pub(super) mod forwarder;
 pub(super) mod undeclared;
 
+use std::collections::HashMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket as Plain};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -21,10 +22,11 @@ use nix::sys::socket::{setsockopt, sockopt::RcvBufForce};
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::io::ReadBuf;
 use tokio::net::UdpSocket;
+use tokio::task::AbortHandle;
 
-use super::address::once_free;
-use super::core::Port;
 use super::lock;
+use super::port::Port;
+use super::rebind::once_free;
 use crate::machine::{Machine, Site};
 
 /// Receive buffer of a UDP proxy's socket, bytes; the kernel may allow less without privileges.
@@ -188,6 +190,25 @@ pub(super) fn bound(site: &Site) -> io::Result<Socket> {
     }
     socket.bind(&site.address.into())?;
     Ok(socket)
+}
+
+/// Owner, viewer, real address of the socket, and whether the viewer sees it on loopback.
+type Key = (usize, usize, SocketAddr, bool);
+
+#[derive(Default)]
+pub(super) struct UndeclaredProxies {
+    open: HashMap<Key, (Arc<UdpProxy>, AbortHandle)>,
+    /// Number of proxies so far: those with the same number draw the same faults.
+    begun: u64,
+}
+
+impl UndeclaredProxies {
+    fn end(&mut self, key: &Key) {
+        if let Some((udp_proxy, task)) = self.open.remove(key) {
+            udp_proxy.close();
+            task.abort();
+        }
+    }
 }
 
 #[cfg(test)]

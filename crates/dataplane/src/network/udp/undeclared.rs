@@ -1,35 +1,22 @@
 //! UDP proxies of undeclared sockets: each gets one while it is active, as behind a NAT.
 
-use std::collections::HashMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use tokio::task::AbortHandle;
-
 use super::forwarder;
 use super::{RealSocket, UdpProxy};
 use crate::machine::Site;
-use crate::network::core::Core;
 use crate::network::error::LinkProblem;
 use crate::network::lock;
+use crate::network::state::Core;
 
 /// Maximum number of proxies; the one idle for longest is closed to make room. Each needs a file descriptor.
 const MOST: usize = 512;
 /// Idle proxies are closed after this time, the minimum that RFC 4787 (REQ-5) requires of NATs.
 const IDLE: Duration = Duration::from_secs(120);
-
-/// Owner, viewer, real address of the socket, and whether the viewer sees it on loopback.
-type Key = (usize, usize, SocketAddr, bool);
-
-#[derive(Default)]
-pub(in crate::network) struct UndeclaredProxies {
-    open: HashMap<Key, (Arc<UdpProxy>, AbortHandle)>,
-    /// Number of proxies so far: those with the same number draw the same faults.
-    begun: u64,
-}
 
 impl Core {
     /// The UDP proxy that represents the socket of `owner` at `real` to `viewer`. `on_loopback` matters only for
@@ -122,15 +109,6 @@ impl Core {
         if !usual.contains(&error.kind()) {
             let (from, to) = (self.nodes[from].id.clone(), self.nodes[to].id.clone());
             self.trouble(LinkProblem::CannotSend { from, to, error: error.to_string() });
-        }
-    }
-}
-
-impl UndeclaredProxies {
-    fn end(&mut self, key: &Key) {
-        if let Some((udp_proxy, task)) = self.open.remove(key) {
-            udp_proxy.close();
-            task.abort();
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Log replication and commitment (sections 5.3 and 5.4.2).
 
-use super::install::Outgoing;
 use super::{HEARTBEAT_MS, LEASE_MS, Replica, Role};
 use crate::pubsub::bug::Bug;
 use crate::pubsub::entry::Entry;
@@ -8,34 +7,6 @@ use crate::pubsub::rpc::Rpc;
 
 /// The most entries in one message, in bytes.
 const BATCH_BYTES: usize = 256 << 10;
-
-/// The leader's knowledge of a follower.
-#[derive(Clone, Debug)]
-pub struct Progress {
-    /// The next entry to send.
-    pub next: u64,
-    /// The index up to which its log is equal and on its disk.
-    pub matched: u64,
-    /// Whether the leader still searches for the point where the logs differ; then no entries are sent.
-    pub probing: bool,
-    /// The last broadcast it answered,
-    pub round: u64,
-    /// and the time of the answer.
-    pub heard_ms: u64,
-    /// The state that is being sent.
-    pub install: Option<Outgoing>,
-}
-
-impl Progress {
-    pub fn new(next: u64, now_ms: u64) -> Self {
-        Progress { next, matched: 0, probing: true, round: 0, heard_ms: now_ms, install: None }
-    }
-
-    /// Whether it has yet to confirm entries. What is published meanwhile goes with the next message.
-    fn is_busy(&self) -> bool {
-        self.next > self.matched + 1
-    }
-}
 
 impl Replica {
     pub(super) fn tick_leader(&mut self) {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::underway::{Asker, Confirming, Proposed};
 use super::{Answer, Replica, Role};
 use crate::pubsub::bug::Bug;
 use crate::pubsub::entry::{Entry, Post};
@@ -10,35 +11,6 @@ use crate::pubsub::rpc::{Outcome, Rpc};
 /// The most entries of a leader that wait for a majority. Further messages are refused, or an isolated leader would
 /// collect them without limit.
 const MAX_WAITING: u64 = 10_000;
-
-/// The requesting client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Asker {
-    /// A client of this node, by the number of its request.
-    Client(u64),
-    /// Another node, for one of its clients.
-    Peer(usize, u64),
-}
-
-/// The request for which an entry was appended.
-#[derive(Debug)]
-pub struct Proposed {
-    /// The term it was appended in.
-    pub term: u64,
-    /// The message's id.
-    pub id: String,
-    /// The requesting client.
-    pub asker: Asker,
-}
-
-/// A read that waits for a majority.
-#[derive(Debug)]
-pub struct Confirming {
-    /// The broadcast that a majority must answer.
-    round: u64,
-    /// The requesting client.
-    pub asker: Asker,
-}
 
 impl Replica {
     /// A client of this node publishes a message.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use super::entries::Entries;
+use super::underway::Dirty;
 use super::{Replica, Role, Setup};
 use crate::kept::Logged;
 use crate::pubsub::bug::Bug;
@@ -34,21 +35,6 @@ pub struct Tail {
     /// The index of the first entry.
     pub from: u64,
     pub entries: Vec<Entry>,
-}
-
-/// Changes that are not in the file yet.
-#[derive(Debug, Default)]
-pub struct Dirty {
-    /// Whether the term or the vote has changed.
-    promise: bool,
-    /// Whether the state was replaced by that of another node.
-    snapshot: bool,
-    /// The first changed entry.
-    pub log_from: Option<u64>,
-    /// The time of the first change, in ms awake.
-    since_ms: u64,
-    /// Whether the node is stopping. Then delayed entries are written too, like the kernel's page cache.
-    stopping: bool,
 }
 
 impl Replica {

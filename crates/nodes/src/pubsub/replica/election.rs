@@ -1,8 +1,7 @@
 //! Leader election (sections 5.2 and 5.4.1) with a pre-vote, so that an isolated node does not depose a working
 //! leader.
 
-use super::append::Progress;
-use super::clients::Asker;
+use super::underway::{Asker, Progress};
 use super::{ELECTION_MIN_MS, ELECTION_SPREAD_MS, Leading, Replica, Role};
 use crate::pubsub::bug::Bug;
 use crate::pubsub::entry::Entry;

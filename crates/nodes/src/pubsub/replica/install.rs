@@ -1,8 +1,7 @@
 //! Snapshots: a follower that needs discarded entries gets the leader's state in parts (section 7).
 
-use std::sync::Arc;
-
 use super::entries::Entries;
+use super::underway::{Incoming, Outgoing};
 use super::{Replica, Role};
 use crate::pubsub::rpc::{Outcome, Rpc};
 use crate::pubsub::topics::{Snapshot, Topics};
@@ -13,29 +12,6 @@ const PART_BYTES: usize = 128 << 10;
 const RESEND_MS: u64 = 500;
 /// The largest accepted state, in bytes.
 const MAX_BYTES: usize = 1 << 30;
-
-/// The transfer of a state to a follower.
-#[derive(Clone, Debug)]
-pub struct Outgoing {
-    index: u64,
-    last_term: u64,
-    text: Arc<str>,
-    /// The number of received bytes,
-    have: usize,
-    /// and the time of the last transmission.
-    since_ms: u64,
-    /// Whether a part was sent and not answered.
-    sent: bool,
-}
-
-/// A partially received state.
-#[derive(Debug)]
-pub struct Incoming {
-    /// The index and term of its last entry.
-    last: (u64, u64),
-    total: usize,
-    text: String,
-}
 
 impl Replica {
     /// Sends the next part of the state, or a heartbeat while an answer is pending.

@@ -13,15 +13,13 @@ mod entries;
 mod install;
 #[cfg(test)]
 mod tests;
+mod underway;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use self::append::Progress;
-use self::clients::{Asker, Confirming, Proposed};
-use self::disk::Dirty;
 use self::entries::Entries;
-use self::install::Incoming;
+use self::underway::{Asker, Confirming, Dirty, Incoming, Progress, Proposed};
 use super::bug::Bug;
 use super::entry::{Entry, Now, Stamp};
 use super::rpc::{Outcome, Rpc};

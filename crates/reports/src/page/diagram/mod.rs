@@ -3,18 +3,20 @@
 
 mod axis;
 mod narrow;
+mod shapes;
 mod story;
 mod text;
 
 use std::fmt::Write as _;
 
-use super::{Drawing, RunFiles, escape, shaded};
+use super::html::{Drawing, shaded};
+use super::{RunFiles, escape};
 use crate::results::{HeldRow, ProofRow, Results, ViolationRow};
 use crate::style::{clean, one_line};
-use crate::violations::{value, version};
 use axis::Axis;
 use histories::history::Value;
-use story::{Arrow, Story};
+use shapes::{HEAD, LETTER, THINNEST, arrow, holds, lane, op_class, op_label, opening};
+use story::Story;
 pub use text::in_text;
 
 /// Width of the drawing, in user units; scaled by the page.
@@ -29,14 +31,8 @@ const RIGHT_WITH_VALUES: f64 = 170.0;
 const ROW: f64 = 62.0;
 /// Height of the line of a node, which only sends and receives messages.
 const NODE_ROW: f64 = 44.0;
-/// Space at the top.
-const HEAD: f64 = 8.0;
 /// Height of a fault's label.
 const FAULT_ROW: f64 = 16.0;
-/// Minimum width of a bar, so that short operations are visible.
-const THINNEST: f64 = 5.0;
-/// Average width of a character at a font size of 12 units.
-const LETTER: f64 = 6.7;
 
 /// Returns the drawing, or `None` if no operation of the proof is known.
 ///
@@ -50,13 +46,6 @@ pub(super) fn draw(results: &Results, violation: &ViolationRow, files: &RunFiles
     }
     let story = Story::new(violation, files);
     Some(Drawing { wide: wide(results, violation, &story), narrow: narrow::draw(results, violation, &story) })
-}
-
-/// The start tag of a drawing.
-fn opening(class: &str, violation: &ViolationRow, (width, height): (f64, f64)) -> String {
-    let about = format!("Space-time diagram of {}: {}", violation.kind, violation.story);
-    let about = escape(&one_line(&clean(&about), 300));
-    format!("<svg class=\"{class}\" viewBox=\"0 0 {width} {height}\" role=\"img\" aria-label=\"{about}\">")
 }
 
 fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
@@ -122,16 +111,6 @@ fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
     out
 }
 
-/// The name of an operation's line: its client, or the node that did it on its own.
-fn lane(op: &ProofRow) -> String {
-    match (op.process, &op.node) {
-        (Some(process), Some(node)) => format!("p{process} at {node}"),
-        (Some(process), None) => format!("p{process}"),
-        (None, Some(node)) => node.clone(),
-        (None, None) => "?".to_owned(),
-    }
-}
-
 /// The horizontal lines from top to bottom: for each node its clients, then the node itself.
 struct Lanes {
     list: Vec<(String, f64)>,
@@ -172,11 +151,6 @@ impl Lanes {
     }
 }
 
-/// What a node held in the end, in words.
-fn holds(held: &HeldRow) -> String {
-    if held.answered { format!("holds {}", value(&held.value)) } else { "did not answer".to_owned() }
-}
-
 /// Draws what a node held in the end, at the right end of its line.
 fn final_value(held: &HeldRow, lanes: &Lanes, story: &Story, out: &mut String) {
     let Some(y) = lanes.y(&held.node) else { return };
@@ -189,65 +163,6 @@ fn final_value(held: &HeldRow, lanes: &Lanes, story: &Story, out: &mut String) {
         let text = escape(&clean(&one_line(&format!("never got {value}"), 22)));
         let _ = write!(out, "<text class=\"missing\" x=\"{x:.1}\" y=\"{:.1}\">{text}</text>", y + 12.0);
     }
-}
-
-/// Draws a message between the first two points; the third is for its label.
-fn arrow(message: &Arrow, [(x1, y1), (x2, y2), (x, y)]: [(f64, f64); 3], story: &Story, out: &mut String) {
-    const HEAD: f64 = 7.0;
-    let length = (x2 - x1).hypot(y2 - y1).max(1.0);
-    let (along, across) = ((x2 - x1) / length, (y2 - y1) / length);
-    let took = match message.received_ms {
-        Some(ms) => format!("{:.3} ms in the link", ms - message.sent_ms),
-        None => "lost".to_owned(),
-    };
-    let Arrow { from, to, sent_ms, about, .. } = message;
-    let about = format!("{from} to {to} at {:.3} s, {took}: {about}", sent_ms / 1e3);
-    let class = match (message.received_ms, message.is_refused) {
-        (None, _) => "message lost",
-        (_, true) => "message refused",
-        _ => "message",
-    };
-    let value = story.class_of(&message.label);
-    let _ = write!(
-        out,
-        "<g class=\"{class}{value}\"><title>{}</title><line x1=\"{x1:.1}\" y1=\"{y1:.1}\" x2=\"{x2:.1}\" y2=\"{y2:.1}\"/>",
-        escape(&clean(&about))
-    );
-    if story.is_named(message) {
-        let refused = if message.is_refused { " refused" } else { "" };
-        let label = escape(&clean(&one_line(&format!("{}{refused}", message.label), 20)));
-        let _ = write!(out, "<text class=\"carried\" x=\"{x:.1}\" y=\"{y:.1}\">{label}</text>");
-    }
-    if message.received_ms.is_some() {
-        let (bx, by) = (x2 - along * HEAD, y2 - across * HEAD);
-        let (sx, sy) = (-across * HEAD * 0.4, along * HEAD * 0.4);
-        let _ = write!(
-            out,
-            "<polygon points=\"{x2:.1},{y2:.1} {:.1},{:.1} {:.1},{:.1}\"/>",
-            bx + sx,
-            by + sy,
-            bx - sx,
-            by - sy
-        );
-    } else {
-        let _ = write!(out, "<text x=\"{:.1}\" y=\"{:.1}\">✕</text>", x2 - 5.0, y2 + 4.0);
-    }
-    out.push_str("</g>");
-}
-
-fn op_class(op: &ProofRow, story: &Story) -> String {
-    let outcome = if matches!(&*op.outcome, "ok" | "fail") { &op.outcome } else { "info" };
-    format!("op {outcome}{}", story.class_of(&Value::from_json(&op.value).plain()))
-}
-
-fn op_label(op: &ProofRow) -> String {
-    let shown = match (&*op.f, &*op.outcome) {
-        ("delete", "ok") => String::new(),
-        ("write", _) | (_, "ok") => format!(" {}", value(&op.value)),
-        (_, outcome) => format!(" ({outcome})"),
-    };
-    let stamp = op.version.as_ref().map(|found| format!(" · {}", version(found))).unwrap_or_default();
-    format!("{}{shown}{stamp}", op.f)
 }
 
 fn bar(axis: &Axis, op: &ProofRow, number: usize, lanes: &Lanes, story: &Story, out: &mut String) {

@@ -4,9 +4,10 @@
 use std::fmt::Write as _;
 
 use super::axis::Axis;
+use super::shapes::{LETTER, THINNEST, arrow, holds, lane, op_class, op_label, opening};
 use super::story::Story;
-use super::{LETTER, THINNEST, arrow, holds, lane, op_class, op_label, opening};
-use crate::page::{shaded, shown};
+use crate::page::html::shaded;
+use crate::page::shown;
 use crate::results::{ProofRow, Results, ViolationRow};
 use crate::style::one_line;
 use histories::history::Value;

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use histories::history::nemesis::{Edge, Evidence};
 
-use super::{Ineffective, Nemesis, NodeUnderFault, Reverse, Task};
+use super::{Ineffective, Nemesis, NodeUnderFault, Reverse, Task, WaitingFault};
 use crate::fault::ScheduledFault;
-use crate::fault::roles::{Pending, Roles, WRITE_WITHIN, When};
+use crate::fault::pending::{Pending, When};
+use crate::fault::roles::{Roles, WRITE_WITHIN};
 use crate::fault::world::{LeaderStatus, World};
 
 /// How often the nodes' roles are checked. The nodes themselves are queried every 100 ms.
@@ -14,16 +15,6 @@ const RESOLVE_POLL: Duration = Duration::from_millis(10);
 
 /// How often to check for a write in progress, which may last less than a millisecond.
 const WRITE_POLL: Duration = Duration::from_micros(50);
-
-/// A fault that is due but has not begun.
-#[derive(Clone, Debug)]
-pub(super) struct WaitingFault {
-    since: Duration,
-    /// Since when it has had a target.
-    resolved: Option<Duration>,
-    /// Why it has no target.
-    why: String,
-}
 
 impl<W: World> Nemesis<W> {
     /// Resolves the fault and returns evidence about its start. `None`: it cannot begin yet, or was given up.

@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex};
 
 use super::*;
 use crate::fault::kinds::{Draw, find};
-use crate::fault::roles::{Occurrence, Role, When};
+use crate::fault::occurrence::Occurrence;
+use crate::fault::pending::When;
+use crate::fault::roles::Role;
 use crate::fault::target::Target;
 use crate::fault::world::LeaderStatus;
 use histories::seed::Rng;

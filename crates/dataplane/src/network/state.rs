@@ -1,0 +1,257 @@
+//! State shared by all links and their tasks.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Waker};
+use std::time::Instant;
+
+use socket2::{SockRef, Socket};
+use tokio::net::TcpListener;
+use tokio::runtime::Handle;
+use tokio::task::AbortHandle;
+
+use super::address::Addressing;
+use super::clock::Clock;
+use super::error::LinkProblem;
+use super::link::counters::add;
+use super::link::{DirectedLink, NodePair};
+use super::lock;
+use super::port::Port;
+use super::sockets::{Listening, Sockets};
+use super::tcp::drop_syn;
+use super::tcp::queue::Queue;
+use super::udp::{UdpProxy, UndeclaredProxies};
+use crate::machine::{Machine, Site};
+
+/// listen(2) backlog of the proxies.
+pub(super) const BACKLOG: i32 = 1024;
+
+pub(super) struct Core {
+    pub nodes: Vec<LinkedNode>,
+    pub links: Vec<Arc<Link>>,
+    /// Indexed by `from * nodes + to`.
+    pub directed_links: Vec<(Arc<DirectedLink>, Arc<NodePair>)>,
+    pub undeclared: Mutex<UndeclaredProxies>,
+    /// Number of forwarders started, used to number them.
+    pub forwarders: AtomicU64,
+    pub epoch: Instant,
+    pub clock: Arc<Clock>,
+    pub addressing: Addressing,
+    /// Maximum bytes held by a cut, per direction of a connection.
+    pub hold_limit: usize,
+    pub seed: u64,
+    pub handle: Handle,
+    pub link_problems: Mutex<BTreeSet<LinkProblem>>,
+    pub poll_fast_until: Mutex<Instant>,
+    /// Set on shutdown: no entrance opens any more.
+    pub closed: AtomicBool,
+}
+
+pub(super) struct LinkedNode {
+    pub id: String,
+    /// The cluster has reported that the node is not running.
+    pub down: AtomicBool,
+    /// `None`: the node shares the host with all others and with the harness.
+    pub machine: Option<Machine>,
+    /// Socket queries: one for the watch thread, which may be slow, and one for connections the node opens.
+    pub sockets: [Mutex<Sockets>; 2],
+    pub ports: Vec<Arc<Port>>,
+}
+
+/// The route from a node to a port of another, at the address the first node was given.
+pub(super) struct Link {
+    pub from: usize,
+    pub to: usize,
+    pub port: Arc<Port>,
+    pub site: Site,
+    /// Addresses at which the node can be reached.
+    pub upstreams: Vec<Upstream>,
+    /// Directed links for what the opener sends, and for what it receives.
+    pub out: Arc<DirectedLink>,
+    pub back: Arc<DirectedLink>,
+    pub pair: Arc<NodePair>,
+    pub entrance: Mutex<Entrance>,
+    /// The UDP side of the link, and whether its forwarding task runs.
+    pub udp_proxy: Arc<UdpProxy>,
+    pub carried: Mutex<bool>,
+    /// Connections waiting to be accepted by the node.
+    pub queue: Queue,
+    /// Set while the node's accept queue is full; the link then refuses connections too.
+    pub full: Mutex<FullQueue>,
+}
+
+/// Whether a link has stopped accepting connections, and the task to wake when it resumes.
+#[derive(Default)]
+pub(super) struct FullQueue {
+    is: bool,
+    accepts: Option<Waker>,
+}
+
+/// Keeps a link from accepting connections until dropped, as its node does: clients retry and time out as
+/// they would without a proxy.
+pub(super) struct TurnedAway<'a>(&'a Link);
+
+impl Drop for TurnedAway<'_> {
+    fn drop(&mut self) {
+        self.0.listen(BACKLOG);
+        let mut full = lock(&self.0.full);
+        full.is = false;
+        full.accepts.take().into_iter().for_each(Waker::wake);
+    }
+}
+
+/// An address of a node, and the source address to use for it.
+#[derive(Clone, Debug)]
+pub(super) struct Upstream {
+    pub site: Site,
+    /// The opener's address as the node sees it; `None`: chosen by the OS.
+    pub from: Option<Ipv4Addr>,
+}
+
+impl Upstream {
+    /// All routes to `port` of a node. `from`: the opener's own address.
+    pub fn all(machine: Option<&Machine>, from: Option<Ipv4Addr>, port: u16) -> Vec<Self> {
+        let network = machine.map(|machine| machine.inside.clone()).unwrap_or_default();
+        let local = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()].map(|ip| Self {
+            site: Site { network: network.clone(), address: SocketAddr::new(ip, port) },
+            from: None,
+        });
+        let around = machine.map(|machine| Self {
+            site: Site { network: machine.around.clone(), address: (machine.address, port).into() },
+            from,
+        });
+        around.into_iter().chain(local).collect()
+    }
+
+    /// Whether the node listens at this address, judging by how it last did.
+    fn is_listening(&self, last: Option<Listening>) -> bool {
+        last.is_none_or(|last| match (self.from, self.site.address.is_ipv6()) {
+            (Some(_), _) => last.wildcard || last.only_own,
+            (None, v6) => last.only_v6 == v6 && !last.only_own,
+        })
+    }
+}
+
+pub(super) enum Entrance {
+    Open {
+        listener: Arc<Mutex<Option<TcpListener>>>,
+        task: AbortHandle,
+        /// Set during a cut, which drops SYNs: the earlier drop count.
+        ignored: Option<u32>,
+    },
+    /// With the socket that reserves the port, if it is one of ours.
+    Closed(Option<Socket>),
+}
+
+impl Core {
+    /// The directed link from one node to another, and the pair they belong to.
+    pub fn directed(&self, from: usize, to: usize) -> &(Arc<DirectedLink>, Arc<NodePair>) {
+        &self.directed_links[from * self.nodes.len() + to]
+    }
+
+    /// The links between two nodes, in both directions.
+    pub fn links_between(&self, one: usize, other: usize) -> impl Iterator<Item = &Arc<Link>> {
+        let ends = [(one, other), (other, one)];
+        self.links.iter().filter(move |link| ends.contains(&(link.from, link.to)))
+    }
+
+    pub fn now_ms(&self) -> u64 {
+        self.epoch.elapsed().as_millis() as u64
+    }
+
+    /// Called when connecting to the node of `link` failed; the attempt will be repeated.
+    pub fn report_dial_error(&self, link: &Link, error: &io::Error) {
+        // Ephemeral ports are exhausted for now; some are freed every moment.
+        if error.kind() != ErrorKind::AddrNotAvailable {
+            let (from, to) = (self.id(link.from), self.id(link.to));
+            self.trouble(LinkProblem::CannotDial { from, to, error: error.to_string() });
+        }
+    }
+
+    /// Whether links use ports that a node needs if it binds on every address.
+    pub(super) fn links_use_real_ports(&self) -> bool {
+        self.addressing == Addressing::Loopback && self.nodes.iter().all(|node| node.machine.is_none())
+    }
+
+    /// Whether the accept queue of the node of `link` is full.
+    pub fn is_full(&self, link: &Link) -> bool {
+        // Without machines, clients that are turned away retry at ever longer intervals.
+        let LinkedNode { machine, sockets: [_, sockets], .. } = &self.nodes[link.to];
+        machine.is_some() && lock(sockets).is_full(link.port.number)
+    }
+
+    pub fn trouble(&self, trouble: LinkProblem) {
+        lock(&self.link_problems).insert(trouble);
+    }
+
+    pub(super) fn id(&self, node: usize) -> String {
+        self.nodes[node].id.clone()
+    }
+}
+
+impl Link {
+    /// A cut in either direction blocks new connections and refusals.
+    pub fn is_cut(&self) -> bool {
+        self.out.state().policy.cut || self.back.state().policy.cut
+    }
+
+    /// Whether the link has stopped accepting; if so, the task is woken when it resumes.
+    pub(super) fn is_full(&self, cx: &Context<'_>) -> bool {
+        let mut full = lock(&self.full);
+        if full.is {
+            full.accepts = Some(cx.waker().clone());
+        }
+        full.is
+    }
+
+    /// May only be called by the connection whose turn it is.
+    pub fn turn_away(&self) -> TurnedAway<'_> {
+        lock(&self.full).is = true;
+        self.listen(0);
+        TurnedAway(self)
+    }
+
+    /// Sets the listen(2) backlog.
+    pub(super) fn listen(&self, backlog: i32) {
+        if let Entrance::Open { listener, .. } = &*lock(&self.entrance)
+            && let Some(listener) = &*lock(listener)
+        {
+            // The socket listens already; only the backlog changes.
+            let _ = SockRef::from(listener).listen(backlog);
+        }
+    }
+
+    /// Whether it accepts connections, and whether it receives datagrams.
+    pub fn listens(&self) -> [bool; 2] {
+        [matches!(*lock(&self.entrance), Entrance::Open { .. }), self.udp_proxy.is_open()]
+    }
+
+    /// Whether the opener reaches this link on its own loopback (nodes with machines only).
+    pub fn is_on_own_loopback(&self) -> bool {
+        self.site.address.ip() == Ipv4Addr::LOCALHOST && self.upstreams.iter().any(|way| way.from.is_some())
+    }
+
+    /// Addresses of the node, the most likely first.
+    pub fn upstreams(&self) -> Vec<&Upstream> {
+        let last = lock(&self.port.state).last;
+        let mut ways: Vec<_> = self.upstreams.iter().collect();
+        ways.sort_by_key(|way| !way.is_listening(last));
+        ways
+    }
+
+    /// Updates the counters of requests to connect that a cut has stopped.
+    pub fn count_ignored(&self) {
+        let Entrance::Open { listener, ignored: Some(before), .. } = &mut *lock(&self.entrance) else {
+            return;
+        };
+        let Some(listener) = &*lock(listener) else { return };
+        let now = drop_syn::ignored(&SockRef::from(listener));
+        let new = now.wrapping_sub(std::mem::replace(before, now));
+        for directed in [&self.out, &self.back].into_iter().filter(|directed| directed.state().policy.cut) {
+            add(&directed.counters.lost_connects, new as usize);
+        }
+    }
+}

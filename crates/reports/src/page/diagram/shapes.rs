@@ -1,0 +1,103 @@
+//! What the wide and the narrow diagram have in common.
+
+use std::fmt::Write as _;
+
+use super::story::{Arrow, Story};
+use crate::page::escape;
+use crate::results::{HeldRow, ProofRow, ViolationRow};
+use crate::style::{clean, one_line};
+use crate::violations::{value, version};
+use histories::history::Value;
+
+/// Space at the top.
+pub(super) const HEAD: f64 = 8.0;
+/// Minimum width of a bar, so that short operations are visible.
+pub(super) const THINNEST: f64 = 5.0;
+/// Average width of a character at a font size of 12 units.
+pub(super) const LETTER: f64 = 6.7;
+
+/// The start tag of a drawing.
+pub(super) fn opening(class: &str, violation: &ViolationRow, (width, height): (f64, f64)) -> String {
+    let about = format!("Space-time diagram of {}: {}", violation.kind, violation.story);
+    let about = escape(&one_line(&clean(&about), 300));
+    format!("<svg class=\"{class}\" viewBox=\"0 0 {width} {height}\" role=\"img\" aria-label=\"{about}\">")
+}
+
+/// The name of an operation's line: its client, or the node that did it on its own.
+pub(super) fn lane(op: &ProofRow) -> String {
+    match (op.process, &op.node) {
+        (Some(process), Some(node)) => format!("p{process} at {node}"),
+        (Some(process), None) => format!("p{process}"),
+        (None, Some(node)) => node.clone(),
+        (None, None) => "?".to_owned(),
+    }
+}
+
+/// What a node held in the end, in words.
+pub(super) fn holds(held: &HeldRow) -> String {
+    if held.answered { format!("holds {}", value(&held.value)) } else { "did not answer".to_owned() }
+}
+
+/// Draws a message between the first two points; the third is for its label.
+pub(super) fn arrow(
+    message: &Arrow,
+    [(x1, y1), (x2, y2), (x, y)]: [(f64, f64); 3],
+    story: &Story,
+    out: &mut String,
+) {
+    const HEAD: f64 = 7.0;
+    let length = (x2 - x1).hypot(y2 - y1).max(1.0);
+    let (along, across) = ((x2 - x1) / length, (y2 - y1) / length);
+    let took = match message.received_ms {
+        Some(ms) => format!("{:.3} ms in the link", ms - message.sent_ms),
+        None => "lost".to_owned(),
+    };
+    let Arrow { from, to, sent_ms, about, .. } = message;
+    let about = format!("{from} to {to} at {:.3} s, {took}: {about}", sent_ms / 1e3);
+    let class = match (message.received_ms, message.is_refused) {
+        (None, _) => "message lost",
+        (_, true) => "message refused",
+        _ => "message",
+    };
+    let value = story.class_of(&message.label);
+    let _ = write!(
+        out,
+        "<g class=\"{class}{value}\"><title>{}</title><line x1=\"{x1:.1}\" y1=\"{y1:.1}\" x2=\"{x2:.1}\" y2=\"{y2:.1}\"/>",
+        escape(&clean(&about))
+    );
+    if story.is_named(message) {
+        let refused = if message.is_refused { " refused" } else { "" };
+        let label = escape(&clean(&one_line(&format!("{}{refused}", message.label), 20)));
+        let _ = write!(out, "<text class=\"carried\" x=\"{x:.1}\" y=\"{y:.1}\">{label}</text>");
+    }
+    if message.received_ms.is_some() {
+        let (bx, by) = (x2 - along * HEAD, y2 - across * HEAD);
+        let (sx, sy) = (-across * HEAD * 0.4, along * HEAD * 0.4);
+        let _ = write!(
+            out,
+            "<polygon points=\"{x2:.1},{y2:.1} {:.1},{:.1} {:.1},{:.1}\"/>",
+            bx + sx,
+            by + sy,
+            bx - sx,
+            by - sy
+        );
+    } else {
+        let _ = write!(out, "<text x=\"{:.1}\" y=\"{:.1}\">✕</text>", x2 - 5.0, y2 + 4.0);
+    }
+    out.push_str("</g>");
+}
+
+pub(super) fn op_class(op: &ProofRow, story: &Story) -> String {
+    let outcome = if matches!(&*op.outcome, "ok" | "fail") { &op.outcome } else { "info" };
+    format!("op {outcome}{}", story.class_of(&Value::from_json(&op.value).plain()))
+}
+
+pub(super) fn op_label(op: &ProofRow) -> String {
+    let shown = match (&*op.f, &*op.outcome) {
+        ("delete", "ok") => String::new(),
+        ("write", _) | (_, "ok") => format!(" {}", value(&op.value)),
+        (_, outcome) => format!(" ({outcome})"),
+    };
+    let stamp = op.version.as_ref().map(|found| format!(" · {}", version(found))).unwrap_or_default();
+    format!("{}{shown}{stamp}", op.f)
+}

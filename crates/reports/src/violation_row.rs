@@ -1,0 +1,33 @@
+//! A violation as the results have it: with its proof, the final states and a diagram.
+
+use crate::page::in_text;
+use crate::proof::{delivered_row, held_now, proof_row};
+use crate::results::ViolationRow;
+use checks::{Violation, logged};
+use histories::history::History;
+
+/// Formats a violation with its operations and the nodes' final state.
+pub fn row(history: &History, violation: &Violation) -> ViolationRow {
+    let key = violation.key.as_deref();
+    let find = |index: &u64| match history.op(*index) {
+        Some(op) => Some(proof_row(op, key)),
+        None => history.delivery(*index).map(delivered_row),
+    };
+    let mut row = ViolationRow {
+        kind: violation.kind.to_owned(),
+        key: violation.key.clone(),
+        nodes: violation.nodes.clone(),
+        story: violation.story.clone(),
+        cause: violation.cause.to_string(),
+        logged: logged::nearby_error(history, violation),
+        ops: violation.ops.clone(),
+        faults: violation.faults.clone(),
+        diagram: violation.diagram.clone(),
+        proof: violation.ops.iter().filter_map(find).collect(),
+        now: key.map(|key| held_now(history, key)).unwrap_or_default(),
+    };
+    if row.diagram.is_none() {
+        row.diagram = in_text(history, &row);
+    }
+    row
+}

@@ -1,0 +1,29 @@
+//! What the targets of a fault are drawn from.
+
+use super::roles::{ResolvedRole, Roles};
+use histories::seed::Rng;
+
+/// Context for drawing targets. Each occurrence of a fault has its own random number stream.
+#[derive(Debug)]
+pub struct Draw<'a> {
+    /// All nodes, in the workload's order.
+    pub nodes: &'a [String],
+    /// The random number stream.
+    pub rng: Rng,
+    /// The nodes' current roles; `None`: not known yet, so role names are used in place of nodes.
+    pub roles: Option<&'a Roles>,
+    /// The roles resolved so far, in order.
+    pub resolved: Vec<ResolvedRole>,
+}
+
+impl<'a> Draw<'a> {
+    /// Draws from `rng` among `nodes`, with unknown roles.
+    pub fn new(nodes: &'a [String], rng: Rng) -> Self {
+        Draw { nodes, rng, roles: None, resolved: Vec::new() }
+    }
+
+    /// Whether role names are used in place of nodes.
+    pub fn has_unresolved_roles(&self) -> bool {
+        self.resolved.iter().any(|resolved| resolved.nodes.is_empty())
+    }
+}

@@ -1,0 +1,77 @@
+//! What each kind of fault provides.
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use serde_json::{Value as Json, json};
+
+use crate::fault::Demand;
+use crate::fault::draw::Draw;
+use crate::fault::target::Target;
+use document::Field;
+use histories::history::Impact;
+
+/// Decodes the value of a fault's key, given all node names.
+pub type Decode = fn(&Field<'_>, &[String]) -> Option<Box<dyn Fault>>;
+
+#[derive(Debug)]
+pub struct FaultKind {
+    /// Its key in a `[[fault]]` table, and its name everywhere else.
+    pub name: &'static str,
+    /// What it does, in one sentence.
+    pub about: &'static str,
+    /// Decodes the value of its key, and reports errors in it.
+    pub decode: Decode,
+    /// The JSON Schema of the value of its key.
+    pub schema: fn() -> Json,
+    /// Creates a random instance for `[chaos]`, aimed at the given target.
+    pub draw: fn(&mut Draw<'_>, Target) -> Box<dyn Fault>,
+    /// Its duration if `for` is absent; `None`: until the heal.
+    pub absent_for: Option<Duration>,
+}
+
+impl FaultKind {
+    /// Whether it affects links rather than nodes.
+    pub fn is_on_links(&self) -> bool {
+        Impact::of(self.name).is_some_and(Impact::is_on_links)
+    }
+}
+
+/// A decoded fault whose targets have not been drawn yet.
+pub trait Fault: Debug + Send + Sync {
+    /// Draws the targets and returns the demands on them. May be called again with the same random numbers
+    /// when the nodes' roles are known.
+    fn expand(&self, draw: &mut Draw<'_>) -> Effect;
+}
+
+/// A fault with its targets drawn.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Effect {
+    /// The target nodes; empty for a fault on links.
+    pub target: Vec<String>,
+    /// Human-readable: "kill B".
+    pub label: String,
+    /// The demands on nodes and links.
+    pub demands: Vec<Demand>,
+}
+
+impl Effect {
+    pub(in crate::fault) fn on_nodes(
+        label: String,
+        nodes: Vec<String>,
+        demand: impl Fn(String) -> Demand,
+    ) -> Self {
+        let demands = nodes.iter().cloned().map(demand).collect();
+        Effect { target: nodes, label, demands }
+    }
+}
+
+/// JSON Schema of a duration.
+pub fn duration_schema() -> Json {
+    json!({
+        "type": "string",
+        "description": "a duration with its unit: \"200ms\", \"3s\", \"1m 30s\"",
+        "pattern": "^\\s*([0-9]+(\\.[0-9]+)?\\s*(nanos|nsec|ns|usec|us|µs|millis|msec|ms|seconds|second|secs|sec|s|\
+            minutes|minute|mins|min|m|hours|hour|hrs|hr|h|days|day|d)\\s*)+$"
+    })
+}

@@ -1,0 +1,47 @@
+//! Turns one occurrence of a fault into an entry of the schedule.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::ScheduledFault;
+use super::kinds::{Draw, Fault, FaultKind};
+use super::pending::{Pending, When};
+
+/// One occurrence of a fault that has not been scheduled yet.
+pub(super) struct Occurrence {
+    pub kind: &'static FaultKind,
+    pub at: Duration,
+    pub until: Option<Duration>,
+    pub when: When,
+    pub drawn: bool,
+}
+
+impl Occurrence {
+    /// Draws everything that is not resolved later.
+    pub fn expand(self, fault: &Arc<dyn Fault>, draw: &mut Draw<'_>) -> ScheduledFault {
+        let rng = draw.rng.clone();
+        draw.resolved.clear();
+        let effect = fault.expand(draw);
+        let pending = (self.when != When::Due || !draw.resolved.is_empty()).then(|| Pending {
+            fault: Arc::clone(fault),
+            nodes: draw.nodes.into(),
+            rng,
+            when: self.when,
+        });
+        let label = match self.when {
+            When::Due => effect.label,
+            When::Writing => format!("{} while it writes", effect.label),
+        };
+        ScheduledFault {
+            id: 0,
+            f: self.kind.name,
+            target: effect.target,
+            label,
+            at: self.at,
+            until: self.until,
+            demands: effect.demands,
+            drawn: self.drawn,
+            pending,
+        }
+    }
+}

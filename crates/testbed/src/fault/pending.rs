@@ -1,0 +1,74 @@
+//! Faults whose target is resolved only when they begin, such as "the leader".
+//!
+//! Everything else about a schedule is fixed before the run. Such a fault stores itself and its random number
+//! stream ([`Pending`]). When it begins and the nodes' [`Role`](super::roles::Role)s are known, it is expanded a second time, by
+//! the same code and with the same random numbers. Until then the role's name is used in place of a node.
+
+use std::sync::Arc;
+
+use super::kinds::{Draw, Effect, Fault};
+use super::roles::{NoSuchRole, ResolvedRole, Roles};
+use histories::seed::Rng;
+
+/// Condition, besides its time, for a fault to begin.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum When {
+    /// None.
+    #[default]
+    Due,
+    /// A write is in progress at its target; waits at most [`WRITE_WITHIN`](super::roles::WRITE_WITHIN).
+    Writing,
+}
+
+/// The part of a fault that is resolved only when it begins.
+#[derive(Clone, Debug)]
+pub struct Pending {
+    pub(super) fault: Arc<dyn Fault>,
+    pub(super) nodes: Arc<[String]>,
+    /// State before any draw.
+    pub(super) rng: Rng,
+    /// Condition, besides its time, for the fault to begin.
+    pub when: When,
+}
+
+impl PartialEq for Pending {
+    fn eq(&self, other: &Self) -> bool {
+        // `Fault` has no `PartialEq`; faults are plain data, so their `Debug` output identifies them.
+        format!("{self:?}") == format!("{other:?}")
+    }
+}
+
+impl Pending {
+    /// Resolves the fault's targets. `words` is its label so far: "kill leader" becomes "kill leader (B)".
+    ///
+    /// # Errors
+    /// No node has a role at which the fault is aimed.
+    pub fn resolve(&self, words: &str, roles: Option<&Roles>) -> Result<Effect, NoSuchRole> {
+        let mut draw = Draw { roles, ..Draw::new(&self.nodes, self.rng.clone()) };
+        let effect = self.fault.expand(&mut draw);
+        if draw.has_unresolved_roles() {
+            return Err(NoSuchRole);
+        }
+        let meant = match (draw.resolved.as_slice(), effect.label.strip_prefix("partition ")) {
+            ([], _) => return Ok(Effect { label: words.to_owned(), ..effect }),
+            (_, Some(groups)) => groups.to_owned(),
+            ([only], None) => only.nodes.join(", "),
+            (several, None) => {
+                let meant =
+                    |resolved: &ResolvedRole| format!("{}: {}", resolved.word, resolved.nodes.join(", "));
+                several.iter().map(meant).collect::<Vec<_>>().join("; ")
+            }
+        };
+        Ok(Effect { label: format!("{words} ({meant})"), ..effect })
+    }
+
+    /// Picks one of `nodes`, the same on each call; `None`: there are none.
+    pub fn pick(&self, nodes: &[String]) -> Option<String> {
+        self.rng.clone().pick(nodes).cloned()
+    }
+
+    /// All nodes, in the workload's order.
+    pub fn nodes(&self) -> &[String] {
+        &self.nodes
+    }
+}

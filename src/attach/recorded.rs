@@ -1,0 +1,68 @@
+//! The answers of an attempt as a history, in which versions are detected as in a run.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use serde_json::Value as Json;
+
+use crate::client::{Answer, Request};
+use crate::history::spelling::{Spelling, detect_versions};
+use crate::history::{History, Op, Outcome};
+
+/// The successful operations so far, as a run records them.
+pub(super) struct Answers {
+    history: History,
+    pub(super) fields: Vec<(usize, Json)>,
+    began: Instant,
+    /// Whether a response had a version at the protocol's location.
+    has_version: bool,
+}
+
+impl Answers {
+    pub fn new(nodes: &[String]) -> Self {
+        let mut history = History::default();
+        history.contract.nodes = nodes.to_vec();
+        Self { history, fields: Vec::new(), began: Instant::now(), has_version: false }
+    }
+
+    /// Records an operation at `node` that took `time`.
+    pub fn add(&mut self, node: &str, request: &Request<'_>, answer: &Answer, time: Duration) {
+        if answer.outcome != Outcome::Ok {
+            return;
+        }
+        let held = answer.snapshot.iter().flat_map(|held| held.values());
+        self.has_version |= answer.version.is_some() || held.into_iter().any(|held| held.version.is_some());
+        let index = self.history.ops.len();
+        let returned = self.began.elapsed();
+        let ns = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+        self.fields.extend(answer.fields.iter().map(|fields| (index, (**fields).clone())));
+        self.history.ops.push(Op {
+            index: index as u64,
+            end_index: Some(index as u64),
+            process: 0,
+            f: request.f.into(),
+            key: Some(request.key).filter(|key| !key.is_empty()).map(Arc::from),
+            value: answer.value.clone(),
+            node: Some(node.into()),
+            version: answer.version.clone(),
+            invoked_ns: ns(returned.saturating_sub(time)),
+            returned_ns: Some(ns(returned)),
+            outcome: Outcome::Ok,
+            error: None,
+            snapshot: answer.snapshot.clone(),
+            claim: None,
+            entries: None,
+        });
+    }
+
+    /// Whether a response had a version at the protocol's location.
+    pub fn has_version(&self) -> bool {
+        self.has_version
+    }
+
+    /// The versions a run would detect. Consumes the responses.
+    pub(super) fn detect(&mut self) -> Spelling {
+        detect_versions(&mut self.history, std::mem::take(&mut self.fields));
+        self.history.spelling.take().unwrap_or_default()
+    }
+}

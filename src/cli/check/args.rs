@@ -1,0 +1,118 @@
+//! The arguments of `harness check`.
+
+use std::path::{Path, PathBuf};
+
+use crate::check::budget::Budget;
+use crate::check::models::{Initial, Model};
+use crate::check::plain::PLAIN;
+use crate::check::{self, CHECKS, plain};
+use crate::document::units;
+use crate::history::Durability;
+use crate::history::import::{Format, Order};
+
+/// Arguments of `harness check`.
+#[derive(clap::Args, Clone, Debug)]
+#[command(after_help = "\
+Histories recorded by harness are checked as their workload says. If the history does not say, all checks apply, \
+staleness and availability only for their figures.
+
+Any other history (Jepsen's EDN, JSON, history.txt and logs, Porcupine's, JSON lines; also with gzip) is placed on the strength ladder: \
+linearizability > sequential > causal-convergence > causal, read-your-writes, monotonic-reads, monotonic-writes, \
+writes-follow-reads; \
+linearizability > eventual. The exit code is then that of the strongest level, linearizability; --check NAME asks for \
+another one. Sets, counters and queues are also checked for violations that do not depend on the order, such as an \
+element listed twice; these count too. Ids (generate) are only checked by unique-ids, Maelstrom's broadcasts by set.
+
+Few finite histories prove that replicas converge: eventual is valid if it follows from linearizability or if all reads \
+after the last write agree, invalid if a read returned a value that was never written, else unknown.
+
+Without --model, the model is inferred from the operations: read, write: register; cas: cas-register (etcd-cas-register in \
+logs); get, put, append: kv-append; enqueue, dequeue: queue; acquire, release: mutex; txn: \
+multi-register; add: set or counter, by the values read.
+
+The verdict is unknown if no read completed, or if it depends on something that the file does not show; the reason \
+then names the option that decides.
+
+For transactions of reads, writes and appends, linearizability means strict serializability, and sequential means strong \
+session serializability.
+
+Exit codes: 0 all required checks valid, 1 a violation, 2 bad usage or an unreadable history, 3 a required check is \
+unknown. With several files the worst result counts.")]
+pub struct Args {
+    /// Histories: history.jsonl, a run's folder, another tool's file, or `-` for standard input
+    #[arg(required_unless_present = "check", value_name = "FILE")]
+    pub(super) files: Vec<PathBuf>,
+    /// Run only these checks, all as required
+    #[arg(long, value_name = "NAME", num_args = 1..)]
+    pub(super) check: Vec<String>,
+    /// The model to check against: register, cas-register, etcd-cas-register, multi-register, kv-append, counter,
+    /// set, queue or mutex [default: inferred from the operations]
+    #[arg(long, value_name = "M")]
+    pub(super) model: Option<Model>,
+    /// The initial state: 0, nil, x=0,y=0 [default: the model's]
+    #[arg(long, value_name = "I", allow_hyphen_values = true)]
+    pub(super) initial: Option<Initial>,
+    /// The files' format, if it is not detected from the content: jsonl, jepsen-json, jepsen-edn, porcupine-log,
+    /// porcupine-kv
+    #[arg(long, value_name = "F")]
+    pub(super) format: Option<Format>,
+    /// What orders the events of another tool's history: file or time [default: what the file shows]
+    #[arg(long, value_name = "O")]
+    pub(super) order: Option<Order>,
+    /// Also show the strength ladder for histories recorded by harness
+    #[arg(long)]
+    pub(super) ladder: bool,
+    /// How long the checks of a file may search for an order before the verdict is "unknown"
+    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = units::duration)]
+    budget: std::time::Duration,
+    /// How much memory the search may use
+    #[arg(long, value_name = "SIZE", default_value = "2GiB", value_parser = units::size)]
+    memory: u64,
+    /// Which data must survive a crash, instead of what the history says
+    #[arg(long, value_name = "D", value_parser = Durability::NAMES)]
+    pub(super) durability: Option<String>,
+    /// Print one JSON object per file, each on one line
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Show all details, not only what fits on a screen
+    #[arg(long, short)]
+    pub(super) verbose: bool,
+}
+
+impl Args {
+    /// `--check` takes several names, and so also the files after them. This gives them back.
+    pub(super) fn with_files_apart(&self) -> Result<Args, String> {
+        let mut args = self.clone();
+        let is_file = |word: &String| {
+            known(word).is_err() && (word == "-" || word.contains(['/', '.']) || Path::new(word).exists())
+        };
+        let first = args.check.first().cloned();
+        let files: Vec<String> = args.check.extract_if(.., |word| is_file(word)).collect();
+        args.files.extend(files.into_iter().map(PathBuf::from));
+        first.iter().chain(&args.check).try_for_each(|name| known(name))?;
+        if args.files.is_empty() {
+            return Err("no history is named: expected `harness check [OPTIONS] FILE...`".into());
+        }
+        Ok(args)
+    }
+
+    pub(super) fn budget(&self) -> Budget {
+        Budget::new(self.budget, usize::try_from(self.memory).unwrap_or(usize::MAX))
+    }
+}
+
+fn known(name: &str) -> Result<(), String> {
+    if check::find(name).is_some() || plain::find(name).is_some() {
+        return Ok(());
+    }
+    let mut names: Vec<&str> = CHECKS.iter().map(|check| check.name).collect();
+    names.extend(PLAIN.iter().map(|check| check.name));
+    let mut seen = std::collections::HashSet::new();
+    names.retain(|name| seen.insert(*name));
+    let nearest = names
+        .iter()
+        .max_by(|left, right| strsim::jaro_winkler(name, left).total_cmp(&strsim::jaro_winkler(name, right)));
+    let nearest = nearest.filter(|near| strsim::jaro_winkler(name, near) > 0.7);
+    let hint = nearest.map(|near| format!("; did you mean {near:?}?")).unwrap_or_default();
+    Err(format!("there is no check {name:?}{hint}\nchecks: {}", names.join(", ")))
+}

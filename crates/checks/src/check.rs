@@ -1,7 +1,8 @@
 //! What is known of each check. Whoever treats some checks differently asks for one of these properties, never for a name.
 
-use crate::plain::PlainCheck;
-use crate::{CheckMode, CheckResult, Run, as_check};
+use crate::operations::result;
+use crate::plain::{PlainCheck, Registration};
+use crate::{CheckMode, CheckResult, Run};
 use histories::history::{History, LoadKind, ReplicaState};
 
 /// A check, registered in [`CHECKS`](crate::CHECKS).
@@ -32,7 +33,7 @@ pub struct Check {
     /// See [`Check::judge`].
     pub check: fn(&Run) -> CheckResult,
     /// Judges in place of `check`, if it needs nothing but operations.
-    pub plain: Option<&'static PlainCheck>,
+    pub plain: Option<&'static Registration>,
     /// If `check` judges each node by itself: the same promise to a client that changes nodes.
     pub across_nodes: Option<&'static PlainCheck>,
 }
@@ -114,11 +115,22 @@ impl Check {
 
     /// A check against the specification of a single copy, a set, a counter … It demands more than an eventually consistent
     /// store promises, so it runs only when named in the workload.
-    pub(crate) const fn of(plain: &'static PlainCheck) -> Check {
+    pub(crate) fn of(plain: &'static Registration) -> Check {
+        let (needs, notices): (&[Need], &[DetectedMistake]) = match plain.reads_latest {
+            true => (
+                &[Need::DoneWrites, Need::LastWrites],
+                &[DetectedMistake::StrongReads, DetectedMistake::AllReads],
+            ),
+            false => (&[], &[]),
+        };
         Check {
-            name: plain.name,
-            about: plain.about,
+            name: plain.check.name,
+            about: plain.check.about,
             default_mode: |_| None,
+            needs,
+            timeless: plain.timeless,
+            counted: plain.counted,
+            notices,
             plain: Some(plain),
             ..Check::DEFAULT
         }
@@ -126,7 +138,7 @@ impl Check {
 
     pub fn judge(&self, run: &Run) -> CheckResult {
         match self.plain {
-            Some(plain) => as_check::judge(plain, run),
+            Some(plain) => result::of_run(plain, run),
             None => (self.check)(run),
         }
     }

@@ -3,8 +3,7 @@
 
 use std::cell::OnceCell;
 
-use crate::as_check::UPDATES;
-use crate::plain::CheckOptions;
+use crate::plain::{self, CheckOptions};
 use crate::{Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, catch_panic};
 use histories::history::calls::Calls;
 use histories::history::{History, Op};
@@ -33,10 +32,11 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
 
 /// Turns a `valid` into `unknown` if it rests on answers to clients that were all given before the first fault.
 fn saw_faults(history: &History, check: &Check, result: CheckResult) -> CheckResult {
-    let rests_on_answers = check.plain.or(check.across_nodes).is_some() && result.verdict == Verdict::Valid;
-    let faults = history.faults.iter().filter(|fault| fault.took_effect && rests_on_answers);
+    let plain = check.plain.or_else(|| plain::registration(check.across_nodes?.name));
+    let Some(plain) = plain.filter(|_| result.verdict == Verdict::Valid) else { return result };
+    let faults = history.faults.iter().filter(|fault| fault.took_effect);
     let Some(first) = faults.min_by_key(|fault| fault.began_ns) else { return result };
-    let tells = |op: &Op| op.is_load() && op.is_ok() && !UPDATES.contains(&&*op.f);
+    let tells = |op: &Op| op.is_load() && op.is_ok() && plain.is_informed_by(&op.f);
     if history.ops.iter().any(|op| tells(op) && op.end_ns() > first.began_ns) {
         return result;
     }

@@ -7,7 +7,6 @@
 // `println!` panics if the reader has closed the pipe.
 #![cfg_attr(not(test), deny(clippy::print_stdout))]
 
-mod as_check;
 mod causes;
 mod check;
 mod checks;
@@ -16,6 +15,7 @@ mod downtime;
 mod facts;
 mod findings;
 mod judge;
+pub mod operations;
 pub mod power;
 mod run;
 mod service;
@@ -25,7 +25,7 @@ use serde_json::{Map, Value as Json};
 
 pub use causes::{Cause, logged};
 pub use check::{Check, DetectedMistake, Measures, Need};
-pub use checks::{CHECKS, find, needs};
+pub use checks::{CHECKS, OF_OPERATIONS, find, find_of_operations, names, needs};
 pub use decoded::DecodedHistory;
 pub use downtime::downtime;
 pub use findings::diagram::{DiagramEvent, space_time};
@@ -87,6 +87,32 @@ pub struct Violation {
     /// Text diagram, where one helps.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub diagram: Option<String>,
+    /// Present if it was found in operations alone, where no results folder has the operations to look up.
+    #[serde(flatten)]
+    pub details: Option<Box<ProofDetails>>,
+}
+
+/// What a check of operations knows of a proof besides its operations.
+#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+pub struct ProofDetails {
+    /// Whether every operation of the proof is known to be necessary.
+    pub minimal: bool,
+    /// The operations of the proof in words.
+    pub told: Vec<String>,
+    /// Further operations that help to understand it, numbered like [`Violation::ops`].
+    pub context: Vec<u64>,
+    /// Possible states of the object where the search got stuck, as text.
+    pub states: Vec<String>,
+    /// The proof as the check made it, from which it is drawn.
+    #[serde(skip)]
+    proof: plain::PlainViolation,
+}
+
+impl ProofDetails {
+    /// The key as the history has it; nil if the history has no keys.
+    pub fn key(&self) -> &histories::history::Value {
+        &self.proof.key
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -123,7 +149,7 @@ impl CheckResult {
 
 #[cfg(test)]
 mod tests {
-    use super::plain::{CheckOptions, PlainCheck, PlainResult};
+    use super::plain::{CheckOptions, PlainCheck, PlainResult, Registration};
     use super::*;
     use histories::history::History;
     use histories::history::calls::{Calls, ValueId};
@@ -150,8 +176,9 @@ mod tests {
             reason.starts_with("the check careless broke down on this history (index out of bounds"),
             "{reason}"
         );
+        static ROW: Registration = Registration::of(&PANICKING);
         let history = History::default();
-        let result = catch_panic("careless", || Check::of(&PANICKING).check(&history));
+        let result = catch_panic("careless", || Check::of(&ROW).check(&history));
         assert_eq!(result.map(|result| result.verdict), Err(reason));
     }
 }

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 
 use super::evidence::describe_check;
 use super::style::{Paint, Style};
-use checks::Verdict;
-use checks::ladder::Ladder;
-use checks::linearizability::picture;
-use checks::plain::{CheckOptions, PlainCheck, PlainResult, PlainViolation};
+use checks::models::Model;
+use checks::operations::{Judged, Levels, picture};
+use checks::plain::CheckOptions;
+use checks::{CheckResult, Verdict, Violation};
 use histories::history::calls::Calls;
 
 /// Maximum number of violations drawn per check.
@@ -17,56 +17,48 @@ const NAMED_PER_CHECK: usize = 8;
 /// Indentation of pictures.
 const INDENT: usize = 2;
 
-/// A plain check with its question and answer.
-pub struct PlainCheckRun {
-    pub check: &'static PlainCheck,
-    /// The model and other parameters of the check.
-    pub question: CheckOptions,
-    pub answer: PlainResult,
-}
-
 fn paint(column: usize, text: &str) -> Option<Paint> {
     Verdict::from_name(text).filter(|_| column > 0).map(Paint::of)
 }
 
 /// A table of the checks, followed by their violations.
-pub fn checks(asked: &[PlainCheckRun], calls: &Calls, style: &Style) -> String {
+pub fn checks(asked: &[Judged], calls: &Calls, style: &Style) -> String {
     let rows: Vec<Vec<String>> = asked
         .iter()
         .map(|asked| {
-            let model = asked.question.model.map_or("–".into(), |model| model.name().to_owned());
-            let verdict = asked.answer.verdict.name().to_owned();
-            vec![asked.check.name.to_owned(), model, verdict, judged(&asked.answer)]
+            let model = asked.options.model.map_or("–".into(), |model| model.name().to_owned());
+            let verdict = asked.result.verdict.name().to_owned();
+            vec![asked.check.name.to_owned(), model, verdict, judged(&asked.result)]
         })
         .collect();
     let mut out = style.table(&["check", "model", "verdict", "what it judged"], &rows, paint);
     out.push('\n');
     for asked in asked {
-        out.push_str(&violations(asked.check, &asked.question, &asked.answer, calls, style));
+        out.push_str(&violations(asked, calls, style));
     }
     out
 }
 
-fn judged(answer: &PlainResult) -> String {
-    answer.reason.clone().unwrap_or_else(|| describe_check(&answer.evidence))
+fn judged(result: &CheckResult) -> String {
+    result.reason.clone().unwrap_or_else(|| describe_check(&result.evidence))
 }
 
 /// A table of the ladder, the strongest level that holds, and a picture of the first failure.
-pub fn ladder(ladder: &Ladder, calls: &Calls, question: &CheckOptions, style: &Style) -> String {
+pub fn ladder(ladder: &Levels, calls: &Calls, model: Option<Model>, style: &Style) -> String {
     let mut rows: Vec<Vec<String>> = Vec::new();
     for rung in &ladder.rungs {
-        let why = match (rung.implied_by, &rung.answer) {
+        let why = match (rung.implied_by, &rung.judged) {
             (Some(other), _) if rung.verdict == Verdict::Invalid => {
                 format!("{other} is less, and is violated")
             }
             (Some(other), _) => format!("follows from {other}"),
-            (None, Some(answer)) => judged(answer),
+            (None, Some(own)) => judged(&own.result),
             (None, None) => String::new(),
         };
         rows.push(vec![rung.name.to_owned(), rung.verdict.name().to_owned(), why]);
     }
     for name in &ladder.not_for_model {
-        let model = question.model.map_or("such objects".into(), |model| format!("a {model}"));
+        let model = model.map_or("such objects".into(), |model| format!("a {model}"));
         rows.push(vec![(*name).to_owned(), "–".into(), format!("not judged for {model}")]);
     }
     let mut out = String::new();
@@ -74,33 +66,24 @@ pub fn ladder(ladder: &Ladder, calls: &Calls, question: &CheckOptions, style: &S
         out.push_str(&style.table(&["level", "verdict", "why"], &rows, paint));
         out.push('\n');
     }
-    let said = match ladder.strongest().as_slice() {
+    let said = match ladder.strongest.as_slice() {
         [] => "No level is known to hold.".to_owned(),
         [only] => format!("The strongest level that holds: {only}."),
         several => format!("The strongest levels that hold: {}.", several.join(", ")),
     };
     let _ = writeln!(out, "{}", style.wrap(&said, 2));
-    let failure = ladder.failure();
-    if let Some((check, answer)) =
-        failure.and_then(|(rung, answer)| Some((checks::plain::find(rung.name)?, answer)))
-    {
-        out.push_str(&violations(check, question, answer, calls, style));
+    if let Some(failure) = &ladder.failure {
+        out.push_str(&violations(failure, calls, style));
     }
     out
 }
 
 /// Draws the violations found by one check.
-fn violations(
-    check: &PlainCheck,
-    question: &CheckOptions,
-    answer: &PlainResult,
-    calls: &Calls,
-    style: &Style,
-) -> String {
-    if answer.proofs.is_empty() {
+fn violations(Judged { check, options, result }: &Judged, calls: &Calls, style: &Style) -> String {
+    if result.violations.is_empty() {
         return String::new();
     }
-    let total = answer.total.max(answer.proofs.len() as u64);
+    let total = result.violations_total.max(result.violations.len() as u64);
     let plural = if total == 1 { "violation" } else { "violations" };
     let mut out = String::new();
     let heading = format!("{}: {total} {plural}", check.name);
@@ -108,26 +91,25 @@ fn violations(
     let _ = writeln!(out, "{}", style.wrap(&format!("promised: {}", check.about), 2));
     // One per kind: others of the same kind usually tell the same about another key.
     let mut kinds: Vec<&str> = Vec::new();
-    let mut new = |proof: &&PlainViolation| {
+    let mut new = |proof: &&Violation| {
         let new = !kinds.contains(&proof.kind);
         kinds.push(proof.kind);
         new
     };
-    let shown: Vec<&PlainViolation> =
-        answer.proofs.iter().filter(|proof| new(proof)).take(SHOWN_PER_CHECK).collect();
+    let shown: Vec<&Violation> =
+        result.violations.iter().filter(|proof| new(proof)).take(SHOWN_PER_CHECK).collect();
     for (at, proof) in shown.iter().enumerate() {
-        let key = if proof.key.is_nil() { String::new() } else { format!(" of {}", proof.key) };
-        let title = format!("#{} {}{key}", at + 1, proof.kind);
+        let title = format!("#{} {}", at + 1, title(proof));
         let _ = writeln!(out, "\n{}", style.paint(Paint::of(Verdict::Invalid), &style.wrap(&title, 2)));
         let _ = writeln!(out, "{}", style.wrap(&sentence(&proof.story), 0));
-        out.push_str(&drawn(calls, question, proof, style));
+        out.push_str(&drawn(calls, options, proof, style));
         let _ = writeln!(out, "{}", style.wrap(&size(proof), 2));
     }
     let hidden = total.saturating_sub(shown.len() as u64);
     if hidden > 0 {
-        let is_shown = |proof: &&PlainViolation| shown.iter().any(|shown| std::ptr::eq(*shown, *proof));
-        let others = answer.proofs.iter().filter(|proof| !is_shown(proof) && !proof.key.is_nil());
-        let mut named: Vec<String> = others.map(|proof| format!("{} of {}", proof.kind, proof.key)).collect();
+        let is_shown = |proof: &&Violation| shown.iter().any(|shown| std::ptr::eq(*shown, *proof));
+        let others = result.violations.iter().filter(|proof| !is_shown(proof) && proof.key.is_some());
+        let mut named: Vec<String> = others.map(title).collect();
         named.truncate(NAMED_PER_CHECK);
         let more = if (named.len() as u64) < hidden && !named.is_empty() { " …" } else { "" };
         let named = if named.is_empty() { String::new() } else { format!(": {}", named.join(", ")) };
@@ -152,8 +134,14 @@ fn full_stop(text: &str) -> String {
     format!("{}.", text.trim_end_matches('.'))
 }
 
-fn size(proof: &PlainViolation) -> String {
-    match (proof.ops.len(), proof.minimal) {
+/// The kind and the key, written as in the history.
+fn title(proof: &Violation) -> String {
+    let key = proof.details.as_ref().map(|details| details.key()).filter(|key| !key.is_nil());
+    key.map_or_else(|| proof.kind.to_owned(), |key| format!("{} of {key}", proof.kind))
+}
+
+fn size(proof: &Violation) -> String {
+    match (proof.ops.len(), proof.details.as_ref().is_some_and(|details| details.minimal)) {
         (1, true) => "This operation alone is proof.".to_owned(),
         (count, true) => format!("These {count} operations are proof; none of them can be spared."),
         (count, false) => format!("These {count} operations are proof; fewer may do."),
@@ -161,8 +149,8 @@ fn size(proof: &PlainViolation) -> String {
 }
 
 /// Draws a proof, with a legend; empty if there is nothing to draw.
-pub fn drawn(calls: &Calls, question: &CheckOptions, proof: &PlainViolation, style: &Style) -> String {
-    let Some(picture) = picture(calls, question, proof, style.width - INDENT) else { return String::new() };
+pub fn drawn(calls: &Calls, options: &CheckOptions, proof: &Violation, style: &Style) -> String {
+    let Some(picture) = picture(calls, options, proof, style.width - INDENT) else { return String::new() };
     let mut out = String::from("\n");
     let line = |letter: char| match letter {
         '├' | '┤' => '|',

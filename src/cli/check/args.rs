@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::check;
 use crate::check::budget::Budget;
 use crate::check::models::{Initial, Model};
-use crate::check::plain::PLAIN;
-use crate::check::{self, CHECKS, plain};
 use crate::document::units;
 use crate::history::Durability;
 use crate::history::import::{Format, Order};
@@ -102,13 +101,10 @@ impl Args {
 }
 
 fn known(name: &str) -> Result<(), String> {
-    if check::find(name).is_some() || plain::find(name).is_some() {
+    let names = check::names();
+    if names.contains(&name) {
         return Ok(());
     }
-    let mut names: Vec<&str> = CHECKS.iter().map(|check| check.name).collect();
-    names.extend(PLAIN.iter().map(|check| check.name));
-    let mut seen = std::collections::HashSet::new();
-    names.retain(|name| seen.insert(*name));
     let nearest = names
         .iter()
         .max_by(|left, right| strsim::jaro_winkler(name, left).total_cmp(&strsim::jaro_winkler(name, right)));

@@ -1,8 +1,8 @@
 //! What `harness check` found in one file.
 
-use serde_json::{Map, Value as Json};
+use serde_json::{Map, Value as Json, json};
 
-use crate::check::Verdict;
+use crate::check::{CheckMode, CheckResult, Verdict};
 
 /// The results for one file: as text and as JSON.
 pub(super) struct FileResults {
@@ -11,4 +11,21 @@ pub(super) struct FileResults {
     pub(super) checks: Vec<Json>,
     /// Fields of the file's object in addition to `checks`.
     pub(super) more: Map<String, Json>,
+}
+
+/// One check in the output of `--json`. `model` is `None` for a check that has no such field.
+pub(super) fn check_json(name: &str, mode: CheckMode, model: Option<Json>, result: &CheckResult) -> Json {
+    let fields = [
+        ("name", Some(json!(name))),
+        ("mode", Some(json!(mode))),
+        ("model", model),
+        ("verdict", Some(json!(result.verdict))),
+        ("reason", Some(json!(result.reason))),
+        ("evidence", Some(json!(result.evidence))),
+        ("violations", Some(json!(result.violations))),
+        ("violations_total", Some(json!(result.violations_total))),
+        ("excused", Some(json!(result.excused))),
+        ("stats", Some(json!(result.stats))),
+    ];
+    Json::Object(fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
 }

@@ -4,7 +4,6 @@
 //! histories have only operations, for the plain checks ([`foreign`]). The kind is detected from the content.
 
 mod args;
-mod doubts;
 mod file_results;
 mod foreign;
 pub(super) mod input;
@@ -14,15 +13,14 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
 
-use serde_json::json;
+use serde_json::{Map, json};
 
 pub use self::args::Args;
 use self::file_results::FileResults;
 use self::foreign::Foreign;
 use self::input::Input;
 use super::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
-use crate::check::plain::{self, PLAIN};
-use crate::check::{self, Verdict};
+use crate::check::{self, OF_OPERATIONS, Verdict};
 use crate::history::import::{self, Format};
 use crate::report::ci_log::{Escape, defuse};
 use crate::report::style::{Paint, Style, clean, one_line};
@@ -61,44 +59,68 @@ pub fn main(args: &Args) -> ExitCode {
     if unreadable { EXIT_USAGE.into() } else { exit_code(worst).into() }
 }
 
-/// Checks one file.
+/// Checks one file. A history of the harness is read whole only if a check needs more than its operations.
 fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     let (sniffed, ours) = import::sniff(file.read()?, file.name()).map_err(|error| error.to_string())?;
     let format = args.format.or(sniffed);
-    if ours && format == Some(Format::Jsonl) {
-        return recorded::judge(args, file);
+    let is_run = ours && format == Some(Format::Jsonl);
+    let modelled = args.model.is_some() || args.initial.is_some();
+    let (mut of_operations, mut of_history) = (Vec::new(), Vec::new());
+    for name in &args.check {
+        let judges_the_run = is_run && !modelled && check::find(name).is_some();
+        match check::find_of_operations(name).filter(|_| !judges_the_run) {
+            Some(check) => of_operations.push(check),
+            None => of_history.push(name.clone()),
+        }
     }
+    let needs_operations = !is_run || !of_operations.is_empty() || args.ladder;
     let name = file.name().display();
-    if let Some(check) = args.check.iter().find(|name| plain::find(name).is_none()) {
+    if let Some(check) = of_history.first().filter(|_| !is_run) {
         return Err(format!(
             "{name}: `{check}` needs a history recorded by harness: this one has operations only, no nodes, versions or faults; \
              checks of operations: {}",
-            PLAIN.iter().map(|check| check.name).collect::<Vec<_>>().join(", ")
+            OF_OPERATIONS.iter().map(|check| check.name).collect::<Vec<_>>().join(", ")
         ));
     }
-    if args.durability.is_some() {
+    if args.durability.is_some() && !is_run {
         return Err(format!(
             "{name}: --durability is for histories recorded by harness; this one has no crashes"
         ));
     }
-    let foreign = Foreign::read(args, file, format)?;
+    if modelled && !needs_operations {
+        return Err(format!(
+            "{name}: --model and --initial are for checks of operations: name one with --check, or add --ladder"
+        ));
+    }
+
     let style = Style::stdout();
-    let mut judged = FileResults {
-        verdict: Verdict::Valid,
-        text: foreign.head(&style),
-        checks: Vec::new(),
-        more: foreign.facts(),
+    let mut judged =
+        FileResults { verdict: Verdict::Valid, text: String::new(), checks: Vec::new(), more: Map::new() };
+    let history = match is_run && (args.check.is_empty() || !of_history.is_empty()) {
+        true => Some(recorded::on_history(args, file, &of_history, &mut judged, &style)?),
+        false => None,
     };
-    foreign.add_checks(&args.check, &mut judged, &style)?;
-    if args.check.is_empty() {
-        if !foreign.add_without_model(&mut judged, &style)? {
-            judged.verdict = foreign.add_ladder(&mut judged, &style)?;
-            foreign.add_object(&mut judged, &style)?;
+    if !needs_operations {
+        return Ok(judged);
+    }
+    let mut foreign = Foreign::read(args, file, format)?;
+    match &history {
+        Some(history) => {
+            foreign.follow(history);
+            judged.text.push_str(&format!("\n{}", foreign.model_line(&style)));
         }
+        None => judged.text = foreign.head(&style),
+    }
+    judged.more = foreign.facts();
+    foreign.add_checks(&of_operations, &mut judged, &style)?;
+    if args.check.is_empty() && !is_run {
+        foreign.add_usual(&mut judged, &style)?;
     } else if args.ladder {
         foreign.add_ladder(&mut judged, &style)?;
     }
-    foreign.add_start(&mut judged, &style);
+    if !is_run {
+        foreign.add_start(&mut judged, &style);
+    }
     Ok(judged)
 }
 

@@ -3,17 +3,15 @@
 use std::io::BufReader;
 use std::path::Path;
 
-use serde_json::{Map, Value as Json, json};
+use serde_json::Value as Json;
 
-use super::file_results::FileResults;
-use super::foreign::Foreign;
+use super::file_results::{FileResults, check_json};
 use super::{Args, Input};
 use crate::check::models::Model;
-use crate::check::plain::{self, CheckOptions, PlainViolation};
-use crate::check::{self, CHECKS, Check, CheckMode, Checked, Run, Verdict, Violation};
+use crate::check::plain::CheckOptions;
+use crate::check::{self, CHECKS, Check, CheckMode, CheckResult, Checked, Run};
 use crate::history::calls::Calls;
-use crate::history::import::Format;
-use crate::history::{Durability, History, SentWrites, Value, reader};
+use crate::history::{Durability, History, SentWrites, reader};
 use crate::report::results::CheckRow;
 use crate::report::style::{Paint, Style};
 use crate::report::verdict::beside_checks;
@@ -22,48 +20,8 @@ use crate::report::{Results, RunFacts, plain as shown, table};
 /// The most violations of one check that are drawn.
 const MAX_DRAWN: usize = 3;
 
-/// Checks one file. Checks with a model only use the operations; the full history is read only if another check needs
-/// it.
-pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
-    let style = Style::stdout();
-    let modelled = args.model.is_some() || args.initial.is_some();
-    let (of_operations, of_history): (Vec<String>, Vec<String>) = args
-        .check
-        .iter()
-        .cloned()
-        .partition(|name| plain::find(name).is_some() && (modelled || check::find(name).is_none()));
-    if modelled && of_operations.is_empty() && !args.ladder {
-        return Err(format!(
-            "{}: --model and --initial are for checks of operations: name one with --check, or add --ladder",
-            file.name().display()
-        ));
-    }
-    let mut judged =
-        FileResults { verdict: Verdict::Valid, text: String::new(), checks: Vec::new(), more: Map::new() };
-    let history = match args.check.is_empty() || !of_history.is_empty() {
-        true => Some(on_history(args, file, &of_history, &mut judged, &style)?),
-        false => None,
-    };
-    if of_operations.is_empty() && !args.ladder {
-        return Ok(judged);
-    }
-    let mut foreign = Foreign::read(args, file, Some(Format::Jsonl))?;
-    if let Some(history) = &history {
-        foreign.follow(history);
-    }
-    match judged.text.is_empty() {
-        true => judged.text = foreign.head(&style),
-        false => judged.text.push_str(&format!("\n{}", foreign.model_line(&style))),
-    }
-    judged.more = foreign.facts();
-    foreign.add_checks(&of_operations, &mut judged, &style)?;
-    if args.ladder {
-        foreign.add_ladder(&mut judged, &style)?;
-    }
-    Ok(judged)
-}
-
-fn on_history(
+/// Reads the whole history, and adds the results of the checks `names`; without names, of those that it asks for.
+pub(super) fn on_history(
     args: &Args,
     file: &Input,
     names: &[String],
@@ -78,10 +36,14 @@ fn on_history(
     }
     let run = Run::prepared(&mut history);
     let checked = judge_all(plan(names, run.history), &run);
-    let violations: Vec<Json> = checked.iter().map(|(_, _, result)| json!(result.violations)).collect();
     let pictures = pictures(run.history, &checked, style);
-    let results = Results::build(&run, checked, beside(file.name()));
-    judged.checks = results.checks.iter().zip(violations).map(check_json).collect();
+    let results = Results::build(&run, checked.clone(), beside(file.name()));
+    // The results have the final verdicts, but their violations are prepared for display.
+    let json = |(row, (_, _, found)): (&CheckRow, Checked)| {
+        let result = CheckResult { verdict: row.verdict, reason: row.reason.clone(), ..found };
+        check_json(&row.name, row.mode, None, &result)
+    };
+    judged.checks = results.checks.iter().zip(checked).map(json).collect();
     judged.verdict = results.verdict;
     judged.text = show_text(file.name(), &history, &results, style, args.verbose) + &pictures;
     for why in beside_checks(&results) {
@@ -146,45 +108,15 @@ fn pictures(history: &History, checked: &[Checked], style: &Style) -> String {
     let question = CheckOptions { model: Model::infer(&calls).ok(), ..CheckOptions::default() };
     for (name, _, result) in std::iter::once(first).chain(found) {
         for violation in result.violations.iter().take(MAX_DRAWN) {
-            let Some(proof) = proof(&calls, violation) else { continue };
+            let drawn = shown::drawn(&calls, &question, violation, style);
+            if drawn.is_empty() {
+                continue;
+            }
             let key = violation.key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
             let title = style.text(&format!("{name}: {}{key}", violation.kind));
             out.push_str(&format!("\n{}\n", style.paint(Paint::Strong, &title)));
-            out.push_str(&shown::drawn(&calls, &question, &proof, style));
+            out.push_str(&drawn);
         }
     }
     out
-}
-
-/// Converts a violation to one with calls; `None` if one of its operations is not among the calls.
-fn proof(calls: &Calls, violation: &Violation) -> Option<PlainViolation> {
-    let call = |index: &u64| {
-        let position = u32::try_from(*index).ok()?;
-        calls.calls.binary_search_by_key(&position, |call| call.invoke).ok().map(|at| at as u32)
-    };
-    Some(PlainViolation {
-        kind: violation.kind,
-        key: violation.key.as_deref().map_or(Value::Nil, |key| Value::Text(key.into())),
-        ops: violation.ops.iter().map(call).collect::<Option<_>>()?,
-        // Unknown here, and not used for drawing.
-        minimal: false,
-        context: Vec::new(),
-        states: Vec::new(),
-        story: String::new(),
-    })
-}
-
-/// `violations`: as the check found them; those of `row` are prepared for display.
-fn check_json((row, violations): (&CheckRow, Json)) -> Json {
-    json!({
-        "name": row.name,
-        "mode": row.mode,
-        "verdict": row.verdict,
-        "reason": row.reason,
-        "evidence": row.evidence,
-        "violations": violations,
-        "violations_total": row.violations_total,
-        "excused": row.excused,
-        "stats": row.stats,
-    })
 }

@@ -111,6 +111,7 @@ fn results(history: &History, measured: &[&str], proof: &[usize]) -> Results {
             ops: proof.iter().map(|at| history.ops[*at].index).collect(),
             faults: vec!["kill B 3.0–5.0 s".into()],
             diagram: None,
+            details: None,
         };
         let result = CheckResult {
             verdict: Verdict::Invalid,

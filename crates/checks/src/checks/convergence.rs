@@ -365,6 +365,7 @@ impl Finding for ConvergenceViolation {
                 ops: phantom.proof(facts, *id),
                 faults: phantom.faults(facts, *id),
                 diagram: None,
+                details: None,
             },
             Self::NoAnswer(node) => no_answer(facts, *node),
             Self::Late(late) => late.to_violation(facts),
@@ -395,6 +396,7 @@ impl LateAgreement {
             ops: self.ops.clone(),
             faults: Vec::new(),
             diagram: None,
+            details: None,
         }
     }
 }
@@ -423,6 +425,7 @@ fn no_answer(facts: &Facts, node: NodeId) -> Violation {
         ops: tried.map(|op| op.index).into_iter().collect(),
         faults: Vec::new(),
         diagram: None,
+        details: None,
     }
 }
 
@@ -463,6 +466,7 @@ impl Diverged {
             ops: self.ops.clone(),
             faults: self.faults(facts, from_ns, settle_ns),
             diagram: None,
+            details: None,
         }
     }
 

@@ -357,6 +357,7 @@ impl Finding for DurabilityViolation {
             ops,
             faults,
             diagram: None,
+            details: None,
         }
     }
 }

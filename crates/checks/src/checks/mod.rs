@@ -1,4 +1,5 @@
-//! All checks, one file or folder each.
+//! The registry of checks. Those that need nodes, versions or faults have a file or folder here, and a row in `OF_RUNS`. The
+//! plain ones come from their rows in [`plain::REGISTRY`].
 
 mod availability;
 mod convergence;
@@ -14,10 +15,12 @@ mod staleness;
 pub mod total_order;
 mod writes_follow_reads;
 
-use crate::{Check, DetectedMistake, Need, levels, linearizability, objects};
+use std::sync::LazyLock;
 
-/// All checks that a workload may name, in the order of messages and reports.
-pub static CHECKS: &[&Check] = &[
+use crate::{Check, Need, plain};
+
+/// The checks that need a history recorded by the harness.
+static OF_RUNS: &[&Check] = &[
     // For replicated stores.
     &convergence::CONVERGENCE,
     &lww::LWW,
@@ -36,26 +39,30 @@ pub static CHECKS: &[&Check] = &[
     &total_order::CAUSAL_ORDER,
     &total_order::FIFO_ORDER,
     &log::LOG,
-    // For anything, by its operations alone. Each is also in `PLAIN`.
-    &Check {
-        needs: &[Need::DoneWrites, Need::LastWrites],
-        notices: &[DetectedMistake::StrongReads, DetectedMistake::AllReads],
-        // A single violation is enough for the verdict.
-        counted: &[("keys_left", "key left undecided", "keys left undecided")],
-        timeless: true,
-        ..Check::of(&linearizability::LINEARIZABILITY)
-    },
-    &Check { timeless: true, ..Check::of(&levels::SEQUENTIAL) },
-    &Check { timeless: true, ..Check::of(&levels::CAUSAL_CONVERGENCE) },
-    &Check { timeless: true, ..Check::of(&levels::CAUSAL) },
-    &Check { timeless: true, ..Check::of(&levels::REGULAR) },
-    &Check { timeless: true, ..Check::of(&levels::SAFE) },
-    &Check::of(&objects::SET),
-    &Check::of(&objects::COUNTER),
-    &Check { timeless: true, ..Check::of(&objects::UNIQUE_IDS) },
-    &Check::of(&objects::QUEUE),
 ];
 
+/// The checks that need nothing but operations, and so judge histories of any origin.
+pub static OF_OPERATIONS: LazyLock<Vec<Check>> =
+    LazyLock::new(|| plain::REGISTRY.iter().map(Check::of).collect());
+
+/// All checks that a workload may name, in the order of messages and reports.
+pub static CHECKS: LazyLock<Vec<&Check>> = LazyLock::new(|| {
+    let is_offered = |check: &&Check| check.plain.is_some_and(|plain| plain.for_workloads);
+    OF_RUNS.iter().copied().chain(OF_OPERATIONS.iter().filter(is_offered)).collect()
+});
+
+/// The names of all checks, each once: those of [`CHECKS`], then those that only `harness check` offers.
+pub fn names() -> Vec<&'static str> {
+    let others = OF_OPERATIONS.iter().filter(|check| find(check.name).is_none());
+    CHECKS.iter().copied().chain(others).map(|check| check.name).collect()
+}
+
+/// The check that judges operations alone under this name.
+pub fn find_of_operations(name: &str) -> Option<&'static Check> {
+    OF_OPERATIONS.iter().find(|check| check.name == name)
+}
+
+/// The check that judges runs under this name.
 pub fn find(name: &str) -> Option<&'static Check> {
     CHECKS.iter().copied().find(|check| check.name == name)
 }
@@ -63,4 +70,39 @@ pub fn find(name: &str) -> Option<&'static Check> {
 /// Whether the check `name` needs to see `need`.
 pub fn needs(name: &str, need: Need) -> bool {
     find(name).is_some_and(|check| check.needs.contains(&need))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_name_has_one_check_for_runs_and_at_most_one_of_operations() {
+        let names = names();
+        assert_eq!(histories::sorted(names.iter()).len(), names.len(), "{names:?}");
+        let plain = plain::PLAIN.iter().map(|check| check.name);
+        assert_eq!(histories::sorted(plain.clone()).len(), plain::REGISTRY.len());
+        assert!(plain.eq(OF_OPERATIONS.iter().map(|check| check.name)));
+    }
+
+    #[test]
+    fn a_row_of_a_plain_check_says_what_runs_know_of_it() {
+        let linearizability = find("linearizability").unwrap();
+        assert!(linearizability.timeless && needs("linearizability", Need::LastWrites));
+        assert_eq!(linearizability.counted[0].0, "keys_left");
+        assert!(!needs("sequential", Need::LastWrites) && !find("counter").unwrap().timeless);
+        assert!(find("eventual").is_none() && names().contains(&"eventual"));
+    }
+
+    #[test]
+    fn a_check_of_runs_hides_a_plain_one_only_if_it_asks_that_one_too() {
+        let shared = OF_RUNS.iter().filter_map(|check| Some((check, plain::find(check.name)?)));
+        assert_eq!(
+            shared.clone().count(),
+            OF_RUNS.iter().filter(|check| check.across_nodes.is_some()).count()
+        );
+        for (check, plain) in shared {
+            assert!(check.across_nodes.is_some_and(|asked| std::ptr::eq(asked, plain)), "{}", check.name);
+        }
+    }
 }

@@ -67,6 +67,7 @@ impl Finding for SessionViolation {
             ops: facts.proof(&self.witnesses),
             faults: facts.faults_between(first, last),
             diagram: None,
+            details: None,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Checks that need nothing but operations. Each is registered in [`plain::PLAIN`].
+//! Checks that need nothing but operations. Each is registered in [`plain::REGISTRY`].
 
 pub mod budget;
 pub mod generate;

@@ -45,6 +45,7 @@ fn own_write_missed(op: u64) -> Violation {
         ops: vec![400, op],
         faults: Vec::new(),
         diagram: None,
+        details: None,
     }
 }
 

@@ -216,8 +216,7 @@ fn diverged() -> Violation {
             .into(),
         cause: because("\"kill B 3.0–7.0 s\" was in force when A took it, and B never showed it."),
         ops: vec![412, 2002, 2004],
-        faults: vec!["kill B 3.0–7.0 s".into()], diagram: None,
-}
+        faults: vec!["kill B 3.0–7.0 s".into()], diagram: None, details: None }
 }
 
 fn diverged_runs() -> Results {
@@ -230,6 +229,7 @@ fn diverged_runs() -> Results {
         ops: vec![420, 99_999],
         faults: Vec::new(),
         diagram: None,
+        details: None,
     };
     let mut convergence = result(Verdict::Invalid, json!({"keys": 8, "replicas": 3}), vec![diverged()]);
     convergence.excused = 2;

@@ -117,7 +117,7 @@ impl Finding for LeaderViolation<'_> {
         };
         ops.sort_unstable();
         ops.dedup();
-        Violation { kind: self.kind(), key, nodes, story, cause, ops, faults, diagram: None }
+        Violation { kind: self.kind(), key, nodes, story, cause, ops, faults, diagram: None, details: None }
     }
 }
 

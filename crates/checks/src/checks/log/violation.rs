@@ -109,6 +109,7 @@ impl MessageFinding<Logs<'_>> for LogViolation {
             ops,
             faults: facts.history.faults_during(from_ns, self.moment(facts)),
             diagram: None,
+            details: None,
         }
     }
 }

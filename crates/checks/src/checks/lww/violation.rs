@@ -295,6 +295,7 @@ impl Finding for LwwViolation {
             ops,
             faults,
             diagram: None,
+            details: None,
         }
     }
 }

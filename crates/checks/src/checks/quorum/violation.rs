@@ -73,7 +73,7 @@ impl Finding for QuorumViolation {
         ops.sort_unstable();
         ops.dedup();
         let key = self.key(facts).map(|key| facts.key_name(key).to_owned());
-        Violation { kind: self.kind(), key, nodes, story, cause, ops, faults, diagram: None }
+        Violation { kind: self.kind(), key, nodes, story, cause, ops, faults, diagram: None, details: None }
     }
 }
 

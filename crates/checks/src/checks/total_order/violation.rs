@@ -104,6 +104,7 @@ impl MessageFinding<Broadcasts<'_>> for OrderViolation {
             ops,
             faults: facts.history.faults_during(from_ns, to_ns),
             diagram: (events.len() > 1).then(|| space_time(&[], &events)),
+            details: None,
         }
     }
 }

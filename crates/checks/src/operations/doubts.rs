@@ -1,14 +1,14 @@
 //! Keeps verdicts from resting on a guess. Where a history may have another meaning, it is judged with that one too, and
 //! a verdict that changes is `unknown`. So is `valid` if the history has nothing that could have been wrong.
 
-use crate::check::Verdict;
-use crate::check::ladder::{self, Ladder, LevelResult};
-use crate::check::linearizability::observations;
-use crate::check::models::{Ambiguity, Model};
-use crate::check::plain::{self, CheckOptions, PlainCheck, PlainResult};
-use crate::history::calls::{Call, Calls, OPEN, ValueId};
-use crate::history::import::OtherReading;
-use crate::history::{Outcome, Value};
+use crate::Verdict;
+use crate::ladder::{self, Ladder, LevelResult};
+use crate::linearizability::observations;
+use crate::models::{Ambiguity, Model};
+use crate::plain::{self, CheckOptions, PlainCheck, PlainResult};
+use histories::history::calls::{Call, Calls, OPEN, ValueId};
+use histories::history::import::OtherReading;
+use histories::history::{Outcome, Value};
 
 const FAILED_CAS: &str = "what a failed compare-and-set means decides here: it saw another value (--model \
                           etcd-cas-register: a violation), or only that it did not happen (--model cas-register)";

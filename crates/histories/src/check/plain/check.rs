@@ -1,11 +1,10 @@
-//! Checks on plain operations: process, operation, start, end and result. They judge histories of any origin in the
-//! compact form of [`Calls`].
+//! What a plain check is given and what it returns.
 
 use serde_json::{Map, Value as Json};
 
-use super::budget::Budget;
-use super::models::{Initial, Model};
-use super::{Verdict, catch_panic};
+use crate::check::budget::Budget;
+use crate::check::models::{Initial, Model};
+use crate::check::{Verdict, catch_panic};
 use crate::history::calls::{Call, Calls};
 use crate::history::{Outcome, Value};
 
@@ -48,7 +47,7 @@ pub struct PlainResult {
     pub reason: Option<String>,
     /// How much there was to judge: `{"keys": 8, "reads": 312}`.
     pub evidence: Map<String, Json>,
-    /// At most one violation per kind and key, at most [`MAX_VIOLATIONS`](super::MAX_VIOLATIONS), worst first.
+    /// At most one violation per kind and key, at most [`MAX_VIOLATIONS`](crate::check::MAX_VIOLATIONS), worst first.
     pub proofs: Vec<PlainViolation>,
     /// Total number of violations.
     pub total: u64,
@@ -70,7 +69,7 @@ impl PlainResult {
     }
 }
 
-/// A check on plain operations, registered in [`PLAIN`].
+/// A check on plain operations, registered in [`REGISTRY`](super::REGISTRY).
 #[derive(Debug)]
 pub struct PlainCheck {
     /// Name for `--check` and `[checks]`.
@@ -93,25 +92,6 @@ impl PlainCheck {
     }
 }
 
-/// All plain checks. One that workloads may name is also in the `CHECKS` of the crate `checks`.
-pub static PLAIN: &[&PlainCheck] = &[
-    &super::linearizability::LINEARIZABILITY,
-    &super::levels::SEQUENTIAL,
-    &super::levels::CAUSAL_CONVERGENCE,
-    &super::levels::CAUSAL,
-    &super::levels::READ_YOUR_WRITES,
-    &super::levels::MONOTONIC_READS,
-    &super::levels::MONOTONIC_WRITES,
-    &super::levels::WRITES_FOLLOW_READS,
-    &super::levels::EVENTUAL,
-    &super::levels::REGULAR,
-    &super::levels::SAFE,
-    &super::objects::SET,
-    &super::objects::COUNTER,
-    &super::objects::UNIQUE_IDS,
-    &super::objects::QUEUE,
-];
-
 /// Runs a check. One that panics is `unknown`, with the panic as reason.
 ///
 /// # Errors
@@ -119,38 +99,6 @@ pub static PLAIN: &[&PlainCheck] = &[
 pub fn judge(check: &PlainCheck, calls: &Calls, options: &CheckOptions) -> Result<PlainResult, String> {
     catch_panic(check.name, || check.judge(calls, options))
         .unwrap_or_else(|why| Ok(PlainResult::unknown(why)))
-}
-
-pub fn find(name: &str) -> Option<&'static PlainCheck> {
-    PLAIN.iter().copied().find(|check| check.name == name)
-}
-
-/// The check specific to objects of this model, regardless of the order of operations.
-pub fn of_object(model: Model) -> Option<&'static PlainCheck> {
-    PLAIN.iter().copied().find(|check| check.models == [model])
-}
-
-/// The check for objects without a model: id generators, queues that are drained (a drain is many dequeues, which
-/// do not take effect at one moment), and Maelstrom's broadcasts, which need only arrive in the end. `None` for any
-/// other history.
-pub fn without_model(calls: &Calls) -> Option<&'static PlainCheck> {
-    let mut used: Vec<&str> = Vec::new();
-    for call in &calls.calls {
-        let name = calls.name(call);
-        if !used.contains(&name) && name != "snapshot" {
-            used.push(name);
-        }
-    }
-    let only = |known: &[&str]| used.iter().all(|name| known.contains(name));
-    if used.contains(&"generate") && only(&["generate"]) {
-        Some(&super::objects::UNIQUE_IDS)
-    } else if used.contains(&"drain") && only(&["enqueue", "dequeue", "drain"]) {
-        Some(&super::objects::QUEUE)
-    } else if used.contains(&"broadcast") && only(&["broadcast", "read"]) {
-        Some(&super::objects::SET)
-    } else {
-        None
-    }
 }
 
 /// Whether the call is `ok` and returned more than its arguments.

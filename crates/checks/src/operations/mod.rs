@@ -1,0 +1,138 @@
+//! Judges a history that consists only of operations, such as one of Jepsen's, with the checks of [`OF_OPERATIONS`](crate::OF_OPERATIONS).
+
+mod doubts;
+pub(crate) mod result;
+
+use self::doubts::Doubts;
+pub use self::result::picture;
+use crate::models::Model;
+use crate::plain::{self, CheckOptions};
+use crate::{Check, CheckResult, Verdict, find_of_operations, ladder};
+use histories::history::calls::Calls;
+use histories::history::import::{Format, OtherReading};
+
+/// A history of operations, with its model and the other meanings that it may have.
+pub struct Operations {
+    pub calls: Calls,
+    /// The model to check against, or why none could be inferred.
+    pub model: Result<Model, String>,
+    /// The model that the user asked for.
+    pub chosen: Option<Model>,
+    pub options: CheckOptions,
+    doubts: Doubts,
+}
+
+/// A check with its parameters and its result.
+#[derive(Clone)]
+pub struct Judged {
+    pub check: &'static Check,
+    pub options: CheckOptions,
+    pub result: CheckResult,
+}
+
+/// One level of the strength ladder.
+pub struct Rung {
+    pub name: &'static str,
+    pub verdict: Verdict,
+    /// The level that decides this one, unless its own check did.
+    pub implied_by: Option<&'static str>,
+    /// Its own check, if that ran.
+    pub judged: Option<Judged>,
+}
+
+/// Where a history stands on the strength ladder.
+pub struct Levels {
+    /// The verdict of the strongest level.
+    pub verdict: Verdict,
+    /// The levels that judge the model, strongest first.
+    pub rungs: Vec<Rung>,
+    pub not_for_model: Vec<&'static str>,
+    /// The levels that hold while no stronger one does.
+    pub strongest: Vec<&'static str>,
+    /// The check that proves the violation of the strongest violated level.
+    pub failure: Option<Judged>,
+    /// Why some levels are `unknown` although their checks decided.
+    pub note: Option<&'static str>,
+}
+
+impl Operations {
+    /// `readings`: the other ways to read the file. Without a model in `asked`, one is inferred.
+    pub fn new(
+        mut calls: Calls,
+        readings: Vec<OtherReading>,
+        format: Option<Format>,
+        asked: CheckOptions,
+    ) -> Self {
+        let mut doubts = Doubts::default();
+        let model = match asked.model {
+            Some(model) => Ok(model),
+            None => Model::infer_read_as(&calls, format)
+                .map(|inferred| doubts.of_inferred(&mut calls, inferred.model, inferred.ambiguity)),
+        };
+        doubts.of_file(&calls, model.clone().ok(), readings);
+        let chosen = asked.model;
+        let options = CheckOptions { model: model.clone().ok(), ..asked };
+        Operations { calls, model, chosen, options, doubts }
+    }
+
+    /// Runs one check. A verdict that rests on a guess about the history's meaning is `unknown`.
+    ///
+    /// # Errors
+    /// The check cannot judge this history.
+    pub fn judge(&self, check: &'static Check) -> Result<Judged, String> {
+        let Some(plain) = check.plain.map(|plain| plain.check) else {
+            return Err(format!("`{}` needs a history recorded by harness", check.name));
+        };
+        let mut options = self.options.clone();
+        // A check for a single model implies that model.
+        if let (None, [only]) = (self.chosen, plain.models) {
+            options.model = Some(*only);
+        }
+        if let Some(model) = options.model
+            && !ladder::judges(plain, model)
+        {
+            let names: Vec<&str> = plain.models.iter().map(|model| model.name()).collect();
+            return Err(format!("`{}` judges the model {}, not {model}", check.name, names.join(" or ")));
+        }
+        let answer = plain::judge(plain, &self.calls, &options)?;
+        let result = match self.doubts.of_check(plain, answer.verdict, &self.calls, &options) {
+            Some(why) => CheckResult { evidence: answer.evidence, ..CheckResult::unknown(why) },
+            None => result::of_operations(answer, &self.calls),
+        };
+        Ok(Judged { check, options, result })
+    }
+
+    /// Decides all levels of the strength ladder.
+    ///
+    /// # Errors
+    /// The history has no model, or the check of a level cannot judge it.
+    pub fn levels(&self) -> Result<Levels, String> {
+        self.model.clone()?;
+        let mut ladder = ladder::climb(&self.calls, &self.options)?;
+        let note = self.doubts.of_ladder(&mut ladder, &self.calls, &self.options)?;
+        let (verdict, strongest) = (ladder.verdict(), ladder.strongest());
+        let failed = ladder.failure().map(|(rung, _)| rung.name);
+        let rung = |level: ladder::LevelResult| {
+            let judged = level.answer.zip(find_of_operations(level.name)).map(|(answer, check)| Judged {
+                check,
+                options: self.options.clone(),
+                result: result::of_operations(answer, &self.calls),
+            });
+            Rung { name: level.name, verdict: level.verdict, implied_by: level.implied_by, judged }
+        };
+        let rungs: Vec<Rung> = ladder.rungs.into_iter().map(rung).collect();
+        let failure =
+            rungs.iter().find(|rung| Some(rung.name) == failed).and_then(|rung| rung.judged.clone());
+        Ok(Levels { verdict, rungs, not_for_model: ladder.not_for_model, strongest, failure, note })
+    }
+
+    /// The check for the model's kind of object, which does not depend on the order of operations.
+    pub fn check_of_object(&self) -> Option<&'static Check> {
+        find_of_operations(plain::of_object(*self.model.as_ref().ok()?)?.name)
+    }
+
+    /// The check for these operations, if they have a check but no model.
+    pub fn check_without_model(&self) -> Option<&'static Check> {
+        find_of_operations(self.model.as_ref().err().and_then(|_| plain::without_model(&self.calls))?.name)
+    }
+}

@@ -1,0 +1,113 @@
+//! Turns the result of a plain check into a [`CheckResult`], the only form in which the rest of the harness sees one.
+
+use crate::plain::{CheckOptions, PlainResult, PlainViolation, Registration};
+use crate::{Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, linearizability};
+use histories::history::calls::Calls;
+use histories::history::{History, Op, Value};
+
+/// Judges a run with a plain check. Its violations name nodes and faults.
+pub fn of_run(plain: &Registration, run: &Run) -> CheckResult {
+    let Some(calls) = run.calls() else {
+        return CheckResult::unknown("the history has more events than can be checked (4,294,967,293)");
+    };
+    let mut result = match plain.check.judge(calls, &CheckOptions::default()) {
+        Ok(answer) => check_result(answer, |proof| in_run(plain, &proof, calls, run.history)),
+        Err(why) => CheckResult::unknown(why),
+    };
+    // A run is meant to test the system, so it does not pass because nothing could have been found.
+    if result.verdict == Verdict::Valid && result.reason.is_some() {
+        result.verdict = Verdict::Unknown;
+    }
+    result
+}
+
+/// The result for a history that has nothing but operations. Its violations have [`ProofDetails`].
+pub fn of_operations(answer: PlainResult, calls: &Calls) -> CheckResult {
+    check_result(answer, |proof| {
+        let key = (!proof.key.is_nil()).then(|| match proof.key.to_json() {
+            serde_json::Value::String(key) => key,
+            other => other.to_string(),
+        });
+        let bare = violation(&proof, calls);
+        let details = ProofDetails {
+            minimal: proof.minimal,
+            told: proof.ops.iter().map(|index| calls.describe(&calls.calls[*index as usize])).collect(),
+            context: positions(&proof.context, calls),
+            states: proof.states.clone(),
+            proof,
+        };
+        Violation { key, details: Some(Box::new(details)), ..bare }
+    })
+}
+
+fn check_result(answer: PlainResult, tell: impl Fn(PlainViolation) -> Violation) -> CheckResult {
+    CheckResult {
+        verdict: answer.verdict,
+        reason: answer.reason,
+        evidence: answer.evidence,
+        violations: answer.proofs.into_iter().take(MAX_VIOLATIONS).map(tell).collect(),
+        violations_total: answer.total,
+        excused: 0,
+        stats: answer.stats,
+    }
+}
+
+fn violation(proof: &PlainViolation, calls: &Calls) -> Violation {
+    Violation {
+        kind: proof.kind,
+        key: match &proof.key {
+            Value::Nil => None,
+            Value::Text(key) => Some(key.to_string()),
+            other => Some(other.to_string()),
+        },
+        nodes: Vec::new(),
+        story: proof.story.clone(),
+        // Plain operations show that something is wrong, but not why.
+        cause: Cause::none(),
+        ops: positions(&proof.ops, calls),
+        faults: Vec::new(),
+        diagram: None,
+        details: None,
+    }
+}
+
+fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls, history: &History) -> Violation {
+    let ops = |indices: &[u32]| -> Vec<&Op> {
+        positions(indices, calls).into_iter().filter_map(|index| history.op(index)).collect()
+    };
+    let (all, blamed) = (ops(&proof.ops), ops(&plain.blamed(proof, calls)));
+    let from_ns = all.iter().map(|op| op.invoked_ns).min().unwrap_or(0);
+    let to_ns = all.iter().filter_map(|op| op.returned_ns).max().unwrap_or(from_ns);
+    Violation {
+        nodes: histories::sorted(blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned)),
+        faults: history.faults_during(from_ns, to_ns),
+        ..violation(proof, calls)
+    }
+}
+
+/// The positions in the history at which these calls were invoked.
+fn positions(indices: &[u32], calls: &Calls) -> Vec<u64> {
+    indices.iter().filter_map(|index| Some(u64::from(calls.calls.get(*index as usize)?.invoke))).collect()
+}
+
+/// Draws the operations of a violation; `None` if there is nothing to draw, or one of them is not among `calls`.
+pub fn picture(calls: &Calls, options: &CheckOptions, violation: &Violation, width: usize) -> Option<String> {
+    if let Some(details) = &violation.details {
+        return linearizability::picture(calls, options, &details.proof, width);
+    }
+    let call = |index: &u64| {
+        let position = u32::try_from(*index).ok()?;
+        calls.calls.binary_search_by_key(&position, |call| call.invoke).ok().map(|at| at as u32)
+    };
+    let proof = PlainViolation {
+        kind: violation.kind,
+        key: violation.key.as_deref().map_or(Value::Nil, |key| Value::Text(key.into())),
+        ops: violation.ops.iter().map(call).collect::<Option<_>>()?,
+        // Unknown here, and not used for drawing.
+        minimal: false,
+        context: Vec::new(),
+        states: Vec::new(),
+        story: String::new(),
+    };
+    linearizability::picture(calls, options, &proof, width)
+}

@@ -1,0 +1,152 @@
+//! The list of plain checks, and the ways to find one.
+
+use super::check::PlainCheck;
+use super::registration::Registration;
+use crate::check::models::Model;
+use crate::check::{levels, linearizability, objects};
+use crate::history::calls::Calls;
+
+/// All plain checks, in the order of messages and reports. A row here is all that makes a check known to the library,
+/// to `harness check` and to workloads.
+pub const REGISTRY: &[Registration] = &[
+    Registration {
+        reads_latest: true,
+        // A single violation is enough for the verdict.
+        counted: &[("keys_left", "key left undecided", "keys left undecided")],
+        ..of_any_model(&linearizability::LINEARIZABILITY)
+    },
+    of_any_model(&levels::SEQUENTIAL),
+    of_registers(&levels::CAUSAL_CONVERGENCE),
+    of_registers(&levels::CAUSAL),
+    Registration { for_workloads: false, ..of_registers(&levels::READ_YOUR_WRITES) },
+    Registration { for_workloads: false, ..of_registers(&levels::MONOTONIC_READS) },
+    Registration { for_workloads: false, ..of_registers(&levels::MONOTONIC_WRITES) },
+    Registration { for_workloads: false, ..of_registers(&levels::WRITES_FOLLOW_READS) },
+    Registration { for_workloads: false, timeless: false, ..of_registers(&levels::EVENTUAL) },
+    of_registers(&levels::REGULAR),
+    of_registers(&levels::SAFE),
+    Registration { updates: &["add", "remove"], ..Registration::of(&objects::SET) },
+    Registration {
+        updates: &["add", "increment", "decrement", "inc", "dec"],
+        ..Registration::of(&objects::COUNTER)
+    },
+    Registration { timeless: true, exclusive: &["generate"], ..Registration::of(&objects::UNIQUE_IDS) },
+    Registration { updates: &["enqueue"], exclusive: &["dequeue"], ..Registration::of(&objects::QUEUE) },
+];
+
+/// A consistency level of registers.
+const fn of_registers(check: &'static PlainCheck) -> Registration {
+    Registration {
+        timeless: true,
+        updates: &["write", "put", "delete"],
+        is_mutual: |kind| ["not-sequential", "cyclic-co", "cyclic-cf"].contains(&kind),
+        ..Registration::of(check)
+    }
+}
+
+/// A consistency level of objects of any [`Model`].
+const fn of_any_model(check: &'static PlainCheck) -> Registration {
+    Registration {
+        updates: &[
+            "write",
+            "put",
+            "delete",
+            "append",
+            "add",
+            "remove",
+            "enqueue",
+            "increment",
+            "decrement",
+            "inc",
+            "dec",
+        ],
+        exclusive: &["dequeue"],
+        ..of_registers(check)
+    }
+}
+
+/// The checks of [`REGISTRY`].
+pub static PLAIN: &[&PlainCheck] = &{
+    let mut checks = [REGISTRY[0].check; REGISTRY.len()];
+    let mut at = 0;
+    while at < checks.len() {
+        checks[at] = REGISTRY[at].check;
+        at += 1;
+    }
+    checks
+};
+
+pub fn registration(name: &str) -> Option<&'static Registration> {
+    REGISTRY.iter().find(|row| row.check.name == name)
+}
+
+pub fn find(name: &str) -> Option<&'static PlainCheck> {
+    PLAIN.iter().copied().find(|check| check.name == name)
+}
+
+/// The check specific to objects of this model, regardless of the order of operations.
+pub fn of_object(model: Model) -> Option<&'static PlainCheck> {
+    PLAIN.iter().copied().find(|check| check.models == [model])
+}
+
+/// The check for objects without a model: id generators, queues that are drained (a drain is many dequeues, which
+/// do not take effect at one moment), and Maelstrom's broadcasts, which need only arrive in the end. `None` for any
+/// other history.
+pub fn without_model(calls: &Calls) -> Option<&'static PlainCheck> {
+    let mut used: Vec<&str> = Vec::new();
+    for call in &calls.calls {
+        let name = calls.name(call);
+        if !used.contains(&name) && name != "snapshot" {
+            used.push(name);
+        }
+    }
+    let only = |known: &[&str]| used.iter().all(|name| known.contains(name));
+    if used.contains(&"generate") && only(&["generate"]) {
+        Some(&objects::UNIQUE_IDS)
+    } else if used.contains(&"drain") && only(&["enqueue", "dequeue", "drain"]) {
+        Some(&objects::QUEUE)
+    } else if used.contains(&"broadcast") && only(&["broadcast", "read"]) {
+        Some(&objects::SET)
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::plain::CheckOptions;
+    use crate::history::import;
+
+    /// The operations that the check `name` blames for its first violation. Each of `ops` is a function, its argument and
+    /// its answer; they follow each other in time, each from a process of its own.
+    fn blamed(name: &str, ops: &[(&str, &str, &str)]) -> Vec<u32> {
+        let mut text = String::new();
+        for (process, (f, input, output)) in ops.iter().enumerate() {
+            for (kind, value) in [("invoke", input), ("ok", output)] {
+                text += &format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n");
+            }
+        }
+        let calls = import::read_from(text.as_bytes(), "h.edn".as_ref(), import::Options::default()).unwrap();
+        let row = registration(name).unwrap();
+        let model = row.check.models.first().copied().or(Model::infer(&calls).ok());
+        let result = row.check.judge(&calls, &CheckOptions { model, ..CheckOptions::default() }).unwrap();
+        row.blamed(&result.proofs[0], &calls)
+    }
+
+    #[test]
+    fn the_answer_that_contradicts_the_others_is_blamed_and_no_update() {
+        let stale = [("write", "1", "1"), ("write", "2", "2"), ("read", "nil", "1")];
+        assert_eq!(blamed("linearizability", &stale), [2]);
+        assert_eq!(blamed("regular", &stale), [2]);
+        assert_eq!(blamed("set", &[("read", "nil", "#{1}"), ("add", "1", "1")]), [0]);
+        assert_eq!(blamed("counter", &[("add", "1", "1"), ("read", "nil", "5")]), [1]);
+    }
+
+    #[test]
+    fn both_answers_are_blamed_for_a_value_that_may_be_returned_once() {
+        assert_eq!(blamed("unique-ids", &[("generate", "nil", "7"), ("generate", "nil", "7")]), [0, 1]);
+        let twice = [("enqueue", "1", "1"), ("dequeue", "nil", "1"), ("dequeue", "nil", "1")];
+        assert_eq!(blamed("linearizability", &twice), [1, 2]);
+    }
+}

@@ -1,7 +1,9 @@
-//! Enforces project rules: import directions, no unexplained panics, no unfinished code, no machine-specific
+//! Enforces project rules: import directions, no import circles, no unexplained panics, no unfinished code, no machine-specific
 //! paths, no waiting by sleeping, and documentation of everything shipped.
 //!
 //! Sources are read as text. A small lexer separates code, comments and strings to avoid false matches.
+
+mod circles;
 
 use std::collections::HashSet;
 use std::fs;

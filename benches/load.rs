@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use harness::client::{Client, Protocol, Request};
+use harness::client::{Protocol, Request, connect};
 use harness::history::recorder::{Completion, RecordedRequest, Recorder};
 use harness::history::{Number, Outcome, Value, Version};
 use harness::load::{self, Targets};
@@ -170,7 +170,7 @@ fn recorded_load(server: SocketAddr, round: Duration, path: &Path) -> Result<f64
 fn unrecorded_load(server: SocketAddr, round: Duration) -> Result<f64, Error> {
     let protocol = Protocol::load("lab2", Path::new("."))?;
     in_parallel(round, move |done, end| {
-        let mut client = Client::new(Arc::clone(&protocol), server, Duration::from_secs(1));
+        let mut client = connect(Arc::clone(&protocol), server, Duration::from_secs(1));
         async move {
             while Instant::now() < end {
                 let write = done.fetch_add(1, Ordering::Relaxed) % 2 == 0;

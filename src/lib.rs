@@ -31,6 +31,7 @@ pub use checks as check;
 pub use dataplane::{client, load, machine, network, traffic};
 pub use document;
 pub use histories::{history, seed};
+pub use loads;
 pub use nodes as node;
 pub use reports as report;
 pub use testbed::{cluster, fault, sandbox, workload};

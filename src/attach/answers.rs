@@ -11,6 +11,7 @@ use super::place::{self, quoted};
 use super::search::{EFFECT_LIMIT, OperationTable, ProtocolSearch, SLOW_LIMIT};
 use crate::client::{Exchange, Request};
 use crate::history::Value;
+use crate::loads::register::{READ, WRITE};
 
 /// How long a read may fail because no leader is elected yet.
 const ELECTION_LIMIT: Duration = Duration::from_secs(5);
@@ -29,8 +30,8 @@ impl ProtocolSearch<'_> {
         read: &OperationTable,
     ) -> Option<(String, String, String)> {
         let (key, value) = self.fresh();
-        let (protocol, number) = (self.parsed(&[("write", write)])?, Value::int(value));
-        let request = Request::new("write", &key, &number);
+        let (protocol, number) = (self.parsed(&[(WRITE.name, write)])?, Value::int(value));
+        let request = Request::new(WRITE.name, &key, &number);
         let taken = self.system.ask(node, &protocol, &request, SLOW_LIMIT).1.answered?;
         let limit = if node == self.node { EFFECT_LIMIT } else { COPY_LIMIT };
         let shown = self.shown(read, &key, value, limit)?;
@@ -74,7 +75,7 @@ impl ProtocolSearch<'_> {
 
     fn find_version(&mut self, write: &OperationTable, read: &OperationTable) -> Option<(Places, Places)> {
         let ((key, value), (other, _)) = (self.fresh(), self.fresh());
-        let written = |key: &str, value: i64| self.ask("write", write, key, value).answered;
+        let written = |key: &str, value: i64| self.ask(WRITE.name, write, key, value).answered;
         let shown = |value| self.shown(read, &key, value, EFFECT_LIMIT);
         written(&key, value)?;
         let once = shown(value)?;
@@ -140,7 +141,7 @@ impl ProtocolSearch<'_> {
             let names: Vec<&str> = names.iter().map(String::as_str).chain([key.as_str()]).collect();
             // Responses to a key's first and second write may differ.
             for value in [value, value + 1] {
-                let answer = self.ask("write", write, &key, value).answered.unwrap_or_default();
+                let answer = self.ask(WRITE.name, write, &key, value).answered.unwrap_or_default();
                 let pattern = format!("^{}$", place::pattern(&answer, &names));
                 if !known.contains(&pattern) && self.shown(read, &key, value, EFFECT_LIMIT).is_some() {
                     known.push(pattern);
@@ -162,7 +163,7 @@ impl ProtocolSearch<'_> {
     fn shown(&self, read: &OperationTable, key: &str, value: i64, limit: Duration) -> Option<String> {
         let patience = self.system.allow(limit);
         loop {
-            let shown = self.ask("read", read, key, 0).answered;
+            let shown = self.ask(READ.name, read, key, 0).answered;
             let shown = shown.filter(|body| body.contains(&value.to_string()));
             if shown.is_some() || patience.is_over() {
                 return shown;
@@ -176,11 +177,11 @@ impl ProtocolSearch<'_> {
         // An election may be in progress, possibly for only some keys.
         let (key, _) = self.fresh();
         let patience = self.system.allow(ELECTION_LIMIT);
-        let mut answer = self.ask("read", read, &key, 0);
+        let mut answer = self.ask(READ.name, read, &key, 0);
         while answer.status.is_some_and(|status| status >= 500) && !is_missing(&answer) && !patience.is_over()
         {
             std::thread::sleep(RETRY_INTERVAL);
-            answer = self.ask("read", read, &key, 0);
+            answer = self.ask(READ.name, read, &key, 0);
         }
         let is_missing = is_missing(&answer);
         let body = answer.answered.unwrap_or_default();

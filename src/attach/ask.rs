@@ -16,7 +16,9 @@ use super::writers::{Refusal, Writer};
 use super::{Obstacle, RETRY_INTERVAL, Row, Running, TryOutcome, interface, peers, start, status, writers};
 use crate::check::Need;
 use crate::client::{Answer, Exchange, Protocol};
+use crate::history::Level;
 use crate::history::{Outcome, Value};
+use crate::loads::register::{DELETE, READ, WRITE};
 use crate::workload::Workload;
 
 /// How long a refused write is retried if the workload has no `elect-within`.
@@ -96,7 +98,7 @@ pub(super) fn store(workload: &Workload, system: &Running, attempt: &mut TryOutc
     if attempt.obstacle.is_none() && !runner.has_roles {
         attempt.make_optional(workload, &[Need::Roles], "No answer tells who leads");
     }
-    let has_plain_reads = workload.load.mix.iter().any(|(f, _)| f == "read");
+    let has_plain_reads = workload.load.mix.iter().any(|(f, _)| f == READ.name);
     if attempt.obstacle.is_none() && has_plain_reads && !runner.is_versioned() {
         let needs = [Need::Versions, Need::VersionsOrQuorum];
         let lacking = if workload.cluster.write_quorum.is_some() { &needs[..1] } else { &needs };
@@ -272,12 +274,12 @@ impl<'a> OperationRunner<'a> {
         loop {
             let (mut first, mut named) = (None, Vec::new());
             for place in writers::places(self.workload) {
-                let (answer, exchange) = self.ask(place, "write", key, value);
+                let (answer, exchange) = self.ask(place, WRITE.name, key, value);
                 named.extend(answer.hints.iter().find(|hint| hint.contains("://")).cloned());
                 if answer.outcome == Outcome::Ok {
                     self.writes_later = exchange.status == Some(202);
                     self.has_roles |= answer.claim.as_ref().is_some_and(|claim| claim.leader.is_some());
-                    self.note(place, "write", &exchange, meaning("write", &answer));
+                    self.note(place, WRITE.name, &exchange, meaning(WRITE.name, &answer));
                     return Ok(place);
                 }
                 if let Some(obstacle) = self.exited_instead(&exchange) {
@@ -287,7 +289,7 @@ impl<'a> OperationRunner<'a> {
             }
             let Some((place, answer, exchange)) = first else { return Ok(0) };
             if is_unsupported(&answer, &exchange, &self.starting) || time_limit.is_over() {
-                let misfit = self.misfit(place, "write", &answer, &exchange);
+                let misfit = self.misfit(place, WRITE.name, &answer, &exchange);
                 return Err(self.nobody_leads(&named).map_or(misfit, Stop::Trouble));
             }
             std::thread::sleep(RETRY_INTERVAL);
@@ -312,7 +314,7 @@ impl<'a> OperationRunner<'a> {
     /// Performs each kind of read of the workload at the node that accepted the write.
     fn reads(&mut self, writer: usize, key: &str, value: &Value) -> Result<(), Stop> {
         let reads = self.workload.load.mix.iter().map(|(f, _)| f.clone());
-        let is_read = |f: &String| (f == "read" || f.ends_with("-read")) && self.protocol.has(f);
+        let is_read = |f: &String| Level::from_name(f).is_some() && self.protocol.has(f);
         let reads: Vec<String> = reads.filter(is_read).collect();
         for f in &reads {
             let (answer, exchange) = self.read(writer, f, key, value, &self.system.allow(WRITE_LIMIT));
@@ -393,14 +395,14 @@ impl<'a> OperationRunner<'a> {
     }
 
     fn delete(&mut self, writer: usize, key: &str) -> Result<(), Stop> {
-        if !self.protocol.has("delete") || !self.workload.load.mix.iter().any(|(f, _)| f == "delete") {
+        if !self.protocol.has(DELETE.name) || !self.workload.load.mix.iter().any(|(f, _)| f == DELETE.name) {
             return Ok(());
         }
-        let (answer, exchange) = self.ask(writer, "delete", key, &Value::Nil);
+        let (answer, exchange) = self.ask(writer, DELETE.name, key, &Value::Nil);
         if answer.outcome != Outcome::Ok {
-            return Err(self.misfit(writer, "delete", &answer, &exchange));
+            return Err(self.misfit(writer, DELETE.name, &answer, &exchange));
         }
-        self.note(writer, "delete", &exchange, meaning("delete", &answer));
+        self.note(writer, DELETE.name, &exchange, meaning(DELETE.name, &answer));
         Ok(())
     }
 
@@ -466,12 +468,12 @@ pub(super) fn meaning(f: &str, answer: &Answer) -> String {
     match (answer.outcome, &answer.snapshot, &answer.claim) {
         (Outcome::Ok, Some(held), _) => parts.push(format!("keys: {}", held.len())),
         (Outcome::Ok, None, _) if f == "status" => {}
-        (Outcome::Ok, None, _) if f.ends_with("read") && answer.value.is_nil() => {
+        (Outcome::Ok, None, _) if Level::from_name(f).is_some() && answer.value.is_nil() => {
             parts.push("no such key".into())
         }
-        (Outcome::Ok, None, _) if f.ends_with("read") => parts.push(answer.value.to_string()),
+        (Outcome::Ok, None, _) if Level::from_name(f).is_some() => parts.push(answer.value.to_string()),
         (Outcome::Ok, None, _) => parts.push("done".into()),
-        (Outcome::Fail, ..) if f.ends_with("read") || f == "status" || f == "history" => {
+        (Outcome::Fail, ..) if !loads::spec(f).mutates() && f != "snapshot" => {
             parts.push(format!("failed: {error}"))
         }
         (Outcome::Fail, ..) => parts.push(format!("not done: {error}")),
@@ -493,14 +495,14 @@ impl OperationRunner<'_> {
     /// after which the value is not stored.
     pub(super) fn only_writer(&mut self, writer: usize) -> Option<Writer> {
         let (key, value) = self.fresh();
-        let accepted = form(self.ask(writer, "write", &key, &value).1.answered.as_deref());
+        let accepted = form(self.ask(writer, WRITE.name, &key, &value).1.answered.as_deref());
         let others: Vec<usize> = (0..self.nodes()).filter(|place| *place != writer).collect();
         let read = self.protocol.local_read();
         let patience = self.system.allow(WRITE_LIMIT);
         let mut refusals = Vec::new();
         for &place in &others {
             let (key, value) = self.fresh();
-            let write = || self.ask(place, "write", &key, &value);
+            let write = || self.ask(place, WRITE.name, &key, &value);
             let (answer, exchange) = until_decided(write, &self.starting, &patience);
             let is_lost = || read.is_some_and(|read| self.read_until(writer, read, &key, &value).is_none());
             let refuses = match answer.outcome {
@@ -509,14 +511,14 @@ impl OperationRunner<'_> {
                 Outcome::Ok => !self.has_roles && form(exchange.answered.as_deref()) != accepted && is_lost(),
             };
             // In a sharded store, `writer` may reject this key too.
-            if !refuses || self.ask(writer, "write", &key, &value).0.outcome != Outcome::Ok {
+            if !refuses || self.ask(writer, WRITE.name, &key, &value).0.outcome != Outcome::Ok {
                 return None;
             }
             let leads = |text: &str| self.system.shared.targets.place_of(text) == Some(writer);
             let refusal = Refusal::of(&answer, &exchange, leads);
             // The outcome a run would record with the rule.
             let outcome = if refusal.rule.is_some() { Outcome::Fail } else { answer.outcome };
-            self.note(place, "write", &exchange, meaning("write", &Answer { outcome, ..answer }));
+            self.note(place, WRITE.name, &exchange, meaning(WRITE.name, &Answer { outcome, ..answer }));
             refusals.push(refusal);
         }
         (!others.is_empty()).then(|| Writer::new(self.node(writer), &refusals, || self.has_roles))

@@ -8,6 +8,7 @@ use regex::Regex;
 use super::{OUTPUT_LINES, RETRY_INTERVAL, Running, deliveries, search};
 use crate::client::Request;
 use crate::history::Value;
+use crate::loads::broadcast::SEND;
 
 /// Common names of a broadcast command.
 const SENDS: &str =
@@ -25,7 +26,7 @@ pub(super) fn find(system: &Running) -> Option<String> {
     let type_in = |line: &str, text: &str| {
         let protocol = Arc::new(search::parse(&deliveries::unknown(line)).ok()?);
         let message = Value::Text(text.into());
-        system.ask(0, &protocol, &Request::new("broadcast", "", &message), SHOWN_LIMIT);
+        system.ask(0, &protocol, &Request::new(SEND.name, "", &message), SHOWN_LIMIT);
         Some(())
     };
     let becomes = |is_so: &dyn Fn() -> bool| {

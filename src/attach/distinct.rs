@@ -7,6 +7,7 @@ use super::search::{EFFECT_LIMIT, OperationTable, ProtocolSearch, SLOW_LIMIT};
 use super::{RETRY_INTERVAL, Running};
 use crate::client::{Protocol, Request};
 use crate::history::{Outcome, Value};
+use crate::loads::register::{READ, WRITE};
 
 /// How many keys to try, as a sharded node may reject some.
 pub(super) const MAX_REFUSED: u32 = 10;
@@ -26,7 +27,7 @@ pub(super) fn are_keys_distinct(
     let shows = |key: &str, value: &Value| shown(key).is_some_and(|answer| answer.value == *value);
     for _ in 0..MAX_REFUSED {
         let (key, value) = fresh();
-        ask("write", &key, &value);
+        ask(WRITE.name, &key, &value);
         let patience = system.allow(EFFECT_LIMIT);
         while !shows(&key, &value) && !patience.is_over() {
             if shows(&key, &known.1) {
@@ -53,9 +54,9 @@ impl ProtocolSearch<'_> {
         read: &OperationTable,
         (key, value): (&str, i64),
     ) -> bool {
-        let Some(protocol) = self.parsed(&[("write", write), ("read", read)]) else { return false };
+        let Some(protocol) = self.parsed(&[(WRITE.name, write), (READ.name, read)]) else { return false };
         let place = (self.system, self.node);
-        let are_distinct = are_keys_distinct(place, (&protocol, "read"), (key, Value::int(value)), || {
+        let are_distinct = are_keys_distinct(place, (&protocol, READ.name), (key, Value::int(value)), || {
             let (key, value) = self.fresh();
             (key, Value::int(value))
         });

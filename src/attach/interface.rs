@@ -15,7 +15,9 @@ use super::search::{
 use super::usual::{COMMAND_PATHS, EMPTY_CONTEXT, GETS, IN_QUERY, KEYS, PAIRS, ROOTS, SETS, VALUES};
 use super::{RETRY_INTERVAL, Running, paths, place, search, status};
 use crate::client::{Protocol, Request};
+use crate::history::Level;
 use crate::history::{Outcome, Value};
+use crate::loads::register::{DELETE, READ, WRITE};
 use crate::workload::Workload;
 
 /// A protocol that the store supports.
@@ -42,7 +44,7 @@ const KNOWN: [&str; 5] = ["lab2", "quorum", "quorum-snake", "etcd", "redis"];
 /// The built-in protocol that the store supports, if any.
 fn built_in(workload: &Workload, system: &Running) -> Option<SupportedProtocol> {
     let mix = || workload.load.mix.iter().map(|(f, _)| f.as_str());
-    let read = mix().find(|f| f.ends_with("read"))?;
+    let read = mix().find(|f| Level::from_name(f).is_some())?;
     let own = system.shared.targets.protocol().name();
     let others = KNOWN.into_iter().filter(|name| *name != own);
     let known = others.filter_map(|name| Some((name, Protocol::load(name, Path::new(".")).ok()?)));
@@ -57,7 +59,7 @@ fn built_in(workload: &Workload, system: &Running) -> Option<SupportedProtocol> 
                 answers |= exchange.answered.is_some();
                 answer
             };
-            if ask("write", &value).outcome != Outcome::Ok {
+            if ask(WRITE.name, &value).outcome != Outcome::Ok {
                 continue;
             }
             let shown = ask(read, &Value::Nil);
@@ -86,13 +88,14 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedPro
     if let Some(found) = built_in(workload, system) {
         return Ok(found);
     }
-    let other = workload.load.mix.iter().find(|(f, _)| !["read", "write", "delete"].contains(&f.as_str()));
+    let other =
+        workload.load.mix.iter().find(|(f, _)| ![READ.name, WRITE.name, DELETE.name].contains(&f.as_str()));
     if let Some((other, _)) = other {
         return Err(format!(
             "no other requests were tried: the workload needs `{other}`, whose guarantees cannot be detected"
         ));
     }
-    let deletes = workload.load.mix.iter().any(|(f, _)| f == "delete");
+    let deletes = workload.load.mix.iter().any(|(f, _)| f == DELETE.name);
     let served = OnceCell::new();
     let (mut tries, mut nearest, mut advice) = (0, None, None);
     // In a system with a leader, other nodes may refuse writes.
@@ -252,7 +255,7 @@ impl<'a> ProtocolSearch<'a> {
             return None;
         }
         let (key, value) = self.fresh();
-        let is_accepted = matches!(self.ask("write", &write, &key, value).status, Some(200..=299));
+        let is_accepted = matches!(self.ask(WRITE.name, &write, &key, value).status, Some(200..=299));
         let read = is_accepted.then(|| self.read(&write, root, None, (&key, value))).flatten()?;
         Some((write, read))
     }
@@ -270,10 +273,10 @@ impl<'a> ProtocolSearch<'a> {
         while let Some(body) = bodies.pop_front().filter(|_| !self.is_over()) {
             let write = OperationTable::http(method, path.to_owned(), Some(&body));
             let (key, value) = self.fresh();
-            let mut answer = self.ask("write", &write, &key, value);
+            let mut answer = self.ask(WRITE.name, &write, &key, value);
             while answer.status.is_some_and(is_temporary) && !self.election.is_over() {
                 std::thread::sleep(RETRY_INTERVAL);
-                answer = self.ask("write", &write, &key, value);
+                answer = self.ask(WRITE.name, &write, &key, value);
             }
             let said = answer.answered.clone().unwrap_or_default();
             self.others_may_take |= search::is_temporary(&answer);
@@ -406,7 +409,7 @@ impl<'a> ProtocolSearch<'a> {
         (key, value): (&str, i64),
     ) -> Option<OperationTable> {
         let read = OperationTable::http("GET", path.to_owned(), body);
-        let answer = self.ask("read", &read.with_any_answer(), key, 0);
+        let answer = self.ask(READ.name, &read.with_any_answer(), key, 0);
         let answer = answer.answered.filter(|_| answer.status.is_some_and(|status| status / 100 == 2))?;
         let places = place::among_all(&answer, key, &value.to_string())?;
         let read = places.into_iter().fold(read, |read, (name, place)| read.with(name, place));
@@ -420,7 +423,7 @@ impl<'a> ProtocolSearch<'a> {
         read: &OperationTable,
         (key, value): (&str, i64),
     ) -> Option<OperationTable> {
-        let answer = self.ask("read", &read.with("value", String::new()), key, 0);
+        let answer = self.ask(READ.name, &read.with("value", String::new()), key, 0);
         if self.transport == "http" {
             self.note_path(&answer);
         }
@@ -454,7 +457,7 @@ impl<'a> ProtocolSearch<'a> {
                 let is_lower = set.starts_with(|letter: char| letter.is_lowercase());
                 let write = ask(write.replace("NAME", &set));
                 let (key, value) = self.fresh();
-                let answer = self.ask("write", &write, &key, value);
+                let answer = self.ask(WRITE.name, &write, &key, value);
                 if matches!(answer.status, Some(404 | 405 | 501)) {
                     return None;
                 }
@@ -489,16 +492,16 @@ impl<'a> ProtocolSearch<'a> {
         if self.transport == "http" && !read.0.iter().any(|(name, _)| *name == "ts") {
             text.push_str("find-versions = true    # detect versions in answers by their usual names\n");
         }
-        text.push_str(&write.table("write"));
+        text.push_str(&write.table(WRITE.name));
         text.push_str(&self.acknowledgement_rules(write, read));
-        text.push_str(&read.table("read"));
+        text.push_str(&read.table(READ.name));
         match read.0.iter().any(|(name, _)| *name == "entries") {
             // The same request returns a full snapshot.
             true => text.push_str(&read.table("snapshot")),
             false => text.push_str(&self.missing_key_rule(write, read)),
         }
         if deletes {
-            text.push_str(&self.delete(write, read)?.table("delete"));
+            text.push_str(&self.delete(write, read)?.table(DELETE.name));
         }
         if self.transport == "http" {
             text.push_str(&status::status(self).map(|status| status.table("status")).unwrap_or_default());
@@ -530,10 +533,10 @@ impl<'a> ProtocolSearch<'a> {
         };
         asks.into_iter().find(|delete| {
             let (key, value) = self.fresh();
-            self.ask("write", write, &key, value);
-            let written = self.ask("read", read, &key, 0).answered;
-            self.ask("delete", delete, &key, 0);
-            let after = self.ask("read", read, &key, 0).answered;
+            self.ask(WRITE.name, write, &key, value);
+            let written = self.ask(READ.name, read, &key, 0).answered;
+            self.ask(DELETE.name, delete, &key, 0);
+            let after = self.ask(READ.name, read, &key, 0).answered;
             written.is_some_and(|body| body.contains(&value.to_string()))
                 && after.is_some_and(|body| !body.contains(&value.to_string()))
         })

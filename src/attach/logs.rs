@@ -12,6 +12,7 @@ use super::status::status;
 use super::{RETRY_INTERVAL, Running, paths, place};
 use crate::client::{Answer, Exchange, Request};
 use crate::history::Value;
+use crate::loads::log::{HISTORY, PUBLISH};
 use crate::workload::Workload;
 
 /// How long after its acknowledgement a message may be committed.
@@ -91,9 +92,9 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedPro
         if let Some((publish, history)) = publish(&mut search) {
             let text = [
                 "value = \"text\"\n".to_owned(),
-                publish.table("publish"),
+                publish.table(PUBLISH.name),
                 HTTP_ERRORS.to_owned(),
-                history.table("history"),
+                history.table(HISTORY.name),
                 status(&search).map(|status| status.table("status")).unwrap_or_default(),
             ]
             .concat();
@@ -133,13 +134,13 @@ fn publish(search: &mut ProtocolSearch<'_>) -> Option<(OperationTable, Operation
             let (key, number) = search.fresh();
             let text = format!("m{number}");
             let message = Value::Text(text.as_str().into());
-            let mut answer = search.ask_with("publish", &publish, &key, &message);
+            let mut answer = search.ask_with(PUBLISH.name, &publish, &key, &message);
             // A follower may reject with any status, but gives a reason. A node without peers may not respond.
             let is_early =
                 |answer: &Exchange| answer.status.is_none_or(is_temporary) || search::is_temporary(answer);
             while is_early(&answer) && !search.election.is_over() {
                 std::thread::sleep(RETRY_INTERVAL);
-                answer = search.ask_with("publish", &publish, &key, &message);
+                answer = search.ask_with(PUBLISH.name, &publish, &key, &message);
             }
             match answer.status {
                 Some(200..=299) => {
@@ -188,7 +189,7 @@ fn committed(
 ) -> Option<(&'static str, String)> {
     let time_limit = search.system.allow(COMMIT_LIMIT);
     loop {
-        let answer = search.ask_with("history", ask, key, &Value::Nil).answered?;
+        let answer = search.ask_with(HISTORY.name, ask, key, &Value::Nil).answered?;
         let json: Json = serde_json::from_str(&answer).ok()?;
         let place = place::member(&json, &|name, json| COMMITS.contains(&name) && json.is_i64())?;
         let (entries, number) =
@@ -233,7 +234,7 @@ fn shows(
     text: &str,
 ) -> Option<OperationTable> {
     let any = history.with_any_answer();
-    let answer = search.ask_with("history", &any, key, &Value::Nil).answered?;
+    let answer = search.ask_with(HISTORY.name, &any, key, &Value::Nil).answered?;
     if let Some(entry) = place::in_text(&answer, text) {
         return Some(history.with("entry", entry));
     }
@@ -257,7 +258,7 @@ fn order(
     history: &OperationTable,
     (topic, first): (&str, &str),
 ) -> Option<ListingOrder> {
-    let protocol = search.parsed(&[("publish", publish), ("history", history)])?;
+    let protocol = search.parsed(&[(PUBLISH.name, publish), (HISTORY.name, history)])?;
     let ask = |search: &ProtocolSearch<'_>, f: &str, value: &Value| {
         let request = Request::new(f, topic, value);
         search.system.ask(search.node, &protocol, &request, SLOW_LIMIT).0
@@ -265,12 +266,12 @@ fn order(
     let mut messages = vec![Value::Text(first.into())];
     for _ in 0..FURTHER_MESSAGES {
         let message = Value::Text(format!("m{}", search.fresh().1).as_str().into());
-        ask(search, "publish", &message);
+        ask(search, PUBLISH.name, &message);
         messages.push(message);
     }
     let time_limit = search.system.allow(COMMIT_LIMIT);
     loop {
-        let order = ListingOrder::of(&messages, &ask(search, "history", &Value::Nil));
+        let order = ListingOrder::of(&messages, &ask(search, HISTORY.name, &Value::Nil));
         if order.is_some() || time_limit.is_over() {
             return order;
         }

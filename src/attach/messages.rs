@@ -16,6 +16,8 @@ use super::{
 use crate::check::{CheckMode, Need};
 use crate::client::{Answer, Exchange, Protocol, Request};
 use crate::history::{Outcome, Value};
+use crate::loads::broadcast::SEND;
+use crate::loads::log::{HISTORY, PUBLISH};
 use crate::workload::Workload;
 
 /// How long a message may take to be delivered by all nodes.
@@ -93,7 +95,7 @@ fn say(
             workload,
             system,
             (sender, &protocol),
-            &Request::new("broadcast", "", &Value::Text(text.as_str().into())),
+            &Request::new(SEND.name, "", &Value::Text(text.as_str().into())),
         );
         if answer.outcome != Outcome::Ok {
             let why = answer.error.unwrap_or_default();
@@ -290,7 +292,7 @@ fn only_publisher(
     // Use distinct messages, as duplicates may be rejected.
     let refusals = others.map(|place| {
         let value = Value::Text(format!("m{}", 91_100 + place).as_str().into());
-        let request = Request::new("publish", "try", &value);
+        let request = Request::new(PUBLISH.name, "try", &value);
         let publish = || ask(workload, system, (place, protocol), &request);
         let (answer, exchange) = until_decided(publish, starting, starting);
         let refuses = answer.outcome != Outcome::Ok && exchange.answered.is_some();
@@ -331,7 +333,7 @@ fn publish_and_read(
     };
     let mut read = || {
         let publish =
-            |place| ask(workload, system, (place, protocol), &Request::new("publish", topic, &value));
+            |place| ask(workload, system, (place, protocol), &Request::new(PUBLISH.name, topic, &value));
         let places = writers::places(workload);
         let writer = loop {
             let answers: Vec<_> = places.iter().copied().map(publish).collect();
@@ -346,7 +348,7 @@ fn publish_and_read(
             let shown = places.get(first).copied().unwrap_or_default();
             let Some((answer, exchange)) = answers.into_iter().nth(first) else { return Ok(()) };
             let (asked, error) = (exchange.asked.clone(), answer.error.clone().unwrap_or_default());
-            note(shown, "publish", &answer, exchange, None);
+            note(shown, PUBLISH.name, &answer, exchange, None);
             if taken.is_none() {
                 let what = format!("{} does not accept `{asked}`: {error}", nodes[shown]);
                 return Err(Stop::Misfit(Obstacle {
@@ -363,9 +365,9 @@ fn publish_and_read(
         let mut messages = vec![value.clone()];
         for number in (91_001..).take(logs::FURTHER_MESSAGES) {
             let value = Value::Text(format!("m{number}").as_str().into());
-            let request = Request::new("publish", topic, &value);
+            let request = Request::new(PUBLISH.name, topic, &value);
             let (answer, exchange) = ask(workload, system, (writer, protocol), &request);
-            note(writer, "publish", &answer, exchange, None);
+            note(writer, PUBLISH.name, &answer, exchange, None);
             messages.extend(Some(value).filter(|_| answer.outcome == Outcome::Ok));
         }
         let time_limit = system.allow(DELIVERY_LIMIT);
@@ -373,7 +375,7 @@ fn publish_and_read(
         for place in 0..nodes.len() {
             let has_it = |answer: &Answer| ListingOrder::of(&messages, answer).is_some();
             let (answer, exchange) = loop {
-                let history = Request::new("history", topic, &Value::Nil);
+                let history = Request::new(HISTORY.name, topic, &Value::Nil);
                 let (answer, exchange) = ask(workload, system, (place, protocol), &history);
                 if has_it(&answer) || time_limit.is_over() {
                     break (answer, exchange);
@@ -390,7 +392,7 @@ fn publish_and_read(
             let not_understood = answer.error.clone().filter(|_| answer.raw.is_some());
             let is_silent = exchange.answered.is_none() && not_understood.is_none();
             let silence = answer.error.clone().filter(|_| is_silent);
-            note(place, "history", &answer, exchange, entries);
+            note(place, HISTORY.name, &answer, exchange, entries);
             orders.extend(order);
             if order.is_none() {
                 let (from, to) = (&nodes[writer], &nodes[place]);

@@ -10,6 +10,7 @@ mod binary;
 mod commands;
 mod deliveries;
 mod distinct;
+mod each_once;
 mod files;
 mod interface;
 mod limit;
@@ -34,7 +35,7 @@ mod writers;
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, SystemTime};
 
-use crate::history::ReplicaState;
+use crate::loads::Replica;
 use crate::run::folder::Folder;
 use crate::run::options::Options;
 use crate::run::setup;
@@ -82,16 +83,15 @@ pub fn attempt(
     system.shared.network.tap(|_, _, _| {});
     match started {
         Err(obstacle) => attempt.obstacle = Some(obstacle),
-        Ok(()) => match workload.load.kind.state {
-            ReplicaState::Values => ask::store(workload, &system, &mut attempt),
-            ReplicaState::Deliveries => {
-                attempt.obstacle = messages::chat(workload, &system, &mut attempt).err()
-            }
-            ReplicaState::Logs => attempt.obstacle = messages::log(workload, &system, &mut attempt).err(),
+        Ok(()) => match workload.load.kind.replica {
+            Replica::Answers => attempt.obstacle = each_once::perform(workload, &system, &mut attempt).err(),
+            Replica::Values => ask::store(workload, &system, &mut attempt),
+            Replica::Deliveries => attempt.obstacle = messages::chat(workload, &system, &mut attempt).err(),
+            Replica::Logs => attempt.obstacle = messages::log(workload, &system, &mut attempt).err(),
         },
     }
     if let Some(obstacle) = &mut attempt.obstacle {
-        let is_open = obstacle.sets.is_empty() && workload.load.kind.state != ReplicaState::Deliveries;
+        let is_open = obstacle.sets.is_empty() && workload.load.kind.replica != Replica::Deliveries;
         if let Some(unlinked) = is_open.then(|| start::unlinked(workload, &system)).flatten() {
             *obstacle = unlinked;
         }

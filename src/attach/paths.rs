@@ -10,6 +10,7 @@ use super::search::{ANSWER_LIMIT, OperationTable, parse};
 use super::{Running, binary};
 use crate::client::Request;
 use crate::history::Value;
+use crate::loads::register::READ;
 
 /// Where frameworks serve API descriptions.
 const DESCRIPTIONS: [&str; 3] = ["/openapi.json", "/v3/api-docs", "/swagger.json"];
@@ -89,8 +90,8 @@ pub(super) fn with_usual<'p>(served: &'p [String], usual: &[&'p str]) -> Vec<&'p
 fn described(system: &Running) -> Vec<String> {
     let paths = |path: &&str| {
         let read = OperationTable::http("GET", (*path).to_owned(), None).with_any_answer();
-        let protocol = Arc::new(parse(&read.table("read")).ok()?);
-        let request = Request::new("read", "", &Value::Nil);
+        let protocol = Arc::new(parse(&read.table(READ.name)).ok()?);
+        let request = Request::new(READ.name, "", &Value::Nil);
         let answer = system.ask(0, &protocol, &request, ANSWER_LIMIT).1.answered?;
         let description: Json = serde_json::from_str(&answer).ok()?;
         Some(description.get("paths")?.as_object()?.keys().cloned().collect())

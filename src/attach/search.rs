@@ -12,6 +12,8 @@ use super::running::AttemptTimeout;
 use crate::client::{Exchange, Protocol, Request};
 use crate::document::Problems;
 use crate::history::Value;
+use crate::loads::log::PUBLISH;
+use crate::loads::register::{READ, WRITE};
 
 /// The search ends after this many timeouts with no response in between.
 const MAX_UNANSWERED: u32 = 6;
@@ -166,7 +168,7 @@ impl<'a> ProtocolSearch<'a> {
     pub(super) fn speaks_http(&self) -> bool {
         let hello = OperationTable::http("GET", "/{{ key }}".into(), None).with("value", String::new());
         // A program may not respond at an unknown path.
-        self.ask("read", &hello, "", 0).status.is_some() || self.system.speaks_http.get()
+        self.ask(READ.name, &hello, "", 0).status.is_some() || self.system.speaks_http.get()
     }
 
     /// Notes whether the node has the path that was read.
@@ -177,7 +179,7 @@ impl<'a> ProtocolSearch<'a> {
         };
         if self.no_path.is_none() {
             let none = OperationTable::http("GET", "/no-such-path/{{ key }}".into(), None);
-            self.no_path = Some(form(&self.ask("read", &none.with("value", String::new()), "0", 0)));
+            self.no_path = Some(form(&self.ask(READ.name, &none.with("value", String::new()), "0", 0)));
         }
         self.has_path |= self.no_path.as_ref() != Some(&form(answer));
     }
@@ -213,7 +215,7 @@ impl<'a> ProtocolSearch<'a> {
         };
         let (mut exchange, mut is_slow) = ask(ANSWER_LIMIT);
         let is_http = self.transport == "http";
-        let is_http_write = is_http && ["write", "publish"].contains(&f);
+        let is_http_write = is_http && [WRITE.name, PUBLISH.name].contains(&f);
         let may_answer = if is_slow { is_http_write || self.is_patient.get() } else { is_http };
         if exchange.answered.is_none() && self.answers.get() && may_answer {
             // The node is responsive. Without a retry, one slow response or failed replication would hide the right

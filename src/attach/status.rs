@@ -4,6 +4,7 @@ use serde_json::Value as Json;
 
 use super::place;
 use super::search::{OperationTable, ProtocolSearch};
+use crate::loads::register::READ;
 
 /// Paths that may report the leader.
 const STATUS: [&str; 7] = ["/status", "/state", "/role", "/info", "/health", "/raft/status", "/"];
@@ -45,7 +46,7 @@ pub(super) fn usable(answer: &str, members: &[String], has_version: bool) -> Vec
 pub(super) fn status(search: &ProtocolSearch<'_>) -> Option<OperationTable> {
     STATUS.iter().take_while(|_| !search.is_over()).find_map(|path| {
         let ask = OperationTable::http("GET", (*path).to_owned(), None);
-        let answer = search.ask("read", &ask.with_any_answer(), "", 0).answered?;
+        let answer = search.ask(READ.name, &ask.with_any_answer(), "", 0).answered?;
         let answer: Json = serde_json::from_str(&answer).ok()?;
         let member =
             |key| Some((key, place::member(&answer, &|name, json| key_for(name, json) == Some(key))?));

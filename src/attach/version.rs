@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 
 use super::runner::{FIRST_VALUE, OperationRunner};
 use crate::history::{Number, Outcome, Value, Version};
+use crate::loads::register::{READ, WRITE};
 
 type Members = BTreeMap<String, Json>;
 
@@ -80,13 +81,13 @@ impl OperationRunner<'_> {
 
     /// Writes at one node and polls another for the value; returns the response fields. `None`: the write was rejected.
     fn written(&mut self, at: usize, seen_at: usize, key: &str, value: &Value) -> Option<Members> {
-        let (answer, _) = self.ask(at, "write", key, value);
+        let (answer, _) = self.ask(at, WRITE.name, key, value);
         (answer.outcome == Outcome::Ok).then(|| self.shown(seen_at, key, value)).flatten()
     }
 
     /// Reads until the answer has `value`; returns its other members.
     fn shown(&mut self, place: usize, key: &str, value: &Value) -> Option<Members> {
-        let (answer, _) = self.read_until(place, "read", key, value)?;
+        let (answer, _) = self.read_until(place, READ.name, key, value)?;
         let mut members = Members::new();
         flatten(answer.fields.as_deref()?, "", &mut members);
         members.retain(|_, member| Value::from_json(member) != *value);

@@ -9,8 +9,10 @@ use super::place::{self, quoted};
 use crate::check::{self, Need};
 use crate::client::protocol::BUILT_IN;
 use crate::client::{Answer, Exchange, Protocol};
+use crate::history::Level;
 use crate::history::Outcome;
 use crate::load::Route;
+use crate::loads::register::{READ, WRITE};
 use crate::workload::Workload;
 
 /// Where writes have to go, if only one node takes them.
@@ -117,7 +119,7 @@ impl TryOutcome {
         (node, refusal): (&str, Refusal),
     ) {
         let what = format!("Only {node} answers reads");
-        self.send_to_leader(workload, protocol, (&what, refusal), |f| f.ends_with("read"));
+        self.send_to_leader(workload, protocol, (&what, refusal), |f| Level::from_name(f).is_some());
         self.make_optional(workload, &[Need::EveryNode], "The others do not show what they hold");
     }
 
@@ -150,7 +152,7 @@ impl TryOutcome {
             }
             None => self.notes.push(format!(
                 "The others name the leader: `{line}` in `[{}]` of the protocol file says where.",
-                meant.first().map_or("write", |f| f.as_str())
+                meant.first().map_or(WRITE.name, |f| f.as_str())
             )),
         }
     }
@@ -163,7 +165,7 @@ impl TryOutcome {
             self.protocol = Some((*text).to_owned());
         }
         let Some(text) = &mut self.protocol else {
-            let f = meant.first().map_or("write", |f| f.as_str());
+            let f = meant.first().map_or(WRITE.name, |f| f.as_str());
             let rule = rule.replace('\n', "` and `");
             self.notes.push(format!(
                 "The others leave it to the leader and do nothing. The protocol file has to say so: `[[{f}.answer]]` \
@@ -223,10 +225,10 @@ pub(super) fn with_plain_reads(workload: &Workload) -> Option<PlainReads> {
     let read = workload.load.mix.iter().map(|(f, _)| f).find(|f| f.ends_with("-read"))?;
     let note = format!("What `{read}` promises cannot be detected, so the load has plain reads and writes.");
     let mut plain = workload.clone();
-    plain.load.mix = vec![("read".to_owned(), 1), ("write".to_owned(), 1)];
+    plain.load.mix = vec![(READ.name.to_owned(), 1), (WRITE.name.to_owned(), 1)];
     let mut sets = vec!["load.mix={ read = 1, write = 1 }".to_owned()];
-    plain.load.routes.retain(|f, _| f == "write");
-    if plain.load.route("write") == Route::Leader {
+    plain.load.routes.retain(|f, _| f == WRITE.name);
+    if plain.load.route(WRITE.name) == Route::Leader {
         sets.push("load.route={ write = \"leader\" }".to_owned());
     }
     // Any replica may serve plain reads, so they may be stale. Set even if this workload does not require the check,

@@ -8,7 +8,7 @@ use tokio::time::MissedTickBehavior;
 
 use super::session::Session;
 use super::{Lab, replicas, saved};
-use crate::history::LoadKind;
+use crate::loads::OpSpec;
 use crate::report::progress::RunEvent;
 use crate::run::context::RunContext;
 use crate::run::stage::Stage;
@@ -104,9 +104,8 @@ async fn look(lab: Arc<Lab>, session: Arc<Session>) {
 }
 
 fn operations(shared: &RunContext) -> Vec<Json> {
-    let protocol = shared.targets.protocol();
-    let describe = |f| json!({"f": f, "key": LoadKind::has_key(f), "value": protocol.carries_value(f)});
-    protocol.operations().map(describe).collect()
+    let describe = |op: &OpSpec| json!({"f": op.name, "key": op.has_key, "value": op.has_input()});
+    shared.targets.protocol().specs().map(describe).collect()
 }
 
 fn look_at_figures(lab: &Lab, session: &Session, shared: &RunContext, before: &mut PreviousSample) {

@@ -9,8 +9,9 @@ use serde_json::{Value as Json, json};
 use super::Refusal;
 use super::session::Session;
 use crate::cluster::Mark;
-use crate::history::{Entry, ReplicaState};
+use crate::history::{Entry, Outcome, Value};
 use crate::load::Prober;
+use crate::loads::Replica;
 use crate::run::context::RunContext;
 
 /// Maximum rows shown.
@@ -53,19 +54,17 @@ impl ReplicaReader {
             }
         }
         let up: Vec<bool> = session.nodes.iter().map(|node| session.state(&shared, node) == "up").collect();
-        let (rows, answered) = match session.kind.state {
-            ReplicaState::Values => self.stores(session, &shared, &up).await,
-            ReplicaState::Logs => self.logs(session, &shared, &up).await,
-            ReplicaState::Deliveries => (self.chats(session, &shared), up),
+        let (rows, answered) = match session.kind.replica {
+            Replica::Answers => self.answers(session, &shared, &up).await,
+            Replica::Values => self.stores(session, &shared, &up).await,
+            Replica::Logs => self.logs(session, &shared, &up).await,
+            Replica::Deliveries => (self.chats(session, &shared), up),
         };
         Ok(describe(rows, &answered))
     }
 
     async fn stores(&mut self, session: &Session, shared: &RunContext, up: &[bool]) -> (Vec<Row>, Vec<bool>) {
-        let mut keys =
-            shared.targets.all_keys(session.plan.recent_keys(shared.targets.live().scheduled_until()));
-        let excess = keys.len().saturating_sub(KEYS);
-        keys.drain(..excess);
+        let keys = recent_keys(session, shared);
         let looks = self.probers.iter_mut().zip(up).map(async |(prober, up)| match prober {
             Some(prober) if *up => prober.look(&keys).await.snapshot,
             _ => None,
@@ -84,11 +83,37 @@ impl ReplicaReader {
         (rows, held.iter().map(Option::is_some).collect())
     }
 
+    /// A row for each part of the answers to the load's final operations.
+    async fn answers(
+        &mut self,
+        session: &Session,
+        shared: &RunContext,
+        up: &[bool],
+    ) -> (Vec<Row>, Vec<bool>) {
+        let (mut rows, mut answered) = (Vec::new(), up.to_vec());
+        for invoke in session.plan.final_ops(&recent_keys(session, shared)) {
+            let looks = self.probers.iter_mut().zip(&answered).map(async |(prober, answered)| {
+                let answer = prober.as_mut().filter(|_| *answered)?.look_by(&invoke).await;
+                (answer.outcome == Outcome::Ok)
+                    .then(|| BTreeSet::from_iter((session.kind.parts)(&answer.value)))
+            });
+            let held = join_all(looks).await;
+            answered = held.iter().map(Option::is_some).collect();
+            let parts: BTreeSet<&Value> = held.iter().flatten().flatten().collect();
+            rows.extend(parts.into_iter().map(|part| {
+                let cell = |held: &Option<BTreeSet<Value>>| held.as_ref()?.get(part).map(Value::plain);
+                (invoke.key.to_string(), held.iter().map(cell).collect())
+            }));
+        }
+        (rows, answered)
+    }
+
     async fn logs(&mut self, session: &Session, shared: &RunContext, up: &[bool]) -> (Vec<Row>, Vec<bool>) {
         let (mut rows, mut answered) = (Vec::new(), up.to_vec());
-        for topic in shared.targets.all_keys(session.plan.topics()) {
+        for read in session.plan.final_ops(&shared.targets.all_keys(session.plan.topics())) {
+            let topic = &read.key;
             let looks = self.probers.iter_mut().zip(up).map(async |(prober, up)| match prober {
-                Some(prober) if *up => prober.look_at_log(&topic).await.entries,
+                Some(prober) if *up => prober.look_by(&read).await.entries,
                 _ => None,
             });
             let logs = join_all(looks).await;
@@ -122,6 +147,12 @@ impl ReplicaReader {
         }
         self.delivered.iter().map(|(at, cells)| (at.to_string(), cells.clone())).collect()
     }
+}
+
+/// The keys that clients use at the moment, and those that were typed.
+fn recent_keys(session: &Session, shared: &RunContext) -> Vec<Arc<str>> {
+    let mut keys = shared.targets.all_keys(session.plan.recent_keys(shared.targets.live().scheduled_until()));
+    keys.split_off(keys.len().saturating_sub(KEYS))
 }
 
 /// `answered`: which nodes can be compared.

@@ -56,7 +56,7 @@ pub(super) fn without_schedule(workload: &Workload) -> Table {
 fn request(ScheduledRequest { at, node, request }: &ScheduledRequest, origin: Duration) -> String {
     let mut table = Table::from_iter([("at".to_owned(), shown(*at - origin))]);
     let value = if request.value.is_nil() { String::new() } else { request.value.plain() };
-    for (key, text) in [("node", &**node), ("f", request.f), ("key", &request.key), ("value", &value)] {
+    for (key, text) in [("node", &**node), ("f", request.op.name), ("key", &request.key), ("value", &value)] {
         table.extend((!text.is_empty()).then(|| (key.to_owned(), text.into())));
     }
     format!("\n[[request]]\n{table}")

@@ -12,7 +12,7 @@ use serde_json::{Value as Json, json};
 use super::fault::{self, ManualFault};
 use super::{Refusal, lock};
 use crate::fault::world::Message;
-use crate::history::{Impact, LoadKind};
+use crate::history::Impact;
 use crate::load::SingleRequest;
 use crate::load::{LoadSpeed, ManualClient, Plan};
 use crate::network::LinkPolicy;
@@ -43,7 +43,7 @@ pub(super) struct Session {
     /// The results folder.
     pub folder: PathBuf,
     pub plan: Arc<Plan>,
-    pub kind: LoadKind,
+    pub kind: &'static loads::Load,
     shared: Weak<RunContext>,
     nemesis: Mutex<Sender<Message>>,
     epoch: Instant,

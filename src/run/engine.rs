@@ -23,8 +23,9 @@ use crate::check::{self, Checked, Need};
 use crate::fault::nemesis::{Ineffective, Nemesis};
 use crate::fault::world::Message;
 use crate::history::nemesis::Event;
-use crate::history::{History, Keys, Phase, ReplicaState, reader};
+use crate::history::{History, Phase, reader};
 use crate::load::{self, LoadClock, LoadStats, Plan, StatusWatch, Subscribers};
+use crate::loads::{Keys, Replica};
 use crate::report::build::RunFacts;
 use crate::report::results::{Failure, IsolationRow, NotUnderstood, Results, Versions};
 use crate::report::{junit, page};
@@ -70,7 +71,13 @@ pub fn run_controlled(
     let mut outcome = Outcome::default();
     match setup::system(workload, options, &folder) {
         Ok(system) if system.leaderless.is_some() => give_up(system, &mut outcome),
-        Ok(system) => drive((workload, options, &folder), system, control, &mut outcome)?,
+        Ok(system) => match set_up_load(workload, &system) {
+            Ok(()) => drive((workload, options, &folder), system, control, &mut outcome)?,
+            Err(why) => {
+                outcome.fail(why);
+                give_up(system, &mut outcome);
+            }
+        },
         Err(SetupError::Folder(error)) => return Err(error),
         Err(SetupError::System(failure)) => outcome.failures.push(failure),
     }
@@ -137,7 +144,11 @@ impl Outcome {
     }
 }
 
-/// Stops a system that never had a leader: every operation would fail.
+fn set_up_load(workload: &Workload, system: &System) -> Result<(), String> {
+    system.runtime.block_on(load::set_up(&system.plan, &system.shared.targets, workload.cluster.ready_within))
+}
+
+/// Stops a system on which the load cannot run, as it never had a leader or could not be set up.
 fn give_up(system: System, outcome: &mut Outcome) {
     let System { shared, runtime, ports, watch, messages, waits, leaderless, .. } = system;
     outcome.leaderless = leaderless;
@@ -180,7 +191,7 @@ fn drive(
     let began = Instant::now();
     let (speed, clock) = LoadClock::starting(began, if control.is_some() { 0.0 } else { 1.0 });
     let load = runtime.spawn(load::run(Arc::clone(&plan), Arc::clone(&shared.targets), clock, stopped));
-    let epoch = if workload.load.kind.state == ReplicaState::Deliveries && control.is_none() {
+    let epoch = if workload.load.kind.replica == Replica::Deliveries && control.is_none() {
         let is_cut_short = || options.interrupt.asked() || shared.recorder.is_full();
         began + first_messages::wait(workload, &shared, (began, &speed), &is_cut_short)
     } else {

@@ -17,10 +17,11 @@ use super::settle::{settle, written_keys};
 use super::time_limit::CpuAwareTimeout;
 use crate::check;
 use crate::fault::world::Message;
+use crate::history::Phase;
 use crate::history::model::Agreement;
 use crate::history::nemesis::Event;
-use crate::history::{Phase, ReplicaState};
 use crate::load::{LoadSpeed, Plan, Subscribers, read_back};
+use crate::loads::{Replica, register};
 use crate::workload::Workload;
 
 /// How often the run checks whether it should stop.
@@ -105,7 +106,7 @@ impl Stage<'_> {
         }
         self.traffic.borrow().abort();
         let protocol = shared.targets.protocol();
-        if self.workload.load.kind.state == ReplicaState::Values && !protocol.shows_replicas() {
+        if self.workload.load.kind.replica == Replica::Values && !protocol.shows_replicas() {
             self.read_back();
             return Ok(true);
         }
@@ -129,8 +130,8 @@ impl Stage<'_> {
         let Workload { load, checks, .. } = self.workload;
         let is_judged = |name: &str| check::find(name).is_some_and(|check| check.plain.is_some());
         let is_asked = checks.iter().any(|(name, _)| is_judged(name))
-            || self.plan.operations().any(|f| &**f == "strong-read");
-        if load.kind.state == ReplicaState::Values && is_asked {
+            || self.plan.operations().any(|op| *op == register::STRONG_READ);
+        if load.kind.replica == Replica::Values && is_asked {
             let keys = written_keys(self.shared, self.plan);
             let reading = read_back(self.plan, &self.shared.targets, &keys, READ_BACK_WITHIN);
             self.runtime.block_on(reading);

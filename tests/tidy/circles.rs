@@ -9,11 +9,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use super::{Source, report, sources};
 
 /// Files whose circles are still to be removed.
-const NOT_YET: [&str; 6] = [
+const NOT_YET: [&str; 4] = [
     "crates/histories/src/history/",
     "crates/histories/src/check/linearizability/",
-    "crates/dataplane/src/client/",
-    "src/run/settle/",
     "src/cli/",
     "src/grade/",
 ];

@@ -77,7 +77,7 @@ fn carry_out(workload: &Workload, fault: Option<Fault>) -> History {
         if away(workload, &names[next.node], at).is_some() {
             continue;
         }
-        let writes = next.f == 1;
+        let writes = next.op.writes();
         let (f, node) = (if writes { "write" } else { "read" }, &names[next.node]);
         let head = format!(r#""process":{client},"f":"{f}","key":"{}","node":"{node}""#, next.key);
         let replica = &mut replicas[next.node];

@@ -3,7 +3,8 @@
 use crate::operations::result;
 use crate::plain::{PlainCheck, Registration};
 use crate::{CheckMode, CheckResult, Run};
-use histories::history::{History, LoadKind, ReplicaState};
+use histories::history::History;
+use loads::{LOADS, Replica};
 
 /// A check, registered in [`CHECKS`](crate::CHECKS).
 #[derive(Debug)]
@@ -12,8 +13,6 @@ pub struct Check {
     pub name: &'static str,
     /// The promise that it checks, in one sentence.
     pub about: &'static str,
-    /// The kind of load that it judges. `None`: any.
-    pub load_kind: Option<LoadKind>,
     /// How it judges a recorded history for which no checks were named. `None`: not at all, because the history does not
     /// show that the system promises what it checks.
     pub default_mode: fn(&History) -> Option<CheckMode>,
@@ -100,7 +99,6 @@ impl Check {
     pub(crate) const DEFAULT: Check = Check {
         name: "",
         about: "",
-        load_kind: Some(LoadKind::REGISTER),
         default_mode: |_| Some(CheckMode::Required),
         needs: &[],
         timeless: false,
@@ -148,13 +146,18 @@ impl Check {
         self.judge(&Run::new(history))
     }
 
-    /// Whether it is for a kind of load whose nodes hold `state`.
-    pub fn reads(&self, state: ReplicaState) -> bool {
-        self.load_kind.is_some_and(|kind| kind.state == state)
+    /// Whether it can judge every load, so that it does not depend on values.
+    pub fn is_of_any_load(&self) -> bool {
+        loads::judged_by(self.name).count() == LOADS.len()
+    }
+
+    /// Whether it is only for loads whose nodes show what they hold in this way.
+    pub fn reads(&self, replica: Replica) -> bool {
+        loads::judged_by(self.name).all(|load| load.replica == replica)
     }
 
     /// Whether it judges messages rather than the values of keys.
     pub fn is_of_messages(&self) -> bool {
-        self.load_kind.is_some_and(LoadKind::has_messages)
+        loads::judged_by(self.name).all(|load| load.has_messages())
     }
 }

@@ -38,8 +38,7 @@ pub struct DecodedRun<'d, 'h> {
 impl DecodedRun<'_, '_> {
     /// Runs `check` on the decoded part. If the missing part matters, the result is `unknown` with the reason.
     pub fn judge(&self, check: &Check) -> CheckResult {
-        // Those for any kind of load do not depend on values.
-        let of_values = check.load_kind.is_some();
+        let of_values = !check.is_of_any_load();
         let rest = self.rest.as_ref().filter(|_| of_values);
         let mut result = match rest {
             Some((_, rest)) => check.judge(rest),

@@ -6,7 +6,8 @@
 use crate::facts::outages::main_phase;
 use crate::findings::text::list;
 use crate::service::{MIN_OPERATIONS, follows};
-use histories::history::{Fault, History, Impact, Life, LoadKind, Op};
+use histories::history::{Fault, History, Impact, Life, Op};
+use loads::spec;
 
 /// The shortest time without an acknowledged write that is named, ns. Elections and restarts usually take less.
 const OUTAGE_NS: u64 = 3_000_000_000;
@@ -23,11 +24,11 @@ const NAMED_FAULTS: usize = 2;
 pub fn downtime(history: &History, unserved: &[String]) -> Vec<String> {
     let main = main_phase(history);
     let mut writes: Vec<&Op> =
-        history.ops.iter().filter(|op| op.writes() && main.contains(&op.invoked_ns)).collect();
+        history.ops.iter().filter(|op| spec(&op.f).writes() && main.contains(&op.invoked_ns)).collect();
     writes.sort_by_key(|op| op.invoked_ns);
     let mut sentences = Vec::new();
     if let Some(first) = writes.first() {
-        let noun = if LoadKind::is_send(&first.f) { "message" } else { "write" };
+        let noun = if spec(&first.f).sends() { "message" } else { "write" };
         if writes.iter().any(|op| op.is_ok()) {
             sentences.extend(longest_outage(history, &writes, noun));
             if unserved.is_empty() {
@@ -128,7 +129,7 @@ fn never_ready(history: &History, node: &str, life: &Life) -> Option<String> {
         return None;
     }
     // A line can be typed at a process that does not read.
-    let is_served = |op: &Op| op.is_load() && op.is_ok() && &*op.f != "broadcast";
+    let is_served = |op: &Op| op.is_load() && op.is_ok() && spec(&op.f).is_answered;
     let mut later = history.ops.iter().filter(|op| op.invoked_ns > life.started_ns);
     let at = seconds(life.started_ns);
     Some(match later.any(|op| op.node.as_deref() == Some(node) && is_served(op)) {

@@ -3,8 +3,9 @@
 
 use std::cell::OnceCell;
 
+use crate::facts::final_answers;
 use crate::plain::{self, CheckOptions};
-use crate::{Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, catch_panic};
+use crate::{Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic};
 use histories::history::calls::Calls;
 use histories::history::{History, Op};
 
@@ -20,7 +21,8 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
     let made = |(name, mode): (&str, CheckMode)| {
         let result = match crate::find(name) {
             Some(check) => catch_panic(name, || {
-                saw_faults(history, check, session_view.confirm(check, understood.judge(check)))
+                let result = session_view.confirm(check, understood.judge(check));
+                saw_faults(history, check, saw_the_end(history, check, result))
             })
             .unwrap_or_else(CheckResult::unknown),
             None => CheckResult::unknown("this version of the harness has no such check"),
@@ -46,6 +48,38 @@ fn saw_faults(history: &History, check: &Check, result: CheckResult) -> CheckRes
         first.label
     );
     CheckResult { verdict: Verdict::Unknown, reason: Some(reason), ..result }
+}
+
+/// A check of operations alone takes the last answer for the final state, and knows nothing of kills. This keeps a loss only
+/// if a final answer proves it, and `valid` only if there are such answers for all that was changed.
+fn saw_the_end(history: &History, check: &Check, mut result: CheckResult) -> CheckResult {
+    // A timeless check does not wait for anything to arrive.
+    if check.plain.is_none() || check.timeless || !final_answers::are_expected(history) {
+        return result;
+    }
+    let finals: Vec<u64> = histories::sorted(final_answers::of(history).map(|op| op.index));
+    let mut doubt = final_answers::gap(history);
+    let mut is_proved = |violation: &Violation| {
+        let ops = || violation.ops.iter().filter_map(|index| history.op(*index));
+        let Some(read) = ops().find(|op| finals.binary_search(&op.index).is_ok()) else { return false };
+        // The first operation may be a read, which saw what had been added earlier.
+        let added = ops().find(|op| loads::spec(&op.f).mutates());
+        let excuse = final_answers::excuse(history, added.map_or(0, |op| op.invoked_ns), read);
+        let is_proved = excuse.is_none();
+        doubt = doubt.take().or(excuse);
+        is_proved
+    };
+    let found = result.violations.len();
+    result.violations.retain(|violation| violation.kind != "lost" || is_proved(violation));
+    match result.violations.len() {
+        0 if found > 0 || doubt.is_some() => {
+            let reason = doubt
+                .unwrap_or_else(|| "something is missing from an answer that was not a final one".to_owned());
+            CheckResult { verdict: Verdict::Unknown, reason: Some(reason), violations_total: 0, ..result }
+        }
+        left if left < found => CheckResult { violations_total: left as u64, ..result },
+        _ => result,
+    }
 }
 
 /// The operations of a run as sessions, regardless of the nodes that served them.

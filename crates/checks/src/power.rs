@@ -25,7 +25,8 @@ use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::{Check, DetectedMistake, Run, find};
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{History, Level, Op, Phase, ReplicaState, Value};
+use histories::history::{History, Level, Op, Phase, Value};
+use loads::Replica;
 
 /// Share of affected operations for which reports state the probability.
 pub const FAULT_SHARE: f64 = 0.01;
@@ -42,13 +43,16 @@ impl Power {
     /// What `checks` could have detected; `None` if this is not computed for any of them.
     pub fn of(run: &Run, checks: &[&str]) -> Option<Self> {
         let checks: Vec<&Check> = checks.iter().filter_map(|name| find(name)).collect();
-        if checks.iter().any(|check| check.reads(ReplicaState::Deliveries)) {
+        if checks.iter().any(|check| check.reads(Replica::Deliveries)) {
             return Some(Power { writes: total_order::blamable(run.history), reads: 0 });
         }
         if checks.iter().any(|check| check.is_of_messages()) {
             return Some(Power { writes: messages(run.history), reads: 0 });
         }
-        if checks.iter().all(|check| check.notices.is_empty()) {
+        // What follows is of registers.
+        if loads::of(run.history).replica != Replica::Values
+            || checks.iter().all(|check| check.notices.is_empty())
+        {
             return None;
         }
         let notice = |what| checks.iter().any(|check| check.notices.contains(&what));

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use crate::facts::finals::Finals;
-use crate::facts::{Facts, past_links, refusals};
+use crate::facts::{Facts, final_answers, past_links, refusals};
 use histories::history::History;
 use histories::history::calls::Calls;
 
@@ -38,6 +38,13 @@ impl<'h> Run<'h> {
 
     /// The operations alone; `None` if there are too many.
     pub(crate) fn calls(&self) -> Option<&Calls> {
-        self.calls.get_or_init(|| Calls::from_history(self.history)).as_ref()
+        let marked = || {
+            let mut calls = Calls::from_history(self.history)?;
+            calls
+                .final_reads
+                .extend(final_answers::of(self.history).filter_map(|op| u32::try_from(op.index).ok()));
+            Some(calls)
+        };
+        self.calls.get_or_init(marked).as_ref()
     }
 }

@@ -10,7 +10,7 @@
 //!
 //! **Not counted** are nodes that said that they do not lead or that another node does, as long as some node served
 //! that kind of operation: in a system with a leader the others may refuse. Neither are operations that may fail
-//! correctly: deleting a missing key, a compare-and-set on a changed value, a dequeue from an empty queue.
+//! correctly, such as deleting a missing key.
 
 use std::collections::BTreeMap;
 
@@ -19,9 +19,6 @@ use crate::facts::outages::{Outages, main_phase};
 use crate::findings::text::list;
 use histories::history::{History, Op};
 
-/// Operations that a working node does not refuse, besides the write of each kind of load.
-const SERVED: &[&str] =
-    &["read", "strong-read", "session-read", "eventual-read", "add", "enqueue", "generate"];
 /// Minimum number of operations to judge a node.
 pub(crate) const MIN_OPERATIONS: usize = 10;
 /// Grace period after a fault and at the start, if no election time is declared, ns.
@@ -43,7 +40,7 @@ pub fn unserved(history: &History) -> Vec<String> {
             && outages.most_during(op.invoked_ns - grace_ns, until_ns.saturating_add(GRACE_NS)) == 0
     };
     let mut asked: BTreeMap<&str, BTreeMap<&str, Vec<&Op>>> = BTreeMap::new();
-    for op in history.ops.iter().filter(|op| op.writes() || SERVED.contains(&&*op.f)).filter(calm) {
+    for op in history.ops.iter().filter(|op| !loads::spec(&op.f).may_fail).filter(calm) {
         if let Some(node) = op.node.as_deref() {
             asked.entry(&op.f).or_default().entry(node).or_default().push(op);
         }
@@ -74,13 +71,13 @@ fn sentence(history: &History, f: &str, nodes: &BTreeMap<&str, Vec<&Op>>) -> Opt
     let logged = logged::refusal_error(history, &refused);
     let told: Vec<String> = error.map(|(error, _)| error.to_owned()).into_iter().chain(logged).collect();
     let error = if told.is_empty() { String::new() } else { format!(" ({})", told.join("; ")) };
-    let leader = match (serving.as_slice(), f) {
+    let leader = match (serving.as_slice(), loads::spec(f).mutates()) {
         ([], _) => String::new(),
-        ([only], "write" | "publish") => format!(
+        ([only], true) => format!(
             "; if this is correct because {only} is the leader, add --set cluster.leader={only}, or --set load.route.{f}=leader where \
              leaders are elected"
         ),
-        (_, "write" | "publish") => {
+        (_, true) => {
             format!("; if this is correct because another node is the leader, add --set load.route.{f}=leader")
         }
         _ => "; if this is correct because another node is the leader, the protocol file must say where an answer tells so: `role` of \

@@ -68,7 +68,10 @@ fn availability(check: &CheckRow, results: &Results, style: &Style) -> Option<St
     let on_links = |fault: &&FaultRow| is_link_fault(fault);
     let faults_on_links: Vec<&str> =
         results.faults.iter().filter(on_links).map(|fault| fault.label.as_str()).collect();
-    let is_chat = operations.iter().any(|operation| operation["f"] == "broadcast");
+    let is_chat = operations
+        .iter()
+        .filter_map(|operation| operation["f"].as_str())
+        .any(|f| !loads::spec(f).is_answered);
     for sentence in recoveries(recovery, &faults_on_links, is_chat)? {
         let _ = writeln!(out, "{}", style.wrap(&sentence, 2));
     }

@@ -12,6 +12,7 @@ use super::results::{CheckRow, ViolationRow};
 use super::style::one_line;
 use checks::{CheckMode, Verdict};
 use histories::history::hash::FastMap;
+use loads::{Replica, Shape};
 
 /// Kinds of findings that say that a node lacks something in the end.
 const LACKING: [&str; 5] = ["diverged", "lost-update", "wrong-tie-winner", "lost-acknowledged", "forgotten"];
@@ -103,7 +104,9 @@ fn same_event((check, left): &Finding, (_, right): &Finding) -> bool {
     let lacking = |violation: &ViolationRow| LACKING.contains(&&*violation.kind);
     // Under the key of a topic there are many messages, and an answer with the whole log is about all of them.
     let of_messages = check.is_of_messages();
-    let is_log = |op: u64| of_messages && left.proof.iter().any(|row| row.op == op && row.f == "history");
+    let is_log = |op: u64| {
+        of_messages && left.proof.iter().any(|row| row.op == op && loads::spec(&row.f).output == Shape::Log)
+    };
     let both_lack = !of_messages
         && lacking(left)
         && lacking(right)
@@ -190,7 +193,8 @@ impl CheckRow {
         let of_keys = self.violations.iter().any(|violation| violation.key.is_some());
         let what = match self.is_of_messages() {
             true => "wrong message",
-            false if of_keys => "wrong key",
+            // Checks of answers count what is wrong within a key.
+            false if of_keys && !self.reads(Replica::Answers) => "wrong key",
             false => "violation",
         };
         let plural = if self.violations_total == 1 { "" } else { "s" };

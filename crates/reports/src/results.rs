@@ -15,7 +15,8 @@ use super::ci_log::{Escape, defuse};
 use checks::{Check, CheckMode, Measures, Verdict};
 use histories::history::model::Settled;
 use histories::history::nemesis::Evidence;
-use histories::history::{Durability, Outcome, Phase, ReplicaState};
+use histories::history::{Durability, Outcome, Phase};
+use loads::Replica;
 
 /// The schema version written and read by this build.
 pub const SCHEMA: u64 = 1;
@@ -135,9 +136,9 @@ pub struct CheckRow {
 }
 
 impl CheckRow {
-    /// Whether it is for a kind of load whose nodes hold `state`.
-    pub(super) fn reads(&self, state: ReplicaState) -> bool {
-        checks::find(&self.name).is_some_and(|check| check.reads(state))
+    /// Whether it is only for loads whose nodes show what they hold in this way.
+    pub(super) fn reads(&self, replica: Replica) -> bool {
+        checks::find(&self.name).is_some_and(|check| check.reads(replica))
     }
 
     /// Whether it judges messages rather than the values of keys.
@@ -180,7 +181,7 @@ impl CheckRow {
     /// What was excused, and by which declaration, if anything.
     pub(super) fn excuse(&self) -> Option<String> {
         let plural = if self.excused == 1 { "loss" } else { "losses" };
-        let by = match self.reads(ReplicaState::Deliveries) {
+        let by = match self.reads(Replica::Deliveries) {
             true => "`views`: the group may remove a node that it did not hear for a while",
             false => "the declared durability",
         };

@@ -3,8 +3,8 @@
 use super::evidence::{self, number};
 use super::results::{CheckRow, Results};
 use checks::{Measures, Verdict};
-use histories::history::ReplicaState;
 use histories::history::model::Agreement;
+use loads::Replica;
 
 /// Reading the state of all nodes usually takes less.
 const SLOW_LOOK_MS: u64 = 1_000;
@@ -34,15 +34,14 @@ pub(super) fn settled(results: &Results) -> Option<String> {
         };
         return Some(format!("{agreed} {at_most}{after} after the heal{promised}{reading}"));
     }
-    let end =
-        settle.end.filter(|_| !results.checks.iter().any(|check| check.reads(ReplicaState::Deliveries)))?;
+    let end = settle.end.filter(|_| !results.checks.iter().any(|check| check.reads(Replica::Deliveries)))?;
     let seconds = |ms: u64| number(ms as f64 / 1e3);
     Some(match end.how {
         Agreement::Agreed => return None,
         Agreement::Stuck => {
             // Explains why the verdict is valid nevertheless.
             let is_excused = |check: &&CheckRow| check.verdict == Verdict::Valid && check.excused > 0;
-            let log = results.checks.iter().find(|check| check.reads(ReplicaState::Logs));
+            let log = results.checks.iter().find(|check| check.reads(Replica::Logs));
             if let Some(log) = log.filter(is_excused) {
                 return Some(format!(
                     "{} acknowledged messages are in no log. The declared durability allows that: killed nodes may lose them",
@@ -63,6 +62,9 @@ pub(super) fn settled(results: &Results) -> Option<String> {
                         }
                         // They may be equal and lack the same message, or show only a part.
                         (_, Some(_)) => "Not every log and subscriber showed all messages in the end",
+                        (_, None) if results.checks.iter().any(|check| check.reads(Replica::Answers)) => {
+                            "In the end the nodes differed, or lacked what had been acknowledged or read"
+                        }
                         (_, None) => "The replicas never agreed",
                     };
                     format!("{what}: no progress for {} s (settle.within)", seconds(end.unchanged_ms))

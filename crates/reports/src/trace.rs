@@ -8,6 +8,7 @@ use checks::at;
 use histories::history::hash::FastMap;
 use histories::history::sent::{SentWrite, word_of};
 use histories::history::{History, Level, Op, Outcome, Phase, Value};
+use loads::{Effect, spec};
 
 /// The most messages listed.
 const MAX_MESSAGES: usize = 40;
@@ -25,14 +26,15 @@ struct TraceEvent {
 
 /// Describes what happened to `wanted`, a written value or a key.
 pub fn render(history: &History, wanted: &str, style: &Style) -> Result<String, String> {
-    let is_it = |op: &&Op| op.writes() && word_of(op.value.plain().as_bytes()) == word_of(wanted.as_bytes());
+    let is_it =
+        |op: &&Op| spec(&op.f).writes() && word_of(op.value.plain().as_bytes()) == word_of(wanted.as_bytes());
     if let Some(write) = history.ops.iter().find(is_it) {
         return Ok(of_value(history, write, style));
     }
     let writes: Vec<&Op> =
-        history.ops.iter().filter(|op| op.changes() && op.key.as_deref() == Some(wanted)).collect();
+        history.ops.iter().filter(|op| spec(&op.f).mutates() && op.key.as_deref() == Some(wanted)).collect();
     if writes.is_empty() {
-        let example = history.ops.iter().rfind(|op| op.changes() && !op.value.is_nil());
+        let example = history.ops.iter().rfind(|op| spec(&op.f).mutates() && !op.value.is_nil());
         let example = example.map(|op| match &op.key {
             Some(key) => format!(", such as {key} or {}", word_of(op.value.plain().as_bytes())),
             None => format!(", such as {}", word_of(op.value.plain().as_bytes())),
@@ -54,7 +56,7 @@ fn of_key(history: &History, key: &str, writes: &[&Op], style: &Style) -> String
         vec![
             at(op.invoked_ns),
             op.node.as_deref().unwrap_or_default().to_owned(),
-            if &*op.f == "delete" { "deleted".into() } else { op.value.to_string() },
+            if spec(&op.f).effect == Effect::Removes { "deleted".into() } else { op.value.to_string() },
             version,
             outcome(op).to_owned(),
             to,
@@ -188,7 +190,7 @@ fn summary(history: &History, write: &Op, messages: usize) -> Vec<String> {
             }
         }
     }
-    if let Some(key) = write.key.as_deref().filter(|_| &*write.f == "write") {
+    if let Some(key) = write.key.as_deref().filter(|_| spec(&write.f).effect == Effect::Replaces) {
         for (node, op) in history.final_snapshots() {
             let held = op.snapshot.as_ref().and_then(|snapshot| snapshot.get(key));
             let version = held.and_then(|held| held.version.as_ref()).map(|version| format!(" ({version})"));

@@ -8,9 +8,9 @@ use histories::history::History;
 
 /// Formats a violation with its operations and the nodes' final state.
 pub fn row(history: &History, violation: &Violation) -> ViolationRow {
-    let key = violation.key.as_deref();
+    let (key, load) = (violation.key.as_deref(), loads::of(history));
     let find = |index: &u64| match history.op(*index) {
-        Some(op) => Some(proof_row(op, key)),
+        Some(op) => Some(proof_row(load, op, key)),
         None => history.delivery(*index).map(delivered_row),
     };
     let mut row = ViolationRow {

@@ -185,7 +185,7 @@ fn parts(op: &ProofRow) -> [String; 5] {
     let who = op.process.map_or_else(|| node.to_owned(), |process| format!("p{process} {node}"));
     let key = op.key.as_deref().map(|key| one_line(key, KEY_WIDTH)).unwrap_or_default();
     // An unanswered read has no value; `= nothing` would be wrong.
-    let saw = op.f == "write" || op.outcome == "ok";
+    let saw = loads::spec(&op.f).has_input() || op.outcome == "ok";
     let sign = if op.key.is_some() { "=" } else { "" };
     let value = if saw { format!("{sign}{}", value(&op.value)) } else { String::new() };
     let what = format!("{} {key}{value}", op.f);

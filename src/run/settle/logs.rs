@@ -1,15 +1,15 @@
 //! Settling of nodes that hold a log for each topic.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::SettleWait;
 use super::timer::Observation;
+use super::wait::SettleWait;
 use crate::history::Entry;
 use crate::history::model::Settled;
 use crate::load::Subscribers;
+use crate::loads::Invoke;
 
 /// The shortest pause between two reads of the logs, which are long.
 const POLL: Duration = Duration::from_millis(250);
@@ -19,7 +19,7 @@ const POLL: Duration = Duration::from_millis(250);
 /// log, and a message of unknown outcome may be appended between two reads.
 pub(super) async fn settle(
     waiting: &SettleWait<'_, impl Fn() -> bool>,
-    topics: &[Arc<str>],
+    reads: &[Invoke],
     subscribers: Option<&Subscribers>,
 ) -> Option<Settled> {
     let targets = &waiting.shared.targets;
@@ -27,8 +27,9 @@ pub(super) async fn settle(
     waiting
         .until(POLL, async || {
             let mut look = Observation::default();
-            for topic in topics {
-                let answers = join_all(probers.iter_mut().map(|prober| prober.history(topic))).await;
+            for read in reads {
+                let topic = &read.key;
+                let answers = join_all(probers.iter_mut().map(|prober| prober.perform(read))).await;
                 let shown: Vec<&[Entry]> =
                     answers.iter().filter_map(|answer| Some(answer.entries.as_deref()?.as_slice())).collect();
                 look.silent = look.silent.max((answers.len() - shown.len()) as u64);
@@ -36,7 +37,7 @@ pub(super) async fn settle(
                     |entries: &[Entry]| entries.iter().map(|entry| entry.value.clone()).collect::<Vec<_>>();
                 let mut missing = 0;
                 for log in &shown {
-                    let (there, lacking) = targets.count_expected(topic, log);
+                    let (there, lacking) = targets.count_expected(topic, &values(log));
                     look.passed_on += there;
                     missing += lacking;
                 }

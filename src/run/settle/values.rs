@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 
 use super::timer::Observation;
-use super::{POLL, PassedOn, SettleWait};
+use super::wait::{POLL, PassedOn, SettleWait};
 use crate::client::Answer;
 use crate::history::Value;
 use crate::history::model::{Held, Settled};

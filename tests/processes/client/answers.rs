@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 
-use harness::client::{Answer, Client, Protocol, Request};
+use harness::client::{Answer, Protocol, Request, connect};
 use harness::history::{Number, Outcome, Value, Version};
 
 use crate::client::serve::{PATIENT, answering, both, http, lab2, read, request, server, write};
@@ -207,7 +207,7 @@ async fn deeply_nested_and_huge_numbers_do_no_harm() {
 }
 
 async fn snapshot(bytes: Vec<u8>) -> Answer {
-    let mut client = Client::new(lab2(), answering(bytes), PATIENT);
+    let mut client = connect(lab2(), answering(bytes), PATIENT);
     client.perform(&Request::new("snapshot", "", &Value::Nil)).await
 }
 
@@ -258,7 +258,7 @@ async fn a_stream_that_nats_does_not_find_is_no_missing_key() {
             let error = format!(r#"{{"code":404,"err_code":{code},"description":"{description}"}}"#);
             writeln!(stream, r#"{{"error":{error}}}"#).unwrap();
         });
-        let read = read(&mut Client::new(Arc::clone(&nats), address, PATIENT)).await;
+        let read = read(&mut connect(Arc::clone(&nats), address, PATIENT)).await;
         assert_eq!((read.outcome, &read.value), (outcome, &Value::Nil), "{read:?}");
     }
 }
@@ -275,7 +275,7 @@ async fn values_in_base64_are_the_text_they_stand_for() {
         (503, r#"{"error":"etcdserver: no leader","code":14}"#.to_owned(), Outcome::Fail, Value::Nil),
     ];
     for (status, body, outcome, value) in cases {
-        let mut client = Client::new(Arc::clone(&etcd), answering(http(status, &body)), PATIENT);
+        let mut client = connect(Arc::clone(&etcd), answering(http(status, &body)), PATIENT);
         let read = read(&mut client).await;
         assert_eq!((read.outcome, &read.value), (outcome, &value), "{body}: {read:?}");
     }
@@ -284,7 +284,7 @@ async fn values_in_base64_are_the_text_they_stand_for() {
         let _ = asked.send(request(&mut stream));
         let _ = stream.write_all(&http(200, "{}"));
     });
-    let written = write(&mut Client::new(etcd, address, PATIENT)).await;
+    let written = write(&mut connect(etcd, address, PATIENT)).await;
     assert_eq!(written.outcome, Outcome::Ok);
     let request = told.recv().unwrap().unwrap();
     assert!(request.ends_with(r#"{"key": "azE=", "value": "MTc="}"#), "{request}");
@@ -310,7 +310,7 @@ async fn a_log_has_certainly_not_published_what_it_refused_and_nothing_else() {
                 answers.write_all(format!("{line}\n").as_bytes()).unwrap();
             }
         });
-        let mut client = Client::new(Arc::clone(&pubsub), address, PATIENT);
+        let mut client = connect(Arc::clone(&pubsub), address, PATIENT);
         let answer = client.perform(&Request::new("publish", "k1", &Value::Text("m17".into()))).await;
         assert_eq!(answer.outcome, expected, "{line}: {answer:?}");
     }
@@ -335,7 +335,7 @@ async fn logs_over_http_are_read_entry_by_entry() {
             asked.send(request(&mut stream)).unwrap();
             stream.write_all(&http(200, body)).unwrap();
         });
-        let mut client = Client::new(Arc::clone(&protocol), address, PATIENT);
+        let mut client = connect(Arc::clone(&protocol), address, PATIENT);
         let answer = client.perform(&Request::new("history", "k1", &Value::Nil)).await;
         let entries = answer.entries.as_ref().map_or(&[][..], |entries| entries.as_slice());
         assert_eq!((answer.outcome, entries.len()), (outcome, count), "{body}: {answer:?}");
@@ -366,7 +366,7 @@ async fn a_read_may_return_all_keys() {
             request(&mut stream).unwrap();
             stream.write_all(&http(200, body)).unwrap();
         });
-        let mut client = Client::new(Arc::clone(&protocol), address, PATIENT);
+        let mut client = connect(Arc::clone(&protocol), address, PATIENT);
         let answer = client.perform(&Request::new("read", "k1", &Value::Nil)).await;
         assert_eq!((answer.outcome, &answer.value), (outcome, &value), "{body}: {answer:?}");
     }

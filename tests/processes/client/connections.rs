@@ -5,7 +5,7 @@ use std::net::Shutdown;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 
-use harness::client::{Client, Protocol, Request};
+use harness::client::{Protocol, Request, connect};
 use harness::history::{Outcome, Value};
 
 use crate::client::serve::{
@@ -98,10 +98,10 @@ async fn an_answer_too_late_is_not_taken_for_the_next() {
             let _ = stream.write_all(&answers);
         }
     });
-    let mut client = Client::new(lab2(), address, HASTY);
+    let mut client = connect(lab2(), address, HASTY);
     assert_eq!(write(&mut client).await.outcome, Outcome::Info);
     send.send(()).unwrap();
-    let next = client.perform_within(&Request::new("read", "k1", &Value::Nil), PATIENT).await;
+    let next = client.invoke(&Request::new("read", "k1", &Value::Nil), PATIENT, None).await;
     assert_eq!(next.value, Value::int(17));
 }
 
@@ -115,7 +115,7 @@ async fn a_connection_is_kept() {
             stream.write_all(&http(200, OK)).unwrap();
         }
     });
-    let mut client = Client::new(lab2(), address, PATIENT);
+    let mut client = connect(lab2(), address, PATIENT);
     for _ in 0..20 {
         assert_eq!(read(&mut client).await.outcome, Outcome::Ok);
     }
@@ -133,12 +133,12 @@ async fn a_node_may_close_each_connection_after_its_answer_without_saying_so() {
         // The close races with the next request.
         request(&mut stream);
     });
-    let mut client = Client::new(lab2(), address, PATIENT);
+    let mut client = connect(lab2(), address, PATIENT);
     for _ in 0..10 {
         assert_eq!(read(&mut client).await.outcome, Outcome::Ok);
     }
     // Writes must not be retried, so the client has to detect that keep-alive fails.
-    let mut client = Client::new(lab2(), address, PATIENT);
+    let mut client = connect(lab2(), address, PATIENT);
     let mut outcomes = Vec::new();
     for _ in 0..10 {
         outcomes.push(write(&mut client).await.outcome);
@@ -156,7 +156,7 @@ async fn a_protocol_may_ask_for_a_connection_each() {
     });
     let text = "keep-alive = false\n[read]\npath = \"/{{ key }}\"\nvalue = \"/value\"\n";
     let protocol = Protocol::parse(text, "one.toml".as_ref(), "one").unwrap();
-    let mut client = Client::new(Arc::new(protocol), address, PATIENT);
+    let mut client = connect(Arc::new(protocol), address, PATIENT);
     for _ in 0..5 {
         assert_eq!(read(&mut client).await.outcome, Outcome::Ok);
     }
@@ -172,7 +172,7 @@ async fn a_kept_connection_closed_in_between_is_opened_anew_in_silence() {
         stream.shutdown(Shutdown::Both).unwrap();
         send.lock().unwrap().send(()).unwrap();
     });
-    let mut client = Client::new(lab2(), address, PATIENT);
+    let mut client = connect(lab2(), address, PATIENT);
     for number in 0..50 {
         // A write, because its outcome would be unknown if anything had been sent.
         let written = write(&mut client).await;
@@ -201,7 +201,7 @@ async fn only_a_line_that_changes_nothing_is_sent_again() {
         // Closes the connection when the next request has arrived.
         next();
     });
-    let mut client = Client::new(Arc::clone(&protocol), address, PATIENT);
+    let mut client = connect(Arc::clone(&protocol), address, PATIENT);
     for _ in 0..3 {
         let read = read(&mut client).await;
         assert_eq!((read.outcome, read.value), (Outcome::Ok, Value::int(17)), "{:?}", read.error);
@@ -223,7 +223,7 @@ async fn an_answer_to_head_has_no_body() {
                 stream.write_all(format!("HTTP/1.1 200 OK\r\n{header}\r\n\r\n").as_bytes()).unwrap();
             }
         });
-        let mut client = Client::new(Arc::clone(&protocol), address, PATIENT);
+        let mut client = connect(Arc::clone(&protocol), address, PATIENT);
         for _ in 0..2 {
             assert_eq!(client.ready().await, Ok(()), "{header}");
         }
@@ -254,7 +254,7 @@ async fn the_ends_of_answers_are_understood_in_each_of_their_ways() {
                 }
             }
         });
-        let mut client = Client::new(lab2(), address, PATIENT);
+        let mut client = connect(lab2(), address, PATIENT);
         for _ in 0..3 {
             let written = write(&mut client).await;
             assert_eq!(written.outcome, Outcome::Ok, "{shown}: {:?}", written.error);
@@ -277,7 +277,7 @@ async fn a_node_on_the_other_loopback_is_found() {
             }
         }
     });
-    let mut client = Client::new(lab2(), address, PATIENT);
+    let mut client = connect(lab2(), address, PATIENT);
     assert_eq!(read(&mut client).await.value, Value::int(17));
 }
 
@@ -285,10 +285,10 @@ async fn a_node_on_the_other_loopback_is_found() {
 async fn any_http_answer_is_a_sign_of_life() {
     for status in [200, 404, 500] {
         let address = answering(http(status, "whatever"));
-        assert_eq!(Client::new(lab2(), address, PATIENT).ready().await, Ok(()));
+        assert_eq!(connect(lab2(), address, PATIENT).ready().await, Ok(()));
     }
-    let refused = Client::new(lab2(), nobody(), PATIENT).ready().await;
+    let refused = connect(lab2(), nobody(), PATIENT).ready().await;
     assert!(refused.unwrap_err().contains("refused"));
-    let no_http = Client::new(lab2(), answering("hello\r\n\r\n"), PATIENT).ready().await;
+    let no_http = connect(lab2(), answering("hello\r\n\r\n"), PATIENT).ready().await;
     assert!(no_http.unwrap_err().contains("not HTTP"));
 }

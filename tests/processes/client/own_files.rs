@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use harness::client::{Answer, Client, Protocol, Request};
+use harness::client::{Answer, Protocol, Request, connect};
 use harness::history::{Outcome, Value};
 
 use crate::client::serve::{PATIENT, answering, http, request, server};
@@ -13,7 +13,7 @@ use crate::client::serve::{PATIENT, answering, http, request, server};
 /// Performs one operation at `address` with the protocol file `text`.
 async fn ask(text: &str, address: SocketAddr, f: &str, value: &Value) -> Answer {
     let protocol = Protocol::parse(text, Path::new("own.toml"), "own").unwrap();
-    Client::new(Arc::new(protocol), address, PATIENT).perform(&Request::new(f, "k1", value)).await
+    connect(Arc::new(protocol), address, PATIENT).perform(&Request::new(f, "k1", value)).await
 }
 
 /// A server that answers each line with `answer`, and requires that requests end with `end`.

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::{Arc, LazyLock, mpsc};
 
-use harness::client::{Answer, Client, Protocol, Request};
+use harness::client::{Answer, Protocol, Request, connect};
 use harness::history::{Claim, Outcome, Value};
 
 use crate::client::serve::{PATIENT, answering, http, request, server};
@@ -35,7 +35,7 @@ fn spelt(name: &str, body: &str) -> String {
 
 /// Parses `status` and `body` as the response to operation `f`.
 async fn answer(name: &str, f: &str, status: u16, body: &str) -> Answer {
-    let mut client = Client::new(protocol(name), answering(http(status, spelt(name, body))), PATIENT);
+    let mut client = connect(protocol(name), answering(http(status, spelt(name, body))), PATIENT);
     let value = if f == "write" { Value::int(17) } else { Value::Nil };
     client.perform(&Request::new(f, "k1", &value)).await
 }
@@ -51,7 +51,7 @@ fn both_spellings_teach_the_same() {
         );
         assert!(protocol.has_snapshot() && protocol.has("status") && protocol.has("ready"));
         assert!(protocol.mutates("write") && protocol.mutates("delete") && !protocol.mutates("strong-read"));
-        assert!(protocol.carries_value("write") && !protocol.carries_value("delete"));
+        assert!(protocol.specs().all(|op| op.has_input() == (op.name == "write")));
         assert_eq!(protocol.local_read(), Some("eventual-read"));
     }
     let text = |name: &str| std::fs::read_to_string(format!("workloads/protocols/{name}.toml")).unwrap();
@@ -64,7 +64,7 @@ fn both_spellings_teach_the_same() {
 async fn each_protocol_knows_the_other_spelling() {
     for (name, other) in [("quorum", "quorum-snake"), ("quorum-snake", "quorum")] {
         let body = spelt(other, r#"{"success":true,"achievedQuorum":false,"leaderId":"A"}"#);
-        let mut client = Client::new(protocol(name), answering(http(200, body)), PATIENT);
+        let mut client = connect(protocol(name), answering(http(200, body)), PATIENT);
         let answer = client.perform(&Request::new("write", "k1", &Value::int(17))).await;
         assert_eq!(answer.outcome, Outcome::Info);
         let claim = answer.claim.unwrap();
@@ -211,7 +211,7 @@ async fn a_leader_may_be_called_otherwise() {
                 [status]\npath = '/'\nrole = '/state'\n";
     let protocol = Arc::new(Protocol::parse(text, Path::new("my.toml"), "my").unwrap());
     let ask = async |f: &str, body: &str| {
-        let mut client = Client::new(Arc::clone(&protocol), answering(http(200, body)), PATIENT);
+        let mut client = connect(Arc::clone(&protocol), answering(http(200, body)), PATIENT);
         *client.perform(&Request::new(f, "k1", &Value::int(1))).await.claim.unwrap()
     };
     assert!(ask("status", r#"{"state":"PRIMARY"}"#).await.leads());
@@ -233,7 +233,7 @@ async fn requests_are_the_course_s() {
             std::io::Write::write_all(&mut stream, &http(404, "")).unwrap();
         }
     });
-    let mut client = Client::new(protocol("quorum"), node, PATIENT);
+    let mut client = connect(protocol("quorum"), node, PATIENT);
     let value = Value::int(17);
     let mut lines = Vec::new();
     for f in ["write", "delete", "strong-read", "session-read", "eventual-read", "status", "snapshot"] {

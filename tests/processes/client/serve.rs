@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use harness::client::{Answer, Client, Protocol, Request};
+use harness::client::{Answer, Client, Protocol, Request, connect};
 use harness::cluster::files;
 use harness::history::Value;
 
@@ -75,17 +75,17 @@ pub fn lab2() -> Arc<Protocol> {
     Protocol::load("lab2", Path::new(".")).unwrap()
 }
 
-pub async fn write(client: &mut Client) -> Answer {
+pub async fn write(client: &mut Box<dyn Client>) -> Answer {
     client.perform(&Request::new("write", "k1", &Value::int(17))).await
 }
 
-pub async fn read(client: &mut Client) -> Answer {
+pub async fn read(client: &mut Box<dyn Client>) -> Answer {
     client.perform(&Request::new("read", "k1", &Value::Nil)).await
 }
 
 /// The results of a write and a read by a new lab2 client.
 pub async fn both(address: SocketAddr, timeout: Duration) -> (Answer, Answer) {
-    let mut client = Client::new(lab2(), address, timeout);
+    let mut client = connect(lab2(), address, timeout);
     let written = write(&mut client).await;
     (written, read(&mut client).await)
 }

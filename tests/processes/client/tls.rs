@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use harness::client::{Client, Protocol};
+use harness::client::{Protocol, connect};
 use harness::history::{Outcome, Value};
 
 use crate::client::serve::{PATIENT, http, read, server, write};
@@ -73,7 +73,7 @@ async fn read_twice(key: &str) {
             .stdout(Stdio::piped());
         let mut node = python.spawn().unwrap();
         let address = BufReader::new(node.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-        let mut client = Client::new(protocol(), address.parse::<SocketAddr>().unwrap(), PATIENT);
+        let mut client = connect(protocol(), address.parse::<SocketAddr>().unwrap(), PATIENT);
         for expected in connections {
             let answer = read(&mut client).await;
             assert_eq!(answer.outcome, Outcome::Ok, "{version}: {answer:?}");
@@ -91,7 +91,7 @@ async fn a_write_whose_handshake_failed_was_not_done() {
             let _ = stream.write_all(&http(400, "bad request"));
         }
     });
-    let answer = write(&mut Client::new(protocol(), plain, PATIENT)).await;
+    let answer = write(&mut connect(protocol(), plain, PATIENT)).await;
     assert_eq!(answer.outcome, Outcome::Fail, "{answer:?}");
     assert!(format!("{answer:?}").contains("the TLS handshake failed"), "{answer:?}");
 }

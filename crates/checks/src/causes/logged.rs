@@ -46,7 +46,10 @@ fn was_spread_since(history: &History, violation: &Violation, error: &Logged) ->
             || op.snapshot.iter().any(|snapshot| snapshot.values().any(|held| held.value == *value))
     };
     let is_later = |op: &&Op| {
-        op.is_ok() && !op.changes() && op.invoked_ns > error.at_ns && op.node.as_ref() != Some(&error.node)
+        op.is_ok()
+            && !loads::spec(&op.f).mutates()
+            && op.invoked_ns > error.at_ns
+            && op.node.as_ref() != Some(&error.node)
     };
     lost.is_some_and(|lost| history.ops.iter().filter(is_later).any(|op| shows(op, &lost.value)))
 }

@@ -29,7 +29,6 @@ pub static AVAILABILITY: Check = Check {
     about: "How many operations were answered, how fast, under each fault and after it.",
     of_whole_run: true,
     measures: Measures::Availability,
-    load_kind: None,
     default_mode: |_| Some(CheckMode::Reported),
     check: |run| {
         let history = run.history;
@@ -102,7 +101,7 @@ pub static AVAILABILITY: Check = Check {
 fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
     let mut answers: FastMap<&str, Vec<(u64, u64)>> = FastMap::default();
     // A line can be written to a process that does not read yet, so the answers of a chat are what it delivers.
-    for op in history.ops.iter().filter(|op| op.is_load() && op.is_ok() && &*op.f != "broadcast") {
+    for op in history.ops.iter().filter(|op| op.is_load() && op.is_ok() && loads::spec(&op.f).is_answered) {
         if let Some(node) = &op.node {
             answers.entry(node).or_default().push((op.invoked_ns, op.end_ns()));
         }

@@ -27,7 +27,7 @@ pub fn note(history: &mut History) {
     };
     let mut changed = 0;
     for op in &mut history.ops {
-        let refused = op.changes() && op.outcome == Outcome::Fail;
+        let refused = op.outcome == Outcome::Fail && loads::spec(&op.f).mutates();
         if refused && speaks_of_leader(op) && (had_led(op) || was_sent_on(history.sent.as_ref(), op)) {
             op.outcome = Outcome::Info;
             changed += 1;
@@ -52,6 +52,6 @@ fn speaks_of_leader(op: &Op) -> bool {
 /// Whether a node sent the value to another before the refusal arrived.
 fn was_sent_on(sent: Option<&SentWrites>, op: &Op) -> bool {
     let during = op.invoked_ns..=op.returned_ns.unwrap_or(u64::MAX);
-    let sent = sent.filter(|_| op.writes()).map_or(&[][..], |sent| sent.of(&op.value));
+    let sent = sent.filter(|_| loads::spec(&op.f).writes()).map_or(&[][..], |sent| sent.of(&op.value));
     sent.iter().any(|sent| during.contains(&sent.time))
 }

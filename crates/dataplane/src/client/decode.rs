@@ -3,24 +3,30 @@
 //! A value with a mistake is reported and left out, so that the others are checked too. What is missing is reported only
 //! if there is no other mistake, which may be the reason.
 
-use regex::Regex;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use super::Request;
-use super::answer::{AnswerFormat, Purpose, ValueKind};
-use super::lines::{LineCleaner, LineFormat, MessagePattern};
-use super::protocol::{OPERATIONS, Operation, Protocol, Transport};
-use super::template::{Encoding, Template};
+use super::answer::format::AnswerFormat;
+use super::answer::{Purpose, ValueKind};
+use super::lines::{LineCleaner, LineFormat};
+use super::protocol::{BUILT_IN, Operation, PROBES, Protocol, Transport};
+use super::request::Request;
+use super::template::{Encoding, Template, suggest};
 use document::{Entry, Field, Origin, Problems, Section, Sink, Source, Table, list};
 use histories::history::Value;
+use loads::{Load, OpSpec};
 
 mod answer;
+mod values;
 
-use answer::{answer_format, has_place};
+use answer::{METADATA_KEYS, answer_format, has_place};
+use values::{checked, fail, message_pattern, regex};
 
-/// The keys of a protocol file, besides the [`OPERATIONS`].
-const KEYS: [&str; 14] = [
+/// The keys of a protocol file, besides its operations.
+const KEYS: [&str; 15] = [
     "name",
     "about",
+    "kind",
     "transport",
     "value",
     "keep-alive",
@@ -42,7 +48,6 @@ const FOR_SOME_TRANSPORTS: [(&str, &[&str]); 5] = [
     ("subscribe", &["line", "stdio"]),
     ("removed", &["stdio"]),
 ];
-const METADATA_KEYS: [&str; 7] = ["achieved", "acks", "role", "term", "leader", "token", "hint"];
 /// Headers the client writes itself.
 const OWN_HEADERS: [&str; 4] = ["host", "content-length", "transfer-encoding", "connection"];
 
@@ -67,22 +72,87 @@ fn operation_keys(purpose: Purpose, transport: Transport) -> Vec<&'static str> {
             "last-committed",
         ],
         Purpose::History => &["answer", "error", "entry", "newest-first"],
+        Purpose::List if is_http => &["answer", "entries", "entry", "value", "error"],
+        Purpose::List => &["answer", "error", "entry"],
         Purpose::Send | Purpose::Status if is_http => &["answer", "error"],
         _ => &["answer", "ts", "origin", "error"],
     };
     [request, answer, &METADATA_KEYS].concat()
 }
 
+impl Protocol {
+    /// Loads the protocol `name_or_path`: a built-in name, or the path of a protocol file (it has a `/` or ends in
+    /// `.toml`), relative to `base_dir`.
+    ///
+    /// # Errors
+    /// When there is no such protocol, or the file cannot be read or has mistakes.
+    pub fn load(name_or_path: &str, base_dir: &Path) -> Result<Arc<Self>, Problems> {
+        if let Some((name, text)) = BUILT_IN.iter().find(|(name, _)| *name == name_or_path) {
+            return Self::parse(text, &PathBuf::from(format!("{name}.toml")), name).map(Arc::new);
+        }
+        if !Self::is_path(name_or_path) {
+            let names: Vec<&str> = BUILT_IN.iter().map(|(name, _)| *name).collect();
+            let hint = suggest(name_or_path, &names);
+            let title = format!(
+                "there is no built-in protocol `{name_or_path}`{hint} (a file's path has a `/` or ends in `.toml`)"
+            );
+            return Err(Problems::whole(name_or_path, title, None));
+        }
+        let path = base_dir.join(name_or_path);
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        protocol(document::read_as(&path, "protocol")?, &name).map(Arc::new)
+    }
+
+    /// Parses a protocol file's `text`; `path` is for errors, `name` is used unless the file has a `name`.
+    ///
+    /// # Errors
+    /// Every mistake, with its line and column.
+    pub fn parse(text: &str, path: &Path, name: &str) -> Result<Self, Problems> {
+        protocol(document::parse(&path.display().to_string(), text.to_owned())?, name)
+    }
+}
+
+/// The operations that a protocol file with this `kind` may define.
+fn operations(kind: Option<&'static Load>) -> Vec<(&'static str, Purpose, Option<&'static OpSpec>)> {
+    let of_loads = kind.map_or(loads::IMPLIED.to_vec(), |kind| vec![kind]);
+    let of_loads =
+        of_loads.into_iter().flat_map(|load| load.ops).map(|op| (op.name, Purpose::of(op), Some(*op)));
+    of_loads.chain(PROBES.map(|(name, purpose)| (name, purpose, None))).collect()
+}
+
 /// Decodes a file; `name` is used unless it has a `name`.
-pub(super) fn protocol((source, root): (Source, Table), name: &str) -> Result<Protocol, Problems> {
+fn protocol((source, root): (Source, Table), name: &str) -> Result<Protocol, Problems> {
     let sink = Sink::new(&source);
     let start = Origin::file(0..0);
-    let keys = [&KEYS[..], &OPERATIONS.map(|(name, _)| name)].concat();
-    let protocol = decode(&Section::open("", &root, &start, &keys, &sink), name);
+    // The tables cannot be checked without the kind.
+    let protocol = kind(&root, &sink).and_then(|kind| {
+        let keys: Vec<&str> =
+            KEYS.into_iter().chain(operations(kind).iter().map(|(name, ..)| *name)).collect();
+        decode(&Section::open("", &root, &start, &keys, &sink), name, kind)
+    });
     sink.finish(protocol)
 }
 
-fn decode(top: &Section<'_>, name: &str) -> Option<Protocol> {
+/// The load that the file names, if any. `None`: that is wrong, or a table shows that it is missing.
+fn kind<'a>(root: &'a Table, sink: &'a Sink<'a>) -> Option<Option<&'static Load>> {
+    if let Some(entry) = root.get("kind") {
+        let field = Field { path: "kind".to_owned(), node: &entry.node, sink };
+        return field.word(&loads::names()).map(loads::find);
+    }
+    let implied = operations(None);
+    for entry in root.entries.iter().filter(|entry| implied.iter().all(|(name, ..)| *name != entry.key)) {
+        let kinds = loads::LOADS.iter().filter(|load| load.op(&entry.key).is_some());
+        let lines: Vec<String> = kinds.map(|load| format!("kind = \"{load}\"")).collect();
+        if !lines.is_empty() {
+            let title = format!("the file must say to which kind of load `[{}]` belongs", entry.key);
+            sink.fail(&entry.key_at, title, format!("expected {} at its top", lines.join(" or ")), None);
+            return None;
+        }
+    }
+    Some(None)
+}
+
+fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<Protocol> {
     let text = |key| top.field(key)?.text();
     let truth = |key| top.field(key)?.truth();
     let pattern = |key| regex(&top.field(key)?);
@@ -95,6 +165,7 @@ fn decode(top: &Section<'_>, name: &str) -> Option<Protocol> {
     let finds_versions = truth("find-versions").unwrap_or_default();
     let mut protocol = Protocol {
         name: text("name").unwrap_or(name).to_owned(),
+        kind,
         transport: transport.unwrap_or_default(),
         deliver: top.field("deliver").and_then(|field| message_pattern(&field)),
         ready_line: None,
@@ -134,21 +205,28 @@ fn decode(top: &Section<'_>, name: &str) -> Option<Protocol> {
         protocol.ready_line = line.and_then(|field| regex(&field));
         protocol.asks_each_time = ready.field("again").and_then(|field| field.truth()).unwrap_or_default();
     }
-    for (name, purpose) in OPERATIONS {
+    for (name, purpose, spec) in operations(kind) {
         let is_operation = match purpose {
             Purpose::Ready => transport != Transport::Stdio,
             Purpose::Subscribe => transport != Transport::Http,
             _ => true,
         };
         let field = top.field(name).filter(|_| is_operation);
-        protocol.operations.extend(field.and_then(|field| operation(&field, name, purpose, transport)));
+        protocol
+            .operations
+            .extend(field.and_then(|field| operation(&field, (name, purpose, spec), transport)));
     }
     let is_complete = top.sink().count() == 0;
     if is_complete && protocol.operations().next().is_none() {
-        let missing = match transport {
-            Transport::Http => "neither `[read]` nor `[write]`",
-            Transport::Line => "nothing that a load could do, such as `[publish]` or `[write]`",
-            Transport::Stdio => "no `[broadcast]`",
+        let missing = match (kind, transport) {
+            (Some(kind), _) => {
+                format!("none of the operations of its kind, {}", list(&kind.op_names(), "and"))
+            }
+            (None, Transport::Http) => "neither `[read]` nor `[write]`".to_owned(),
+            (None, Transport::Line) => {
+                "nothing that a load could do, such as `[publish]` or `[write]`".to_owned()
+            }
+            (None, Transport::Stdio) => "no `[broadcast]`".to_owned(),
         };
         top.fail(format!("the file defines {missing}"), "", None);
     }
@@ -158,7 +236,7 @@ fn decode(top: &Section<'_>, name: &str) -> Option<Protocol> {
     if transport == Transport::Http && !protocol.has("ready") {
         protocol.operations.push(default_ready());
     }
-    let has_deletes = protocol.has("delete");
+    let has_deletes = protocol.operations.iter().any(|operation| operation.purpose == Purpose::Delete);
     for format in protocol.operations.iter_mut().map(|operation| &mut operation.answer_format) {
         format.detects_versions = finds_versions;
         format.tombstones = has_deletes;
@@ -173,6 +251,7 @@ fn decode(top: &Section<'_>, name: &str) -> Option<Protocol> {
 fn default_ready() -> Operation {
     Operation {
         name: "ready",
+        spec: None,
         purpose: Purpose::Ready,
         method: "GET".into(),
         path: Template::text("/"),
@@ -185,8 +264,7 @@ fn default_ready() -> Operation {
 
 fn operation(
     field: &Field<'_>,
-    name: &'static str,
-    purpose: Purpose,
+    (name, purpose, spec): (&'static str, Purpose, Option<&'static OpSpec>),
     transport: Transport,
 ) -> Option<Operation> {
     let before = field.sink.count();
@@ -212,13 +290,14 @@ fn operation(
     });
     let operation = Operation {
         name,
+        spec,
         purpose,
         method: method.to_owned(),
         path: table.field("path").and_then(|field| path(&field)).unwrap_or_default(),
         headers,
         body,
         line_format: (transport != Transport::Http).then(|| LineFormat {
-            line: table.field("line").and_then(|field| line(&field, name)).unwrap_or_default(),
+            line: table.field("line").and_then(|field| line(&field, spec)).unwrap_or_default(),
             end: table.field("end").and_then(|field| regex(&field)),
         }),
         answer_format: answer_format(&table, name, purpose),
@@ -245,7 +324,7 @@ fn report_missing(table: &Section<'_>, operation: &Operation) -> Option<()> {
     if is_http && !operation.templates().any(Template::names_key) {
         let help = "every key would be the same; where the answer has all keys, `entries` says where";
         match purpose {
-            Purpose::Write | Purpose::Delete => lacks("key", "every key would be the same"),
+            Purpose::Write | Purpose::Delete | Purpose::List => lacks("key", "every key would be the same"),
             Purpose::Read if !has_place(table, "entries") => lacks("key", help),
             _ => {}
         }
@@ -258,8 +337,13 @@ fn report_missing(table: &Section<'_>, operation: &Operation) -> Option<()> {
     let needed: &[(&str, &str)] = match purpose {
         Purpose::Read if is_http => &[("value", "where in the answer it is")],
         Purpose::Status if is_http => &[("role", "where in the answer it is")],
-        Purpose::History if !is_http => &[("entry", "what a line that shows an entry looks like")],
-        Purpose::History if table.field("entry").is_some() => &[],
+        Purpose::History | Purpose::List if !is_http => {
+            &[("entry", "what a line that shows an entry looks like")]
+        }
+        Purpose::History | Purpose::List if table.field("entry").is_some() => &[],
+        Purpose::List => {
+            &[("entries", "where in the answer the list is; `entries = \"\"` if it is nothing else")]
+        }
         Purpose::History | Purpose::Snapshot if is_http => &[
             ("entries", "where in the answer it is"),
             ("value", "where in the answer it is; `value = \"\"` if an entry is nothing else"),
@@ -270,24 +354,6 @@ fn report_missing(table: &Section<'_>, operation: &Operation) -> Option<()> {
         table.fail(format!("`[{name}]` needs `{missing}`: {what}"), "", None);
     }
     Some(())
-}
-
-fn regex(field: &Field<'_>) -> Option<Regex> {
-    compiled(field, field.text()?)
-}
-
-fn compiled(field: &Field<'_>, source: &str) -> Option<Regex> {
-    let reason = |error: regex::Error| {
-        // The message has several lines; the last one is the reason.
-        let text = error.to_string();
-        let reason = text.lines().last().unwrap_or_default().trim().trim_start_matches("error: ");
-        format!("not a regular expression: {reason}")
-    };
-    checked(field, Regex::new(source).map_err(reason))
-}
-
-fn message_pattern(field: &Field<'_>) -> Option<MessagePattern> {
-    checked(field, MessagePattern::new(regex(field)?))
 }
 
 fn template(field: &Field<'_>, encoding: Encoding) -> Option<Template> {
@@ -310,9 +376,9 @@ fn path(field: &Field<'_>) -> Option<Template> {
     template(field, Encoding::Url)
 }
 
-fn line(field: &Field<'_>, name: &str) -> Option<Template> {
+fn line(field: &Field<'_>, spec: Option<&OpSpec>) -> Option<Template> {
     // A chat may have a menu that waits for an empty line.
-    if name != "broadcast" && field.text()?.ends_with(['\n', '\r']) {
+    if spec.is_none_or(|op| op.is_answered) && field.text()?.ends_with(['\n', '\r']) {
         return fail(field, "the line end is added to a request");
     }
     template(field, Encoding::Raw)
@@ -347,15 +413,6 @@ fn is_form(body: &str) -> bool {
 /// Whether the rendered body is JSON.
 fn is_json(body: &Template) -> bool {
     let mut rendered = Vec::new();
-    body.render(&mut rendered, &Request::new("write", "k1", &Value::int(1)));
+    body.render(&mut rendered, &Request::new("", "k1", &Value::int(1)));
     serde_json::from_slice::<serde::de::IgnoredAny>(&rendered).is_ok()
-}
-
-fn fail<T>(field: &Field<'_>, message: impl Into<String>) -> Option<T> {
-    checked(field, Err(message.into()))
-}
-
-/// Reports the message of an error as a mistake in `field`.
-fn checked<T>(field: &Field<'_>, found: Result<T, String>) -> Option<T> {
-    found.map_err(|message| field.sink.fail(&field.node.at, message, "", None)).ok()
 }

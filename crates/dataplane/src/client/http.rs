@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 use socket2::SockRef;
 use tokio::net::{TcpSocket, TcpStream};
 
-use super::Request;
 use super::protocol::Operation;
+use super::request::Request;
 use super::socket::Socket;
 use super::timer::{ReusableTimer, show_timeout};
 use super::wire::{self, Dechunker, Framing};

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::answer::{Answer, Body, Place, number_of, text_of};
+use super::answer::body::Body;
+use super::answer::place::Place;
+use super::answer::{Answer, number_of, text_of};
 use histories::history::{Claim, Number, Outcome};
 
 /// The longest accepted token, in bytes: it is part of every later request of its session.

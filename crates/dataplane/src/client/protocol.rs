@@ -1,7 +1,7 @@
 //! Protocol files, which describe how to communicate with a node.
 //!
-//! A protocol file is TOML. It has one table for each operation: `[read]`, `[write]`, `[delete]` and reads at other
-//! levels (for the load), `[snapshot]` (everything a node holds), `[status]` (its role and term) and `[ready]`
+//! A protocol file is TOML. It has one table for each operation: those of a load, such as `[read]` and `[write]`,
+//! `[snapshot]` (everything a node holds), `[status]` (its role and term) and `[ready]`
 //! (whether it is up). `docs/protocol-keys.md` documents the format; `workloads/protocols/lab2.toml`
 //! is a complete example, and the source of the built-in protocol `lab2`.
 //!
@@ -17,32 +17,23 @@
 //! A 2xx answer to a write that fits none of the operation's rules is not understood if one of them has `outcome = "ok"`.
 //! An answer that is *not understood* is `info` for a write and `fail` for a read, and its body is recorded.
 
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
-use super::answer::{AnswerFormat, Purpose, ValueKind};
-use super::decode;
+use super::answer::format::AnswerFormat;
+use super::answer::{Purpose, ValueKind};
 use super::lines::{LineCleaner, LineFormat, MessagePattern, ParsedMessage};
-use super::template::{Template, suggest};
-use document::{Problems, built_in};
+use super::template::Template;
+use document::built_in;
 use histories::history::Entry;
+use loads::{Load, OpSpec, register};
 
 /// The built-in protocols: name and content of the file.
 pub static BUILT_IN: LazyLock<Vec<(&str, &str)>> =
     LazyLock::new(|| built_in::within(built_in::PROTOCOLS).collect());
 
-/// The operations that a protocol file may define, with their names.
-pub(super) const OPERATIONS: [(&str, Purpose); 13] = [
-    ("read", Purpose::Read),
-    ("write", Purpose::Write),
-    ("delete", Purpose::Delete),
-    ("strong-read", Purpose::Read),
-    ("session-read", Purpose::Read),
-    ("eventual-read", Purpose::Read),
+/// The operations of the harness itself, which every protocol file may define.
+pub(super) const PROBES: [(&str, Purpose); 4] = [
     ("snapshot", Purpose::Snapshot),
-    ("broadcast", Purpose::Send),
-    ("publish", Purpose::Send),
-    ("history", Purpose::History),
     ("subscribe", Purpose::Subscribe),
     ("status", Purpose::Status),
     ("ready", Purpose::Ready),
@@ -65,6 +56,8 @@ histories::named!(Transport { Http = "http", Line = "line", Stdio = "stdio" });
 #[derive(Clone, Debug)]
 pub struct Protocol {
     pub(super) name: String,
+    /// `kind`: the load whose operations it defines. `None`: those of [`loads::IMPLIED`].
+    pub(super) kind: Option<&'static Load>,
     pub(super) transport: Transport,
     /// Pattern of lines that deliver a message.
     pub(super) deliver: Option<MessagePattern>,
@@ -93,6 +86,8 @@ pub struct Protocol {
 #[derive(Clone, Debug)]
 pub(super) struct Operation {
     pub name: &'static str,
+    /// `None` for one of the [`PROBES`].
+    pub spec: Option<&'static OpSpec>,
     pub purpose: Purpose,
     pub method: String,
     pub path: Template,
@@ -119,40 +114,12 @@ impl Protocol {
         name.contains('/') || name.ends_with(".toml")
     }
 
-    /// Loads the protocol `name_or_path`: a built-in name, or the path of a protocol file (it has a `/` or ends in
-    /// `.toml`), relative to `base_dir`.
-    ///
-    /// # Errors
-    /// When there is no such protocol, or the file cannot be read or has mistakes.
-    pub fn load(name_or_path: &str, base_dir: &Path) -> Result<Arc<Self>, Problems> {
-        if let Some((name, text)) = BUILT_IN.iter().find(|(name, _)| *name == name_or_path) {
-            return Self::parse(text, &PathBuf::from(format!("{name}.toml")), name).map(Arc::new);
-        }
-        if !Self::is_path(name_or_path) {
-            let names: Vec<&str> = BUILT_IN.iter().map(|(name, _)| *name).collect();
-            let hint = suggest(name_or_path, &names);
-            let title = format!(
-                "there is no built-in protocol `{name_or_path}`{hint} (a file's path has a `/` or ends in `.toml`)"
-            );
-            return Err(Problems::whole(name_or_path, title, None));
-        }
-        let path = base_dir.join(name_or_path);
-        let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        decode::protocol(document::read_as(&path, "protocol")?, &name).map(Arc::new)
-    }
-
-    /// Parses a protocol file's `text`; `path` is for errors, `name` is used unless the file has a `name`.
-    ///
-    /// # Errors
-    /// Every mistake, with its line and column.
-    pub fn parse(text: &str, path: &Path, name: &str) -> Result<Self, Problems> {
-        decode::protocol(document::parse(&path.display().to_string(), text.to_owned())?, name)
-    }
-
     /// Whether a TOML file with these top-level keys is a protocol file, not a workload.
     pub fn is_meant(has: impl Fn(&str) -> bool) -> bool {
         let of_workloads = ["cluster", "client", "load", "fault", "chaos", "checks"];
-        let has_operations = has("transport") || OPERATIONS.iter().any(|(name, _)| has(name));
+        let has_operations = has("transport")
+            || PROBES.iter().any(|(name, _)| has(name))
+            || loads::LOADS.iter().flat_map(|load| load.ops).any(|op| has(op.name));
         has_operations && !of_workloads.into_iter().any(&has)
     }
 
@@ -169,10 +136,22 @@ impl Protocol {
 
     /// The operations a load's `mix` may name.
     pub fn operations(&self) -> impl Iterator<Item = &'static str> + '_ {
-        let mixable = |operation: &&Operation| {
-            operation.purpose.mutates() || matches!(operation.purpose, Purpose::Read | Purpose::History)
-        };
-        self.operations.iter().filter(mixable).map(|operation| operation.name)
+        self.specs().map(|op| op.name)
+    }
+
+    /// The same with what is known of them.
+    pub fn specs(&self) -> impl Iterator<Item = &'static OpSpec> + '_ {
+        self.operations.iter().filter_map(|operation| operation.spec)
+    }
+
+    /// The load that its `kind` names, if it has one.
+    pub fn kind(&self) -> Option<&'static Load> {
+        self.kind
+    }
+
+    /// Whether its tables are meant for operations of `load`. Loads may use the same name for different ones.
+    pub fn is_for(&self, load: &Load) -> bool {
+        self.kind.map_or_else(|| loads::IMPLIED.contains(&load), |kind| kind == load)
     }
 
     /// What carries requests and answers.
@@ -216,7 +195,7 @@ impl Protocol {
 
     /// Whether messages are typed at a menu that may not be shown yet: input lost then is not the node's fault.
     pub fn types_blindly(&self) -> bool {
-        let line = self.operation("broadcast").and_then(|broadcast| broadcast.line_format.as_ref());
+        let line = self.send(false).and_then(|broadcast| broadcast.line_format.as_ref());
         !self.asks_each_time && line.is_some_and(|format| format.line.has_line_end())
     }
 
@@ -247,7 +226,14 @@ impl Protocol {
     }
 
     fn publish_templates(&self) -> impl Iterator<Item = &Template> {
-        self.operation("publish").into_iter().flat_map(Operation::templates)
+        self.send(true).into_iter().flat_map(Operation::templates)
+    }
+
+    /// The operation that sends a message, to a topic or to all.
+    fn send(&self, has_topic: bool) -> Option<&Operation> {
+        self.operations
+            .iter()
+            .find(|operation| operation.spec.is_some_and(|op| op.sends() && op.has_key == has_topic))
     }
 
     /// Whether versions in answers are to be detected.
@@ -270,16 +256,13 @@ impl Protocol {
         self.operation(name).is_some_and(|operation| operation.purpose.mutates())
     }
 
-    /// Whether the operation `name` carries a value of its own.
-    pub fn carries_value(&self, name: &str) -> bool {
-        let carries = |operation: &Operation| matches!(operation.purpose, Purpose::Write | Purpose::Send);
-        self.operation(name).is_some_and(carries)
-    }
-
     /// The read of a node's own copy, for assembling a snapshot. Reads at other levels may return values of other
     /// nodes.
     pub fn local_read(&self) -> Option<&'static str> {
-        ["eventual-read", "read"].into_iter().find(|name| self.has(name))
+        register::LOCAL_READS
+            .into_iter()
+            .find(|read| self.specs().any(|op| op == *read))
+            .map(|read| read.name)
     }
 
     pub(super) fn operation(&self, name: &str) -> Option<&Operation> {

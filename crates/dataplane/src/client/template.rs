@@ -5,7 +5,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 
-use super::Request;
+use super::request::Request;
 use document::did_you_mean;
 use histories::history::Value;
 use histories::history::recorder::{string_json, value_json};

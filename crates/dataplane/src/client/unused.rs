@@ -2,7 +2,8 @@
 
 use serde_json::Value as Json;
 
-use super::answer::{AnswerFormat, Place, Pointer};
+use super::answer::format::AnswerFormat;
+use super::answer::place::{Place, Pointer};
 use super::protocol::Protocol;
 
 const MAX_DEPTH: usize = 3;

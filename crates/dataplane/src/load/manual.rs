@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::{Operation, Plan, SingleRequest, Targets};
+use super::{Plan, SingleRequest, Targets};
 use crate::client::{Answer, Client, Exchange, Request};
 use histories::history::Outcome;
 use histories::history::recorder::RecordedRequest;
@@ -17,7 +17,7 @@ pub struct ManualClient {
     process: u64,
     /// Added to the process number after an unknown outcome.
     stride: u64,
-    client: Client,
+    client: Box<dyn Client>,
     token: Option<Arc<str>>,
 }
 
@@ -32,28 +32,28 @@ impl ManualClient {
 
     /// Performs one operation; also returns the request and the answer as text.
     pub async fn perform(&mut self, request: &SingleRequest) -> (Answer, Exchange) {
-        let (f, key, value) = (&Arc::from(request.f), &request.key, &request.value);
+        let SingleRequest { op, key, value } = request;
+        let f = op.name;
         let targets = Arc::clone(&self.targets);
         let target = &targets.list[self.place];
-        let operation = Operation::new(&targets.protocol, f);
-        let named = operation.keyed.then_some(&**key);
+        let named = op.has_key.then_some(&**key);
         let asked = RecordedRequest { process: self.process, f, key: named, value, node: &target.id };
-        if operation.keyed {
+        if op.has_key {
             targets.note_manual_key(key);
         }
         let permit = target.permit().await;
-        operation.begin(&targets, self.place, key, asked, targets.live.scheduled_until());
+        targets.begin(op, self.place, key, asked, targets.live.scheduled_until());
         let began = Instant::now();
         let token = self.token.as_deref().unwrap_or_default();
         let request = Request { f, key: named.unwrap_or_default(), value, token };
         let (mut answer, exchange) = self.client.perform_openly(&request, targets.timeout).await;
         drop(permit);
         targets.recorder.complete(asked, answer.completion());
-        operation.end(&targets, self.place, key, value, &answer, began.elapsed());
+        targets.end(op, self.place, key, value, &answer, began.elapsed());
         if let Some(token) = answer.token.take() {
             self.token = Some(token);
         }
-        if operation.mutates && answer.outcome == Outcome::Info {
+        if op.mutates() && answer.outcome == Outcome::Info {
             self.process += self.stride;
             self.client.disconnect();
             self.token = None;

@@ -1,4 +1,4 @@
-//! The messages that logs must contain before a run may end: those acknowledged, delivered or shown.
+//! The messages and added values that nodes must hold before a run may end: those acknowledged, delivered or shown.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -48,8 +48,8 @@ impl Messages {
     }
 
     /// How many of the expected messages are in a log, and how many are missing.
-    pub fn count_expected(&self, topic: &str, log: &[Entry]) -> (u64, u64) {
-        let present: HashSet<&Value> = log.iter().map(|entry| &entry.value).collect();
+    pub fn count_expected(&self, topic: &str, log: &[Value]) -> (u64, u64) {
+        let present: HashSet<&Value> = log.iter().collect();
         let state = self.lock();
         let Some(topic) = state.topics.get(topic) else { return (0, 0) };
         let found = topic.expected.iter().filter(|value| present.contains(value)).count() as u64;
@@ -85,11 +85,11 @@ mod tests {
         }
         assert_eq!(messages.count_expected("t", &[]), (0, 0));
         messages.seen("t", &entry("b").value);
-        assert_eq!(messages.count_expected("t", &[entry("a")]), (0, 1));
-        assert_eq!(messages.count_expected("t", &[entry("a"), entry("b")]), (1, 0));
+        assert_eq!(messages.count_expected("t", &[entry("a").value]), (0, 1));
+        assert_eq!(messages.count_expected("t", &[entry("a").value, entry("b").value]), (1, 0));
         assert_eq!(messages.count_expected("other", &[]), (0, 0));
         messages.seen("t", &entry("nobody's").value);
-        assert_eq!(messages.count_expected("t", &[entry("b")]), (1, 0));
+        assert_eq!(messages.count_expected("t", &[entry("b").value]), (1, 0));
     }
 
     #[test]

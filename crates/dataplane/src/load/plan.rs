@@ -1,27 +1,26 @@
-//! The schedule of operations: a pure function of seed, client and operation number.
+//! The schedule of operations: a pure function of seed, client and operation number, as far as the load does not
+//! react to results.
 //!
 //! Each client has a slot every `clients / rate` seconds; the slots of different clients are evenly interleaved. With
 //! `burst = n`, n successive clients, which use different nodes, share a slot and a key. Every operation draws the same
 //! number of random values, so that skipping a slot does not change later operations.
 //!
-//! The choice of keys determines which bugs are visible. A read that follows a write of the same client reads the same
-//! key. With `once`, a share of the writes use a key that is never written again: if such a write is lost, the key is
-//! missing at the end. The others share a few keys, which are overwritten often.
+//! The choice of keys determines which bugs are visible. With `once`, a share of the operations is offered a key that is
+//! never used again: if a write to it is lost, the key is missing at the end. The others share a few keys, which are
+//! overwritten often. What becomes of an operation and its key is up to the load's [`Generator`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{LoadSpec, Route};
-use super::{Numbers, Repeats};
-use histories::history::model::single_copy_name;
-use histories::history::{Keys, Value};
+use super::spec::{LoadSpec, Route};
+use super::subscriber::Numbers;
+use histories::history::{Outcome, Value};
 use histories::seed::Rng;
+use loads::{Generator, Invoke, Keys, OpSpec, Settings, Turn};
 
 /// With `rate = 0` operations have no scheduled time; keys are rotated as if each client performed one per millisecond.
 const UNSCHEDULED_PERIOD: Duration = Duration::from_millis(1);
-/// The smallest number written. In messages between nodes, smaller numbers could be timestamps or ports.
-const FIRST_NUMBER: i64 = 100_000;
 /// A longer load reuses its keys: otherwise the nodes' state and snapshots would grow without bound.
 const LONG: Duration = Duration::from_secs(3600);
 /// The number of keys of a long load that are rotated, and of those that are written only once until they are used again.
@@ -33,10 +32,9 @@ pub struct Planned {
     pub number: u64,
     /// The scheduled time since the start of the load. With `rate = 0` it only determines the key.
     pub at: Duration,
-    /// The operation: an index into [`Plan::operations`].
-    pub f: usize,
+    pub op: &'static OpSpec,
     pub key: Arc<str>,
-    /// A value that is unique in the run.
+    /// The input; [`Value::Nil`] if the operation has none.
     pub value: Value,
     /// The index of the node; with [`Route::Leader`], the node to use while no leader is known.
     pub node: usize,
@@ -55,12 +53,10 @@ pub struct Plan {
     keys: u64,
     rotate: Option<Duration>,
     burst: u32,
-    mix: Vec<(Arc<str>, u32, Route)>,
+    mix: Vec<(&'static OpSpec, u32)>,
+    spec: LoadSpec,
     status_probes: bool,
-    /// Values are texts with at least this many bytes; `None`: numbers.
-    message_bytes: Option<usize>,
     subscribers: u64,
-    repeat: f64,
     once: f64,
     is_long: bool,
 }
@@ -68,7 +64,6 @@ pub struct Plan {
 impl Plan {
     /// The plan of `spec` for a cluster of `nodes` nodes.
     pub fn new(spec: &LoadSpec, seed: u64, nodes: usize) -> Self {
-        let mix = spec.mix.iter().map(|(f, weight)| (Arc::from(f.as_str()), *weight, spec.route(f)));
         Self {
             seed,
             clients: spec.clients.max(1),
@@ -78,24 +73,16 @@ impl Plan {
             keys: u64::from(spec.keys.max(1)),
             rotate: spec.rotate.filter(|rotate| !rotate.is_zero()),
             burst: spec.burst.max(1),
-            mix: mix.collect(),
+            mix: spec.ops().collect(),
+            spec: spec.clone(),
             status_probes: false,
-            message_bytes: spec.message_bytes(),
             subscribers: match spec.kind.keys {
                 Keys::Topics => u64::from(spec.keys) * nodes as u64 * u64::from(spec.subscribers),
                 Keys::Absent | Keys::Rotating => 0,
             },
-            repeat: spec.repeat,
             once: spec.once,
             is_long: spec.duration > LONG,
         }
-    }
-
-    /// Chooses which publications a client repeats; `None`: none. Uses a random stream of its own, so that `repeat` does
-    /// not change other choices.
-    pub fn repeats(&self, client: u32) -> Option<Repeats> {
-        let share = Some(self.repeat).filter(|share| *share > 0.0)?;
-        Some(Repeats::new(share, Rng::new(self.seed, &format!("repeat-{client}"))))
     }
 
     /// The process numbers of the subscribers, with `each` subscribers per node and topic.
@@ -135,15 +122,33 @@ impl Plan {
         self.rate
     }
 
-    /// The names of the operations in the mix.
-    pub fn operations(&self) -> impl Iterator<Item = &Arc<str>> {
-        self.mix.iter().map(|(f, _, _)| f)
+    /// The operations in the mix.
+    pub fn operations(&self) -> impl Iterator<Item = &'static OpSpec> {
+        self.mix.iter().map(|(op, _)| *op)
     }
 
-    /// The operations of the mix that must return the newest value: their places in it, and how their node is chosen.
-    pub fn newest_reads(&self) -> impl Iterator<Item = (usize, Route)> {
-        let reads = self.mix.iter().enumerate().filter(|(_, (f, ..))| single_copy_name(f) == Some("read"));
-        reads.map(|(place, (_, _, route))| (place, *route))
+    /// What is performed before the clients begin.
+    pub fn setup(&self) -> Vec<Invoke> {
+        (self.spec.kind.setup)(&self.recent_keys(Duration::ZERO))
+    }
+
+    /// The operations that show the state of `keys` in the end.
+    pub fn final_ops(&self, keys: &[Arc<str>]) -> Vec<Invoke> {
+        let mix: Vec<_> = self.operations().collect();
+        keys.iter().flat_map(|key| (self.spec.kind.final_ops)(key, &mix)).collect()
+    }
+
+    /// An operation outside the schedule, sent by its route from the node with index `node`.
+    pub(super) fn unscheduled(&self, Invoke { op, key, input, .. }: Invoke, node: usize) -> Planned {
+        Planned {
+            number: 0,
+            at: Duration::ZERO,
+            op,
+            key,
+            value: input,
+            node,
+            route: self.spec.route(op.name),
+        }
     }
 
     /// The time between two slots of a client.
@@ -157,17 +162,24 @@ impl Plan {
 
     pub fn stream(self: &Arc<Self>, client: u32) -> Stream {
         let group = client / self.burst;
+        let LoadSpec { kind, size, repeat, has_ids, .. } = self.spec;
         Stream {
+            generator: (kind.generator)(&Settings {
+                seed: self.seed,
+                client,
+                size: size as usize,
+                repeat,
+                has_ids,
+            }),
             own: Rng::new(self.seed, &format!("client-{client}")),
             shared: Rng::new(self.seed, &format!("burst-{group}")),
             once: Rng::new(self.seed, &format!("once-{group}")),
-            weights: self.mix.iter().map(|(_, weight, _)| u64::from(*weight)).sum(),
+            weights: self.mix.iter().map(|(_, weight)| u64::from(*weight)).sum(),
             period: self.period(),
             offset: self.offset(group * self.burst),
             client,
             group,
             number: 0,
-            written: None,
             plan: Arc::clone(self),
         }
     }
@@ -217,11 +229,6 @@ impl Plan {
         format!("w{}", if self.is_long { place % LONG_KEYS } else { place } + 1).into()
     }
 
-    /// Whether the name of operation `f` ends in `name`, as in `strong-read`.
-    fn is(&self, f: usize, name: &str) -> bool {
-        self.mix.get(f).is_some_and(|(f, ..)| f.ends_with(name))
-    }
-
     fn offset(&self, first_of_burst: u32) -> Duration {
         if self.rate > 0.0 {
             Duration::try_from_secs_f64(f64::from(first_of_burst) / self.rate).unwrap_or(Duration::MAX)
@@ -239,20 +246,6 @@ impl Plan {
         ((at.as_nanos() + head_start_ns) / rotate_ns) as u64
     }
 
-    fn value(&self, number: u64) -> Value {
-        match self.message_bytes {
-            None => Value::int(FIRST_NUMBER + number as i64),
-            Some(bytes) => {
-                let mut text = format!("m{number}");
-                if text.len() < bytes {
-                    text.push('.');
-                    text.extend(std::iter::repeat_n('x', bytes.saturating_sub(text.len())));
-                }
-                Value::Text(text.into())
-            }
-        }
-    }
-
     /// How often the keys of a long load are replaced before they are used again.
     fn long_eras(&self) -> u64 {
         (LONG_KEYS / self.keys).max(2)
@@ -265,8 +258,9 @@ impl Plan {
 }
 
 /// The endless sequence of a client's operations.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Stream {
+    generator: Box<dyn Generator>,
     plan: Arc<Plan>,
     client: u32,
     own: Rng,
@@ -277,8 +271,6 @@ pub struct Stream {
     offset: Duration,
     group: u32,
     number: u64,
-    /// The key of the previous operation that was performed, if that was a write.
-    written: Option<Arc<str>>,
 }
 
 impl Stream {
@@ -288,65 +280,71 @@ impl Stream {
         self.offset.saturating_add(Duration::from_nanos(u64::try_from(elapsed).unwrap_or(u64::MAX)))
     }
 
-    /// Skips the next operation. The read that follows still reads the last key written.
+    /// Skips the next operation, without the generator knowing of it.
     pub fn skip(&mut self) {
-        let written = self.written.take();
-        self.next_planned();
-        self.written = written;
+        self.draw();
     }
 
     /// The next operation.
     pub fn next_planned(&mut self) -> Planned {
         let (at, number) = (self.next_at(), self.number);
-        let (weight, slot, move_by) = self.draw();
-        self.number += 1;
-        let plan = Arc::clone(&self.plan);
-        let mut left = weight;
-        let f = plan.mix.iter().position(|(_, weight, _)| {
-            let here = left < u64::from(*weight);
-            left = left.saturating_sub(u64::from(*weight));
+        let Draws { mut weight, slot, move_by, once } = self.draw();
+        let plan = &self.plan;
+        let drawn = plan.mix.iter().position(|(_, own)| {
+            let here = weight < u64::from(*own);
+            weight = weight.saturating_sub(u64::from(*own));
             here
         });
-        let f = f.unwrap_or_default();
-        let key = self.key(f, slot, at, number);
-        self.written = plan.is(f, "write").then(|| Arc::clone(&key));
-        let route = plan.mix.get(f).map_or(Route::Sticky, |(_, _, route)| *route);
-        let home = self.client as usize;
+        let is_burst = plan.burst > 1;
+        let mut own_key = once.then(|| plan.own_key(self.group, number));
+        // All operations of a burst have the same key.
+        let key = own_key.take_if(|_| is_burst).unwrap_or_else(|| plan.key(plan.era(slot, at), slot));
+        let Invoke { op, key, input, elsewhere } = self.generator.next(Turn {
+            op: drawn.map_or(plan.spec.kind.ops[0], |place| plan.mix[place].0),
+            key,
+            own_key,
+            is_burst,
+            number: number * u64::from(plan.clients) + u64::from(self.client) + 1,
+        });
+        let route = plan.spec.route(op.name);
         let node = match route {
-            Route::Sticky | Route::Any | Route::Leader => home % plan.nodes,
+            Route::Sticky | Route::Any | Route::Leader => self.client as usize,
             // The same for the whole burst, so that its clients remain on different nodes.
-            Route::Roaming => (home + move_by as usize) % plan.nodes,
+            Route::Roaming => self.client as usize + move_by as usize,
         };
         Planned {
             number,
             at,
-            f,
+            op,
             key,
-            value: plan.value(number * u64::from(plan.clients) + u64::from(self.client) + 1),
-            node,
+            value: input,
+            node: (node + usize::from(elsewhere)) % plan.nodes,
             route,
         }
     }
 
-    /// The key of an operation. All operations of a burst have the same.
-    fn key(&mut self, f: usize, slot: u64, at: Duration, number: u64) -> Arc<str> {
-        let plan = &self.plan;
-        let alone = plan.burst == 1;
-        let once = plan.once > 0.0 && self.once.unit() < plan.once;
-        if once && (!alone || plan.is(f, "write")) {
-            return plan.own_key(self.group, number);
-        }
-        match &self.written {
-            Some(written) if alone && plan.is(f, "read") => Arc::clone(written),
-            _ => plan.key(plan.era(slot, at), slot),
-        }
+    /// Tells the generator how an operation ended.
+    pub fn completed(&mut self, Planned { op, key, value, .. }: Planned, outcome: Outcome, output: &Value) {
+        self.generator.completed(&Invoke { op, key, input: value, elsewhere: false }, outcome, output);
     }
 
-    fn draw(&mut self) -> (u64, u64, u64) {
-        let weight = self.own.below(self.weights);
-        let slot = self.shared.below(self.plan.keys);
-        (weight, slot, self.shared.below(self.plan.nodes as u64))
+    fn draw(&mut self) -> Draws {
+        self.number += 1;
+        Draws {
+            weight: self.own.below(self.weights),
+            slot: self.shared.below(self.plan.keys),
+            move_by: self.shared.below(self.plan.nodes as u64),
+            once: self.plan.once > 0.0 && self.once.unit() < self.plan.once,
+        }
     }
+}
+
+/// The random values of one operation.
+struct Draws {
+    weight: u64,
+    slot: u64,
+    move_by: u64,
+    once: bool,
 }
 
 #[cfg(test)]
@@ -354,7 +352,6 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use histories::history::LoadKind;
     use histories::history::Sessions;
 
     fn spec() -> LoadSpec {
@@ -381,8 +378,8 @@ mod tests {
     fn values_are_unique_and_the_mix_has_the_right_weights() {
         let planned = operations(&spec(), 7, 1000);
         let values: BTreeSet<_> = planned.iter().map(|(_, planned)| planned.value.clone()).collect();
-        assert_eq!(values.len(), 6000);
-        let writes = planned.iter().filter(|(_, planned)| planned.f == 1).count();
+        let writes = planned.iter().filter(|(_, planned)| planned.op.writes()).count();
+        assert_eq!(values.len(), writes + 1, "reads have none");
         assert!((4300..4700).contains(&writes), "{writes} of 6000 are writes, 4500 expected");
         let keys: BTreeSet<_> = planned.iter().map(|(_, planned)| planned.key.to_string()).collect();
         assert_eq!(keys, (1..=8).map(|n| format!("k{n}")).collect());
@@ -399,7 +396,7 @@ mod tests {
             } else {
                 // The key of a read depends on the last performed write.
                 let performed = some.next_planned();
-                let key = if planned.f == 0 { planned.key.clone() } else { performed.key.clone() };
+                let key = if !planned.op.writes() { planned.key.clone() } else { performed.key.clone() };
                 assert_eq!(Planned { key, ..performed }, planned);
             }
         }
@@ -414,7 +411,7 @@ mod tests {
             let before = stream.next_planned();
             (0..5).for_each(|_| stream.skip());
             let after = stream.next_planned();
-            if (before.f, after.f) == (1, 0) {
+            if before.op.writes() && !after.op.writes() {
                 assert_eq!(before.key, after.key);
                 read_back += 1;
             }
@@ -454,10 +451,10 @@ mod tests {
         let (plain, routed) = (operations(&spec(), 5, 200), operations(&roaming, 5, 200));
         let mut moved = 0;
         for ((client, plain), (_, routed)) in plain.into_iter().zip(routed) {
-            let expected = if plain.f == 1 { Route::Roaming } else { Route::Sticky };
+            let expected = if plain.op.writes() { Route::Roaming } else { Route::Sticky };
             assert_eq!(routed.route, expected);
             moved += u32::from(routed.node != client as usize % 3);
-            assert!(plain.f == 1 || routed.node == plain.node);
+            assert!(plain.op.writes() || routed.node == plain.node);
             assert_eq!(Planned { node: plain.node, route: plain.route, ..routed }, plain);
         }
         assert!(moved > 100, "{moved}");
@@ -468,9 +465,12 @@ mod tests {
 
     #[test]
     fn planned_values_are_recognised() {
-        for &kind in LoadKind::ALL {
-            let spec = LoadSpec { kind, size: 9, ..spec() };
-            let may_write = |value: &Value| crate::load::single::is_of_the_load(kind.write, value);
+        for (kind, op) in loads::LOADS.iter().flat_map(|&kind| kind.ops.iter().map(move |op| (kind, *op))) {
+            if !op.writes() {
+                continue;
+            }
+            let spec = LoadSpec { kind, mix: vec![(op.name.into(), 1)], size: 9, ..spec() };
+            let may_write = |value: &Value| crate::load::single::is_of_the_load(op, value);
             assert!(operations(&spec, 5, 20).iter().all(|(_, planned)| may_write(&planned.value)));
             for other in [Value::Text("me".into()), Value::Text("hello".into()), Value::int(-3)] {
                 assert!(!may_write(&other), "{other}");
@@ -514,7 +514,8 @@ mod tests {
     fn a_read_after_a_write_has_the_same_key() {
         let planned = operations(&spec(), 3, 300);
         let pairs = planned.windows(2).filter(|pair| pair[0].0 == pair[1].0);
-        let after_write: Vec<_> = pairs.filter(|pair| (pair[0].1.f, pair[1].1.f) == (1, 0)).collect();
+        let after_write: Vec<_> =
+            pairs.filter(|pair| pair[0].1.op.writes() && !pair[1].1.op.writes()).collect();
         assert!(after_write.len() > 200);
         assert!(after_write.iter().all(|pair| pair[0].1.key == pair[1].1.key));
     }
@@ -530,7 +531,7 @@ mod tests {
             let mut writes: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
             for (client, planned) in &planned {
                 assert!(named.contains(&planned.key), "{}", planned.key);
-                if planned.f == 1 {
+                if planned.op.writes() {
                     writes.entry(planned.key.clone()).or_default().insert((client / burst, planned.number));
                 }
             }

@@ -11,6 +11,7 @@ use crate::client::{Answer, Client, Request};
 use histories::history::model::Held;
 use histories::history::recorder::RecordedRequest;
 use histories::history::{Outcome, Value, refused};
+use loads::Invoke;
 
 /// Total time limit for refused reads when all keys are read: the node may refuse each only after an internal
 /// timeout.
@@ -22,7 +23,7 @@ pub struct Prober {
     targets: Arc<Targets>,
     place: usize,
     process: u64,
-    client: Client,
+    client: Box<dyn Client>,
 }
 
 impl Prober {
@@ -40,7 +41,7 @@ impl Prober {
 
     /// Whether the protocol cannot check readiness: [`Prober::ready`] then always succeeds.
     pub fn lacks_readiness(&self) -> bool {
-        let protocol = self.client.protocol();
+        let protocol = &self.targets.protocol;
         !protocol.has("ready") && !protocol.has_ready_line()
     }
 
@@ -86,7 +87,7 @@ impl Prober {
         let is_foreign = |held: &BTreeMap<_, _>| {
             !held.is_empty() && !keys.is_empty() && !keys.iter().any(|key| held.contains_key(key))
         };
-        if answer.snapshot.as_deref().is_some_and(is_foreign) && self.client.protocol().local_read().is_some()
+        if answer.snapshot.as_deref().is_some_and(is_foreign) && self.targets.protocol.local_read().is_some()
         {
             answer = self.read_each(keys).await;
         }
@@ -111,7 +112,7 @@ impl Prober {
 
     /// Reads the node's copy of each of `keys`, without recording it. Without such a read nothing is found.
     pub async fn read_each(&mut self, keys: &[Arc<str>]) -> Answer {
-        match self.client.protocol().local_read() {
+        match self.targets.protocol.local_read() {
             Some(read) => self.read_all(read, keys).await,
             None => Answer::held(BTreeMap::new()),
         }
@@ -124,15 +125,15 @@ impl Prober {
         self.read_state(keys, permit).await
     }
 
-    /// Reads the node's log of a topic, without recording it.
-    pub async fn look_at_log(&mut self, key: &str) -> Answer {
+    /// Performs a final operation, without recording it.
+    pub async fn look_by(&mut self, invoke: &Invoke) -> Answer {
         let targets = Arc::clone(&self.targets);
         let _permit = targets.list[self.place].permit().await;
-        self.client.perform(&Request::new("history", key, &Value::Nil)).await
+        self.client.perform(&Request::new(invoke.op.name, &invoke.key, &invoke.input)).await
     }
 
     async fn read_state(&mut self, keys: &[Arc<str>], permit: Option<SemaphorePermit<'_>>) -> Answer {
-        let protocol = Arc::clone(self.client.protocol());
+        let protocol = Arc::clone(&self.targets.protocol);
         let mut answer = None;
         if protocol.has_snapshot() {
             answer = Some(self.client.perform(&Request::new("snapshot", "", &Value::Nil)).await);
@@ -140,29 +141,29 @@ impl Prober {
         drop(permit);
         match (answer, protocol.local_read()) {
             (Some(answer), read) if !answer.unsupported || read.is_none() => answer,
-            (_, read) => self.read_all(read.unwrap_or("read"), keys).await,
+            (_, read) => self.read_all(read.unwrap_or(loads::register::READ.name), keys).await,
         }
     }
 
-    /// Reads the node's log of a topic, recorded as one `history` operation.
-    pub async fn history(&mut self, key: &str) -> Answer {
+    /// Performs and records a final operation.
+    pub async fn perform(&mut self, Invoke { op, key, input, .. }: &Invoke) -> Answer {
         let targets = Arc::clone(&self.targets);
         let target = &targets.list[self.place];
-        let f = "history";
+        let f = op.name;
         let asked = RecordedRequest {
             process: self.process,
             f,
-            key: Some(key),
-            value: &Value::Nil,
+            key: op.has_key.then_some(&**key),
+            value: input,
             node: &target.id,
         };
         let permit = target.permit().await;
         targets.recorder.invoke(asked);
-        let answer = self.client.perform(&Request::new(f, key, &Value::Nil)).await;
+        let answer = self.client.perform(&Request::new(f, key, input)).await;
         drop(permit);
         targets.recorder.complete(asked, answer.completion());
         targets.live.probed(self.place, f, &answer);
-        targets.shown(key, &answer);
+        targets.shown(op, key, &answer);
         answer
     }
 

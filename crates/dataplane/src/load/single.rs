@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use document::{did_you_mean, list};
-use histories::history::{LoadKind, Number, Value};
+use histories::history::{Number, Value};
+use loads::OpSpec;
 
 use crate::client::{Protocol, Transport};
 
@@ -13,8 +14,8 @@ const MAX_BYTES: usize = 1000;
 /// An operation with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SingleRequest {
-    /// One of [`Protocol::operations`].
-    pub f: &'static str,
+    /// One of [`Protocol::specs`].
+    pub op: &'static OpSpec,
     /// Empty for a broadcast.
     pub key: Arc<str>,
     /// [`Value::Nil`] for operations that write none.
@@ -40,20 +41,20 @@ impl SingleRequest {
     /// the value.
     pub fn new(protocol: &Protocol, f: &str, key: &str, value: &str) -> Result<Self, RequestRefusal> {
         let invalid = |expected: String| Err(RequestRefusal::Invalid(expected));
-        let Some(f) = protocol.operations().find(|known| *known == f) else {
+        let Some(op) = protocol.specs().find(|known| known.name == f) else {
             let known: Vec<&str> = protocol.operations().collect();
             let expected =
                 did_you_mean(f, known.iter().copied(), &format!("expected {}", list(&known, "or")));
             return invalid(format!("there is no operation {f:?}: {expected}"));
         };
-        let has_key = LoadKind::has_key(f);
+        let has_key = op.has_key;
         let (key, text) = (if has_key { key.trim() } else { "" }, value.trim());
         let is_name = |letter: char| letter.is_alphanumeric() || matches!(letter, '-' | '_' | '.');
         if has_key && (key.is_empty() || key.len() > MAX_BYTES || !key.chars().all(is_name)) {
             return invalid("expected a `key` of letters, digits, `-`, `_` and `.`".to_owned());
         }
-        if !protocol.carries_value(f) {
-            return Ok(Self { f, key: key.into(), value: Value::Nil });
+        if !op.has_input() {
+            return Ok(Self { op, key: key.into(), value: Value::Nil });
         }
         let is_plain = |letter: char| is_name(letter) || matches!(letter, ',' | ':' | '!' | '?');
         // In a line, blanks separate the words of a request, unless the message is all of it.
@@ -65,19 +66,19 @@ impl SingleRequest {
         }
         let value = match text.parse::<i64>() {
             // Most stores do not distinguish 17 from "17".
-            Ok(number) if f == "write" => Value::int(number),
+            Ok(number) if !op.sends() => Value::int(number),
             // In a response it would parse as a number, boolean or null.
             _ if text.parse::<f64>().is_ok() || matches!(text, "true" | "false" | "null") => {
                 return invalid(format!("{text:?} could be taken for something else: expected a word"));
             }
             _ => Value::Text(text.into()),
         };
-        match is_of_the_load(f, &value) {
+        match is_of_the_load(op, &value) {
             true => Err(RequestRefusal::NotUnique(
                 text.to_owned(),
                 "is of the form that the load writes, unlike \"apple\"",
             )),
-            false => Ok(Self { f, key: key.into(), value }),
+            false => Ok(Self { op, key: key.into(), value }),
         }
     }
 
@@ -93,13 +94,13 @@ impl SingleRequest {
     }
 }
 
-/// Whether a load may write `value` by the operation `f`.
-pub(super) fn is_of_the_load(f: &str, value: &Value) -> bool {
+/// Whether a load may write `value` by the operation `op`.
+pub(super) fn is_of_the_load(op: &OpSpec, value: &Value) -> bool {
     match value {
         Value::Number(Number::Int(number)) => *number > 0,
         // This form is also used to split a message from text printed right after it.
         Value::Text(text) => {
-            LoadKind::is_send(f)
+            op.sends()
                 && text
                     .strip_prefix('m')
                     .is_some_and(|rest| rest.starts_with(|digit: char| digit.is_ascii_digit()))

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use histories::history::{LoadKind, Sessions};
+use histories::history::Sessions;
+use loads::register::{READ, REGISTER, WRITE};
+use loads::{Load, OpSpec};
 
 /// `[load]` of a workload.
 #[derive(Clone, Debug)]
 pub struct LoadSpec {
     /// `kind`
-    pub kind: LoadKind,
+    pub kind: &'static Load,
     /// `clients`: at least 1.
     pub clients: u32,
     /// `rate`: operations per second of all clients together; 0: unlimited.
@@ -37,6 +39,8 @@ pub struct LoadSpec {
     pub once: f64,
     /// `repeat`: the share of publications, 0 to 1, that repeat an earlier one of the same client.
     pub repeat: f64,
+    /// Whether the protocol sends an id with each publication, so that it may be repeated.
+    pub has_ids: bool,
 }
 
 /// How the node for an operation is chosen.
@@ -58,26 +62,27 @@ impl LoadSpec {
     /// As many reads as writes of 8 keys, each client at its own node.
     pub fn of_registers(clients: u32, rate: f64, duration: Duration) -> Self {
         LoadSpec {
-            kind: LoadKind::REGISTER,
+            kind: &REGISTER,
             clients,
             rate,
             duration,
             keys: 8,
             rotate: None,
             burst: 1,
-            mix: vec![("read".into(), 1), ("write".into(), 1)],
+            mix: vec![(READ.name.into(), 1), (WRITE.name.into(), 1)],
             sessions: Sessions::Sticky,
             routes: BTreeMap::new(),
             size: 0,
             subscribers: 0,
             once: 0.0,
             repeat: 0.0,
+            has_ids: false,
         }
     }
 
-    /// The minimum length of messages in bytes. `None`: values are numbers.
-    pub fn message_bytes(&self) -> Option<usize> {
-        self.kind.has_messages().then_some(self.size as usize)
+    /// The operations of the mix, with their weights.
+    pub fn ops(&self) -> impl Iterator<Item = (&'static OpSpec, u32)> {
+        self.mix.iter().filter_map(|(f, weight)| Some((self.kind.op(f)?, *weight)))
     }
 
     /// The route of the operation `f`; the default depends on `sessions`.

@@ -156,11 +156,11 @@ impl Subscriber {
             return;
         }
         self.position.lock().confirmed = Some(published);
-        self.deliver(&mut client, &target.id, process).await;
+        self.deliver(client.as_mut(), &target.id, process).await;
         targets.recorder.unsubscribed(&target.id, process);
     }
 
-    async fn deliver(&self, client: &mut Client, node: &str, process: u64) {
+    async fn deliver(&self, client: &mut (dyn Client + 'static), node: &str, process: u64) {
         let by = Deliverer { node, life: None, subscriber: Some(process) };
         while let Some(heard) = client.heard().await {
             let (named, entry) = match heard {

@@ -10,9 +10,10 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::messages::Messages;
 use super::written::WrittenValues;
 use super::{Leaders, Live};
-use crate::client::{Answer, Client, Console, NodeRoute, Protocol};
-use histories::history::recorder::Recorder;
-use histories::history::{Entry, Outcome, Value};
+use crate::client::{Answer, Client, Console, NodeRoute, Protocol, connect};
+use histories::history::recorder::{RecordedRequest, Recorder};
+use histories::history::{Outcome, Value};
+use loads::{Effect, OpSpec, Shape};
 
 /// The nodes and the state that clients and probers share.
 #[derive(Debug)]
@@ -106,8 +107,44 @@ impl Targets {
         self.protocol.has("subscribe") && self.protocol.delivers()
     }
 
-    /// Records the outcome of sending a message.
-    pub(super) fn sent(&self, topic: &str, value: &Value, outcome: Outcome) {
+    /// Records that `op` is about to be sent to the node with index `place`. `at`: its scheduled time.
+    pub(super) fn begin(
+        &self,
+        op: &OpSpec,
+        place: usize,
+        key: &Arc<str>,
+        asked: RecordedRequest<'_>,
+        at: Duration,
+    ) {
+        if op.writes() {
+            self.written.note(asked.key, asked.value);
+        }
+        if op.effect == Effect::Adds && op.has_key {
+            self.messages.publish(key, asked.value);
+        }
+        self.live.begun(place, op.mutates(), at);
+        self.recorder.invoke(asked);
+    }
+
+    /// Counts the answer of the node with index `place`, which took `took`.
+    pub(super) fn end(
+        &self,
+        op: &OpSpec,
+        place: usize,
+        key: &str,
+        value: &Value,
+        answer: &Answer,
+        took: Duration,
+    ) {
+        self.live.ended(place, op.name, op.mutates(), answer, took);
+        self.shown(op, key, answer);
+        if op.effect == Effect::Adds {
+            self.sent(key, value, answer.outcome);
+        }
+    }
+
+    /// Records the outcome of sending a message or adding a value.
+    fn sent(&self, topic: &str, value: &Value, outcome: Outcome) {
         match outcome {
             Outcome::Ok => {
                 self.messages.seen(topic, value);
@@ -120,16 +157,19 @@ impl Targets {
         }
     }
 
-    /// Records the last entry of a log that a node returned.
-    pub(super) fn shown(&self, topic: &str, answer: &Answer) {
+    /// Records the items of a list that a node returned, or the last entry of a log, which stands for those before it.
+    pub(super) fn shown(&self, op: &OpSpec, key: &str, answer: &Answer) {
         if let Some(last) = answer.entries.as_deref().and_then(|entries| entries.last()) {
-            self.messages.seen(topic, &last.value);
+            self.messages.seen(key, &last.value);
+        }
+        if op.output == Shape::List {
+            loads::elements(&answer.value).iter().for_each(|item| self.messages.seen(key, item));
         }
     }
 
-    /// Of the messages that were acknowledged, delivered or shown: how many are in a log, and how many are missing.
-    pub fn count_expected(&self, topic: &str, log: &[Entry]) -> (u64, u64) {
-        self.messages.count_expected(topic, log)
+    /// Of what was added to `key` and then acknowledged, delivered or shown: how much is in `held`, and how much is missing.
+    pub fn count_expected(&self, key: &str, held: &[Value]) -> (u64, u64) {
+        self.messages.count_expected(key, held)
     }
 
     /// The values that clients have written or tried to write.
@@ -176,14 +216,14 @@ impl Targets {
     }
 
     /// A new client of the node with index `place`; `None`: there is no such node.
-    pub fn client(&self, place: usize) -> Option<Client> {
+    pub fn client(&self, place: usize) -> Option<Box<dyn Client>> {
         self.client_with(place, &self.protocol)
     }
 
     /// Like [`Targets::client`], with another protocol.
-    pub fn client_with(&self, place: usize, protocol: &Arc<Protocol>) -> Option<Client> {
+    pub fn client_with(&self, place: usize, protocol: &Arc<Protocol>) -> Option<Box<dyn Client>> {
         let target = self.list.get(place)?;
-        Some(Client::new(Arc::clone(protocol), target.way.clone(), self.timeout))
+        Some(connect(Arc::clone(protocol), target.way.clone(), self.timeout))
     }
 }
 

@@ -24,7 +24,9 @@ pub mod starved;
 
 pub use event::{Number, Value, Version};
 pub use impact::Impact;
-pub use load_kinds::{Keys, LoadKind, ReplicaState};
+pub use load_kinds::Keys;
+#[expect(deprecated, reason = "released items stay")]
+pub use load_kinds::{LoadKind, ReplicaState};
 pub use model::{
     Claim, Contract, Delivery, Durability, Entry, Fault, History, Level, Life, Logged, MAX_UNREAD_FORMS, Op,
     Outcome, Phase, Removal, Sessions, Tie, UnmatchedLine,

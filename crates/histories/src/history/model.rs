@@ -6,7 +6,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::impact::Impact;
-use super::load_kinds::LoadKind;
 use super::nemesis::Evidence;
 use super::refused::RefusedKeys;
 use super::starved::Starved;
@@ -230,12 +229,12 @@ impl Op {
         !matches!(&*self.f, "snapshot" | "status" | "subscribe")
     }
 
-    /// Whether it asks a node to take a value.
+    /// Whether it writes a register or sends a message.
     pub fn writes(&self) -> bool {
-        LoadKind::is_write(&self.f)
+        matches!(&*self.f, "write" | "broadcast" | "publish")
     }
 
-    /// Whether it asks a node to change something.
+    /// Whether it [writes](Op::writes) or deletes.
     pub fn changes(&self) -> bool {
         self.writes() || &*self.f == "delete"
     }

@@ -118,7 +118,7 @@ impl CellFiguresBuilder {
                         .filter_map(|(f, stats)| Some((f, stats.as_object()?)))
                         .for_each(|(f, stats)| self.staleness(f, stats));
                 }
-                None => self.staleness("read", &check.stats),
+                None => self.staleness(Level::Plain.name(), &check.stats),
             }
         }
     }

@@ -178,7 +178,9 @@ impl Columns {
         self.key.push(key);
         match (&op.snapshot, &op.entries) {
             (Some(held), _) => self.value(&Value::Json(format!("{} keys", held.len()).into())),
-            (_, Some(entries)) => self.value(&Value::Json(format!("{} entries", entries.len()).into())),
+            (_, Some(entries)) if op.value.is_nil() => {
+                self.value(&Value::Json(format!("{} entries", entries.len()).into()))
+            }
             _ => self.value(&op.value),
         }
         if let Some(found) = &op.version {

@@ -13,6 +13,7 @@ use super::{escape, shown};
 use crate::results::Results;
 use crate::style::{clean, one_line};
 use checks::Measures;
+use histories::history::Level;
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::model::Held;
 use histories::history::{Entry, History, Phase, Value};
@@ -152,7 +153,7 @@ pub(super) fn staleness(results: &Results) -> Option<Drawing> {
         None => Vec::new(),
     };
     if levels.is_empty() {
-        levels.push(("read".to_owned(), stats.get("by_age").and_then(Json::as_array)?.clone()));
+        levels.push((Level::Plain.to_string(), stats.get("by_age").and_then(Json::as_array)?.clone()));
     }
     let ages = levels.iter().map(|(_, ages)| ages).max_by_key(|ages| ages.len())?.clone();
     let place = |row: &Json| ages.iter().position(|age| age["from_ms"] == row["from_ms"]);

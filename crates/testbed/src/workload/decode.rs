@@ -49,7 +49,7 @@ pub(super) const KEYS: &[Key] = &[
         sections::setup::schema,
     ),
     key("client", "how clients communicate with nodes", || table_schema(client::KEYS, &["protocol"])),
-    key("load", "what clients do", || table_schema(load::KEYS, &[])).or("{}"),
+    key("load", "what clients do", || table_schema(&load::KEYS, &[])).or("{}"),
     key(
         "request",
         "single requests beside the load, recorded and checked like all others",
@@ -120,7 +120,7 @@ pub(super) fn decode_changed(
     for (table, keys) in [
         ("cluster", cluster::KEYS),
         ("client", client::KEYS),
-        ("load", load::KEYS),
+        ("load", &load::KEYS[..]),
         ("chaos", chaos::KEYS),
         ("settle", sections::SETTLE),
     ] {
@@ -214,7 +214,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     let client = client_section.as_ref().and_then(|section| client::client(section, workload_dir));
     let (mut client, protocol) = client.unzip();
     let protocol = protocol.as_deref();
-    let load_section = section(&top, "load", load::KEYS, "");
+    let load_section = section(&top, "load", &load::KEYS, "");
     let duration = load_section.as_ref().and_then(load::duration);
     let mut load = load_section.and_then(|section| load::load(&section, duration, protocol));
     if let (Some(load), Some(protocol), true) =

@@ -8,7 +8,7 @@ use super::Workload;
 use dataplane::client::Protocol;
 use document::Table;
 use document::units::show_duration;
-use histories::history::Keys;
+use loads::Keys;
 
 /// `workload` as TOML that loads as the same workload with the same schedule, from any folder: `root`, the document with
 /// its defaults, and what was decided when it was decoded.

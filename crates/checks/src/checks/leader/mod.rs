@@ -57,7 +57,6 @@ pub static LEADER: Check = Check {
     name: "leader",
     about: "One leader a term, none that acknowledges once it was deposed, and one within the time an election may take.",
     needs: &[Need::Roles, Need::Status],
-    load_kind: None,
     default_mode: |history| {
         let has_roles =
             history.ops.iter().any(|op| op.claim.as_ref().is_some_and(|claim| claim.role.is_some()));

@@ -60,14 +60,12 @@ use crate::facts::own_texts::WithoutOwnTexts;
 use crate::findings::messages::conclude;
 use crate::{Check, Measures};
 use facts::{Logs, Topic};
-use histories::history::LoadKind;
 
 pub static LOG: Check = Check {
     name: "log",
     about: "Every node's log has every acknowledged message, once, in one order, and subscribers are sent that order.",
     default_mode: |_| None,
     measures: Measures::Failover,
-    load_kind: Some(LoadKind::LOG),
     check: |run| {
         let history = run.history;
         let cleaned = WithoutOwnTexts::new(history, "publish");

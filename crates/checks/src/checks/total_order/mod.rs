@@ -58,7 +58,7 @@ use crate::facts::own_texts::WithoutOwnTexts;
 use crate::findings::messages::conclude;
 use crate::{Check, CheckResult, Verdict};
 use facts::Broadcasts;
-use histories::history::{History, LoadKind};
+use histories::history::History;
 pub use level::OrderLevel;
 pub use power::blamable;
 use violation::OrderViolation;
@@ -91,12 +91,8 @@ pub static FIFO_ORDER: Check = Check {
     ..ORDER
 };
 
-const ORDER: Check = Check {
-    load_kind: Some(LoadKind::BROADCAST),
-    default_mode: |_| None,
-    counted: &[("processes", "process", "processes")],
-    ..Check::DEFAULT
-};
+const ORDER: Check =
+    Check { default_mode: |_| None, counted: &[("processes", "process", "processes")], ..Check::DEFAULT };
 
 impl OrderLevel {
     fn check(self, history: &History) -> CheckResult {

@@ -3,7 +3,9 @@
 use regex::Regex;
 use serde_json::Value as Json;
 
-use super::{Body, Place, text_of};
+use super::body::Body;
+use super::place::Place;
+use super::text_of;
 use histories::history::Number;
 
 /// `[[operation.answer]]`: the meaning of answers that match.

@@ -2,11 +2,15 @@
 
 use serde_json::Value as Json;
 
-use super::{METADATA_KEYS, compiled, fail, message_pattern, regex};
-use crate::client::answer::{AnswerFormat, Condition, Meaning, Place, Pointer, Purpose, Rule};
+use super::values::{compiled, fail, message_pattern, regex};
+use crate::client::answer::Purpose;
+use crate::client::answer::format::AnswerFormat;
+use crate::client::answer::place::{Place, Pointer};
+use crate::client::answer::rule::{Condition, Meaning, Rule};
 use crate::client::metadata::Metadata;
 use document::{Field, Section, Val};
 
+pub(super) const METADATA_KEYS: [&str; 7] = ["achieved", "acks", "role", "term", "leader", "token", "hint"];
 const RULE_KEYS: [&str; 8] = ["status", "at", "equals", "matches", "exists", "null", "body", "outcome"];
 const CONDITIONS: [&str; 4] = ["equals", "matches", "exists", "null"];
 
@@ -19,7 +23,10 @@ pub(super) fn answer_format(table: &Section<'_>, name: &str, purpose: Purpose) -
     let has_metadata = METADATA_KEYS.iter().any(|key| table.field(key).is_some());
     AnswerFormat {
         rules: rules.iter().flatten().filter_map(|field| rule(field, &title, purpose)).collect(),
-        value: places("value"),
+        value: match places("value") {
+            none if none.is_empty() && purpose == Purpose::List => vec![Place::Pointer(Pointer::new(""))],
+            given => given,
+        },
         ts: places("ts"),
         origin: places("origin"),
         error: places("error"),
@@ -60,7 +67,7 @@ fn rule(field: &Field<'_>, title: &str, purpose: Purpose) -> Option<Rule> {
         outcome => outcome,
     }?;
     let meaning = outcome.word(&Meaning::NAMES).and_then(Meaning::from_name)?;
-    if meaning == Meaning::Miss && purpose != Purpose::Read {
+    if meaning == Meaning::Miss && !matches!(purpose, Purpose::Read | Purpose::List) {
         return fail(&outcome, "only a read can miss");
     }
     Some(Rule { status, places, condition: condition?, body, meaning })

@@ -8,6 +8,7 @@ use crate::results::{HeldRow, ProofRow, ViolationRow};
 use crate::style::{clean, one_line};
 use crate::violations::{value, version};
 use histories::history::Value;
+use loads::Effect;
 
 /// Space at the top.
 pub(super) const HEAD: f64 = 8.0;
@@ -93,9 +94,9 @@ pub(super) fn op_class(op: &ProofRow, story: &Story) -> String {
 }
 
 pub(super) fn op_label(op: &ProofRow) -> String {
-    let shown = match (&*op.f, &*op.outcome) {
-        ("delete", "ok") => String::new(),
-        ("write", _) | (_, "ok") => format!(" {}", value(&op.value)),
+    let shown = match (loads::spec(&op.f).effect, &*op.outcome) {
+        (Effect::Removes, "ok") => String::new(),
+        (Effect::Replaces | Effect::Adds, _) | (_, "ok") => format!(" {}", value(&op.value)),
         (_, outcome) => format!(" ({outcome})"),
     };
     let stamp = op.version.as_ref().map(|found| format!(" · {}", version(found))).unwrap_or_default();

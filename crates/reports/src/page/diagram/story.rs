@@ -50,9 +50,10 @@ impl Story {
         // What the nodes held in the end is shown beside their lines.
         let is_shown = |op: &&ProofRow| writes.is_empty() || violation.now.is_empty() || op.f != "snapshot";
         let mut ops: Vec<ProofRow> = violation.proof.iter().filter(is_shown).take(MAX_OPS).cloned().collect();
+        let load = files.history.map_or(loads::LOADS[0], loads::of);
         for write in &writes {
             if !ops.iter().any(|op| op.op == write.index) {
-                ops.push(proof_row(write, violation.key.as_deref()));
+                ops.push(proof_row(load, write, violation.key.as_deref()));
             }
         }
         ops.sort_by(|one, other| one.invoked_ms.total_cmp(&other.invoked_ms));
@@ -138,7 +139,7 @@ fn disputed<'h>(history: &'h History, violation: &ViolationRow) -> Vec<&'h Op> {
     let words: Vec<String> =
         values.iter().map(|value| word_of(value.plain().as_bytes()).to_owned()).collect();
     let mut writes: Vec<(usize, &Op)> = Vec::new();
-    for op in history.ops.iter().filter(|op| op.writes()) {
+    for op in history.ops.iter().filter(|op| loads::spec(&op.f).writes()) {
         let text = op.value.plain();
         let place = words.iter().position(|word| word == word_of(text.as_bytes()));
         let is_text = op.key.is_none() || !matches!(op.value, Value::Number(_));

@@ -10,7 +10,8 @@ use crate::page::RunFiles;
 use crate::results::{ProofRow, ViolationRow};
 use crate::violations::value;
 use checks::{DiagramEvent, space_time};
-use histories::history::{History, Impact};
+use histories::history::{History, Impact, Level};
+use loads::{Effect, Replica, Shape, spec};
 
 /// Maximum width in characters; more does not fit into the tables of a terminal with 80 columns.
 const WIDTH: usize = 68;
@@ -31,11 +32,14 @@ struct Event {
 pub fn in_text(history: &History, violation: &ViolationRow) -> Option<String> {
     let files = RunFiles { history: Some(history), ..RunFiles::default() };
     let story = Story::new(violation, &files);
-    let mut events: Vec<Event> = story.ops.iter().filter_map(of_operation).collect();
+    // Of an answer that is not a single value, only a summary is known.
+    let has_values = loads::of(history).replica == Replica::Values;
+    let mut events: Vec<Event> = story.ops.iter().filter_map(|op| of_operation(op, has_values)).collect();
     // If one write is the whole proof, the violation is the time of its ack.
     if let [write] = &violation.proof[..]
         && let (Some(node), Some(returned_ms)) = (&write.node, write.returned_ms)
-        && (&*write.f, &*write.outcome) == ("publish", "ok")
+        && write.outcome == "ok"
+        && is_publication(write)
     {
         events.push(Event {
             node: node.clone(),
@@ -46,7 +50,7 @@ pub fn in_text(history: &History, violation: &ViolationRow) -> Option<String> {
     }
     let known = events.len();
     // In a chat, receipt is not yet delivery.
-    let got = if story.ops.iter().any(|op| op.f == "broadcast") { "received" } else { "got" };
+    let got = if story.ops.iter().any(|op| !spec(&op.f).is_answered) { "received" } else { "got" };
     for arrow in &story.arrows {
         let what = match (arrow.received_ms, arrow.is_refused) {
             (None, _) => "lost",
@@ -57,7 +61,7 @@ pub fn in_text(history: &History, violation: &ViolationRow) -> Option<String> {
         events.push(Event { node: arrow.to.clone(), at_us, what, value: arrow.label.clone() });
     }
     let nodes: Vec<&str> = history.contract.nodes.iter().map(String::as_str).collect();
-    for write in story.ops.iter().filter(|op| op.f == "write") {
+    for write in story.ops.iter().filter(|op| spec(&op.f).writes() && !spec(&op.f).sends()) {
         let others = nodes.iter().filter(|node| write.node.as_deref() != Some(**node));
         let away = others.filter_map(|node| Some((node, away(history, node, write.invoked_ms)?)));
         let away = away.map(|(node, what)| Event {
@@ -71,8 +75,7 @@ pub fn in_text(history: &History, violation: &ViolationRow) -> Option<String> {
     if events.len() == known {
         return None;
     }
-    // Of a log only a summary is known.
-    let held = story.held.iter().filter(|_| !story.ops.iter().any(|op| op.f == "publish"));
+    let held = story.held.iter().filter(|_| has_values);
     events.extend(held.map(|held| Event {
         node: held.node.clone(),
         at_us: u64::MAX,
@@ -83,17 +86,21 @@ pub fn in_text(history: &History, violation: &ViolationRow) -> Option<String> {
     Some(draw(&nodes, &events)).filter(fits).or_else(|| Some(with_letters(&nodes, events)).filter(fits))
 }
 
-fn of_operation(op: &ProofRow) -> Option<Event> {
-    let (what, at_ms) = match &*op.f {
-        "write" => ("write", op.invoked_ms),
-        "delete" => ("delete", op.invoked_ms),
-        "publish" => ("publish", op.invoked_ms),
-        "read" | "strong-read" | "session-read" | "eventual-read" if op.outcome == "ok" => {
-            ("read", op.returned_ms?)
+fn is_publication(op: &ProofRow) -> bool {
+    spec(&op.f).sends() && spec(&op.f).is_answered
+}
+
+fn of_operation(op: &ProofRow, has_values: bool) -> Option<Event> {
+    let kind = spec(&op.f);
+    let (what, at_ms) = match kind.mutates() {
+        true if kind.is_answered => (kind.name, op.invoked_ms),
+        // Reads at all levels have one short name.
+        false if kind.output == Shape::Value && op.outcome == "ok" && has_values => {
+            (Level::Plain.name(), op.returned_ms?)
         }
         _ => return None,
     };
-    let value = if what == "delete" { String::new() } else { plain(&op.value) };
+    let value = if kind.effect == Effect::Removes { String::new() } else { plain(&op.value) };
     Some(Event { node: op.node.clone()?, at_us: us(at_ms), what, value })
 }
 

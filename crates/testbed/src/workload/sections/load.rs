@@ -1,6 +1,7 @@
 //! `[load]`: the operations of clients.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
@@ -10,16 +11,32 @@ use crate::fault::kinds::duration_schema;
 use dataplane::client::Protocol;
 use dataplane::load::{LoadSpec, Route};
 use document::{Field, Key, Section, Val, did_you_mean, key, list, nearest};
-use histories::history::{Keys, LoadKind, Sessions};
+use histories::history::Sessions;
+use loads::{Keys, LOADS, Load};
 
-pub(in crate::workload) const KEYS: &[Key] = &[
-    key(
-        "kind",
-        "`register` reads and writes keys, `broadcast` sends messages to a group, `log` publishes to topics \
-         and reads them",
-        || json!({ "enum": LoadKind::names() }),
-    )
-    .or("register"),
+static ABOUT_KIND: LazyLock<String> = LazyLock::new(|| {
+    LOADS.iter().map(|load| format!("`{load}` {}", load.about)).collect::<Vec<_>>().join("; ")
+});
+
+static ABOUT_MIX: LazyLock<String> = LazyLock::new(|| {
+    let each = |text: fn(&Load) -> String| {
+        LOADS.iter().map(|load| format!("{load}: {}", text(load))).collect::<Vec<_>>().join("; ")
+    };
+    let names =
+        each(|load| load.ops.iter().map(|op| format!("`{}`", op.name)).collect::<Vec<_>>().join(", "));
+    let default = each(|load| {
+        load.default_mix
+            .iter()
+            .map(|(op, weight)| format!("{} {weight}", op.name))
+            .collect::<Vec<_>>()
+            .join(", ")
+    });
+    format!("the operations and their relative weights. By kind, they are {names} (default {default})")
+});
+
+pub(in crate::workload) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
+    vec![
+    key("kind", &ABOUT_KIND, || json!({ "enum": loads::names() })).or(LOADS[0].name),
     key(
         "clients",
         "the number of clients, spread evenly over the nodes; each has one operation open at a time",
@@ -73,13 +90,11 @@ pub(in crate::workload) const KEYS: &[Key] = &[
     }),
     key(
         "mix",
-        "the operations and their relative weights: `read`, `write`, `delete`, `strong-read`, `session-read` \
-         and `eventual-read`; `broadcast`; `publish` and `history` (default read 1, write 1; in a log publish \
-         4, history 1)",
+        &ABOUT_MIX,
         || {
-            let names = LoadKind::ALL.iter().flat_map(|kind| kind.operations);
+            let names = LOADS.iter().flat_map(|kind| kind.op_names());
             let properties: serde_json::Map<String, Json> =
-                names.map(|name| ((*name).to_owned(), whole_schema(0, MAX_WEIGHT))).collect();
+                names.map(|name| (name.to_owned(), whole_schema(0, MAX_WEIGHT))).collect();
             json!({ "type": "object", "minProperties": 1, "additionalProperties": false, "properties": properties })
         },
     ),
@@ -95,16 +110,17 @@ pub(in crate::workload) const KEYS: &[Key] = &[
          the client's own node, or the next one if that refuses the connection (default: as `sessions`)",
         || {
             let words = Route::NAMES;
-            let names = LoadKind::ALL.iter().flat_map(|kind| kind.operations);
+            let names = LOADS.iter().flat_map(|kind| kind.op_names());
             let properties: serde_json::Map<String, Json> =
-                names.map(|name| ((*name).to_owned(), json!({ "enum": words }))).collect();
+                names.map(|name| (name.to_owned(), json!({ "enum": words }))).collect();
             json!({ "anyOf": [
                     { "enum": words },
                     { "type": "object", "minProperties": 1, "additionalProperties": false, "properties": properties }
                 ] })
         },
     ),
-];
+]
+});
 
 const MAX_CLIENTS: u64 = 10_000;
 const MAX_RATE: f64 = 1_000_000.0;
@@ -127,7 +143,9 @@ pub(in crate::workload) fn load(
     duration: Option<Duration>,
     protocol: Option<&Protocol>,
 ) -> Option<LoadSpec> {
-    let kind = section.field("kind")?.word(&LoadKind::names()).and_then(LoadKind::from_name);
+    let kind = section.field("kind")?.word(&loads::names()).and_then(loads::find);
+    // The mix is not held against a protocol that is for another kind, as that mistake explains all others.
+    let protocol = protocol.filter(|protocol| kind.is_none_or(|kind| fits(section, kind, protocol)));
     let whole = |name, default, range: std::ops::RangeInclusive<u64>| {
         or_default(section.field(name), default, |field| field.whole(range.clone()))
             .and_then(|int| u32::try_from(int).ok())
@@ -156,12 +174,12 @@ pub(in crate::workload) fn load(
         field.fail(title, format!("expected at most load.clients, {clients}"));
     }
     let mix = match section.field("mix") {
-        None => default_mix(section, kind.unwrap_or_default(), protocol),
-        Some(field) => mix(&field, kind.unwrap_or_default(), protocol),
+        None => default_mix(section, kind.unwrap_or(LOADS[0]), protocol),
+        Some(field) => mix(&field, kind.unwrap_or(LOADS[0]), protocol),
     };
     let routes = match (section.field("route"), &mix) {
         (None, _) => Some(BTreeMap::new()),
-        (Some(field), Some(mix)) => routes(&field, kind.unwrap_or_default(), mix),
+        (Some(field), Some(mix)) => routes(&field, kind.unwrap_or(LOADS[0]), mix),
         (Some(_), None) => None,
     };
     let sessions = section.field("sessions")?.word(&Sessions::NAMES).and_then(Sessions::from_name);
@@ -190,6 +208,7 @@ pub(in crate::workload) fn load(
         subscribers: subscribers?,
         once: once?,
         repeat: repeat?,
+        has_ids: protocol.is_some_and(Protocol::publishes_ids),
         kind: kind?,
         clients: clients?,
         rate: rate?,
@@ -203,14 +222,25 @@ pub(in crate::workload) fn load(
     })
 }
 
+/// Whether `protocol` is for loads of this `kind`; reports it if not.
+fn fits(section: &Section<'_>, kind: &Load, protocol: &Protocol) -> bool {
+    let Some(field) = section.field("kind").filter(|_| !protocol.is_for(kind)) else { return true };
+    let expected = match protocol.kind() {
+        Some(own) => format!("expected \"{own}\""),
+        None => format!("expected a protocol file with kind = \"{kind}\""),
+    };
+    field.fail(format!("is \"{kind}\", which the protocol {:?} is not for", protocol.name()), expected);
+    false
+}
+
 fn default_mix(
     section: &Section<'_>,
-    kind: LoadKind,
+    kind: &Load,
     protocol: Option<&Protocol>,
 ) -> Option<Vec<(String, u32)>> {
     let default = kind.default_mix;
     if let Some(protocol) = protocol
-        && let Some((missing, _)) = default.iter().find(|(name, _)| !protocol.has(name))
+        && let Some(missing) = default.iter().map(|(op, _)| op.name).find(|name| !protocol.has(name))
     {
         let defined: Vec<&str> = protocol.operations().collect();
         section.fail(
@@ -223,10 +253,10 @@ fn default_mix(
         );
         return None;
     }
-    Some(default.iter().map(|(name, weight)| ((*name).to_owned(), *weight)).collect())
+    Some(default.iter().map(|(op, weight)| (op.name.to_owned(), *weight)).collect())
 }
 
-fn routes(field: &Field<'_>, kind: LoadKind, mix: &[(String, u32)]) -> Option<BTreeMap<String, Route>> {
+fn routes(field: &Field<'_>, kind: &Load, mix: &[(String, u32)]) -> Option<BTreeMap<String, Route>> {
     if !matches!(field.node.val, Val::Table(_)) {
         let route = route(field)?;
         let all = mix.iter().map(|(name, _)| (name.clone(), route));
@@ -238,7 +268,7 @@ fn routes(field: &Field<'_>, kind: LoadKind, mix: &[(String, u32)]) -> Option<BT
         let name = entry.key.as_str();
         if !mix.iter().any(|(mixed, _)| mixed == name) {
             let mixed: Vec<&str> = mix.iter().map(|(name, _)| name.as_str()).collect();
-            let (title, label) = match kind.operations.contains(&name) {
+            let (title, label) = match kind.op(name).is_some() {
                 true => (
                     format!("`load.route` names an operation that is not in `load.mix`: `{name}`"),
                     format!("expected {}", list(&mixed, "or")),
@@ -270,8 +300,8 @@ fn route(field: &Field<'_>) -> Option<Route> {
     field.word(&words).and_then(Route::from_name)
 }
 
-fn mix(field: &Field<'_>, kind: LoadKind, protocol: Option<&Protocol>) -> Option<Vec<(String, u32)>> {
-    let known = kind.operations;
+fn mix(field: &Field<'_>, kind: &Load, protocol: Option<&Protocol>) -> Option<Vec<(String, u32)>> {
+    let known = &kind.op_names();
     let mut mix = Vec::new();
     let mut is_valid = true;
     for (entry, weight) in field.entries("a table such as { read = 1, write = 1 }")? {

@@ -7,9 +7,8 @@ use serde_json::{Value as Json, json};
 
 use super::{CheckMode, Settle};
 use crate::fault::kinds::duration_schema;
-use checks::Check;
 use document::{Field, Key, Section, key, list};
-use histories::history::LoadKind;
+use loads::Load;
 
 pub(super) mod client;
 pub(super) mod cluster;
@@ -98,19 +97,19 @@ pub(super) static CHECKS: LazyLock<Vec<Key>> = LazyLock::new(|| {
 });
 
 /// Reads `[checks]`; `kind` is the load's.
-pub(super) fn checks(section: &Section<'_>, kind: Option<LoadKind>) -> Option<Vec<(String, CheckMode)>> {
+pub(super) fn checks(section: &Section<'_>, kind: Option<&Load>) -> Option<Vec<(String, CheckMode)>> {
     let mut checks = Vec::new();
     let mut is_valid = true;
     for (entry, field) in section.fields() {
         if let Some(kind) = kind
-            && let Some(judged) = checks::find(&entry.key).and_then(|check| check.load_kind)
-            && kind != judged
+            && checks::find(&entry.key).is_some()
+            && !kind.checks.contains(&entry.key.as_str())
         {
-            let fits = |check: &&&Check| check.load_kind.is_none_or(|judged| judged == kind);
-            let fitting: Vec<&str> = checks::CHECKS.iter().filter(fits).map(|check| check.name).collect();
+            let judged: Vec<String> =
+                loads::judged_by(&entry.key).map(|load| format!("\"{load}\"")).collect();
             field.fail(
-                format!("is for loads of kind \"{judged}\", but [load] has kind \"{kind}\""),
-                format!("checks for this kind are {}", list(&fitting, "and")),
+                format!("is for loads of kind {}, but [load] has kind \"{kind}\"", list(&judged, "or")),
+                format!("checks for this kind are {}", list(kind.checks, "and")),
             );
             is_valid = false;
         }

@@ -1,11 +1,13 @@
-//! Kinds of load: which operations clients perform on a system. One file per kind; see [`LoadKind::ALL`].
+//! What the keys of a load are, and the deprecated description of three kinds of load.
 
-mod broadcast;
-mod log;
-mod register;
+#![expect(deprecated, reason = "the deprecated items are defined here")]
 
-/// What the clients of a run do. The harness asks for these properties, never for the name.
+/// What the clients of a run do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[deprecated(
+    since = "0.2.0",
+    note = "it knows only three kinds of load; `Op::input` and `Op::output` fit all"
+)]
 pub struct LoadKind {
     /// The value of `load.kind` in a workload.
     pub name: &'static str,
@@ -30,8 +32,12 @@ pub enum Keys {
     Topics,
 }
 
-/// What a node holds. The settle phase waits until all nodes agree on it; `harness try` and `harness lab` read it too.
+/// What a node holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[deprecated(
+    since = "0.2.0",
+    note = "it knows only three kinds of load; `Op::input` and `Op::output` fit all"
+)]
 pub enum ReplicaState {
     /// A value for each key, shown by the protocol's `snapshot` or `read`.
     Values,
@@ -42,7 +48,31 @@ pub enum ReplicaState {
 }
 
 impl LoadKind {
-    /// All kinds. To add one, add its file and its name here.
+    pub const REGISTER: Self = Self {
+        name: "register",
+        operations: &["read", "write", "delete", "strong-read", "session-read", "eventual-read"],
+        write: "write",
+        default_mix: &[("read", 1), ("write", 1)],
+        keys: Keys::Rotating,
+        state: ReplicaState::Values,
+    };
+    pub const BROADCAST: Self = Self {
+        name: "broadcast",
+        operations: &["broadcast"],
+        write: "broadcast",
+        default_mix: &[("broadcast", 1)],
+        keys: Keys::Absent,
+        state: ReplicaState::Deliveries,
+    };
+    pub const LOG: Self = Self {
+        name: "log",
+        operations: &["publish", "history"],
+        write: "publish",
+        default_mix: &[("publish", 4), ("history", 1)],
+        keys: Keys::Topics,
+        state: ReplicaState::Logs,
+    };
+
     pub const ALL: &[Self] = &[Self::REGISTER, Self::BROADCAST, Self::LOG];
 
     pub fn names() -> Vec<&'static str> {

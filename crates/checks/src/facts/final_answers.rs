@@ -1,0 +1,66 @@
+//! The answers that show what nodes hold in the end, for loads whose replicas are compared by their answers.
+//!
+//! A replica may lag for any time, so only an answer after the replicas have settled can prove that something is lost.
+
+use std::collections::BTreeMap;
+
+use histories::history::{Durability, History, Op, Phase};
+use loads::Replica;
+
+/// The last operation at each node on each key in the settle phase, where it was answered. An earlier answer of that phase
+/// is not final, as the node may have caught up since. There are none if the replicas were not given their time.
+pub fn of(history: &History) -> impl Iterator<Item = &Op> {
+    let has_settled = loads::of(history).replica == Replica::Answers && history.unfinished().is_none();
+    let settle_ns = history.phase_began_ns(Phase::Settle).filter(|_| has_settled);
+    let late =
+        history.ops.iter().filter(|op| settle_ns.is_some_and(|ns| op.invoked_ns >= ns) && op.is_load());
+    // A node that stops answering is not asked for the other keys, so its last answers for them are older.
+    let still_answers: BTreeMap<_, _> = late.clone().map(|op| (&op.node, op.is_ok())).collect();
+    let last: BTreeMap<_, _> = late.map(|op| ((&op.node, &op.key, &op.f), op)).collect();
+    last.into_values().filter(move |op| op.is_ok() && still_answers[&op.node])
+}
+
+/// Whether the history is of a run that was to end with such answers. One without phases was made in another way.
+pub fn are_expected(history: &History) -> bool {
+    !history.phases.is_empty() && loads::of(history).replica == Replica::Answers
+}
+
+/// Why the final answers do not show all that was kept; `None` if they do.
+pub fn gap(history: &History) -> Option<String> {
+    if let Some(why) = history.unfinished() {
+        return Some(why);
+    }
+    let finals = histories::sorted(of(history).map(|op| &op.key));
+    let mut changed = history.ops.iter().filter(|op| op.is_ok() && loads::spec(&op.f).mutates());
+    let unread = changed.find(|op| finals.binary_search(&&op.key).is_err())?;
+    let what = unread.key.as_deref().unwrap_or("what it holds");
+    Some(format!(
+        "no node showed {what} after the faults were healed; `harness try` shows requests and answers"
+    ))
+}
+
+/// Why it proves nothing that `read` lacks what was there since `from_ns`; `None` if it proves a loss.
+pub fn excuse(history: &History, from_ns: u64, read: &Op) -> Option<String> {
+    let runs = |node: &String| {
+        let life = history.lives.get(node.as_str()).and_then(|lives| lives.last());
+        life.is_none_or(|life| life.ready_ns.is_some() && life.ended_ns.is_none_or(|ns| ns > read.end_ns()))
+    };
+    if let Some(node) = history.contract.nodes.iter().find(|node| !runs(node)) {
+        return Some(format!(
+            "something is missing in the end, but {node} did not run then, and may have it"
+        ));
+    }
+    let has_ended = |ns: u64| (from_ns..=read.end_ns()).contains(&ns);
+    let ended =
+        history.lives.values().filter(|lives| lives.iter().filter_map(|life| life.ended_ns).any(has_ended));
+    let copies = match history.durability() {
+        Durability::Disk => return None,
+        Durability::Replicated | Durability::Memory => history.contract.write_quorum.unwrap_or(1),
+    };
+    (ended.count() as u64 >= copies).then(|| {
+        format!(
+            "something is missing in the end that only killed nodes may have had, which `durability = \"{}\"` allows",
+            history.contract.durability
+        )
+    })
+}

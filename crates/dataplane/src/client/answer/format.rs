@@ -1,0 +1,365 @@
+//! Interpreting answers: where to find values in them, and which outcome they mean.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::Value as Json;
+
+use super::body::{Body, DEEPEST};
+use super::place::{Place, find};
+use super::rule::{Meaning, Rule};
+use super::{Answer, Purpose, ValueKind, beginning, number_of, quote, text_of, to_value};
+use crate::client::fields;
+use crate::client::lines::MessagePattern;
+use crate::client::metadata::Metadata;
+use histories::history::model::Held;
+use histories::history::refused::UNCOMMITTED;
+use histories::history::spelling::siblings;
+use histories::history::{Entry, Number, Outcome, Value, Version};
+
+/// The most entries of a log that are recorded although they are not committed.
+const MAX_PENDING: usize = 100;
+/// The length of an excerpt from an error's body if the protocol has no place for its message, in characters.
+const QUOTED_CHARS: usize = 120;
+/// The statuses that send the same request to another address (RFC 9110, sections 15.4.8 and 15.4.9).
+const REDIRECTS: [u16; 2] = [307, 308];
+
+/// How to interpret the answers of one operation.
+#[derive(Clone, Debug, Default)]
+pub(in crate::client) struct AnswerFormat {
+    pub rules: Vec<Rule>,
+    pub value: Vec<Place>,
+    pub ts: Vec<Place>,
+    pub origin: Vec<Place>,
+    pub error: Vec<Place>,
+    /// Snapshots, and reads that return all keys: the map (or list) of keys. Logs over HTTP: the list of entries.
+    pub entries: Vec<Place>,
+    /// Logs only: the pattern of lines with an entry, instead of `entries`.
+    pub entry: Option<MessagePattern>,
+    /// Logs over HTTP only: whether entries without a value are left out.
+    pub no_ops: bool,
+    /// Logs only: whether the answer begins with the newest entry.
+    pub newest_first: bool,
+    /// Logs over HTTP only: within an entry, its number.
+    pub offset: Vec<Place>,
+    /// Logs over HTTP only: the number of committed entries, or the index of the last one, from 0. Others are left out.
+    pub committed: Vec<Place>,
+    pub last_committed: Vec<Place>,
+    /// With `entries`: within an entry of a list, its key.
+    pub key: Vec<Place>,
+    /// Where to find metadata; `None`: the answers have none.
+    pub metadata: Option<Box<Metadata>>,
+    /// Whether versions are to be detected, so that all possible ones are recorded.
+    pub detects_versions: bool,
+    /// Reads only: an answer "no such key" may have the version of the delete.
+    pub tombstones: bool,
+}
+
+/// The keys of a node, and members that may be versions.
+type Snapshot = (BTreeMap<Arc<str>, Held>, Option<Box<Json>>);
+
+impl AnswerFormat {
+    /// Interprets the answer with `status` and `body` to an operation with the key and value `asked`.
+    pub fn interpret(
+        &self,
+        purpose: Purpose,
+        kind: ValueKind,
+        (key, asked): (&str, &Value),
+        status: u16,
+        body: &[u8],
+    ) -> Answer {
+        let body = Body::new(body);
+        let mut answer = self.apply_rules(purpose, kind, (key, asked), status, &body);
+        let is_whole_store = purpose == Purpose::Read && !self.entries.is_empty();
+        if self.detects_versions && answer.outcome == Outcome::Ok && !answer.value.is_nil() && !is_whole_store
+        {
+            answer.fields = body.json.as_ref().and_then(fields::of).map(Box::new);
+        }
+        if let Some(list) = self.several_values(purpose, &answer, &body) {
+            let fields = answer.fields.get_or_insert_with(|| Box::new(serde_json::json!({})));
+            fields[siblings::MEMBER] = list.iter().map(|json| to_value(json, kind).to_json()).collect();
+        }
+        if let Some(metadata) = &self.metadata {
+            metadata.complete(&mut answer, &body);
+        }
+        if purpose == Purpose::Status
+            && answer.outcome == Outcome::Ok
+            && answer.claim.as_ref().is_none_or(|claim| claim.role.is_none())
+        {
+            let answer = self.not_understood(purpose, asked, &body, "the answer has no role".into());
+            return Answer { unsupported: true, ..answer };
+        }
+        answer
+    }
+
+    /// The list of which the value is the first element, if it has more.
+    fn several_values<'b>(
+        &self,
+        purpose: Purpose,
+        answer: &Answer,
+        body: &'b Body<'_>,
+    ) -> Option<&'b [Json]> {
+        let is_value = purpose == Purpose::Read && self.entries.is_empty() && !answer.value.is_nil();
+        let place = self.value.first().filter(|_| is_value && answer.outcome == Outcome::Ok)?;
+        let Place::Pointer(pointer) = place else { return None };
+        pointer.list_of_first(body.json.as_ref()?).filter(|list| list.len() > 1)
+    }
+
+    fn apply_rules(
+        &self,
+        purpose: Purpose,
+        kind: ValueKind,
+        (key, asked): (&str, &Value),
+        status: u16,
+        body: &Body<'_>,
+    ) -> Answer {
+        if purpose != Purpose::Ready && body.is_too_deep {
+            let error = format!("the answer is nested more than {DEEPEST} deep");
+            return self.not_understood(purpose, asked, body, error);
+        }
+        let rule = self.rules.iter().find(|rule| rule.applies(status, body));
+        let meaning = match rule {
+            Some(rule) => rule.meaning,
+            None => self.default_meaning(purpose, status, body),
+        };
+        let message = || self.message(status, body);
+        match meaning {
+            Meaning::Miss if purpose == Purpose::List => Answer::ok(list_of(&[]), None),
+            Meaning::Miss if self.tombstones => {
+                Answer::ok(Value::Nil, self.version(body.json.as_ref(), body.text))
+            }
+            Meaning::Miss => Answer::ok(Value::Nil, None),
+            Meaning::Fail => {
+                let optional = matches!(purpose, Purpose::Snapshot | Purpose::Status | Purpose::Read);
+                let unsupported = optional && (status / 100 == 4 || status == 501);
+                let failed = Answer::broken(Outcome::Fail, asked, message());
+                Answer { unsupported, status: Some(status), ..failed }
+            }
+            Meaning::Info => Answer::broken(Outcome::Info, asked, message()),
+            Meaning::NotUnderstood => {
+                self.not_understood(purpose, asked, body, format!("status {status}, not understood"))
+            }
+            Meaning::Ok => match purpose {
+                Purpose::History => match &self.entry {
+                    Some(entry) => {
+                        let shown = entry.entries(body.text.unwrap_or_default(), key, kind);
+                        if self.newest_first { shown.reversed() } else { shown }
+                    }
+                    None => self
+                        .log(purpose, kind, body)
+                        .unwrap_or_else(|reason| self.not_understood(purpose, asked, body, reason)),
+                },
+                Purpose::List => self
+                    .list(kind, key, body)
+                    .unwrap_or_else(|reason| self.not_understood(purpose, asked, body, reason)),
+                Purpose::Ready | Purpose::Status | Purpose::Subscribe => Answer::ok(Value::Nil, None),
+                Purpose::Send => Answer::ok(asked.clone(), None),
+                Purpose::Write | Purpose::Delete => {
+                    Answer::ok(asked.clone(), self.version(body.json.as_ref(), body.text))
+                }
+                Purpose::Read if !self.entries.is_empty() => match self.held(kind, body) {
+                    Ok((mut held, _)) => {
+                        let held = held.remove(key);
+                        held.map_or_else(
+                            || Answer::ok(Value::Nil, None),
+                            |held| Answer::ok(held.value, held.version),
+                        )
+                    }
+                    Err(reason) => self.not_understood(purpose, asked, body, reason),
+                },
+                Purpose::Read => match body.find(&self.value).next() {
+                    Some(found) => Answer::ok(
+                        to_value(&found, kind),
+                        match found.is_null() && !self.tombstones {
+                            true => None,
+                            false => self.version(body.json.as_ref(), body.text),
+                        },
+                    ),
+                    None => self.not_understood(purpose, asked, body, "the answer has no value".into()),
+                },
+                Purpose::Snapshot => match self.held(kind, body) {
+                    Ok((held, fields)) => Answer { fields, ..Answer::held(held) },
+                    Err(reason) => {
+                        Answer { unsupported: true, ..self.not_understood(purpose, asked, body, reason) }
+                    }
+                },
+            },
+        }
+    }
+
+    fn default_meaning(&self, purpose: Purpose, status: u16, body: &Body<'_>) -> Meaning {
+        if purpose == Purpose::Ready {
+            return Meaning::Ok;
+        }
+        let unknown = if purpose.mutates() { Meaning::Info } else { Meaning::Fail };
+        match status / 100 {
+            // Binary data is not an acknowledgement.
+            2 if body.text.is_none() => Meaning::NotUnderstood,
+            2 if self.error_message(body).is_some() => unknown,
+            // The node may still have stored the value.
+            2 if purpose.mutates() && body.is_denial() => unknown,
+            // A rule defines acknowledgements, and this answer does not match it.
+            2 if purpose.mutates()
+                && self.rules.iter().any(|rule| rule.meaning == Meaning::Ok && rule.has_status(status)) =>
+            {
+                Meaning::NotUnderstood
+            }
+            2 => Meaning::Ok,
+            // 307 and 308 ask to resend the request elsewhere, so it had no effect. 301 to 303 ask for a GET, which some
+            // programs do after accepting a form. A node that redirects reads does not show its own state.
+            _ if REDIRECTS.contains(&status) && purpose.mutates() => Meaning::Fail,
+            4 => Meaning::Fail,
+            5 => unknown,
+            _ => Meaning::NotUnderstood,
+        }
+    }
+
+    fn not_understood(&self, purpose: Purpose, asked: &Value, body: &Body<'_>, error: String) -> Answer {
+        let raw = Some(quote(body.bytes));
+        Answer { raw, ..Answer::broken(purpose.unanswered(), asked, error) }
+    }
+
+    /// The message at an `error` place, unless it is empty, null or false.
+    fn error_message(&self, body: &Body<'_>) -> Option<String> {
+        body.find(&self.error)
+            .find(|found| !matches!(&**found, Json::Null | Json::Bool(false)) && found.as_str() != Some(""))
+            .map(|found| text_of(&found).map_or_else(|| found.to_string(), Cow::into_owned))
+    }
+
+    fn message(&self, status: u16, body: &Body<'_>) -> String {
+        let message = self.error_message(body).unwrap_or_else(|| beginning(body.bytes, QUOTED_CHARS));
+        let message = message.trim();
+        if message.is_empty() { format!("status {status}") } else { format!("status {status}: {message}") }
+    }
+
+    fn version(&self, json: Option<&Json>, text: Option<&str>) -> Option<Version> {
+        let found = |found: Cow<'_, Json>| match &*found {
+            Json::String(text) => Version::from_text(text),
+            other => Some(Version { ts: Number::from_json(other)?, origin: Arc::default() }),
+        };
+        let Version { ts, origin: beside } = find(&self.ts, json, text).find_map(found)?;
+        let origin: Option<Arc<str>> =
+            find(&self.origin, json, text).find_map(|found| text_of(&found).map(|text| text.as_ref().into()));
+        match origin {
+            Some(origin) => Some(Version { ts, origin }),
+            // An incomplete version would compare wrongly with complete ones.
+            None if !self.origin.is_empty() => None,
+            None => Some(Version { ts, origin: beside }),
+        }
+    }
+
+    fn held(&self, kind: ValueKind, body: &Body<'_>) -> Result<Snapshot, String> {
+        // Unlike a value, the map may be the whole body.
+        let json = body.json.as_ref().ok_or("the answer is not JSON")?;
+        let mut found = self.entries.iter().filter_map(|place| match place {
+            Place::Pointer(pointer) => pointer.find(json),
+            Place::Base64(_) | Place::Regex(_) => None,
+        });
+        let entries = found.find(|found| found.is_object() || found.is_array());
+        let entries = entries.ok_or("the answer has no map of keys")?;
+        let mut fields = serde_json::Map::new();
+        let mut entry = |key: &str, entry: &Json| -> Result<(Arc<str>, Held), String> {
+            let value = find(&self.value, Some(entry), None).next();
+            let value = value.ok_or_else(|| format!("the entry of {key} has no value"))?;
+            let version = self.version(Some(entry), None);
+            if let Some(found) = fields::of(entry).filter(|_| self.detects_versions) {
+                fields.insert(key.to_owned(), found);
+            }
+            Ok((key.into(), Held { value: to_value(&value, kind), version }))
+        };
+        let held: Result<BTreeMap<_, _>, String> = match entries {
+            Json::Object(map) => map.iter().map(|(key, held)| entry(key, held)).collect(),
+            Json::Array(list) => list
+                .iter()
+                .map(|held| {
+                    let key =
+                        find(&self.key, Some(held), None).find_map(|key| text_of(&key).map(Cow::into_owned));
+                    entry(&key.ok_or("an entry of the list has no key")?, held)
+                })
+                .collect(),
+            _ => Err("the answer has no map of keys".into()),
+        };
+        let fields = (!fields.is_empty()).then(|| Box::new(serde_json::json!({ "entries": fields })));
+        Ok((held?, fields))
+    }
+
+    /// An `ok` answer whose value is a list. Its items are found as the entries of a log are.
+    fn list(&self, kind: ValueKind, key: &str, body: &Body<'_>) -> Result<Answer, String> {
+        let shown = match &self.entry {
+            Some(entry) => entry.entries(body.text.unwrap_or_default(), key, kind),
+            None => self.log(Purpose::List, kind, body)?,
+        };
+        // Taken for an empty list, it would show that everything is lost.
+        if shown.raw.is_some() {
+            return Err("`entry` fits no line of the answer".into());
+        }
+        Ok(Answer::ok(list_of(shown.entries.as_deref().map_or(&[], Vec::as_slice)), None))
+    }
+
+    /// An `ok` history of the entries of a log.
+    fn log(&self, purpose: Purpose, kind: ValueKind, body: &Body<'_>) -> Result<Answer, String> {
+        let json = body.json.as_ref().ok_or("the answer is not JSON")?;
+        let found = || {
+            self.entries.iter().filter_map(|place| match place {
+                Place::Pointer(pointer) => pointer.find(json),
+                Place::Base64(_) | Place::Regex(_) => None,
+            })
+        };
+        // `null` is an empty list in Go, unless the answer is a refusal.
+        let is_empty = || found().any(Json::is_null) && !body.is_denial();
+        let entries = match found().find_map(Json::as_array) {
+            Some(entries) => entries.as_slice(),
+            None if is_empty() => &[],
+            None => return Err("the answer has no list of entries".into()),
+        };
+        let entry = |(place, entry): (usize, &Json)| {
+            let found = find(&self.value, Some(entry), None).next();
+            let value = match found.filter(|found| !self.no_ops || !found.is_null()) {
+                Some(value) => to_value(&value, kind),
+                None if self.no_ops => return None,
+                None if purpose == Purpose::List => {
+                    return Some(Err(format!("item {place} of the list has no value")));
+                }
+                None => {
+                    return Some(Err(format!(
+                        "entry {place} of the log has no value (with `no-ops = true` in [history] such entries are left out)"
+                    )));
+                }
+            };
+            Some(Ok(Entry {
+                value,
+                offset: find(&self.offset, Some(entry), None).find_map(|at| text_of(&at)?.parse().ok()),
+                ts: find(&self.ts, Some(entry), None).find_map(|at| number_of(&at)),
+            }))
+        };
+        let number = |places| find(places, Some(json), None).find_map(|found| found.as_i64());
+        let committed = number(&self.committed).or_else(|| Some(number(&self.last_committed)? + 1));
+        let committed = committed.map_or(usize::MAX, |count| usize::try_from(count).unwrap_or_default());
+        let numbered = entries.iter().enumerate();
+        let shown: Result<Vec<Entry>, String> = match self.newest_first {
+            true => numbered.rev().take(committed).filter_map(entry).collect(),
+            false => numbered.take(committed).filter_map(entry).collect(),
+        };
+        let mut shown = Answer::shown(shown?);
+        let pending = entries.len().saturating_sub(committed);
+        let numbered = entries.iter().enumerate();
+        let pending: Vec<_> = match self.newest_first {
+            true => numbered.take(pending.min(MAX_PENDING)).filter_map(entry).collect(),
+            false => numbered.skip(committed).take(MAX_PENDING).filter_map(entry).collect(),
+        };
+        if !pending.is_empty() {
+            let values = pending.into_iter().flatten().map(|entry| entry.value.to_json());
+            shown.fields = Some(Box::new(serde_json::json!({ UNCOMMITTED: values.collect::<Vec<_>>() })));
+        }
+        // `value` may be the wrong place.
+        let is_suspect = self.no_ops
+            && !entries.is_empty()
+            && shown.entries.as_ref().is_some_and(|shown| shown.is_empty());
+        Ok(Answer { raw: is_suspect.then(|| quote(body.bytes)), ..shown })
+    }
+}
+
+fn list_of(entries: &[Entry]) -> Value {
+    Value::from_json(&entries.iter().map(|entry| entry.value.to_json()).collect())
+}

@@ -1,0 +1,39 @@
+//! Chooses the client for a protocol and a node.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::console::Console;
+use super::http::Address;
+use super::interface::Client;
+use super::over_http::HttpClient;
+use super::over_lines::{ConsoleClient, LineClient};
+use super::protocol::{Protocol, Transport};
+
+/// How a client reaches its node.
+#[derive(Clone, Debug)]
+pub enum NodeRoute {
+    /// Over TCP.
+    Net(Address),
+    /// Over its standard input and output.
+    Console(Arc<Console>),
+}
+
+impl From<SocketAddr> for NodeRoute {
+    fn from(address: SocketAddr) -> Self {
+        NodeRoute::Net(address.into())
+    }
+}
+
+/// A client that connects when it is first used. `timeout` is the default for each operation.
+pub fn connect(protocol: Arc<Protocol>, way: impl Into<NodeRoute>, timeout: Duration) -> Box<dyn Client> {
+    match (way.into(), protocol.transport()) {
+        (NodeRoute::Console(console), _) => Box::new(ConsoleClient { protocol, console, timeout }),
+        (NodeRoute::Net(address), Transport::Http) => Box::new(HttpClient::new(protocol, address, timeout)),
+        // `Stdio` without a console can only use the address.
+        (NodeRoute::Net(address), Transport::Line | Transport::Stdio) => {
+            Box::new(LineClient::new(protocol, address, timeout))
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The client for protocols over HTTP.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+
+use super::answer::Answer;
+use super::http::{Address, Http, Reply, RequestError};
+use super::interface::{Client, Exchange};
+use super::performing::{MAX_SNAPSHOT_BYTES, READY};
+use super::protocol::Protocol;
+use super::request::Request;
+use histories::history::Outcome;
+
+#[derive(Debug)]
+pub(super) struct HttpClient {
+    protocol: Arc<Protocol>,
+    timeout: Duration,
+    http: Http,
+}
+
+impl HttpClient {
+    pub fn new(protocol: Arc<Protocol>, address: Address, timeout: Duration) -> Self {
+        Self { http: Http::new(address, protocol.keep_alive, protocol.is_tls), protocol, timeout }
+    }
+}
+
+impl Client for HttpClient {
+    fn invoke<'a>(
+        &'a mut self,
+        request: &'a Request<'a>,
+        timeout: Duration,
+        mut exchange: Option<&'a mut Exchange>,
+    ) -> BoxFuture<'a, Answer> {
+        Box::pin(async move {
+            let (operation, request) = match self.protocol.begin(request) {
+                Ok(begun) => begun,
+                Err(error) => return Answer::broken(Outcome::Fail, request.value, error),
+            };
+            self.http.prepare(operation, &request);
+            if let Some(exchange) = &mut exchange {
+                exchange.asked = self.http.prepared();
+            }
+            let answered = self.http.exchange(timeout, operation.limit_bytes()).await.map(|reply| {
+                let Reply { status, location, body } = reply;
+                if let Some(exchange) = exchange {
+                    exchange.status = Some(status);
+                    exchange.location.clone_from(&location);
+                    exchange.answered = Some(String::from_utf8_lossy(body).into_owned());
+                }
+                let (asked, kind) = ((request.key, request.value), self.protocol.value_kind);
+                let mut answer =
+                    operation.answer_format.interpret(operation.purpose, kind, asked, status, body);
+                if answer.outcome == Outcome::Fail {
+                    answer.hints.extend(location);
+                }
+                answer
+            });
+            operation.conclude(answered, request.value)
+        })
+    }
+
+    fn timeout(&self) -> Duration {
+        self.timeout
+    }
+
+    /// Any answer will do.
+    fn ready(&mut self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            let Some(operation) = self.protocol.operation(READY.f) else { return Ok(()) };
+            self.http.prepare(operation, &READY);
+            let answered = self.http.exchange(self.timeout, MAX_SNAPSHOT_BYTES).await;
+            answered.map(drop).map_err(RequestError::into_reason)
+        })
+    }
+
+    fn disconnect(&mut self) {
+        self.http.disconnect();
+    }
+}

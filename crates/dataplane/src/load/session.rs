@@ -1,0 +1,287 @@
+//! The clients of the load: each performs the operations of its schedule, one at a time, and records them.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::clock::LoadClock;
+use super::live::{LoadStats, SessionState};
+use super::plan::{Plan, Planned, Stream};
+use super::spec::Route;
+use super::targets::Targets;
+use crate::client::{Answer, Client, Request};
+use histories::history::Outcome;
+use histories::history::recorder::RecordedRequest;
+
+/// How often an operation is redirected at most: to the leader that a node names, and to its successor.
+const MAX_HOPS: usize = 2;
+
+/// Performs `plan` until its duration has passed on `clock`, `stop` is true, or the history cannot be written; then
+/// waits for outstanding answers, at most the timeout of an operation. Dropping the future abandons them.
+///
+/// Runs on the caller's tokio runtime, with time and I/O enabled. Other tasks on it would distort the latencies.
+pub async fn run(
+    plan: Arc<Plan>,
+    targets: Arc<Targets>,
+    clock: impl Into<LoadClock>,
+    stop: watch::Receiver<bool>,
+) -> LoadStats {
+    let (begun, clock) = (Instant::now(), clock.into());
+    targets.live.begin_sessions(plan.clients());
+    let mut clients = JoinSet::new();
+    for client in 0..plan.clients() {
+        let session = Session::new(client, &plan, &targets, clock.clone(), stop.clone());
+        clients.spawn(session.run());
+    }
+    let mut last_issue = begun;
+    while let Some(ended) = clients.join_next().await {
+        match ended {
+            Ok(issued) => last_issue = last_issue.max(issued),
+            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            Err(_) => {}
+        }
+    }
+    // Waiting for the last answers does not lower the rate.
+    targets.live.stats(plan.rate(), last_issue - begun)
+}
+
+/// One client, with all its successive processes.
+pub(super) struct Session {
+    client: u32,
+    plan: Arc<Plan>,
+    targets: Arc<Targets>,
+    stream: Stream,
+    clock: LoadClock,
+    stop: watch::Receiver<bool>,
+    pub process: u64,
+    /// Connections by node, opened when needed.
+    clients: Vec<Option<Box<dyn Client>>>,
+    /// The session's token, as returned by nodes.
+    token: Option<Arc<str>>,
+}
+
+impl Session {
+    pub fn new(
+        client: u32,
+        plan: &Arc<Plan>,
+        targets: &Arc<Targets>,
+        clock: LoadClock,
+        stop: watch::Receiver<bool>,
+    ) -> Self {
+        Self {
+            client,
+            stream: plan.stream(client),
+            plan: Arc::clone(plan),
+            targets: Arc::clone(targets),
+            clock,
+            stop,
+            process: u64::from(client),
+            clients: targets.list.iter().map(|_| None).collect(),
+            token: None,
+        }
+    }
+
+    /// Performs operations until the end; returns when the last one could have been invoked.
+    async fn run(mut self) -> Instant {
+        let paced = self.plan.rate() > 0.0;
+        let period = self.plan.period();
+        let end = self.plan.duration();
+        while !self.is_over() {
+            if paced {
+                let missed = self.skip_missed(period);
+                self.targets.live.skipped(missed);
+                let slot = self.stream.next_at();
+                if !self.sleep_until(slot.min(end)).await || slot >= end {
+                    break;
+                }
+            } else {
+                // Lets other clients record their answers before the next invocation; otherwise sequential operations
+                // would look concurrent.
+                tokio::task::yield_now().await;
+            }
+            let planned = self.stream.next_planned();
+            if let Some(answer) = self.perform(&planned, paced).await {
+                self.stream.completed(planned, answer.outcome, &answer.value);
+            }
+        }
+        self.targets.recorder.flush();
+        if paced && self.clock.elapsed() >= end {
+            let last = end.saturating_sub(Duration::from_nanos(1));
+            let missed = slots_passed(self.stream.next_at(), last, period);
+            self.targets.live.skipped(missed.map_or(0, |passed| passed + 1));
+        }
+        let now = Instant::now();
+        self.clock.instant(end).map_or(now, |end| end.min(now))
+    }
+
+    /// Skips all past slots except the latest; returns how many.
+    fn skip_missed(&mut self, period: Duration) -> u64 {
+        let missed = slots_passed(self.stream.next_at(), self.clock.elapsed(), period).unwrap_or_default();
+        for _ in 0..missed {
+            self.stream.skip();
+        }
+        missed
+    }
+
+    /// Performs and records an operation. `None`: the load ended before it could be sent.
+    pub async fn perform(&mut self, planned: &Planned, paced: bool) -> Option<Answer> {
+        let targets = Arc::clone(&self.targets);
+        let Planned { op, key, value, .. } = planned;
+        let first = match planned.route {
+            Route::Leader => targets.leaders.believed().unwrap_or(planned.node),
+            _ => planned.node,
+        };
+        let target = targets.list.get(first)?;
+        let permit = tokio::select! {
+            biased;
+            permit = target.permit_or(|| targets.recorder.flush()) => permit,
+            () = over(&mut self.stop, &mut self.clock, self.plan.duration()) => return None,
+        };
+        let named = op.has_key.then_some(&**key);
+        let asked =
+            RecordedRequest { process: self.process, f: op.name, key: named, value, node: &target.id };
+        targets.begin(op, first, key, asked, planned.at);
+        let state = SessionState { process: self.process, node: first, outcome: None };
+        targets.live.session(self.client, state);
+        let began = Instant::now();
+        let answer = self.ask(first, &asked, targets.timeout).await?;
+        drop(permit);
+        let (place, answer) = self.redirect(planned, first, &asked, began, answer).await;
+        let asked = RecordedRequest { node: &targets.list[place].id, ..asked };
+        if paced {
+            targets.recorder.complete(asked, answer.completion());
+        } else {
+            // The next invocation or the end follows immediately and flushes it.
+            targets.recorder.complete_deferred(asked, answer.completion());
+        }
+        targets.end(op, place, key, value, &answer, began.elapsed());
+        let outcome = Some(answer.outcome);
+        targets.live.session(self.client, SessionState { node: place, outcome, ..state });
+        if op.mutates() && answer.outcome == Outcome::Info {
+            // The operation may still be in progress, so the client continues as another process.
+            self.process += self.plan.concurrency();
+            self.clients.iter_mut().for_each(|client| *client = None);
+            self.token = None;
+        }
+        Some(answer)
+    }
+
+    /// Redirects an operation that the node at `place` refused, until it is performed, its timeout has expired, or
+    /// there is no other node to try. Returns the last node and its answer.
+    async fn redirect(
+        &mut self,
+        planned: &Planned,
+        mut place: usize,
+        asked: &RecordedRequest<'_>,
+        began: Instant,
+        mut answer: Answer,
+    ) -> (usize, Answer) {
+        let targets = Arc::clone(&self.targets);
+        let mut hops = 0;
+        while let Some(next) = self.next_node(planned, place, hops, &answer) {
+            let deadline = began + targets.timeout;
+            let Ok(permit) = tokio::time::timeout_at(deadline.into(), targets.list[next].permit()).await
+            else {
+                break;
+            };
+            let left = deadline.saturating_duration_since(Instant::now());
+            if left.is_zero() {
+                break;
+            }
+            targets.live.moved(place, next, planned.op.mutates());
+            (place, hops) = (next, hops + 1);
+            let Some(came) = self.ask(place, asked, left).await else { break };
+            answer = came;
+            drop(permit);
+        }
+        (place, answer)
+    }
+
+    /// Sends an operation to the node at `place`; `None`: there is none.
+    async fn ask(&mut self, place: usize, asked: &RecordedRequest<'_>, timeout: Duration) -> Option<Answer> {
+        let slot = self.clients.get_mut(place)?;
+        if slot.is_none() {
+            *slot = self.targets.client(place);
+        }
+        let token = self.token.as_deref().unwrap_or_default();
+        let key = asked.key.unwrap_or_default();
+        let request = Request { f: asked.f, key, value: asked.value, token };
+        let mut answer = slot.as_mut()?.invoke(&request, timeout, None).await;
+        if answer.token.is_some() {
+            self.token = answer.token.take();
+        }
+        Some(answer)
+    }
+
+    /// The node to redirect an operation to. `None` if there is none, or if the operation may have been performed.
+    fn next_node(&self, planned: &Planned, place: usize, hops: usize, answer: &Answer) -> Option<usize> {
+        if answer.outcome != Outcome::Fail {
+            return None;
+        }
+        let leaders = &self.targets.leaders;
+        match planned.route {
+            Route::Leader => {
+                let named = answer.hints.iter().find_map(|hint| self.targets.place_of(hint));
+                if answer.refused {
+                    leaders.gone(place);
+                }
+                // If nodes do not report their roles, the leader is found by trying one after the other.
+                let unknowable = leaders.are_unknowable();
+                let next = match (unknowable, answer.refused) {
+                    (true, _) => named.unwrap_or((place + 1) % self.targets.list.len()),
+                    // A leader fixed by the workload has no failover, and its replicas may lag.
+                    (false, true) if leaders.leader() == Some(place) => return None,
+                    (false, true) => planned.node,
+                    (false, false) => named?,
+                };
+                if next == place {
+                    return None;
+                }
+                if !answer.refused || unknowable {
+                    leaders.hinted(next);
+                }
+                (hops < MAX_HOPS).then_some(next)
+            }
+            Route::Any if answer.refused => {
+                Some((place + 1) % self.targets.list.len()).filter(|next| *next != planned.node)
+            }
+            Route::Any | Route::Sticky | Route::Roaming => None,
+        }
+    }
+
+    fn is_over(&self) -> bool {
+        let stopped = *self.stop.borrow() || self.targets.recorder.is_full();
+        stopped || self.clock.elapsed() >= self.plan.duration()
+    }
+
+    /// Sleeps; returns false if the run was stopped in the meantime.
+    async fn sleep_until(&mut self, moment: Duration) -> bool {
+        tokio::select! {
+            biased;
+            () = stopped(&mut self.stop) => false,
+            () = self.clock.sleep_until(moment) => true,
+        }
+    }
+}
+
+/// How many whole periods have passed from the slot at `next_at` to `moment`; `None` if the slot is later.
+fn slots_passed(next_at: Duration, moment: Duration, period: Duration) -> Option<u64> {
+    let late = moment.checked_sub(next_at)?;
+    late.as_nanos().checked_div(period.as_nanos()).map(|passed| passed as u64)
+}
+
+async fn over(stop: &mut watch::Receiver<bool>, clock: &mut LoadClock, end: Duration) {
+    tokio::select! {
+        () = stopped(stop) => {}
+        () = clock.sleep_until(end) => {}
+    }
+}
+
+/// Returns when the run is stopped; never, if the sender has been dropped.
+async fn stopped(stop: &mut watch::Receiver<bool>) {
+    if stop.wait_for(|stop| *stop).await.is_err() {
+        std::future::pending().await
+    }
+}

@@ -1,0 +1,73 @@
+//! The load's operations before and after its schedule. They are sent as its clients send them.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::clock::LoadClock;
+use super::plan::Plan;
+use super::session::Session;
+use super::targets::Targets;
+use histories::history::Outcome;
+
+/// The time between two attempts at an operation of the set-up.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Performs the load's set-up, in order. An operation that fails is tried again at the next node, until `within` is over.
+///
+/// # Errors
+/// An operation did not succeed. One of unknown outcome is not repeated, as it could then take effect twice.
+pub async fn set_up(plan: &Arc<Plan>, targets: &Arc<Targets>, within: Duration) -> Result<(), String> {
+    let until = Instant::now() + within;
+    let mut session = session(plan, targets, 0);
+    for invoke in plan.setup() {
+        for node in (0..targets.list.len()).cycle() {
+            let answer = session.perform(&plan.unscheduled(invoke.clone(), node), true).await;
+            let (outcome, error) =
+                answer.map_or((Outcome::Fail, None), |answer| (answer.outcome, answer.error));
+            match outcome {
+                Outcome::Ok => break,
+                Outcome::Fail if Instant::now() < until => tokio::time::sleep(RETRY_INTERVAL).await,
+                Outcome::Fail | Outcome::Info => {
+                    let (f, error) = (invoke.op.name, error.as_deref().unwrap_or("no answer"));
+                    return Err(format!("the load could not be set up: `{f}` did not succeed ({error})"));
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Performs the load's final operations on each of `keys` once. Ends after `within`, even if keys are left.
+///
+/// If not all replicas can be read, as in stores that serve reads only at the leader, only this detects the loss of a
+/// write that was never read.
+pub async fn read_back(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: &[Arc<str>], within: Duration) {
+    let until = Instant::now() + within;
+    let nodes = targets.list.len();
+    let mut readers = JoinSet::new();
+    for place in 0..nodes {
+        let (plan, targets) = (Arc::clone(plan), Arc::clone(targets));
+        let keys: Vec<Arc<str>> = keys.iter().skip(place).step_by(nodes).cloned().collect();
+        readers.spawn(async move {
+            let mut session = session(&plan, &targets, place);
+            for invoke in plan.final_ops(&keys) {
+                if Instant::now() >= until || targets.recorder.is_full() {
+                    return;
+                }
+                session.perform(&plan.unscheduled(invoke, place), true).await;
+            }
+        });
+    }
+    while readers.join_next().await.is_some() {}
+}
+
+/// A session that is never stopped. It has the process number of the prober of the node with index `place`, which is idle.
+fn session(plan: &Arc<Plan>, targets: &Arc<Targets>, place: usize) -> Session {
+    let clock = LoadClock::from(Instant::now());
+    let mut session = Session::new(place as u32, plan, targets, clock, watch::channel(false).1);
+    session.process = u64::from(plan.clients()) + place as u64;
+    session
+}

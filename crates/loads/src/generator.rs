@@ -1,0 +1,108 @@
+//! How a client decides on its next operation.
+//!
+//! The schedule says when a client acts and at which node, and draws an operation and a key from the seed. The load's
+//! generator makes an invocation of that. It sees how each one ended, so it may do something else than was drawn.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use histories::history::{Outcome, Value};
+
+use crate::op::OpSpec;
+
+/// The smallest number written. In messages between nodes, smaller numbers could be timestamps or ports.
+const FIRST_NUMBER: i64 = 100_000;
+
+/// An operation with its arguments.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Invoke {
+    pub op: &'static OpSpec,
+    /// Ignored if the operation has no key.
+    pub key: Arc<str>,
+    /// [`Value::Nil`] if the operation has no input.
+    pub input: Value,
+    /// Whether it goes to the node after the one that the schedule chose.
+    pub elsewhere: bool,
+}
+
+impl Invoke {
+    pub fn new(op: &'static OpSpec, key: &Arc<str>, input: Value) -> Self {
+        Self { op, key: Arc::clone(key), input, elsewhere: false }
+    }
+}
+
+/// What the schedule has drawn for one operation of a client.
+#[derive(Clone, Debug)]
+pub struct Turn {
+    /// Drawn by the weights of `load.mix`.
+    pub op: &'static OpSpec,
+    /// One of the keys in use.
+    pub key: Arc<str>,
+    /// In a share of the turns (`load.once`): a key that no other turn is given.
+    pub own_key: Option<Arc<str>>,
+    /// Whether other clients use `key` at the same moment (`load.burst`). Then the operation should keep it.
+    pub is_burst: bool,
+    /// A number from 1 that no other turn of the run has.
+    pub number: u64,
+}
+
+impl Turn {
+    /// A number that is unique in the run.
+    pub fn unique_number(&self) -> Value {
+        Value::int(FIRST_NUMBER + self.number as i64)
+    }
+
+    /// A message that is unique in the run and has at least `bytes` bytes.
+    pub fn unique_message(&self, bytes: usize) -> Value {
+        let mut text = format!("m{}", self.number);
+        if text.len() < bytes {
+            text.push('.');
+            text.extend(std::iter::repeat_n('x', bytes.saturating_sub(text.len())));
+        }
+        Value::Text(text.into())
+    }
+}
+
+/// What a client's generator is made with.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Settings {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The number of the client.
+    pub client: u32,
+    /// `load.size`, in bytes.
+    pub size: usize,
+    /// `load.repeat`
+    pub repeat: f64,
+    /// Whether a write has an id by which the system knows it when it is sent again.
+    pub has_ids: bool,
+}
+
+/// The operations of one client.
+pub trait Generator: Debug + Send {
+    fn next(&mut self, turn: Turn) -> Invoke;
+
+    /// Is told how the last invocation ended. `output` means something only if it was `ok`.
+    fn completed(&mut self, _asked: &Invoke, _outcome: Outcome, _output: &Value) {}
+}
+
+/// Writes unique numbers. A read that follows a write reads the same key, where a client can tell what it must see.
+#[derive(Debug, Default)]
+pub(crate) struct WritesAndReads {
+    /// The key of the previous operation, if that was a write.
+    written: Option<Arc<str>>,
+}
+
+impl Generator for WritesAndReads {
+    fn next(&mut self, turn: Turn) -> Invoke {
+        let (op, written) = (turn.op, self.written.take());
+        let input = if op.writes() { turn.unique_number() } else { Value::Nil };
+        let chosen = match op.mutates() {
+            true => turn.own_key.filter(|_| op.writes()),
+            false => written.filter(|_| !turn.is_burst),
+        };
+        let key = chosen.unwrap_or(turn.key);
+        self.written = op.writes().then(|| Arc::clone(&key));
+        Invoke { op, key, input, elsewhere: false }
+    }
+}

@@ -1,0 +1,20 @@
+//! The kinds of load: what clients ask of a system, and what follows from that for the rest of a run.
+//!
+//! Each kind is one file with a [`Load`] and one row in [`LOADS`]. Everything else asks a [`Load`] or an [`OpSpec`] for its
+//! properties and never compares the name of an operation; `tests/tidy` holds that.
+
+pub mod broadcast;
+mod generator;
+mod listing;
+mod load;
+pub mod log;
+mod op;
+pub mod register;
+mod registry;
+
+pub use generator::{Generator, Invoke, Settings, Turn};
+pub use histories::history::Keys;
+pub use listing::elements;
+pub use load::{Load, Replica};
+pub use op::{Effect, OpSpec, Shape};
+pub use registry::{IMPLIED, LOADS, find, judged_by, names, of, spec};

@@ -1,0 +1,114 @@
+//! Performs each operation of a load once and shows the answers. There is no search for another protocol.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::ask::{WRITE_LIMIT, meaning};
+use super::outcome::{Obstacle, Row, TryOutcome};
+use super::runner::FIRST_VALUE;
+use super::running::{RETRY_INTERVAL, Running};
+use super::writers;
+use crate::client::{Answer, Exchange, Request};
+use crate::history::Outcome;
+use crate::loads::{Effect, Invoke, Settings, Turn};
+use crate::workload::Workload;
+
+/// How long it may take until a node shows what was acknowledged.
+const SHOWN_WITHIN: Duration = Duration::from_secs(5);
+
+/// The load's set-up, the changes of its mix, its other operations, and its final operations at every node.
+pub(super) fn perform(
+    workload: &Workload,
+    system: &Running,
+    attempt: &mut TryOutcome,
+) -> Result<(), Obstacle> {
+    let (load, key) = (workload.load.kind, Arc::from("try"));
+    let mut trial = Trial { workload, system, rows: &mut attempt.rows };
+    for invoke in (load.setup)(&[Arc::clone(&key)]) {
+        trial.at_any_node(&invoke)?;
+    }
+    let mut mix: Vec<_> = workload.load.ops().map(|(op, _)| op).collect();
+    mix.sort_by_key(|op| !op.mutates());
+    let finals = (load.final_ops)(&key, &mix);
+    let mut generator = (load.generator)(&Settings::default());
+    let mut added = Vec::new();
+    for (number, op) in (FIRST_VALUE as u64..).zip(mix) {
+        let invoke =
+            generator.next(Turn { op, key: Arc::clone(&key), own_key: None, is_burst: false, number });
+        if !finals.contains(&invoke) {
+            generator.completed(&invoke, Outcome::Ok, &trial.at_any_node(&invoke)?.value);
+            added.extend((invoke.op.effect == Effect::Adds).then_some(invoke.input));
+        }
+    }
+    let is_whole = |answer: &Answer| {
+        answer.outcome == Outcome::Ok && added.iter().all(|value| (load.parts)(&answer.value).contains(value))
+    };
+    for invoke in &finals {
+        let (time_limit, mut is_shown, mut refusal) = (system.allow(SHOWN_WITHIN), false, None);
+        for place in 0..system.nodes.len() {
+            let (answer, exchange) = loop {
+                let (answer, exchange) = trial.ask(place, invoke);
+                if is_whole(&answer) || !answer.hints.is_empty() || time_limit.is_over() {
+                    break (answer, exchange);
+                }
+                std::thread::sleep(RETRY_INTERVAL);
+            };
+            let obstacle = trial.note(place, invoke, &answer, exchange);
+            is_shown |= is_whole(&answer);
+            match answer.hints.is_empty() {
+                true if !is_whole(&answer) => return Err(obstacle),
+                true => {}
+                // Where only the leader answers, the others name it.
+                false => refusal = Some(obstacle),
+            }
+        }
+        if let Some(refusal) = refusal.filter(|_| !is_shown) {
+            return Err(refusal);
+        }
+    }
+    Ok(())
+}
+
+struct Trial<'a> {
+    workload: &'a Workload,
+    system: &'a Running,
+    rows: &'a mut Vec<Row>,
+}
+
+impl Trial<'_> {
+    fn ask(&self, place: usize, Invoke { op, key, input, .. }: &Invoke) -> (Answer, Exchange) {
+        let request = Request::new(op.name, if op.has_key { key } else { "" }, input);
+        self.system.ask(place, self.system.shared.targets.protocol(), &request, self.workload.client.timeout)
+    }
+
+    /// Tries one node after the other until one performs it, for as long as an election may take.
+    fn at_any_node(&mut self, invoke: &Invoke) -> Result<Answer, Obstacle> {
+        let time_limit = self.system.allow(self.workload.cluster.elect_within.unwrap_or(WRITE_LIMIT));
+        loop {
+            let places = writers::places(self.workload);
+            for (tried, &place) in (1..).zip(&places) {
+                let (answer, exchange) = self.ask(place, invoke);
+                // After an unknown outcome, another attempt could take effect twice.
+                if answer.outcome != Outcome::Fail || tried == places.len() && time_limit.is_over() {
+                    let obstacle = self.note(place, invoke, &answer, exchange);
+                    return if answer.outcome == Outcome::Ok { Ok(answer) } else { Err(obstacle) };
+                }
+            }
+            std::thread::sleep(RETRY_INTERVAL);
+        }
+    }
+
+    /// Adds a row for an answer. Returns what to say if that is not the expected one.
+    fn note(&mut self, place: usize, invoke: &Invoke, answer: &Answer, exchange: Exchange) -> Obstacle {
+        let (node, f, asked) = (&self.system.nodes[place], invoke.op.name, exchange.asked);
+        let what = match (&answer.error, &answer.raw) {
+            (Some(error), Some(_)) => format!("{node}'s answer to `{asked}` is not understood: {error}"),
+            (Some(error), None) => format!("{node} does not perform `{asked}`: {error}"),
+            (None, _) => format!("{node}'s answer to `{asked}` lacks what was acknowledged before"),
+        };
+        let answered = exchange.answered.unwrap_or_else(|| "–".to_owned());
+        let understood = meaning(f, answer);
+        self.rows.push(Row { what: format!("{f} at {node}"), asked, answered, understood, ..Row::default() });
+        Obstacle { log: self.system.last_lines(node), ..Obstacle::new(what) }
+    }
+}

@@ -1,0 +1,57 @@
+//! Settling of nodes that show what they hold in their answers to the load's final operations.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::timer::Observation;
+use super::wait::SettleWait;
+use crate::client::Answer;
+use crate::history::model::Settled;
+use crate::history::{Outcome, Value};
+use crate::loads::{Invoke, Load};
+
+/// The shortest pause between two rounds, each of which asks for every key.
+const POLL: Duration = Duration::from_millis(250);
+
+/// Performs `finals` at every node until all answer alike, and nothing that was acknowledged or seen is missing. Equality is
+/// not enough: all nodes may still lack what they have acknowledged.
+pub(super) async fn settle(
+    waiting: &SettleWait<'_, impl Fn() -> bool>,
+    load: &Load,
+    finals: &[Invoke],
+) -> Option<Settled> {
+    let targets = &waiting.shared.targets;
+    let mut probers = waiting.probers();
+    waiting
+        .until(POLL, async || {
+            let mut look = Observation::default();
+            // A node that does not answer would cost a timeout for each key.
+            let mut asked: Vec<_> = probers.iter_mut().collect();
+            for invoke in finals {
+                if (waiting.cut_short)() {
+                    look.missing += 1;
+                    break;
+                }
+                let answers = join_all(asked.iter_mut().map(|prober| prober.perform(invoke))).await;
+                let mut answered = answers.iter().map(|answer| answer.answered);
+                asked.retain(|_| answered.next() == Some(true));
+                let is_ok = |answer: &&Answer| answer.outcome == Outcome::Ok;
+                let shown: Vec<Vec<Value>> =
+                    answers.iter().filter(is_ok).map(|answer| (load.parts)(&answer.value)).collect();
+                // Where only the leader answers, the others name it.
+                let refer = answers.iter().filter(|answer| !answer.hints.is_empty() && !shown.is_empty());
+                let silent = waiting.nodes.len().saturating_sub(shown.len() + refer.count());
+                look.silent = look.silent.max(silent as u64);
+                let mut missing = 0;
+                for parts in &shown {
+                    let (there, lacking) = targets.count_expected(&invoke.key, parts);
+                    look.passed_on += there;
+                    missing += lacking;
+                }
+                look.missing += missing.max(u64::from(shown.windows(2).any(|pair| pair[0] != pair[1])));
+            }
+            look
+        })
+        .await
+}

@@ -1,0 +1,132 @@
+//! The loop that looks at the replicas until they agree or make no more progress.
+
+use std::collections::HashSet;
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::time::{Duration, Instant};
+
+use super::timer::{LONGEST_RETRY, Observation, Processes, SettleTimer};
+use crate::cluster::CpuWaits;
+use crate::history::model::Settled;
+use crate::load::Prober;
+use crate::report::{RunEvent, Unsettled};
+use crate::run::context::RunContext;
+use crate::workload::Settle;
+
+/// The shortest pause between two reads of the replicas' state.
+pub(super) const POLL: Duration = Duration::from_millis(50);
+/// The pause grows to 1 / this of the elapsed time: every poll is recorded, and a long wait needs no more polls than
+/// a short one.
+const PAUSE_SHARE: u32 = 20;
+/// The longest pause, except to limit the growth of the history
+const LONGEST_POLL: Duration = Duration::from_secs(5);
+/// to this many bytes per second.
+const MAX_RECORDED_RATE: f64 = 5e5;
+/// The most replicated writes that are remembered.
+const MAX_SEEN: usize = 1 << 20;
+
+/// The nodes to wait for, and how long.
+pub(super) struct SettleWait<'a, C> {
+    pub settle: Settle,
+    pub nodes: &'a [String],
+    pub shared: &'a RunContext,
+    pub cut_short: &'a C,
+}
+
+impl<C: Fn() -> bool> SettleWait<'_, C> {
+    /// Repeats `look` until the wait ends.
+    pub async fn until(&self, poll: Duration, mut look: impl AsyncFnMut() -> Observation) -> Option<Settled> {
+        let began = Instant::now();
+        let nodes = Nodes { nodes: self.nodes, shared: self.shared };
+        let waits_before = nodes.cpu_waits();
+        let retried_by = self.shared.outages.retried_by();
+        let not_before = retried_by.map_or(Duration::ZERO, |moment| moment.saturating_duration_since(began));
+        let mut settle_timer = SettleTimer::new(self.settle.within, self.settle.at_most, not_before);
+        let mut sent = PassedOn::default();
+        self.shared.traffic.restart();
+        loop {
+            let (asked, recorded) = (began.elapsed(), self.shared.recorder.written().bytes);
+            let mut seen = look().await;
+            sent.sent(self.shared);
+            seen.passed_on += sent.count;
+            let now = began.elapsed();
+            if let Some(how) = settle_timer.judge(seen, now, &nodes) {
+                let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+                return Some(Settled {
+                    how,
+                    missing: seen.missing,
+                    took_ms: ms(now),
+                    unchanged_ms: ms(settle_timer.unchanged(now)),
+                    starved_ms: ms(nodes.cpu_waits().longest_since(&waits_before)),
+                    look_ms: ms(now - asked),
+                    asks_others: false,
+                    reads_ask_others: false,
+                });
+            }
+            if (self.cut_short)() {
+                return None;
+            }
+            let Observation { silent, missing, .. } = seen;
+            let (timer, starved) = (settle_timer.timer(now), settle_timer.is_starved(now));
+            let (ends_in, at_most) = settle_timer.left(now);
+            let left = Unsettled { silent, missing, timer, starved, ends_in, at_most };
+            self.shared.progress.event(&RunEvent::Unsettled(left));
+            // Pauses at least as long as the nodes took to answer, to spare slow ones.
+            let pause = (now / PAUSE_SHARE).max(now - asked).min(LONGEST_POLL);
+            let recorded = self.shared.recorder.written().bytes - recorded;
+            let rate_limit = Duration::from_secs_f64(recorded as f64 / MAX_RECORDED_RATE);
+            tokio::time::sleep(pause.max(poll).max(rate_limit)).await;
+        }
+    }
+
+    pub fn probers(&self) -> Vec<Prober> {
+        let places = 0..self.nodes.len();
+        places.filter_map(|place| Prober::new(&self.shared.targets, self.shared.clients, place)).collect()
+    }
+}
+
+struct Nodes<'a> {
+    nodes: &'a [String],
+    shared: &'a RunContext,
+}
+
+impl Processes for Nodes<'_> {
+    fn cpu_waits(&self) -> CpuWaits {
+        self.shared.cpu_waits(self.nodes)
+    }
+
+    fn harness_waits(&self) -> CpuWaits {
+        self.shared.cluster.cpu_waits(None)
+    }
+
+    fn wake_within(&self) -> Option<Duration> {
+        self.nodes.iter().filter_map(|node| self.shared.cluster.longest_sleep(node, LONGEST_RETRY)).max()
+    }
+
+    fn bypass_count(&self) -> u64 {
+        self.shared.bypasses.count()
+    }
+}
+
+/// Counts replicated writes, once per receiving node and once per link. So endlessly circulating messages and values
+/// that no client wrote are not progress. Draining a retry queue is, even if the receiver already has the writes.
+#[derive(Default)]
+pub(super) struct PassedOn {
+    seen: HashSet<u64>,
+    pub count: u64,
+    pub begun: bool,
+}
+
+impl PassedOn {
+    pub fn note(&mut self, what: impl Hash) {
+        let mut hasher = DefaultHasher::new();
+        what.hash(&mut hasher);
+        if self.seen.len() < MAX_SEEN && self.seen.insert(hasher.finish()) {
+            self.count += 1;
+        }
+    }
+
+    /// Adds the writes seen on links since the last poll.
+    fn sent(&mut self, shared: &RunContext) {
+        shared.traffic.search(&shared.search_scope(), |from, to, write| self.note((from, to, write)));
+    }
+}

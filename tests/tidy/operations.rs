@@ -1,0 +1,84 @@
+//! Only a load and the checks that judge it know its operations by name. All others ask for their properties, so that a new
+//! load works without them.
+
+use std::fs;
+
+use harness::loads::LOADS;
+use regex::Regex;
+
+use crate::{root, sources};
+
+/// Where operations may be spelled: the loads, the checks with their facts, causes and hints, the library of formats and
+/// checks, and the systems under test.
+const MAY_SPELL: [&str; 8] = [
+    "crates/loads/",
+    "crates/checks/src/checks/",
+    "crates/checks/src/facts/",
+    "crates/checks/src/causes/",
+    "crates/checks/src/operations/",
+    "crates/checks/src/start.rs",
+    "crates/histories/",
+    "crates/nodes/",
+];
+
+/// Places where such a word means something else.
+const OTHER_MEANINGS: [(&str, &str, &str); 6] = [
+    ("src/cli/selftest/", "broadcast", "a bundled system"),
+    ("src/cli/init/", "broadcast", "a bundled system"),
+    ("src/lab/tour/", "broadcast", "a bundled system"),
+    ("src/lab/openapi.rs", "delete", "a method of HTTP"),
+    ("src/attach/", "delete", "a guess at a path or a command of a program"),
+    ("crates/checks/src/downtime.rs", "write", "a noun"),
+];
+
+/// What exists for one of the loads alone, and may therefore use the items of its file.
+const MAY_USE_ITEMS: [(&str, &str); 6] = [
+    ("crates/loads/", "the loads themselves"),
+    ("src/attach/", "the search for the protocol of a store, a chat or a log"),
+    ("src/run/stage.rs", "the last reads of a store"),
+    ("crates/dataplane/src/client/protocol.rs", "the read of which a snapshot is made"),
+    ("crates/dataplane/src/load/probe.rs", "the same"),
+    ("crates/dataplane/src/load/spec.rs", "the default load"),
+];
+
+#[test]
+fn operations_are_named_only_by_their_loads_and_checks() {
+    let names: Vec<&str> = LOADS.iter().flat_map(|load| load.op_names()).collect();
+    let spelled = Regex::new(&format!(r#"(?:^|[^\\])"({})""#, names.join("|"))).unwrap();
+    let item = Regex::new(r"loads::(\{[^}]*)?\b(register|broadcast|log)\b").unwrap();
+    let (mut found, mut allowed) = (Vec::new(), 0);
+    for source in sources() {
+        let (path, text) = (&source.path, fs::read_to_string(root().join(&source.path)).unwrap());
+        let lines: Vec<&str> = text.lines().collect();
+        for (number, code) in source.lines(false) {
+            // Raw strings are examples of JSON.
+            let line =
+                Some(lines[number - 1]).filter(|line| !code.trim().is_empty() && !line.contains("r#\""));
+            for name in spelled.captures_iter(line.unwrap_or_default()).map(|name| name[1].to_owned()) {
+                let is_other =
+                    OTHER_MEANINGS.iter().any(|(at, word, _)| path.starts_with(at) && *word == name);
+                match is_other || MAY_SPELL.iter().any(|at| path.starts_with(at)) {
+                    true => allowed += 1,
+                    false => found.push(format!("{path}:{number}: \"{name}\"")),
+                }
+            }
+            if item.is_match(code) && !MAY_USE_ITEMS.iter().any(|(at, _)| path.starts_with(at)) {
+                found.push(format!("{path}:{number}: {}", code.trim()));
+            }
+        }
+    }
+    assert!(allowed >= names.len(), "the search finds not even the definitions");
+    assert!(found.is_empty(), "ask `loads::spec` or the `Load` instead:\n{}", found.join("\n"));
+}
+
+#[test]
+fn loads_and_checks_know_each_other() {
+    for load in LOADS {
+        for name in load.checks {
+            assert!(harness::check::find(name).is_some(), "{load} names the unknown check {name}");
+        }
+    }
+    for check in harness::check::CHECKS.iter() {
+        assert!(harness::loads::judged_by(check.name).next().is_some(), "no load names {}", check.name);
+    }
+}

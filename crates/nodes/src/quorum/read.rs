@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde_json::Value as Json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
@@ -35,6 +36,19 @@ pub async fn eventual(node: &Node, key: &str) -> Found {
     };
     node.kept.on_disk(seq).await;
     Some(item)
+}
+
+/// The values on this node's disk of all keys that begin with `prefix`.
+pub async fn own_values(node: &Node, prefix: &str) -> Vec<Json> {
+    let (mut values, mut seq) = (Vec::new(), 0);
+    for (_, entry) in
+        node.kept.lock().entries().range(prefix.to_owned()..).take_while(|(key, _)| key.starts_with(prefix))
+    {
+        values.extend((!entry.item.deleted).then(|| entry.item.value.clone()));
+        seq = seq.max(entry.seq);
+    }
+    node.kept.on_disk(seq).await;
+    values
 }
 
 /// `consistency=strong`

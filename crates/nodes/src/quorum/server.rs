@@ -37,6 +37,7 @@ type Fields = Map<String, Json>;
 pub fn router(app: Arc<App>) -> Router {
     let limited = Router::new()
         .route("/key/{key}", get(read).put(put).delete(delete).fallback(any(wrong_method)))
+        .route("/set/{key}", get(elements).post(add).fallback(any(wrong_method)))
         .layer(DefaultBodyLimit::max(MAX_VALUE_BYTES))
         .layer(from_fn_with_state(Arc::clone(&app), make_room));
     Router::new()
@@ -66,6 +67,11 @@ async fn put(
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Response, Refusal> {
     let asked = Asked::parse(&app, key, query, &headers)?;
+    let value = parse_value(&app, body)?;
+    Ok(write_answer(&app, asked, Some(value)).await)
+}
+
+fn parse_value(app: &App, body: Result<Bytes, BytesRejection>) -> Result<Json, Refusal> {
     let bad = |why: &str| app.refuse(StatusCode::BAD_REQUEST, why);
     let body = body.map_err(|rejection| app.refuse(rejection.status(), &rejection.body_text()))?;
     let value: Json = serde_json::from_slice(&body)
@@ -73,7 +79,7 @@ async fn put(
     if is_deeper_than(&value, MAX_DEPTH) {
         return Err(bad(&format!("the value is nested deeper than {MAX_DEPTH} levels")));
     }
-    Ok(write_answer(&app, asked, Some(value)).await)
+    Ok(value)
 }
 
 async fn delete(
@@ -214,6 +220,37 @@ async fn status(State(app): Shared) -> Response {
     say(StatusCode::OK, fields, None)
 }
 
+// --- Sets ---
+
+/// Each element of a set is the value of a key of its own, which begins with this. So additions never conflict.
+fn prefix_of_set(key: &str) -> String {
+    format!("set {} ", Json::from(key))
+}
+
+async fn add(
+    State(app): Shared,
+    key: Result<Path<String>, PathRejection>,
+    headers: HeaderMap,
+    query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
+    body: Result<Bytes, BytesRejection>,
+) -> Result<Response, Refusal> {
+    let asked = Asked::parse(&app, key, query, &headers)?;
+    let element = parse_value(&app, body)?;
+    let key = format!("{}{element}", prefix_of_set(&asked.key));
+    Ok(write_answer(&app, Asked { key, ..asked }, Some(element)).await)
+}
+
+async fn elements(
+    State(app): Shared,
+    key: Result<Path<String>, PathRejection>,
+    headers: HeaderMap,
+    query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
+) -> Result<Response, Refusal> {
+    let Asked { key, .. } = Asked::parse(&app, key, query, &headers)?;
+    let elements = read::own_values(&app.node, &prefix_of_set(&key)).await;
+    Ok(say(StatusCode::OK, app.spelling.object([("key", key.into()), ("elements", elements.into())]), None))
+}
+
 // --- Parameters ---
 
 struct Asked {
@@ -257,7 +294,7 @@ impl Asked {
 
 async fn unknown_endpoint(State(app): Shared, uri: Uri) -> Refusal {
     let why = format!(
-        "no endpoint {}; there are PUT, GET and DELETE /key/{{key}}, GET /status, and POST /internal/… for peers",
+        "no endpoint {}; there are PUT, GET and DELETE /key/{{key}}, POST and GET /set/{{key}}, GET /status, and POST /internal/… for peers",
         brief(&uri.path().into())
     );
     app.refuse(StatusCode::NOT_FOUND, &why)
@@ -267,6 +304,7 @@ async fn wrong_method(State(app): Shared, method: Method, uri: Uri) -> Refusal {
     let expected = match uri.path() {
         "/status" => "GET",
         path if path.starts_with("/internal/") => "POST",
+        path if path.starts_with("/set/") => "POST or GET",
         _ => "PUT, GET or DELETE",
     };
     let why = format!("{} takes {expected}, not {method}", brief(&uri.path().into()));

@@ -41,6 +41,7 @@ mod quorums_busy;
 mod reading;
 mod refusals;
 mod served;
+mod sets;
 mod sim;
 mod spelling;
 mod tiers;

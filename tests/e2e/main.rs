@@ -38,6 +38,7 @@ mod quorum;
 mod recorded;
 mod redis;
 mod reticent;
+mod sets;
 mod settle;
 mod setup;
 mod side_by_side;

@@ -11,6 +11,7 @@ pub mod log;
 mod op;
 pub mod register;
 mod registry;
+mod set;
 
 pub use generator::{Generator, Invoke, Settings, Turn};
 pub use histories::history::Keys;

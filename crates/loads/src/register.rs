@@ -50,7 +50,6 @@ pub static REGISTER: Load = Load {
         "causal",
         "regular",
         "safe",
-        "set",
         "counter",
         "unique-ids",
         "queue",

@@ -11,6 +11,7 @@ pub static LOADS: &[&Load] = &[
     &crate::register::REGISTER,
     &crate::broadcast::BROADCAST,
     &crate::log::LOG,
+    &crate::set::SET,
 ];
 
 /// The loads whose operations a protocol file may define without naming its `kind`. They share no name of an operation.

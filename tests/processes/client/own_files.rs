@@ -147,3 +147,52 @@ async fn a_log_may_be_shown_as_text() {
     let shown = entries("entry = '│ (?P<offset>\\d+) +│ (?P<value>\\S+)'\n", table).await;
     assert_eq!(shown, Some(vec![Value::Text("m1".into()), Value::Text("m2".into())]));
 }
+
+/// A protocol for sets, whose `[read]` has these lines.
+fn of_sets(transport: &str, read: &str) -> String {
+    let request =
+        if transport == "http" { "path = \"/{{ key }}\"" } else { "line = \"SHOW {{ key }}\"\nend = '^END'" };
+    format!("kind = \"set\"\ntransport = \"{transport}\"\n[read]\n{request}\n{read}\n")
+}
+
+#[tokio::test]
+async fn the_elements_of_a_set_are_found_however_they_are_listed() {
+    let missing = "entries = \"\"\nanswer = [{ status = 404, outcome = \"miss\" }]";
+    for (read, status, body, expected) in [
+        ("entries = \"\"", 200, r#"[7, "8", 7.0]"#, Some("[7,8,7]")),
+        (
+            "entries = \"/kvs\"\nvalue = \"base64:/value\"",
+            200,
+            r#"{"kvs": [{"value": "Nw=="}]}"#,
+            Some("[7]"),
+        ),
+        ("entries = \"/all\"", 200, r#"{"all": null}"#, Some("[]")),
+        (missing, 404, "no such set", Some("[]")),
+        // Taken for an empty set, each of these would show that everything is lost.
+        ("entries = \"\"", 404, "no such path", None),
+        ("entries = \"/all\"", 200, r#"{"elements": [7]}"#, None),
+        ("entries = \"\"", 200, r#"[{"element": 7}]"#, None),
+    ] {
+        let answer = ask(&of_sets("http", read), answering(http(status, body)), "read", &Value::Nil).await;
+        let shown = (answer.outcome == Outcome::Ok).then(|| answer.value.to_string());
+        assert_eq!(shown.as_deref(), expected, "{read}: {body}: {answer:?}");
+    }
+    let text = of_sets("line", "entry = '^ITEM (?P<value>.*)'");
+    for (said, expected) in
+        [("ITEM 7\nITEM 8\nEND\n", Some("[7,8]")), ("END\n", Some("[]")), ("7\n8\nEND\n", None)]
+    {
+        let answer = ask(&text, lines("\n", said), "read", &Value::Nil).await;
+        let shown = (answer.outcome == Outcome::Ok).then(|| answer.value.to_string());
+        assert_eq!(shown.as_deref(), expected, "{said}: {answer:?}");
+    }
+}
+
+#[test]
+fn a_protocol_for_sets_must_say_so() {
+    let text = "[add]\npath = \"/{{ key }}/{{ value }}\"\n";
+    let problems = Protocol::parse(text, Path::new("own.toml"), "own").unwrap_err().to_string();
+    assert!(problems.contains("expected kind = \"set\" at its top"), "{problems}");
+    assert!(
+        Protocol::parse(&format!("kind = \"set\"\n{text}"), Path::new("own.toml"), "own").unwrap().has("add")
+    );
+}

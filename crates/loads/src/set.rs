@@ -1,0 +1,40 @@
+//! `set`: elements are added to sets, and must all be there in the end.
+
+use histories::history::{Op, Value};
+
+use crate::generator::Invoke;
+use crate::listing::{Listing, elements};
+use crate::load::Load;
+use crate::op::{Effect, OpSpec, Shape};
+
+static ADD: OpSpec = OpSpec::changing("add", Effect::Adds, Shape::Value);
+/// Returns all elements of a set.
+static READ: OpSpec = OpSpec { output: Shape::List, ..OpSpec::reading("read") };
+
+pub static SET: Load = Load {
+    name: "set",
+    about: "adds elements to sets and reads them",
+    ops: &[&ADD, &READ],
+    default_mix: &[(&ADD, 3), (&READ, 1)],
+    final_ops: |key, _| vec![Invoke::new(&READ, key, Value::Nil)],
+    parts: in_order,
+    checks: &["availability", "linearizability", "set"],
+    describe,
+    ..Load::DEFAULT
+};
+
+/// Nodes may list the same set in different orders.
+fn in_order(set: &Value) -> Vec<Value> {
+    let mut elements = elements(set);
+    elements.sort_unstable();
+    elements
+}
+
+fn describe(op: &Op, beside: &[&Op]) -> Value {
+    const ELEMENTS: Listing = Listing { empty: "an empty set", one: "element", several: "elements" };
+    if *op.f != *READ.name || !op.is_ok() {
+        return op.input().clone();
+    }
+    let beside: Vec<_> = beside.iter().map(|other| in_order(other.output())).collect();
+    ELEMENTS.show(&in_order(op.output()), &beside)
+}

@@ -4,6 +4,7 @@ mod answers;
 mod connections;
 mod load;
 mod own_files;
+mod own_load;
 mod protocols;
 mod quorum;
 mod recorder;

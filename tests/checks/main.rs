@@ -22,6 +22,7 @@ mod foreign_shapes;
 mod foreign_spellings;
 mod importing;
 mod innocent;
+mod inputs_and_outputs;
 mod ladder;
 mod leaders;
 mod less;

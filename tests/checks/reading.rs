@@ -94,8 +94,7 @@ fn a_truncated_history_is_read_up_to_the_last_complete_line() {
         padded.extend([0; 40]);
         let padded = reader::read_from(&padded[..], Path::new("h.jsonl")).unwrap();
         assert!(padded.torn);
-        // If only the newline of the last line is missing, padding hides the line.
-        assert!(history.ops.len() - padded.ops.len() <= 1);
+        assert_eq!(history.ops.len(), padded.ops.len());
     }
 }
 
@@ -190,6 +189,25 @@ fn errors_have_a_position_and_the_expectation() {
     }
     let missing = reader::read(Path::new("no/such/history.jsonl")).unwrap_err().to_string();
     assert!(missing.starts_with("no/such/history.jsonl: "), "{missing}");
+}
+
+#[test]
+fn a_hole_in_the_file_is_an_error_even_within_a_string() {
+    let error = read(&GOOD.replace("after 1s", "\0\0\0")).map(|_| ()).unwrap_err();
+    assert!(error.starts_with("h.jsonl:13: ") && error.contains("byte 0x00 is no text"), "{error}");
+}
+
+#[test]
+fn a_run_may_be_compressed_or_converted_as_any_history() {
+    let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    std::io::Write::write_all(&mut packed, GOOD.as_bytes()).unwrap();
+    let packed = packed.finish().unwrap();
+    let utf16: Vec<u8> = format!("\u{feff}{GOOD}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [&packed, &utf16] {
+        let history = reader::read_from(&bytes[..], Path::new("h")).unwrap();
+        assert_eq!(format!("{history:?}"), format!("{:?}", read(GOOD).unwrap()));
+    }
+    assert!(reader::read_from(&packed[..packed.len() / 2], Path::new("h")).is_err());
 }
 
 #[test]

@@ -6,6 +6,8 @@
 
 use std::sync::Arc;
 
+use serde_json::Value as Json;
+
 use super::model::single_copy_name;
 use super::{History, Level, Life, Op, Outcome, Value};
 use crate::history::hash::{FastMap, FastSet};
@@ -71,6 +73,16 @@ impl Values {
         self.table.push(value.clone());
         self.ids.insert(value, id);
         ValueId(id)
+    }
+
+    /// As [`Values::intern`] of [`Value::from_json`], without making a value of the usual ones.
+    #[inline]
+    pub(super) fn intern_json(&mut self, json: &Json) -> ValueId {
+        match json.as_i64().and_then(ValueId::small) {
+            Some(small) => small,
+            None if json.is_null() => ValueId::NIL,
+            None => self.intern(Value::from_json(json)),
+        }
     }
 
     /// The id of `value`, if it has one already.
@@ -221,11 +233,15 @@ impl Calls {
         calls.calls.reserve(history.ops.len());
         for op in history.ops.iter().filter(|op| op.snapshot.is_none() && wanted(op)) {
             let Some(f) = single_copy_name(&op.f) else { continue };
+            let output = match (op.outcome, f) {
+                (Outcome::Fail, "cas") => output_of_failed_cas(op.error.as_deref()),
+                _ => op.output().clone(),
+            };
             let call = Call {
                 process: u32::try_from(op.process).ok()?,
                 key: op.key.as_ref().map_or(0, |key| calls.text_key(key)),
                 input: calls.values.intern(op.input().clone()),
-                output: calls.values.intern(op.output().clone()),
+                output: calls.values.intern(output),
                 invoke: position(op.index)?,
                 ret: match (op.outcome, op.end_index) {
                     (Outcome::Ok | Outcome::Fail, Some(end)) => position(end)?,
@@ -327,6 +343,16 @@ impl Calls {
             Some(key) if !key.is_nil() => format!("p{} {f} {values} of {key}", call.process),
             _ => format!("p{} {f} {values}", call.process),
         }
+    }
+}
+
+/// The [output](Call::output) of a compare-and-set that failed with `error`.
+pub(super) fn output_of_failed_cas(error: Option<&str>) -> Value {
+    /// Words of errors which say that the comparison was made.
+    const MISMATCH: [&str; 3] = ["mismatch", "precondition", "compare"];
+    match error.map(str::to_ascii_lowercase) {
+        Some(error) if !MISMATCH.iter().any(|word| error.contains(word)) => Value::Text("error".into()),
+        _ => Value::Nil,
     }
 }
 

@@ -51,6 +51,10 @@ impl Number {
     pub fn from_text(text: &str) -> Option<Self> {
         const MAX_DIGITS: usize = 9;
         let text = text.trim();
+        // Most texts are names, for which the parser below would build an error.
+        if !text.starts_with(|first: char| first.is_ascii_digit() || first == '-') {
+            return None;
+        }
         let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         match text.split_once('.').filter(|(whole, part)| is_digits(whole) && is_digits(part)) {
             Some((whole, part)) if part.len() <= MAX_DIGITS => {

@@ -25,11 +25,6 @@ impl History {
         }
     }
 
-    /// When `phase` began, ns.
-    pub fn phase_began_ns(&self, phase: Phase) -> Option<u64> {
-        self.phases.iter().find(|(which, _)| *which == phase).map(|(_, began_ns)| *began_ns)
-    }
-
     /// The number of the node's process at `time_ns`: the last one started by then. If that one has ended, it is the next
     /// one: a start is recorded shortly after it.
     pub fn life_at(&self, node: &str, time_ns: u64) -> usize {

@@ -4,16 +4,17 @@
 //! invocations and completions paired, and the processes, faults and phases of the run.
 
 pub mod calls;
+mod contract;
 pub mod event;
 mod excuses;
 pub mod export;
 pub mod hash;
 mod impact;
 pub mod import;
-mod line;
 mod load_kinds;
 pub mod model;
 pub mod nemesis;
+mod open;
 pub mod oversized;
 pub mod reader;
 pub mod recorder;
@@ -21,6 +22,7 @@ pub mod refused;
 pub mod sent;
 pub mod spelling;
 pub mod starved;
+mod syntax;
 
 pub use event::{Number, Value, Version};
 pub use impact::Impact;
@@ -29,7 +31,6 @@ pub use load_kinds::Keys;
 pub use load_kinds::{LoadKind, ReplicaState};
 pub use model::{
     Claim, Contract, Delivery, Durability, Entry, Fault, History, Level, Life, Logged, MAX_UNREAD_FORMS, Op,
-    Outcome, Phase, Removal, Sessions, Tie, UnmatchedLine,
+    Outcome, Phase, Removal, Sessions, Spelling, Tie, UnmatchedLine,
 };
 pub use sent::SentWrites;
-pub use spelling::Spelling;

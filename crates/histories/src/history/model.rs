@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+pub use super::contract::{Agreement, Contract, Durability, Phase, Sessions, Settled, Tie};
+use super::event::{Number, Value, Version};
 use super::impact::Impact;
 use super::nemesis::Evidence;
-use super::refused::RefusedKeys;
-use super::starved::Starved;
-use super::{Number, SentWrites, Spelling, Value, Version};
+use super::sent::SentWrites;
 
 /// The most answers that were not understood of which a history keeps the text.
 pub const MAX_NOT_UNDERSTOOD: usize = 1000;
@@ -184,10 +184,15 @@ pub fn single_copy_name(f: &str) -> Option<&str> {
     }
 }
 
+/// Whether the output of `f` is its input, whatever the node answers.
+pub(super) fn returns_input(f: &str) -> bool {
+    matches!(f, "write" | "broadcast" | "publish")
+}
+
 impl Op {
     /// The value of the invocation; [`Value::Nil`] if it has none.
     pub fn input(&self) -> &Value {
-        let value_is_output = self.is_ok() && self.entries.is_none() && !self.writes();
+        let value_is_output = self.is_ok() && self.entries.is_none() && !returns_input(&self.f);
         if value_is_output { &Value::Nil } else { &self.value }
     }
 
@@ -203,7 +208,7 @@ impl Op {
     /// Completes an operation, whose `value` is still that of its invocation, as `ok` with `output`.
     pub fn succeed(&mut self, output: Value) {
         self.outcome = Outcome::Ok;
-        if self.writes() {
+        if returns_input(&self.f) {
             return;
         }
         // Some tools put a placeholder into the invocation of a read.
@@ -231,7 +236,7 @@ impl Op {
 
     /// Whether it writes a register or sends a message.
     pub fn writes(&self) -> bool {
-        matches!(&*self.f, "write" | "broadcast" | "publish")
+        returns_input(&self.f)
     }
 
     /// Whether it [writes](Op::writes) or deletes.
@@ -343,157 +348,6 @@ impl Fault {
     }
 }
 
-/// A phase of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Phase {
-    /// Nodes are being started.
-    Setup,
-    /// Load and faults.
-    Main,
-    /// All faults are being ended.
-    Heal,
-    /// Waiting for the replicas to agree.
-    Settle,
-    /// The run is over.
-    Done,
-}
-
-/// Which data must survive a crash.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Durability {
-    /// Acknowledged writes survive SIGKILL of all nodes.
-    #[default]
-    Disk,
-    /// A write survives while one node that has it stays up.
-    Replicated,
-    /// Data that only killed nodes had may be lost.
-    Memory,
-}
-
-crate::named!(Durability { Disk = "disk", Replicated = "replicated", Memory = "memory" });
-
-/// Whether clients stay on one node.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Sessions {
-    /// A client always uses the same node.
-    #[default]
-    Sticky,
-    /// A client changes its node.
-    Roaming,
-}
-
-crate::named!(Sessions { Sticky = "sticky", Roaming = "roaming" });
-
-/// Which version wins if timestamps are equal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Tie {
-    /// That with the greater origin.
-    Higher,
-    /// That with the smaller origin.
-    Lower,
-}
-
-crate::named!(Tie { Higher = "higher", Lower = "lower" });
-
-/// The declared guarantees of the system under test. Recorded as the first event.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Contract {
-    /// All nodes, in the workload's order.
-    pub nodes: Vec<String>,
-    /// Which data must survive a crash.
-    pub durability: Durability,
-    /// Whether clients stay on one node.
-    pub sessions: Sessions,
-    /// Which version wins if timestamps are equal; `None`: not declared, any rule that all nodes follow is right.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub tie: Option<Tie>,
-    /// How long replicas that differ must be unchanged after the heal until they count as diverged, in ms.
-    pub settle_within_ms: u64,
-    /// Whether the system guarantees convergence within that time.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub settle_promised: bool,
-    /// The names of the version's members in answers, if declared: timestamp and origin.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub version: Vec<String>,
-    /// W: the number of replicas that hold an acknowledged write. `None`: not a quorum store, or not declared.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub write_quorum: Option<u64>,
-    /// R: the number of replicas that a strong read asks.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub read_quorum: Option<u64>,
-    /// Whether delivery is uniform: a message delivered by a node that then crashed is delivered by all others.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub uniform: bool,
-    /// Whether a node's timestamps continue to increase after a restart, even if it lost its data.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub keeps_clock: bool,
-    /// Whether a node that others cannot reach may be removed from the group, and then stops delivering.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub views: bool,
-    /// Whether nodes report their removal. If so, a node without a report was not removed.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub removals_told: bool,
-    /// Whether nodes share folders, so that they know of each other without their links.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub shares: bool,
-    /// Whether nodes do not show the messages that they send themselves.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub hides_own: bool,
-    /// Whether messages are typed at a menu without waiting for it, so that a node may lose one.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub types_blindly: bool,
-    /// Whether nodes print that they are ready. Otherwise one may listen before it belongs to its group.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub tells_ready: bool,
-    /// How long a connected majority may take to elect a leader, in ms; `None`: no guarantee.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub elect_within_ms: Option<u64>,
-}
-
-/// The result of the settle phase.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Agreement {
-    /// All nodes agreed.
-    Agreed,
-    /// The nodes differed, and there was no progress for the time that the workload sets.
-    Stuck,
-    /// The nodes differed, but still made progress when the run stopped waiting.
-    Moving,
-    /// As [`Agreement::Stuck`], but nodes bypassed their links, so there may have been progress that the harness
-    /// cannot observe.
-    Unseen,
-}
-
-/// The end of the settle phase.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settled {
-    /// The result.
-    pub how: Agreement,
-    /// The number of keys, messages or entries that differed between nodes at the end.
-    pub missing: u64,
-    /// Its duration, in ms.
-    pub took_ms: u64,
-    /// The time without progress at the end, in ms.
-    pub unchanged_ms: u64,
-    /// How long nodes waited for a CPU during the phase, in ms.
-    pub starved_ms: u64,
-    /// How long it took to read the state of all nodes the last time, in ms.
-    #[serde(default)]
-    pub look_ms: u64,
-    /// Whether nodes asked others for what they were asked, so that their answers do not show their own copies.
-    #[serde(default)]
-    pub asks_others: bool,
-    /// Whether they did so at least when they were read, even if they show their own state when asked for all of it.
-    #[serde(default)]
-    pub reads_ask_others: bool,
-}
-
 /// An error that a node printed: a stack trace or a panic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Logged {
@@ -504,6 +358,33 @@ pub struct Logged {
     /// The place in the program, if known: `node.py:17`.
     pub place: Option<String>,
 }
+
+/// A period in which a node or the harness was ready to run, but had to wait for a CPU.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Starved {
+    /// The node. `None`: the harness, which also delays all messages between nodes.
+    pub node: Option<Arc<str>>,
+    /// Start and end of the period, in ns.
+    pub watched_ns: (u64, u64),
+    /// How long it waited in the period, in ns.
+    pub waited_ns: u64,
+}
+
+/// The detected versions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Spelling {
+    /// The members: `clock of node`. Several if answers differ, none if no versions were found.
+    pub taken: Vec<String>,
+    /// Whether they are certain.
+    pub sure: bool,
+    /// A member that may be the version, which the user has to confirm.
+    pub asks: Option<String>,
+    /// A member that is a vector clock: a number for each node. Of two concurrent writes neither is newer.
+    pub vector: Option<String>,
+}
+
+/// Keys, each with the answer to its read.
+pub type RefusedKeys = BTreeMap<Arc<str>, Arc<str>>;
 
 /// A complete history.
 #[derive(Clone, Debug, Default)]
@@ -569,6 +450,11 @@ impl History {
     pub fn delivery(&self, index: u64) -> Option<&Delivery> {
         let at = self.deliveries.binary_search_by_key(&index, |delivery| delivery.index);
         at.ok().map(|at| &self.deliveries[at])
+    }
+
+    /// When `phase` began, ns.
+    pub fn phase_began_ns(&self, phase: Phase) -> Option<u64> {
+        self.phases.iter().find(|(which, _)| *which == phase).map(|(_, began_ns)| *began_ns)
     }
 
     /// `phase` begins. After a return to the main phase, what was final before is not any more.

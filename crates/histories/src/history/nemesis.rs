@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value as Json, json};
 
-use super::model::{Contract, Phase, Settled};
-use super::reader::Problem;
+use super::contract::{Contract, Phase, Settled};
 
 /// An event of the harness. A line of a history has its name as `f` and its content as `value`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -331,39 +329,5 @@ impl LinkTotals {
                 corrupted: now.corrupted.saturating_sub(then.corrupted),
             },
         }
-    }
-}
-
-impl Event {
-    /// Reads `f` and `value` of a line; `None`: an event that only newer versions know.
-    pub(super) fn read(f: &str, mut value: Json) -> Result<Option<Self>, Problem> {
-        let expected = match f {
-            "run" => {
-                // Where a history was written by hand, the contract may stand apart.
-                if let Some(Json::Object(contract)) = value.get_mut("contract").map(Json::take) {
-                    value.as_object_mut().into_iter().for_each(|run| run.extend(contract.clone()));
-                }
-                r#"an object with nodes, durability ("disk", "replicated", "memory"), sessions, tie, settle_within_ms"#
-            }
-            "phase" => r#"one of "setup", "main", "heal", "settle", "done""#,
-            "settled" => "how, missing, took_ms, unchanged_ms and starved_ms",
-            "start" | "ready" | "exit" | "limit" | "bypass" | "starved" | "logged" | "converged" => {
-                "what the harness writes there"
-            }
-            _ if value.get("fault").is_none() => return Ok(None),
-            _ => "fault, edge, target, label and evidence",
-        };
-        let event = match value.get("fault") {
-            Some(_) => Box::deserialize(&value).map(|value| Event::Fault { f: f.to_owned(), value }),
-            // The error then names the member.
-            None if f == "run" => Box::deserialize(&value).map(Event::Run),
-            None => Event::deserialize(json!({"f": f, "value": &value})),
-        };
-        event.map(Some).map_err(|error| Problem::Field {
-            field: "value",
-            event: f.to_owned(),
-            found: if f == "run" { format!("not a contract ({error})") } else { value.to_string() },
-            expected,
-        })
     }
 }

@@ -8,17 +8,26 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::reader::MAX_LINE;
-use super::recorder::Deliverer;
+use super::syntax::limits::MAX_TEXT;
 
 /// The longest event in bytes, without its index and time.
-pub(super) const MAX_EVENT: usize = MAX_LINE as usize - 1024;
+pub(super) const MAX_EVENT: usize = MAX_TEXT - 1024;
 /// The most bytes of one node beyond those that are expected.
 const MAX_EXCESS: u64 = 32 << 20;
 /// Expected in any answer, for versions and errors, bytes.
 const USUAL_BYTES: u64 = 4 << 10;
 /// Expected for each byte of a write's invocation.
 const FACTOR: u64 = 4;
+
+/// The source of a delivery.
+#[derive(Clone, Copy, Debug)]
+pub struct Deliverer<'a> {
+    pub node: &'a str,
+    /// The number of the node's process, from 0. If unknown, the reader determines it from the time.
+    pub life: Option<u64>,
+    /// The subscribing process; `None`: the node's standard output.
+    pub subscriber: Option<u64>,
+}
 
 /// What clients have written, and what nodes have answered beyond that.
 #[derive(Debug, Default)]
@@ -148,7 +157,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let recorder = Recorder::create(folder.path().join("history.jsonl")).unwrap();
         // Each control character takes six bytes in JSON.
-        let value = Value::Text("\u{1}".repeat(MAX_LINE as usize / 6 + 1).into());
+        let value = Value::Text("\u{1}".repeat(MAX_TEXT / 6 + 1).into());
         let held = BTreeMap::from([("k".into(), Held { value, version: None })]);
         let nothing = BTreeMap::new();
         for node in ["A", "B"] {

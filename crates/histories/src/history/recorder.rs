@@ -21,6 +21,7 @@ use serde_json::Value as Json;
 
 use super::model::{Entry, Held};
 use super::nemesis::Event;
+pub use super::oversized::Deliverer;
 use super::oversized::{MAX_EVENT, Oversized};
 use super::{Claim, Number, Outcome, Value, Version};
 
@@ -81,16 +82,6 @@ impl Default for Completion<'_> {
             raw: None,
         }
     }
-}
-
-/// The source of a delivery.
-#[derive(Clone, Copy, Debug)]
-pub struct Deliverer<'a> {
-    pub node: &'a str,
-    /// The number of the node's process, from 0. If unknown, the reader determines it from the time.
-    pub life: Option<u64>,
-    /// The subscribing process; `None`: the node's standard output.
-    pub subscriber: Option<u64>,
 }
 
 /// The size of a history.

@@ -1,11 +1,9 @@
 //! What a node may have although an answer does not show it: keys that it refused to read, which a snapshot that was made of
 //! reads lacks, and entries of its log that it does not call committed.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use serde_json::Value as Json;
 
+pub use super::model::RefusedKeys;
 use super::{History, Value};
 
 /// The member of a snapshot's recorded `fields` with these keys and the answers to their reads.
@@ -16,9 +14,6 @@ pub const DECLINED: &str = "/declined";
 
 /// The member of a log's recorded `fields` with the values of the entries that are not committed.
 pub const UNCOMMITTED: &str = "/uncommitted";
-
-/// Keys, each with the answer to its read.
-pub type RefusedKeys = BTreeMap<Arc<str>, Arc<str>>;
 
 /// Moves these members from `answers`, each with the position of its operation, to [`History::refused`] and
 /// [`History::uncommitted`].

@@ -1,10 +1,10 @@
 //! Time that nodes spent waiting for a CPU, which timeouts exclude.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::History;
+pub use super::model::Starved;
 
 /// The longest real time of a timeout, as a multiple of its nominal length.
 pub const MAX_EXTENSION: u32 = 4;
@@ -18,17 +18,6 @@ pub fn extended(within: Duration, starved: Duration) -> Duration {
 /// length once it has lasted as long as [`extended`] says.
 pub fn counted(elapsed: Duration, starved: Duration) -> Duration {
     elapsed.saturating_sub(starved).max(elapsed / MAX_EXTENSION)
-}
-
-/// A period in which a node or the harness was ready to run, but had to wait for a CPU.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Starved {
-    /// The node. `None`: the harness, which also delays all messages between nodes.
-    pub node: Option<Arc<str>>,
-    /// Start and end of the period, in ns.
-    pub watched_ns: (u64, u64),
-    /// How long it waited in the period, in ns.
-    pub waited_ns: u64,
 }
 
 impl Starved {
@@ -73,6 +62,8 @@ impl History {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
 
     #[test]

@@ -251,11 +251,7 @@ fn value(text: &str) -> Value {
 
 /// The elements of a list value.
 pub(super) fn items(value: &Value) -> Option<Vec<Value>> {
-    let Value::Json(text) = value else { return None };
-    match serde_json::from_str(text) {
-        Ok(serde_json::Value::Array(items)) => Some(items.iter().map(Value::from_json).collect()),
-        _ => None,
-    }
+    value.items().map(Vec::from_iter)
 }
 
 pub(super) fn show(value: &Value) -> String {

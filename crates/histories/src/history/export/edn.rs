@@ -4,12 +4,21 @@ use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
-use super::Keys;
+use super::time::time;
 use crate::history::import::ReadEvent;
+
+/// How keys are written in EDN, which has no field for them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Keys {
+    /// `[key value]`, Jepsen's `independent` tuples.
+    Tuples,
+    /// Not at all, because there is at most one.
+    None,
+}
 
 /// Appends one event.
 pub(super) fn event(seen: &ReadEvent<'_>, keys: Keys, out: &mut String) {
-    let _ = write!(out, "{{:index {}, :time {}, :process ", seen.position, super::time(seen));
+    let _ = write!(out, "{{:index {}, :time {}, :process ", seen.position, time(seen));
     name_or_value(&seen.process, out);
     let _ = write!(out, ", :type :{}, :f ", seen.kind);
     name(seen.f, out);

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
+use super::time::time;
 use crate::history::import::ReadEvent;
 
 /// Appends one event.
@@ -12,7 +13,7 @@ pub(super) fn event(seen: &ReadEvent<'_>, out: &mut String) {
         out,
         "{{\"index\":{},\"time\":{},\"process\":{},\"type\":\"{}\",\"f\":{}",
         seen.position,
-        super::time(seen),
+        time(seen),
         seen.process,
         seen.kind,
         Json::from(seen.f)

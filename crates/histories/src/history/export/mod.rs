@@ -8,6 +8,7 @@
 
 mod edn;
 mod jsonl;
+mod time;
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -16,8 +17,9 @@ use std::str::FromStr;
 
 use serde_json::Value as Json;
 
+use self::edn::Keys;
 use super::calls::Calls;
-use super::import::{self, ImportError, Options, ReadEvent};
+use super::import::{self, ImportError, Options};
 
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,16 +55,8 @@ pub struct Converted {
     pub key_left_out: Option<String>,
 }
 
-/// How keys are written in EDN, which has no field for them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Keys {
-    /// `[key value]`, Jepsen's `independent` tuples.
-    Tuples,
-    /// Not at all, because there is at most one.
-    None,
-}
-
-/// Writes the history in `path` to the output that `open` returns. `open` is called after the history was checked.
+/// Writes the history in `path` to the output that `open` returns. `open` is called after the history was checked,
+/// and each write is one whole line.
 ///
 /// # Errors
 /// [`ImportError`]; [`ImportError::Refused`] is an error of the output.
@@ -119,10 +113,4 @@ fn keys(calls: &Calls) -> (Keys, Option<String>) {
         return (Keys::Tuples, None);
     }
     (Keys::None, only.map(ToString::to_string))
-}
-
-/// An event's time as it was written, or its position if it has none.
-fn time(seen: &ReadEvent<'_>) -> Json {
-    let written = seen.more.iter().find(|(name, _)| name == "time").map(|(_, time)| time.clone());
-    written.unwrap_or_else(|| seen.time.unwrap_or(i64::from(seen.position)).into())
 }

@@ -12,14 +12,14 @@ use std::io::Read;
 
 use serde_json::{Map, Value as Json};
 
-use super::ParseError;
-use super::bytes::Bytes;
-use super::event::{Draft, Field, Spelling};
-use super::json::{number, show};
-use super::limits::{MAX_DEPTH, MAX_KEY, Size};
+use super::draft::{Draft, Field, Spelling};
 use super::pairing::Pairing;
-use super::strings::{Dialect, MAX_TOKEN, string, text};
-use super::wrapper::{SECOND_LIST, is_list_of_events};
+use crate::history::syntax::bytes::Bytes;
+use crate::history::syntax::error::{ParseError, expected};
+use crate::history::syntax::json::number;
+use crate::history::syntax::limits::{MAX_KEY, Size};
+use crate::history::syntax::strings::{Dialect, MAX_TOKEN, string, text};
+use crate::history::syntax::wrapper::{SECOND_LIST, is_list_of_events};
 
 const CUT_SHORT: &str = "this value was cut short by *print-length* or *print-level*: expected all of it";
 const AN_OBJECT: &str =
@@ -45,7 +45,6 @@ pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Resu
 pub(super) struct Edn<'a, R> {
     bytes: &'a mut Bytes<R>,
     token: Vec<u8>,
-    depth: usize,
     size: Size,
     /// The first flaw since this was last taken.
     pub(super) flaw: Option<ParseError>,
@@ -53,7 +52,7 @@ pub(super) struct Edn<'a, R> {
 
 impl<'a, R: Read> Edn<'a, R> {
     pub(super) fn new(bytes: &'a mut Bytes<R>) -> Self {
-        Edn { bytes, token: Vec::new(), depth: 0, size: Size::new(false), flaw: None }
+        Edn { bytes, token: Vec::new(), size: Size::new(false), flaw: None }
     }
 
     #[cold]
@@ -66,7 +65,7 @@ impl<'a, R: Read> Edn<'a, R> {
     }
 
     fn expected(&self, what: &str, found: Option<u8>) -> ParseError {
-        ParseError::Malformed(self.bytes.line, format!("expected {what}, found {}", show(found)))
+        expected(self.bytes.line, what, found)
     }
 
     /// The next byte that is not part of white space, a comma or a comment.
@@ -225,12 +224,9 @@ impl<'a, R: Read> Edn<'a, R> {
 
     /// The next value; `None` if it is discarded.
     fn value_or_discard(&mut self) -> Result<Option<Json>, ParseError> {
-        self.depth += 1;
-        if self.depth > MAX_DEPTH {
-            return self.malformed(format!("values are nested deeper than {MAX_DEPTH}"));
-        }
+        self.size.enter(self.bytes.line)?;
         let value = self.form();
-        self.depth -= 1;
+        self.size.leave();
         let text = if let Ok(Some(Json::String(text))) = &value { text.len() } else { 0 };
         self.size.add(text, self.bytes.line)?;
         value

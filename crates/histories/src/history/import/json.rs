@@ -1,305 +1,220 @@
-//! Events in JSON: an array of objects or one object after another. A separate parser, because building a tree for
-//! every line would take more time than everything else.
+//! Events in JSON: an array of objects, one object after another, or an object that holds the array.
 
 use std::io::Read;
 
-use serde_json::{Map, Value as Json};
-
-use super::ParseError;
-use super::bytes::Bytes;
-use super::event::{Draft, Field, Spelling};
-use super::limits::{MAX_DEPTH, Size};
+use super::draft::{Draft, Field, Spelling};
+use super::event::{Actor, Event, EventType};
+use super::order::Time;
 use super::pairing::Pairing;
-use super::strings::{Dialect, string, text};
-use super::wrapper::{SECOND_LIST, is_list_of_events};
+use crate::history::syntax::bytes::Bytes;
+use crate::history::syntax::error::{ParseError, expected};
+use crate::history::syntax::json::{Cursor, Token};
+use crate::history::syntax::limits::{MAX_TEXT, Size, too_long};
+use crate::history::syntax::line::Line;
+use crate::history::syntax::wrapper::SECOND_LIST;
 
 const AN_EVENT: &str = "an event, `{\"process\":…,\"type\":…}`";
 
 pub(super) fn read<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), ParseError> {
-    let mut parser = Parser { bytes, token: Vec::new(), depth: 0, size: Size::new(false) };
-    if parser.next_byte() == Some(b'[') {
-        parser.events(pairing)?;
-        return parser.end();
+    if next_byte(bytes) == Some(b'[') {
+        events(bytes, pairing)?;
+        return end(bytes);
     }
     loop {
-        match parser.next_byte() {
+        match next_byte(bytes) {
             Some(b'{') => {}
             Some(b',') => {
-                parser.bytes.bump();
+                bytes.bump();
                 continue;
             }
             // Files that were joined may each begin with a byte order mark, which looking ahead skips.
-            Some(0xEF) if parser.bytes.look_ahead().first() != Some(&0xEF) => continue,
-            None => return Ok(()),
-            found => return Err(parser.expected(AN_EVENT, found)),
-        }
-        let (line, first) = (parser.bytes.line, pairing.is_empty());
-        let mut draft = Draft::new(line);
-        match parser.event(&mut draft, pairing, first) {
-            Ok(true) => draft.finish(Spelling::Json, pairing)?,
-            Ok(false) => return parser.end(),
-            // The recorder was killed while it wrote its last line, which is ignored.
-            Err(_) if !first && parser.bytes.peek().is_none() && parser.bytes.previous() != b'\n' => {
-                pairing.note_incomplete(line);
+            Some(0xEF) if bytes.look_ahead().first() != Some(&0xEF) => continue,
+            Some(0) if !pairing.is_empty() && is_padding(bytes) => {
+                pairing.note_incomplete(bytes.line);
                 return Ok(());
             }
-            Err(trouble) => return Err(trouble),
+            None => return Ok(()),
+            found => return Err(expected(bytes.line, AN_EVENT, found)),
         }
-    }
-}
-
-struct Parser<'a, R> {
-    bytes: &'a mut Bytes<R>,
-    token: Vec<u8>,
-    depth: usize,
-    size: Size,
-}
-
-impl<R: Read> Parser<'_, R> {
-    fn next_byte(&mut self) -> Option<u8> {
-        loop {
-            match self.bytes.peek() {
-                Some(b' ' | b'\t' | b'\r' | b'\n') => self.bytes.bump_any(),
-                other => return other,
-            }
-        }
-    }
-
-    fn expected(&self, what: &str, found: Option<u8>) -> ParseError {
-        ParseError::Malformed(self.bytes.line, format!("expected {what}, found {}", show(found)))
-    }
-
-    fn end(&mut self) -> Result<(), ParseError> {
-        match self.next_byte() {
-            None => Ok(()),
-            found => Err(self.expected("the end of the file", found)),
-        }
-    }
-
-    /// Reads an array of events.
-    fn events(&mut self, pairing: &mut Pairing) -> Result<(), ParseError> {
-        self.bytes.bump();
-        loop {
-            match self.next_byte() {
-                Some(b'{') => {}
-                Some(b']') => {
-                    self.bytes.bump();
-                    return Ok(());
-                }
-                found => return Err(self.expected(AN_EVENT, found)),
-            }
-            let mut draft = Draft::new(self.bytes.line);
-            self.event(&mut draft, pairing, false)?;
-            draft.finish(Spelling::Json, pairing)?;
-            match self.next_byte() {
-                Some(b',') => self.bytes.bump(),
-                Some(b']') => {}
-                found => return Err(self.expected("`,` or `]` after an event", found)),
-            }
-        }
-    }
-
-    /// Reads an object. With `may_wrap` it may hold the list of events; these are then added, and the result is false.
-    #[inline]
-    fn event(
-        &mut self,
-        draft: &mut Draft,
-        pairing: &mut Pairing,
-        may_wrap: bool,
-    ) -> Result<bool, ParseError> {
-        self.size = Size::new(pairing.is_ours());
-        self.bytes.bump();
-        let (mut first, mut wraps) = (true, false);
-        while self.field(&mut first)? {
-            let field = Field::named(&self.token);
-            let is_text = self.next_byte() == Some(b'"');
-            if may_wrap && !draft.has_process() && is_list_of_events(&self.token, self.bytes.look_ahead()) {
+        let place = if pairing.is_empty() { Place::First } else { Place::Alone };
+        if object(bytes, pairing, place)? {
+            events(bytes, pairing)?;
+            while object(bytes, pairing, Place::AfterList)? {
                 if !pairing.calls.calls.is_empty() {
-                    return Err(ParseError::Malformed(self.bytes.line, SECOND_LIST.into()));
+                    return Err(ParseError::Malformed(bytes.line, SECOND_LIST.into()));
                 }
-                self.events(pairing)?;
-                wraps = true;
-                continue;
+                events(bytes, pairing)?;
             }
-            // The usual fields are read without making a value of them.
-            if !field.is_further()
-                && let Some(integer) = self.bytes.short_integer()
-            {
-                draft.set_integer(field, integer, pairing);
-                continue;
-            }
-            match field {
-                Field::Type | Field::F if is_text => {
-                    self.text("a name")?;
-                    draft.set_name(field, &self.token, pairing);
-                }
-                Field::Key if is_text => {
-                    self.text("a key")?;
-                    draft.key = Some(pairing.calls.text_key(&text(&self.token)));
-                }
-                Field::Other if is_text && !pairing.watched() => self.text("a value")?,
-                _ => {
-                    let name =
-                        (field.is_further() && pairing.watched()).then(|| text(&self.token).into_owned());
-                    draft.set(field, name, self.value()?, pairing);
-                }
-            }
+            return end(bytes);
         }
-        // No check of operations uses the value of a snapshot, which is large.
-        let is_snapshot = |f: u16| &*pairing.calls.functions[usize::from(f)] == "snapshot";
-        if !pairing.watched() && draft.f.is_some_and(is_snapshot) {
-            draft.value = Json::Null;
-        }
-        Ok(!wraps)
-    }
-
-    /// Reads the name of the next field into `token`; `false` at the object's end.
-    fn field(&mut self, first: &mut bool) -> Result<bool, ParseError> {
-        match (self.next_byte(), *first) {
-            (Some(b'}'), _) => {
-                self.bytes.bump();
-                return Ok(false);
-            }
-            (Some(b','), false) => {
-                self.bytes.bump();
-                self.next_byte();
-            }
-            (_, true) => {}
-            (found, false) => return Err(self.expected("`,` or `}` after a field", found)),
-        }
-        *first = false;
-        self.text("a field's name")?;
-        match self.next_byte() {
-            Some(b':') => {
-                self.bytes.bump();
-                Ok(true)
-            }
-            found => Err(self.expected("`:` after a field's name", found)),
-        }
-    }
-
-    /// Reads a string into `token`.
-    fn text(&mut self, what: &str) -> Result<(), ParseError> {
-        match self.next_byte() {
-            Some(b'"') => {
-                string(self.bytes, &mut self.token, Dialect::Json)?;
-                self.size.add(self.token.len(), self.bytes.line)
-            }
-            found => Err(self.expected(&format!("{what}, a string"), found)),
-        }
-    }
-
-    fn value(&mut self) -> Result<Json, ParseError> {
-        match self.next_byte() {
-            Some(b'"') => {
-                self.text("a value")?;
-                Ok(Json::String(text(&self.token).into_owned()))
-            }
-            Some(b'{') => self.nested(|parser| {
-                let mut map = Map::new();
-                let mut first = true;
-                while parser.field(&mut first)? {
-                    let name = text(&parser.token).into_owned();
-                    let value = parser.value()?;
-                    map.insert(name, value);
-                }
-                Ok(Json::Object(map))
-            }),
-            Some(b'[') => self.nested(|parser| {
-                let mut items = Vec::new();
-                loop {
-                    match (parser.next_byte(), items.is_empty()) {
-                        (Some(b']'), _) => {
-                            parser.bytes.bump();
-                            return Ok(Json::Array(items));
-                        }
-                        (Some(b','), false) => parser.bytes.bump(),
-                        (_, true) => {}
-                        (found, false) => return Err(parser.expected("`,` or `]`", found)),
-                    }
-                    items.push(parser.value()?);
-                }
-            }),
-            Some(b'-' | b'0'..=b'9' | b't' | b'f' | b'n' | b'N' | b'I') => self.word(),
-            found => Err(self.expected("a value", found)),
-        }
-    }
-
-    fn nested(
-        &mut self,
-        inner: impl FnOnce(&mut Self) -> Result<Json, ParseError>,
-    ) -> Result<Json, ParseError> {
-        self.size.add(0, self.bytes.line)?;
-        self.depth += 1;
-        if self.depth > MAX_DEPTH {
-            return Err(ParseError::Malformed(
-                self.bytes.line,
-                format!("values are nested deeper than {MAX_DEPTH}"),
-            ));
-        }
-        self.bytes.bump();
-        let value = inner(self);
-        self.depth -= 1;
-        value
-    }
-
-    /// A number or `true`, `false`, `null`.
-    fn word(&mut self) -> Result<Json, ParseError> {
-        self.size.add(0, self.bytes.line)?;
-        if let Some(integer) = self.bytes.short_integer() {
-            return Ok(Json::from(integer));
-        }
-        self.token.clear();
-        while let Some(byte @ (b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' | b'.' | b'+' | b'-')) =
-            self.bytes.peek()
-        {
-            self.token.push(byte);
-            self.bytes.bump();
-            if self.token.len() > 1024 {
-                return Err(ParseError::Malformed(
-                    self.bytes.line,
-                    "this number is longer than 1024 digits".into(),
-                ));
-            }
-        }
-        match self.token.as_slice() {
-            b"null" => return Ok(Json::Null),
-            b"true" => return Ok(Json::Bool(true)),
-            b"false" => return Ok(Json::Bool(false)),
-            // Python writes these. They get their names in EDN.
-            b"NaN" => return Ok("##NaN".into()),
-            b"Infinity" => return Ok("##Inf".into()),
-            b"-Infinity" => return Ok("##-Inf".into()),
-            _ => {}
-        }
-        self.size.add(self.token.len(), self.bytes.line)?;
-        let text = text(&self.token);
-        number(&text).ok_or_else(|| {
-            ParseError::Malformed(self.bytes.line, format!("expected a value, found `{text}`"))
-        })
     }
 }
 
-/// Parses a number. An integer beyond 64 bits becomes a string: as a float it would equal its neighbours.
-pub(super) fn number(text: &str) -> Option<Json> {
-    if let Ok(int) = text.parse::<i64>() {
-        return Some(Json::from(int));
-    }
-    let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
-    if digits.starts_with(|first: char| !first.is_ascii_digit()) {
-        return None;
-    }
-    if !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Some(Json::from(text));
-    }
-    text.parse::<f64>().ok().and_then(serde_json::Number::from_f64).map(Json::Number)
+/// Where an object stands in the file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Place {
+    /// At its start. It may be an event, or hold the list of them.
+    First,
+    /// After other events. It may be the last one, which a killed recorder did not finish.
+    Alone,
+    InList,
+    /// It is the first one, and its members after the list of events are to be read.
+    AfterList,
 }
 
-pub(super) fn show(found: Option<u8>) -> String {
-    match found {
-        None => "the end of the file".into(),
-        Some(byte) if byte.is_ascii_graphic() => format!("`{}`", char::from(byte)),
-        Some(b'\n') => "the end of the line".into(),
-        Some(byte) => format!("byte 0x{byte:02x}"),
+#[inline]
+fn next_byte<R: Read>(bytes: &mut Bytes<R>) -> Option<u8> {
+    loop {
+        match bytes.peek() {
+            Some(b' ' | b'\t' | b'\r' | b'\n') => bytes.bump_any(),
+            other => return other,
+        }
+    }
+}
+
+fn end<R: Read>(bytes: &mut Bytes<R>) -> Result<(), ParseError> {
+    match next_byte(bytes) {
+        None => Ok(()),
+        found => Err(expected(bytes.line, "the end of the file", found)),
+    }
+}
+
+/// Whether the rest of the file is NUL bytes, which some file systems leave after a power failure, or nothing.
+fn is_padding<R: Read>(bytes: &mut Bytes<R>) -> bool {
+    while bytes.rest().iter().all(|byte| *byte == 0) {
+        if !bytes.extend() {
+            return bytes.rest().len() < MAX_TEXT;
+        }
+    }
+    false
+}
+
+/// Reads an array of events.
+fn events<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing) -> Result<(), ParseError> {
+    bytes.bump();
+    loop {
+        match next_byte(bytes) {
+            Some(b'{') => object(bytes, pairing, Place::InList)?,
+            Some(b']') => {
+                bytes.bump();
+                return Ok(());
+            }
+            found => return Err(expected(bytes.line, AN_EVENT, found)),
+        };
+        match next_byte(bytes) {
+            Some(b',') => bytes.bump(),
+            Some(b']') => {}
+            found => return Err(expected(bytes.line, "`,` or `]` after an event", found)),
+        }
+    }
+}
+
+/// Reads an object and adds it as an event. Returns true if it has stopped at a list of events instead.
+fn object<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing, place: Place) -> Result<bool, ParseError> {
+    let began = bytes.line;
+    loop {
+        let text = bytes.rest();
+        let (mut cursor, mut line) =
+            (Cursor::new(text, began, Size::new(pairing.is_ours())), Line::default());
+        let parsed = match place {
+            Place::Alone | Place::InList => line.read(&mut cursor).map(|()| false),
+            Place::First | Place::AfterList => {
+                let is_first = place == Place::First && cursor.eat(b"{");
+                line.read_members(&mut cursor, is_first, true)
+            }
+        };
+        let (length, ended) = (cursor.at, cursor.line);
+        let error = match parsed {
+            Ok(wraps) => {
+                if !wraps && place != Place::AfterList {
+                    add(&line, &text[..length], began, pairing)?;
+                }
+                bytes.skip(length);
+                bytes.line = ended;
+                return Ok(wraps);
+            }
+            Err(error) => *error,
+        };
+        let (is_cut, ends_line) = (length == text.len(), text[..length].ends_with(b"\n"));
+        if is_cut && length >= MAX_TEXT {
+            return Err(too_long(began));
+        }
+        if is_cut && bytes.extend() {
+            continue;
+        }
+        bytes.skip(length);
+        if place != Place::Alone || ends_line || !is_padding(bytes) {
+            return Err(error);
+        }
+        bytes.skip(bytes.rest().len());
+        pairing.note_incomplete(began);
+        return Ok(false);
+    }
+}
+
+/// Adds the event that has this `source` and begins on line `number`.
+#[inline]
+fn add(line: &Line, source: &[u8], number: u64, pairing: &mut Pairing) -> Result<(), ParseError> {
+    // Nearly all events of long histories are like this one, and need none of the decisions of a draft.
+    if let Line { index: Token::Int(index), time: Token::Int(time), details: None, .. } = *line
+        && let (Token::Int(process), Token::Plain(kind), Token::Plain(f)) = (line.process, line.kind, line.f)
+        && let (Token::Plain(key), Token::Null | Token::Int(_)) = (line.key, line.value)
+        && let (Ok(process), Some(kind)) = (u32::try_from(process), EventType::from_name(kind))
+        && !pairing.watched()
+    {
+        let event = &mut Event {
+            line: number,
+            actor: Actor::Numbered(process),
+            kind,
+            f: pairing.function(f),
+            key: Some(pairing.text_key(key)),
+            value: &line.value.to_json(),
+            time: Some(Time::of_whole(time)),
+            index: u64::try_from(index).ok(),
+            error: None,
+            is_final: false,
+            more: &[],
+        };
+        return pairing.push(event).map_err(|rule| ParseError::Broken(number, rule));
+    }
+    add_draft(line, source, number, pairing)
+}
+
+#[inline(never)]
+fn add_draft(line: &Line, source: &[u8], number: u64, pairing: &mut Pairing) -> Result<(), ParseError> {
+    let mut draft = Draft::new(number);
+    if pairing.watched() {
+        for (name, value) in Token::of(source).members().into_iter().flatten() {
+            let field = Field::named(name.as_bytes());
+            draft.set(field, field.is_further().then(|| name.into_owned()), value.to_json(), pairing);
+        }
+        return draft.finish(Spelling::Json, pairing);
+    }
+    set(&mut draft, Field::Index, line.index, pairing);
+    set(&mut draft, Field::Time, line.time, pairing);
+    set(&mut draft, Field::Process, line.process, pairing);
+    set(&mut draft, Field::Type, line.kind, pairing);
+    set(&mut draft, Field::F, line.f, pairing);
+    set(&mut draft, Field::Key, line.key, pairing);
+    // No check of operations uses the value of a snapshot, which is large.
+    if !matches!(line.f, Token::Plain(b"snapshot")) {
+        set(&mut draft, Field::Value, line.value, pairing);
+    }
+    if let Some(details) = &line.details {
+        set(&mut draft, Field::Error, details.exception, pairing);
+        set(&mut draft, Field::Error, details.error, pairing);
+        set(&mut draft, Field::Final, details.is_final, pairing);
+    }
+    draft.finish(Spelling::Json, pairing)
+}
+
+/// The usual fields are taken without making a value of them.
+fn set(draft: &mut Draft, field: Field, value: Token, pairing: &mut Pairing) {
+    match (field, value) {
+        (_, Token::Null) => {}
+        (_, Token::Int(integer)) => draft.set_integer(field, integer, pairing),
+        (Field::Type | Field::F, Token::Plain(name)) => draft.set_name(field, name, pairing),
+        (Field::Key, Token::Plain(key)) => draft.key = Some(pairing.text_key(key)),
+        _ => draft.set(field, None, value.to_json(), pairing),
     }
 }

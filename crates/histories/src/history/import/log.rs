@@ -14,12 +14,14 @@ use std::io::Read;
 
 use serde_json::Value as Json;
 
-use super::bytes::Bytes;
+use super::draft::{Draft, Field, Spelling};
 use super::edn::Edn;
-use super::event::{Draft, EventType, Field, Spelling};
+use super::event::EventType;
 use super::pairing::Pairing;
-use super::strings::text;
-use super::{ParseError, contains, counted};
+use crate::history::syntax::bytes::Bytes;
+use crate::history::syntax::error::{ParseError, counted};
+use crate::history::syntax::strings::text;
+use crate::history::syntax::wrapper::contains;
 
 /// The longest line, in bytes.
 const MAX_LINE: usize = 16 * 1024 * 1024;

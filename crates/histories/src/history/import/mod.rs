@@ -18,33 +18,36 @@
 //! plain register has the value `nil`, and one with a key `[key nil]`. An operation without a completion has an
 //! unknown outcome.
 
-mod bytes;
 mod clients;
-mod decode;
+mod draft;
 mod echo;
 mod edn;
 mod event;
 mod json;
-mod limits;
 mod log;
 mod order;
 mod outcomes;
 mod pairing;
-mod strings;
-mod wrapper;
+mod reading;
 
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-pub(super) use self::bytes::BYTE_ORDER_MARK;
-use self::bytes::Bytes;
-pub use self::decode::decoded;
 pub use self::order::Order;
 use self::pairing::Pairing;
 pub use self::pairing::{ReadEvent, Watch};
+pub use self::reading::OtherReading;
 use super::calls::Calls;
+use super::syntax::bytes::Bytes;
+pub use super::syntax::decode::decoded;
+pub use super::syntax::error::ParseError;
+use super::syntax::error::printable;
+use super::syntax::json::Cursor;
+use super::syntax::limits::Size;
+use super::syntax::line::Line;
+use super::syntax::wrapper::{contains, is_list_of_events};
 use crate::names::unknown;
 
 /// A format of histories that can be read.
@@ -115,33 +118,7 @@ impl Format {
 /// Whether the first object of a JSON text has a list of events before it has a process.
 fn wraps_a_list(head: &[u8]) -> bool {
     let before = memchr::memmem::find(head, b"\"process\"").unwrap_or(0);
-    memchr::memchr_iter(b'[', &head[..before])
-        .rev()
-        .take(8)
-        .any(|at| wrapper::is_list_of_events(b"", &head[at..]))
-}
-
-/// `1 line is`, `2 lines are`.
-fn counted(count: u64, one: &str, many: &str) -> String {
-    format!("{count} {}", if count == 1 { one } else { many })
-}
-
-/// A text from a file, made fit for one line of a message: control characters are escaped, and it is cut if long.
-fn printable(text: &str) -> String {
-    const MAX_LETTERS: usize = 400;
-    let mut line = String::new();
-    for (at, letter) in text.chars().enumerate() {
-        match letter {
-            _ if at == MAX_LETTERS => return line + "…",
-            letter if letter.is_control() => line.extend(letter.escape_debug()),
-            letter => line.push(letter),
-        }
-    }
-    line
-}
-
-fn contains(haystack: &[u8], needle: &[u8]) -> bool {
-    memchr::memmem::find(haystack, needle).is_some()
+    memchr::memchr_iter(b'[', &head[..before]).rev().take(8).any(|at| is_list_of_events(b"", &head[at..]))
 }
 
 impl FromStr for Format {
@@ -159,16 +136,6 @@ pub struct Options {
     pub format: Option<Format>,
     /// Whether values are `[key value]`; `None`: decided by the first invocation.
     pub keyed: Option<bool>,
-}
-
-/// Another meaning that a file may have. If it gives another verdict, the file does not decide.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct OtherReading {
-    /// The history with that meaning.
-    pub calls: Calls,
-    /// What is open, and how the user can decide it.
-    pub why: &'static str,
 }
 
 /// Why a history could not be read.
@@ -228,14 +195,6 @@ pub enum ImportError {
     Refused(std::io::Error),
 }
 
-/// An error of a parser, without the file's name.
-pub enum ParseError {
-    /// (line, expected and found)
-    Malformed(u64, String),
-    /// (line, rule)
-    Broken(u64, String),
-}
-
 /// Reads a history from a file.
 ///
 /// # Errors
@@ -271,7 +230,7 @@ pub fn sniff_file(path: &Path) -> Result<(Option<Format>, bool), ImportError> {
 /// [`ImportError::Io`].
 pub fn sniff(input: impl Read, path: &Path) -> Result<(Option<Format>, bool), ImportError> {
     let mut bytes = bytes_of(input, path)?;
-    let head = bytes.head();
+    let head = bytes.look_ahead();
     let format = Format::sniff(head);
     let ours = format == Some(Format::Jsonl) && is_ours(head);
     match bytes.failed {
@@ -282,13 +241,13 @@ pub fn sniff(input: impl Read, path: &Path) -> Result<(Option<Format>, bool), Im
 
 /// Whether the first line is a `run` event, with which every recorded history begins.
 fn is_ours(head: &[u8]) -> bool {
-    #[derive(serde::Deserialize)]
-    struct First<'a> {
-        process: &'a str,
-        f: &'a str,
-    }
     let first = head.trim_ascii_start().split(|byte| *byte == b'\n').next().unwrap_or_default();
-    serde_json::from_slice::<First>(first).is_ok_and(|first| first.process == "nemesis" && first.f == "run")
+    let (mut cursor, mut line) = (Cursor::new(first, 1, Size::new(true)), Line::default());
+    first.starts_with(b"{")
+        && line.read(&mut cursor).is_ok()
+        && cursor.next_byte().is_none()
+        && *line.process.name() == *b"nemesis"
+        && *line.f.name() == *b"run"
 }
 
 /// Reads a history from any input; `path` is only for messages.
@@ -324,8 +283,8 @@ fn pair<'a>(
     watch: Option<&'a mut Watch<'a>>,
 ) -> Result<(Calls, Vec<OtherReading>), ImportError> {
     let mut bytes = bytes_of(input, path)?;
-    let sniffed = Format::sniff(bytes.head());
-    if bytes.head().trim_ascii().is_empty() && bytes.ended() {
+    let sniffed = Format::sniff(bytes.look_ahead());
+    if bytes.rest().trim_ascii().is_empty() && bytes.ended() {
         return Err(ImportError::Empty { path: path.into() });
     }
     let Some(format) = options.format.or(sniffed) else {
@@ -334,7 +293,9 @@ fn pair<'a>(
             None => ImportError::Unrecognised { path: path.into() },
         });
     };
-    let mut pairing = Pairing::new(options.keyed, watch);
+    // The recorder has a field for the key, so a value with two elements is not `[key value]`.
+    let keyed = options.keyed.or_else(|| is_ours(bytes.rest()).then_some(false));
+    let mut pairing = Pairing::new(keyed, watch);
     let parsed = match format {
         Format::Jsonl | Format::JepsenJson => json::read(&mut bytes, &mut pairing),
         Format::JepsenEdn | Format::PorcupineKv => edn::read(&mut bytes, &mut pairing),

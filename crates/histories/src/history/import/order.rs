@@ -9,9 +9,10 @@ use std::str::FromStr;
 
 use serde_json::Value as Json;
 
-use super::OtherReading;
+use super::reading::OtherReading;
 use crate::history::calls::{Calls, OPEN};
 use crate::history::hash::FastMap;
+use crate::history::syntax::error::counted;
 use crate::names::unknown;
 
 /// What orders the events of a history.
@@ -145,7 +146,7 @@ impl Times {
     /// Puts `calls` into the order that was asked for, or else that the file shows. Returns the other possible orders.
     pub(super) fn arrange(self, calls: &mut Calls, asked: Option<Order>) -> Vec<OtherReading> {
         if self.not_understood > 0 {
-            let count = super::counted(self.not_understood, "event has", "events have");
+            let count = counted(self.not_understood, "event has", "events have");
             calls.notes.push(format!("{count} a time that is neither a number nor a date, and was ignored"));
         }
         let Some(disorder) = &self.first_disorder else { return Vec::new() };

@@ -2,13 +2,10 @@
 
 use serde_json::Value as Json;
 
-use super::OtherReading;
 use super::event::Event;
-use crate::history::calls::{Call, Calls, ValueId};
+use super::reading::OtherReading;
+use crate::history::calls::{Call, Calls, ValueId, output_of_failed_cas};
 use crate::history::{Outcome, Value};
-
-/// Words of errors which say that the comparison was made.
-const MISMATCH: [&str; 3] = ["mismatch", "precondition", "compare"];
 
 const UNCLEAR_CAS: &str = "a compare-and-set completes ok with a value that does not show whether it wrote, and that \
                            decides here: record it as fail if it did not write, and with its pair if it did";
@@ -22,16 +19,11 @@ pub(super) fn is_refusal(f: &str, input: &Value) -> bool {
     }
 }
 
-/// The [output](Call::output) of a compare-and-set that failed. Old logs have the error in place of the value.
-pub(super) fn failure_of_cas(event: &Event) -> Value {
-    let Some(error) = Some(event.value).filter(|value| value.is_string()).or(event.error) else {
-        return Value::Nil;
-    };
-    let text = error.to_string().to_ascii_lowercase();
-    match MISMATCH.iter().any(|word| text.contains(word)) {
-        true => Value::Nil,
-        false => Value::Text("error".into()),
-    }
+/// The [output](Call::output) of a compare-and-set that failed. Old logs of other tools have the error in place of the
+/// value.
+pub(super) fn failure_of_cas(event: &Event, is_ours: bool) -> Value {
+    let error = Some(event.value).filter(|value| value.is_string() && !is_ours).or(event.error);
+    output_of_failed_cas(error.map(Json::to_string).as_deref())
 }
 
 /// The history in which each compare-and-set failed whose answer does not show its success; `None` if there is none.

@@ -7,11 +7,14 @@ use super::echo::contradiction;
 use super::event::{Actor, Event, EventType, NO_FUNCTION};
 use super::order::{Order, Time, Times};
 use super::outcomes::{failure_of_cas, is_refusal};
-use super::strings::text;
-use super::{OtherReading, counted, printable};
+use super::reading::OtherReading;
 use crate::history::calls::{Call, Calls, OPEN, ValueId};
-use crate::history::hash::FastMap;
-use crate::history::{Outcome, Value};
+use crate::history::model::returns_input;
+use crate::history::open::{Invoked, OpenOps, Unpaired};
+use crate::history::syntax::error::{counted, printable};
+use crate::history::syntax::recent::Recent;
+use crate::history::syntax::strings::text;
+use crate::history::{Level, Outcome, Value};
 
 /// One event, for the callback of [`read_watched`](super::read_watched).
 #[derive(Clone, Debug)]
@@ -37,6 +40,7 @@ pub struct ReadEvent<'a> {
 /// Called for each event; an error ends the reading.
 pub type Watch<'a> = dyn FnMut(ReadEvent<'_>) -> std::io::Result<()> + 'a;
 
+#[derive(Clone, Copy)]
 struct Pending {
     call: u32,
     line: u64,
@@ -69,8 +73,10 @@ pub(super) struct Pairing<'a> {
     /// Whether the first event was the `run` of our own recorder; `None` before the first event.
     ours: Option<bool>,
     /// By the client's number, or its key in `names`.
-    open: FastMap<u64, Pending>,
+    open: OpenOps<Pending>,
     names: Names,
+    recent_functions: Recent,
+    recent_keys: Recent,
     next: u32,
     /// Whether the indices began anew, as in logs that were joined; they are ignored from there on.
     renumbered: bool,
@@ -97,10 +103,12 @@ impl<'a> Pairing<'a> {
             watch,
             refused: None,
             ours: None,
-            open: FastMap::default(),
+            open: OpenOps::default(),
             next: 0,
             newest: None,
             names: Names::default(),
+            recent_functions: Recent::default(),
+            recent_keys: Recent::default(),
             renumbered: false,
             times: Times::default(),
             faults: 0,
@@ -128,10 +136,17 @@ impl<'a> Pairing<'a> {
     #[inline]
     pub(super) fn function(&mut self, name: &[u8]) -> u16 {
         let name = name.strip_prefix(b":").unwrap_or(name);
-        match self.calls.functions.iter().position(|known| known.as_bytes() == name) {
-            Some(known) => known as u16,
-            None => self.calls.function(&printable(&text(name))),
-        }
+        let look_up = || match self.calls.functions.iter().position(|known| known.as_bytes() == name) {
+            Some(known) => known as u32,
+            None => self.calls.function(&printable(&text(name))).into(),
+        };
+        self.recent_functions.id(name, look_up) as u16
+    }
+
+    /// The id of a key that is a string.
+    #[inline]
+    pub(super) fn text_key(&mut self, name: &[u8]) -> u32 {
+        self.recent_keys.id(name, || self.calls.text_key(&text(name)))
     }
 
     pub(super) fn note_incomplete(&mut self, line: u64) {
@@ -188,7 +203,7 @@ impl<'a> Pairing<'a> {
         let client = match &event.actor {
             Actor::Numbered(process) => Some(u64::from(*process)),
             Actor::Named(name) if event.kind == EventType::Done(Outcome::Info) => {
-                let client = self.names.find(name).filter(|client| self.open.contains_key(client));
+                let client = self.names.find(name).filter(|client| self.open.has(*client));
                 self.remarks += u64::from(client.is_none());
                 client
             }
@@ -260,16 +275,18 @@ impl<'a> Pairing<'a> {
     }
 
     fn invoke(&mut self, client: u64, event: &Event, position: u32) -> Result<u32, String> {
-        if let Some(pending) = self.open.get(&client) {
+        let (key, value) = self.split(event)?;
+        let call = self.calls.calls.len() as u32;
+        let pending = Pending { call, line: event.line, time: event.time };
+        if let Err(open) = self.open.invoke(client, Invoked { f: event.f.into(), key: key as usize, pending })
+        {
             return Err(format!(
                 "process {} invokes while its operation of line {} is still open",
                 self.names.show(client),
-                pending.line
+                open.line
             ));
         }
-        let (key, value) = self.split(event)?;
-        let input = self.calls.values.intern(value);
-        let call = self.calls.calls.len() as u32;
+        let input = self.calls.values.intern_json(value);
         self.calls.calls.push(Call {
             process: (client % NAMED) as u32,
             key,
@@ -287,7 +304,6 @@ impl<'a> Pairing<'a> {
             self.calls.final_reads.insert(position);
         }
         self.record_time(client, call, event);
-        self.open.insert(client, Pending { call, line: event.line, time: event.time });
         Ok(key)
     }
 
@@ -298,26 +314,18 @@ impl<'a> Pairing<'a> {
         mut outcome: Outcome,
         position: u32,
     ) -> Result<u32, String> {
-        let Some(pending) = self.open.remove(&client) else {
-            return Err(format!(
-                "process {} completes an operation it never invoked",
-                self.names.show(client)
-            ));
+        let (key, value) = match (event.key, self.keyed, event.value) {
+            _ if outcome != Outcome::Ok => (None, event.value),
+            (None, Keyed::No | Keyed::Undecided, value) | (None, _, value @ (Json::Null | Json::Bool(_))) => {
+                (None, value)
+            }
+            _ => self.split(event).map(|(key, value)| (Some(key as usize), value))?,
         };
-        let invoked = self.calls.calls[pending.call as usize];
-        if event.f == NO_FUNCTION {
-            event.f = invoked.f;
-        }
-        if invoked.f != event.f {
-            let name = |f: u16| &*self.calls.functions[usize::from(f)];
-            return Err(format!(
-                "process {} completes a {} but had invoked a {} on line {}",
-                self.names.show(client),
-                name(event.f),
-                name(invoked.f),
-                pending.line
-            ));
-        }
+        let f = (event.f != NO_FUNCTION).then_some(usize::from(event.f));
+        let pending =
+            self.open.complete(client, f, key).map_err(|why| self.unpaired(client, event, key, why))?;
+        let mut invoked = self.calls.calls[pending.call as usize];
+        event.f = invoked.f;
         if let (Some(began), Some(ended)) = (pending.time, event.time)
             && ended < began
         {
@@ -328,35 +336,24 @@ impl<'a> Pairing<'a> {
             ));
         }
         let mut output = ValueId::NIL;
-        if outcome == Outcome::Ok {
-            let (key, value) = match (event.key, self.keyed, event.value) {
-                (None, Keyed::No | Keyed::Undecided, value)
-                | (None, _, value @ (Json::Null | Json::Bool(_))) => (invoked.key, Value::from_json(value)),
-                _ => self.split(event)?,
-            };
-            if key != invoked.key {
-                let name = |key: u32| &self.calls.keys[key as usize];
-                return Err(format!(
-                    "process {} completes on key {} what it invoked on key {} on line {}",
-                    self.names.show(client),
-                    name(key),
-                    name(invoked.key),
-                    pending.line
-                ));
+        if outcome == Outcome::Ok && self.is_ours() {
+            // As in `Op::succeed`, so that a run has the same calls however it is read.
+            let f = self.calls.name(&invoked);
+            if invoked.input != ValueId::NIL && Level::from_name(f).is_some() {
+                invoked.input = ValueId::NIL;
             }
-            // In our own histories, completions of writes have the node's answer, which may differ from the written
-            // value.
-            let foreign = !self.is_ours();
-            let answers_false = foreign && matches!(value, Value::Bool(false));
-            output = self.calls.values.intern(value);
+            output = if returns_input(f) { invoked.input } else { self.calls.values.intern_json(value) };
+        } else if outcome == Outcome::Ok {
+            let answers_false = matches!(value, Json::Bool(false));
+            output = self.calls.values.intern_json(value);
             if answers_false && is_refusal(self.calls.name(&invoked), &self.calls.values.get(invoked.input)) {
                 outcome = Outcome::Fail;
                 self.refusals += 1;
-            } else if output != ValueId::NIL && output != invoked.input && foreign {
+            } else if output != ValueId::NIL && output != invoked.input {
                 self.check_output(client, &invoked, output, pending.line)?;
             }
         } else if outcome == Outcome::Fail && self.calls.name(&invoked) == "cas" {
-            output = self.calls.values.intern(failure_of_cas(event));
+            output = self.calls.values.intern(failure_of_cas(event, self.is_ours()));
         }
         if outcome != Outcome::Info {
             self.record_time(client, pending.call, event);
@@ -364,11 +361,29 @@ impl<'a> Pairing<'a> {
         if event.is_final {
             self.calls.final_reads.insert(invoked.invoke);
         }
-        let call = &mut self.calls.calls[pending.call as usize];
-        call.outcome = outcome;
-        call.output = output;
-        call.ret = if outcome == Outcome::Info { OPEN } else { position };
+        let ret = if outcome == Outcome::Info { OPEN } else { position };
+        self.calls.calls[pending.call as usize] = Call { outcome, output, ret, ..invoked };
         Ok(invoked.key)
+    }
+
+    /// Describes a completion, of `key` if it names one, that has no invocation.
+    #[cold]
+    fn unpaired(&self, client: u64, event: &Event, key: Option<usize>, why: Unpaired<Pending>) -> String {
+        let Calls { calls, functions, keys, .. } = &self.calls;
+        let what = match why {
+            Unpaired::NotInvoked => "an operation it never invoked".to_owned(),
+            Unpaired::OtherFunction(Pending { call, line, .. }) => {
+                let [completed, invoked] =
+                    [event.f, calls[call as usize].f].map(|f| &functions[usize::from(f)]);
+                format!("a {completed} but had invoked a {invoked} on line {line}")
+            }
+            Unpaired::OtherKey(Pending { call, line, .. }) => {
+                let (completed, invoked) =
+                    (&keys[key.unwrap_or(0)], &keys[calls[call as usize].key as usize]);
+                format!("on key {completed} what it invoked on key {invoked} on line {line}")
+            }
+        };
+        format!("process {} completes {what}", self.names.show(client))
     }
 
     /// Checks that a completion with another value than its invocation has a result, not a contradiction.
@@ -389,20 +404,21 @@ impl<'a> Pairing<'a> {
     }
 
     /// The key and the value of an event.
-    fn split(&mut self, event: &Event) -> Result<(u32, Value), String> {
+    #[inline]
+    fn split<'e>(&mut self, event: &Event<'e>) -> Result<(u32, &'e Json), String> {
         if let Some(key) = event.key {
-            return Ok((key, Value::from_json(event.value)));
+            return Ok((key, event.value));
         }
         if self.keyed == Keyed::Undecided
             && let Some(keyed) = self.looks_keyed(event)
         {
             self.keyed = if keyed { Keyed::Yes { since: event.line } } else { Keyed::No };
         }
-        let Keyed::Yes { since } = self.keyed else { return Ok((0, Value::from_json(event.value))) };
+        let Keyed::Yes { since } = self.keyed else { return Ok((0, event.value)) };
         match event.value {
             Json::Array(pair) if pair.len() == 2 => {
                 let key = self.calls.key(Value::from_json(&pair[0]));
-                Ok((key, Value::from_json(&pair[1])))
+                Ok((key, &pair[1]))
             }
             _ => Err(format!("a value [key value] was expected, as on line {since}")),
         }

@@ -16,36 +16,28 @@
 //! under an ambiguous name, too few answers), they are used, but [`Spelling::sure`] is false, and checks must not
 //! report violations because of them.
 
+mod answers;
 mod dots;
 mod names;
 pub mod siblings;
 mod table;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::{History, Number, Op, Value, Version};
+use super::calls::ValueId;
+pub use super::model::Spelling;
+use super::syntax::json::Token;
+use super::{History, Number, Op, Value, Version, refused};
 use crate::history::hash::FastMap;
-pub use table::names_a_node;
-use table::{AnswerKind, AnswerTable, AnsweredValue, Column};
+pub use answers::names_a_node;
+use answers::{AnswerKind, AnsweredValue, Answers};
+use siblings::Siblings;
+use table::{AnswerTable, Column};
 
 /// One in this many answers may contradict the interpretation of a member, because programs may have bugs.
 const MAX_EXCEPTIONS: u32 = 8;
-
-/// The detected versions.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Spelling {
-    /// The members: `clock of node`. Several if answers differ, none if no versions were found.
-    pub taken: Vec<String>,
-    /// Whether they are certain.
-    pub sure: bool,
-    /// A member that may be the version, which the user has to confirm.
-    pub asks: Option<String>,
-    /// A member that is a vector clock: a number for each node. Of two concurrent writes neither is newer.
-    pub vector: Option<String>,
-}
 
 impl History {
     /// The history without versions that are not certain; `None` if they are.
@@ -85,17 +77,56 @@ struct Pair {
 /// Sets the version of each operation and each entry of a snapshot. `answers` has the index of each operation and the
 /// recorded members.
 pub fn detect_versions(history: &mut History, mut answers: Vec<(usize, Json)>) {
-    siblings::decide(history, &mut answers);
-    if !answers.is_empty() {
-        name_versions(history, &answers);
+    let mut detector = Detector { siblings: siblings::take_all(&mut answers), ..Detector::default() };
+    for (place, fields) in &answers {
+        detector.answers.add(history, *place, Token::of(fields.to_string().as_bytes()));
     }
-    dots::decide(history);
+    detector.finish(history);
 }
 
-fn name_versions(history: &mut History, answers: &[(usize, Json)]) {
+/// Collects the recorded `fields` of answers while a history is read, and then detects the versions.
+#[derive(Default)]
+pub(super) struct Detector {
+    answers: Answers,
+    siblings: Vec<Siblings>,
+}
+
+impl Detector {
+    /// Adds those of the completed operation with index `place`.
+    pub(super) fn add(&mut self, history: &mut History, place: usize, fields: Token<'_>) {
+        if is_plain(fields) {
+            return self.answers.add(history, place, fields);
+        }
+        let mut rest = vec![(place, fields.to_json())];
+        refused::take(history, &mut rest);
+        self.siblings.extend(siblings::take_all(&mut rest));
+        rest.iter().for_each(|(_, fields)| {
+            self.answers.add(history, place, Token::of(fields.to_string().as_bytes()))
+        });
+    }
+
+    /// Sets the version of each operation and each entry of a snapshot.
+    pub(super) fn finish(self, history: &mut History) {
+        siblings::apply(history, &self.siblings);
+        if !self.answers.places.is_empty() {
+            name_versions(history, self.answers);
+        }
+        dots::decide(history);
+    }
+}
+
+/// Whether recorded `fields` certainly have members, and only those of the node's answer. The names of those that the
+/// harness adds begin with a slash.
+fn is_plain(fields: Token<'_>) -> bool {
+    let Token::Other(source @ [b'{', ..]) = fields else { return false };
+    let may_begin_a_name = |at: usize| source[at] == b'\\' || source[at - 1] == b'"';
+    source.contains(&b'"') && !memchr::memchr2_iter(b'/', b'\\', source).any(may_begin_a_name)
+}
+
+fn name_versions(history: &mut History, answers: Answers) {
     // Versions recorded from the names in a single answer are not reliable.
-    for (place, _) in answers {
-        remove_versions(&mut history.ops[*place]);
+    for place in &answers.places {
+        remove_versions(&mut history.ops[*place as usize]);
     }
     let table = AnswerTable::new(history, answers);
     let pairs = pairs(&table, history);
@@ -104,30 +135,23 @@ fn name_versions(history: &mut History, answers: &[(usize, Json)]) {
         taken: names(&table, &pairs),
         sure: pairs.iter().all(|pair| pair.sure),
         asks: if pairs.is_empty() { unnamed(&table) } else { None },
-        vector: table.vector.clone().filter(|_| pairs.is_empty()),
+        vector: table.answers.vector.clone().filter(|_| pairs.is_empty()),
     };
-    let mut names: BTreeSet<Arc<str>> = BTreeSet::new();
-    let mut found = Vec::new();
-    for shown in &table.shown {
+    let mut names: FastMap<Value, Arc<str>> = FastMap::default();
+    for shown in &table.answers.shown {
         let Some((ts, origin)) = pairs.iter().find_map(|pair| pair.read(&table, shown, origins)) else {
             continue;
         };
-        let origin = origin.plain();
-        let origin = names.get(origin.as_str()).cloned().unwrap_or_else(|| Arc::from(origin));
-        names.insert(Arc::clone(&origin));
-        let key = shown.op.snapshot.is_some().then(|| shown.key.to_owned());
-        found.push((shown.place, key, Version { ts, origin }));
-    }
-    for (place, key, version) in found {
-        let op = &mut history.ops[place];
-        let place = match (key, &mut op.snapshot) {
-            (Some(key), Some(held)) => {
-                Arc::make_mut(held).get_mut(key.as_str()).map(|held| &mut held.version)
+        let origin = Arc::clone(names.entry(origin).or_insert_with_key(|origin| origin.plain().into()));
+        let op = &mut history.ops[shown.place as usize];
+        let version = match &mut op.snapshot {
+            Some(held) => {
+                Arc::make_mut(held).get_mut(table.answers.name(shown.key)).map(|held| &mut held.version)
             }
-            _ => Some(&mut op.version),
+            None => Some(&mut op.version),
         };
-        if let Some(place) = place {
-            place.get_or_insert(version);
+        if let Some(version) = version {
+            version.get_or_insert(Version { ts, origin });
         }
     }
     history.spelling = Some(spelling);
@@ -137,17 +161,19 @@ impl Pair {
     /// The version of a value, if both members are present: incomplete versions would compare wrongly.
     fn read(
         &self,
-        table: &AnswerTable<'_>,
-        shown: &AnsweredValue<'_>,
+        table: &AnswerTable,
+        shown: &AnsweredValue,
         origins: Option<usize>,
     ) -> Option<(Number, Value)> {
-        let member = |id: usize| shown.members.iter().find(|(own, _)| *own == id).map(|(_, content)| content);
-        let ts = Number::of_version(member(self.timestamp).filter(|_| self.kind == shown.kind)?)?;
-        let named = self.origin.and_then(member).filter(|content| !content.is_nil());
+        let (answers, contents) = (&table.answers, &table.answers.contents);
+        let ts =
+            contents.number(answers.member(shown, self.timestamp).filter(|_| self.kind == shown.kind)?)?;
+        let named =
+            self.origin.and_then(|id| answers.member(shown, id)).filter(|content| *content != ValueId::NIL);
         let origin = match (named, self.kind, origins) {
-            (Some(origin), ..) => origin.clone(),
+            (Some(origin), ..) => contents.value(origin),
             // The name of the node in other versions.
-            (None, AnswerKind::Ack, Some(id)) => table.columns[id].texts.name_of(shown.node),
+            (None, AnswerKind::Ack, Some(id)) => table.columns[id].texts.name_of(answers.name(shown.node)),
             (None, ..) if self.origin.is_some() => return None,
             (None, ..) => Value::Text("".into()),
         };
@@ -156,18 +182,18 @@ impl Pair {
 }
 
 /// The versions of each kind of answer, the most likely first.
-fn pairs(table: &AnswerTable<'_>, history: &History) -> Vec<Pair> {
+fn pairs(table: &AnswerTable, history: &History) -> Vec<Pair> {
     let mut pairs: Vec<Pair> = Vec::new();
     // The timestamp that each node returned for each value.
-    let mut known: FastMap<(&str, &Value), Number> = FastMap::default();
+    let mut known: FastMap<(u32, ValueId), Number> = FastMap::default();
     for kind in [AnswerKind::Entry, AnswerKind::Read, AnswerKind::Ack] {
         let mut against: FastMap<usize, [u32; 2]> = FastMap::default();
-        let of_kind = || table.shown.iter().filter(|shown| shown.kind == kind);
+        let of_kind = || table.answers.shown.iter().filter(|shown| shown.kind == kind);
         for shown in of_kind() {
             let Some(known) = known.get(&(shown.node, shown.value)) else { continue };
-            for (id, content) in &shown.members {
-                let differs = Number::of_version(content).is_none_or(|number| number != *known);
-                against.entry(*id).or_default()[usize::from(differs)] += 1;
+            for (id, content) in table.answers.members(shown) {
+                let differs = table.answers.contents.number(content).is_none_or(|number| number != *known);
+                against.entry(id).or_default()[usize::from(differs)] += 1;
             }
         }
         let first = pairs.len();
@@ -203,9 +229,7 @@ fn pairs(table: &AnswerTable<'_>, history: &History) -> Vec<Pair> {
             (!pair.sure, column.numbers.is_time_of_day(), column.name.timestamp.unwrap_or(u8::MAX))
         });
         // If an answer has several candidates, the best one is used.
-        let has = |shown: &AnsweredValue<'_>, pair: &Pair| {
-            shown.members.iter().any(|(id, _)| *id == pair.timestamp)
-        };
+        let has = |shown: &AnsweredValue, pair: &Pair| table.answers.member(shown, pair.timestamp).is_some();
         let mut best: Vec<Pair> = Vec::new();
         for pair in pairs.drain(first..) {
             let beside = |better: &Pair| of_kind().any(|shown| has(shown, &pair) && has(shown, better));
@@ -214,7 +238,8 @@ fn pairs(table: &AnswerTable<'_>, history: &History) -> Vec<Pair> {
             }
         }
         pairs.append(&mut best);
-        for shown in of_kind() {
+        // Answers to writes come last, so nothing is compared with them.
+        for shown in of_kind().filter(|_| kind != AnswerKind::Ack) {
             let read = pairs[first..].iter().find_map(|pair| pair.read(table, shown, None));
             if let Some((ts, _)) = read {
                 known.entry((shown.node, shown.value)).or_insert(ts);
@@ -238,7 +263,7 @@ impl Column {
 
 /// Whether a member of answers to writes has the same name as a version in `pairs`. If `pairs` is empty, whether
 /// reads have no member of that name.
-fn named_by_reads(table: &AnswerTable<'_>, column: &Column, pairs: &[Pair]) -> bool {
+fn named_by_reads(table: &AnswerTable, column: &Column, pairs: &[Pair]) -> bool {
     let same = |other: &Column| other.own_name() == column.own_name();
     match pairs.is_empty() {
         true => !table.columns.iter().any(|other| other.kind != AnswerKind::Ack && same(other)),
@@ -250,7 +275,7 @@ fn named_by_reads(table: &AnswerTable<'_>, column: &Column, pairs: &[Pair]) -> b
 /// how often it agreed with, and differed from, the timestamp in other answers; `declared` are the names declared in
 /// the workload.
 fn may_be_timestamp(
-    table: &AnswerTable<'_>,
+    table: &AnswerTable,
     column: &Column,
     compared: [u32; 2],
     declared: &[String],
@@ -281,7 +306,7 @@ fn may_be_timestamp(
 }
 
 /// The origin that belongs to a timestamp.
-fn origin_beside(table: &AnswerTable<'_>, timestamp: usize, history: &History) -> Option<usize> {
+fn origin_beside(table: &AnswerTable, timestamp: usize, history: &History) -> Option<usize> {
     let beside = &table.columns[timestamp];
     let parent = |path: &str| path.rsplit_once('/').map(|(parent, _)| parent.to_owned());
     let declared = history.contract.version.get(1);
@@ -309,7 +334,7 @@ fn origin_beside(table: &AnswerTable<'_>, timestamp: usize, history: &History) -
 }
 
 /// The names of the versions.
-fn names(table: &AnswerTable<'_>, pairs: &[Pair]) -> Vec<String> {
+fn names(table: &AnswerTable, pairs: &[Pair]) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for pair in pairs {
         let path = |id: usize| table.columns[id].path.clone();
@@ -327,7 +352,7 @@ fn names(table: &AnswerTable<'_>, pairs: &[Pair]) -> Vec<String> {
 }
 
 /// A member whose values look like timestamps, but whose name does not.
-fn unnamed(table: &AnswerTable<'_>) -> Option<String> {
+fn unnamed(table: &AnswerTable) -> Option<String> {
     let goes = |column: &&Column| {
         let numbers = &column.numbers;
         let stays = if column.kind == AnswerKind::Entry { numbers.same } else { numbers.kept };

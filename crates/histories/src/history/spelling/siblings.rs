@@ -14,9 +14,17 @@ use crate::history::{History, Value};
 /// The member of the recorded `fields` with all values, in the order of the answer.
 pub const MEMBER: &str = "/values";
 
+/// The index of an operation, the key if it is a snapshot, and the values in the order of the answer.
+pub(super) type Siblings = (usize, Option<String>, Vec<Json>);
+
 /// Takes these members out of `answers`, and applies what they say.
 pub fn decide(history: &mut History, answers: &mut Vec<(usize, Json)>) {
-    let mut lists: Vec<(usize, Option<String>, Vec<Json>)> = Vec::new();
+    apply(history, &take_all(answers));
+}
+
+/// Takes these members out of `answers`.
+pub(super) fn take_all(answers: &mut Vec<(usize, Json)>) -> Vec<Siblings> {
+    let mut lists: Vec<Siblings> = Vec::new();
     for (place, fields) in answers.iter_mut() {
         lists.extend(take(fields).map(|list| (*place, None, list)));
         if let Some(Json::Object(reads)) = fields.get_mut("reads") {
@@ -26,10 +34,14 @@ pub fn decide(history: &mut History, answers: &mut Vec<(usize, Json)>) {
             reads.retain(|_, fields| !is_empty(fields));
         }
     }
-    if lists.is_empty() {
-        return;
+    if !lists.is_empty() {
+        answers.retain(|(_, fields)| !is_empty(fields) && !fields.get("reads").is_some_and(is_empty));
     }
-    answers.retain(|(_, fields)| !is_empty(fields) && !fields.get("reads").is_some_and(is_empty));
+    lists
+}
+
+/// `lists`: those of all answers.
+pub(super) fn apply(history: &mut History, lists: &[Siblings]) {
     let mut orders: FastMap<String, &Vec<Json>> = FastMap::default();
     let is_set = lists.iter().any(|(_, _, list)| *orders.entry(sorted(list)).or_insert(list) != list);
     for (place, key, list) in lists.iter().filter(|_| is_set) {

@@ -1,42 +1,16 @@
 //! Statistics about the members of answers in a run.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use serde_json::Value as Json;
-
+use super::answers::{AnswerKind, Answers};
 use super::names::Name;
+use crate::history::calls::ValueId;
 use crate::history::hash::FastMap;
-use crate::history::{History, Number, Op, Value, Version};
+use crate::history::{History, Number, Value};
 
 /// The most different origins that are counted; there are fewer nodes.
 const MAX_ORIGINS: usize = 64;
-
-/// The kind of an answer. A member may have different meanings in different kinds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum AnswerKind {
-    /// An entry of a snapshot.
-    Entry,
-    /// The answer to a read, whose members may also describe the answering node.
-    Read,
-    /// The answer to a write.
-    Ack,
-}
-
-/// One value that a node returned or acknowledged, with the other members of the answer.
-pub struct AnsweredValue<'h> {
-    /// The index of the operation in [`History::ops`].
-    pub place: usize,
-    /// The operation.
-    pub op: &'h Op,
-    /// The kind of answer.
-    pub kind: AnswerKind,
-    /// The node that answered.
-    pub node: &'h str,
-    pub key: &'h str,
-    pub value: &'h Value,
-    /// The members: column and content.
-    pub members: Vec<(usize, Value)>,
-}
 
 /// A member of answers of one kind.
 pub struct Column {
@@ -81,9 +55,9 @@ pub struct Texts {
     /// All different values.
     pub all: BTreeSet<Value>,
     /// The column's value for values that were written at the answering node.
-    own: FastMap<String, Value>,
+    own: FastMap<Arc<str>, Value>,
     /// The column's values for values that were written at another node, with their number.
-    foreign: FastMap<(String, Value), u32>,
+    foreign: FastMap<(Arc<str>, Value), u32>,
 }
 
 impl Numbers {
@@ -148,7 +122,7 @@ impl Texts {
         }
         let (mut answering, mut all) = (0, 0);
         for ((node, text), count) in &self.foreign {
-            let is_own = self.own.get(node).map_or_else(|| text.plain() == *node, |own| own == text);
+            let is_own = self.own.get(node).map_or_else(|| text.plain() == **node, |own| own == text);
             answering += if is_own { *count } else { 0 };
             all += count;
         }
@@ -187,81 +161,30 @@ impl<'h> AcceptedWrites<'h> {
 }
 
 /// All answers of a run, with statistics of their members.
-pub struct AnswerTable<'h> {
+pub struct AnswerTable {
     /// One for each member and kind of answer.
     pub columns: Vec<Column>,
-    /// In the order of the history.
-    pub shown: Vec<AnsweredValue<'h>>,
-    /// The path of a member that is a vector clock.
-    pub vector: Option<String>,
+    pub answers: Answers,
 }
 
-impl<'h> AnswerTable<'h> {
-    /// Analyses the answers: index of the operation and members.
-    pub fn new(history: &'h History, answers: &'h [(usize, Json)]) -> Self {
-        let mut table = AnswerTable { columns: Vec::new(), shown: Vec::new(), vector: None };
-        let mut ids: FastMap<AnswerKind, FastMap<String, usize>> = FastMap::default();
-        let declared = history.contract.version.first();
-        let is_declared = |path: &str| {
-            declared.is_some_and(|name| name == path || name == path.rsplit('/').next().unwrap_or(path))
-        };
-        for (place, fields) in answers {
-            let op = &history.ops[*place];
-            let Some(node) = op.node.as_deref() else { continue };
-            let mut add = |kind, key: &'h str, value: &'h Value, fields: &'h Json| {
-                let mut members = Vec::new();
-                let ids = ids.entry(kind).or_default();
-                let nodes = &history.contract.nodes;
-                each(fields, nodes, &mut String::new(), &mut |path, content| {
-                    let Some(content) = content else {
-                        table.vector.get_or_insert_with(|| path.to_owned());
-                        return;
-                    };
-                    // Usually a date alone is no version.
-                    let date = match &content {
-                        Value::Text(text) if is_declared(path) => Number::from_date(text),
-                        _ => None,
-                    };
-                    let content = date.map_or(content, Value::Number);
-                    let id = ids.get(path).copied().unwrap_or_else(|| {
-                        ids.insert(path.to_owned(), table.columns.len());
-                        table.columns.push(Column::new(kind, path));
-                        table.columns.len() - 1
-                    });
-                    members.push((id, content));
-                });
-                table.shown.push(AnsweredValue { place: *place, op, kind, node, key, value, members });
-            };
-            let Some(held) = &op.snapshot else {
-                if let Some(key) = op.key.as_deref().filter(|_| !op.value.is_nil()) {
-                    add(
-                        if &*op.f == "write" { AnswerKind::Ack } else { AnswerKind::Read },
-                        key,
-                        &op.value,
-                        fields,
-                    );
-                }
-                continue;
-            };
-            for (name, kind) in [("entries", AnswerKind::Entry), ("reads", AnswerKind::Read)] {
-                for (key, fields) in fields.get(name).and_then(Json::as_object).into_iter().flatten() {
-                    if let Some((key, held)) = held.get_key_value(key.as_str()) {
-                        add(kind, key, &held.value, fields);
-                    }
-                }
-            }
-        }
-        table.add_statistics(history);
+impl AnswerTable {
+    pub fn new(history: &History, mut answers: Answers) -> Self {
+        answers.look_up_values(history);
+        let columns = answers.columns.iter().map(|(kind, path)| Column::new(*kind, path)).collect();
+        let mut table = AnswerTable { columns, answers };
+        table.count_shared_numbers();
+        table.add_contents(history);
+        table.compare_successive_answers(history);
         table
     }
 
     fn count_shared_numbers(&mut self) {
-        for answer in self.shown.chunk_by(|one, next| one.place == next.place) {
+        for answer in self.answers.shown.chunk_by(|one, next| one.place == next.place) {
             let mut ranges: FastMap<usize, (u32, Number, Number)> = FastMap::default();
             let entries = answer.iter().filter(|shown| shown.kind == AnswerKind::Entry);
-            for (id, content) in entries.flat_map(|shown| &shown.members) {
-                let Some(number) = Number::of_version(content) else { continue };
-                let (count, least, greatest) = ranges.entry(*id).or_insert((0, number, number));
+            for (id, content) in entries.flat_map(|shown| self.answers.members(shown)) {
+                let Some(number) = self.answers.contents.number(content) else { continue };
+                let (count, least, greatest) = ranges.entry(id).or_insert((0, number, number));
                 (*count, *least, *greatest) = (*count + 1, number.min(*least), number.max(*greatest));
             }
             for (id, (_, least, greatest)) in ranges.into_iter().filter(|(_, (count, ..))| *count > 1) {
@@ -279,35 +202,57 @@ impl<'h> AnswerTable<'h> {
         of_that_name().any(is_shared) && of_that_name().any(varies)
     }
 
-    fn add_statistics(&mut self, history: &'h History) {
-        let accepted = AcceptedWrites::new(history);
-        let writes = history.ops.iter().filter(|op| &*op.f == "write");
-        let written: FastMap<&Value, &Op> = writes.map(|op| (&op.value, op)).collect();
-        self.count_shared_numbers();
-        let mut last: FastMap<(&str, &str, usize), (&Value, Number, u64)> = FastMap::default();
-        for shown in &self.shown {
-            let writer = written.get(shown.value).and_then(|op| Some((op.node.as_deref()?, op.invoked_ns)));
-            for (id, content) in &shown.members {
-                let column = &mut self.columns[*id];
+    /// Adds each content to the statistics of its column.
+    fn add_contents(&mut self, history: &History) {
+        let AnswerTable { columns, answers } = self;
+        let writes = (0_u32..).zip(&history.ops).filter(|(_, op)| &*op.f == "write");
+        let written: FastMap<ValueId, u32> =
+            writes.map(|(place, op)| (answers.contents.id(op.value.clone()), place)).collect();
+        for shown in &answers.shown {
+            let write = written.get(&shown.value).map(|place| &history.ops[*place as usize]);
+            let writer = write.and_then(|op| Some((op.node.as_deref()?, op.invoked_ns as f64 / 1e9)));
+            let (node, value) = (answers.name(shown.node), answers.contents.value(shown.value));
+            for (id, content) in answers.members(shown) {
+                let column = &mut columns[id];
                 if column.name.origin.is_some() {
-                    column.texts.add(shown, content, writer.map(|(node, _)| node));
+                    column.texts.add(node, answers.contents.value(content), writer.map(|(node, _)| node));
                 }
-                let Some(number) = Number::of_version(content) else { continue };
+                let Some(number) = answers.contents.number(content) else { continue };
                 // The answer may have it as a text.
-                column.numbers.echoed += u32::from(Value::Number(number) == *shown.value);
-                column.numbers.add(number, writer.map(|(node, asked_ns)| (node, asked_ns as f64 / 1e9)));
-                let now = (shown.value, number, shown.op.end_ns());
-                let Some((value, before, answered_ns)) = last.insert((shown.node, shown.key, *id), now)
+                column.numbers.echoed += u32::from(Value::Number(number) == value);
+                column.numbers.add(number, writer);
+            }
+        }
+    }
+
+    /// Compares each number with the previous one that its node showed for the key.
+    fn compare_successive_answers(&mut self, history: &History) {
+        let AnswerTable { columns, answers } = self;
+        let accepted = AcceptedWrites::new(history);
+        let subject = |at: &u32| (answers.shown[*at as usize].node, answers.shown[*at as usize].key);
+        let mut order: Vec<u32> = (0..answers.shown.len() as u32).collect();
+        order.sort_by_cached_key(subject);
+        // For each column, the last answer with a number in it, and that number.
+        let mut last: Vec<Option<(u32, Number)>> = vec![None; columns.len()];
+        for at in order {
+            let shown = &answers.shown[at as usize];
+            for (id, content) in answers.members(shown) {
+                let Some(number) = answers.contents.number(content) else { continue };
+                let previous = last[id].replace((at, number));
+                let Some((earlier, before)) =
+                    previous.filter(|(earlier, _)| subject(earlier) == subject(&at))
                 else {
                     continue;
                 };
-                let numbers = &mut column.numbers;
-                if value != shown.value {
+                let (earlier, numbers) = (&answers.shown[earlier as usize], &mut columns[id].numbers);
+                if earlier.value != shown.value {
                     numbers.rose += u32::from(number > before);
                     numbers.fell += u32::from(number < before);
                 } else if number == before {
                     numbers.same += 1;
-                    let moved = accepted.between(shown.node, answered_ns, shown.op.invoked_ns);
+                    let [earlier, later] = [earlier, shown].map(|shown| &history.ops[shown.place as usize]);
+                    let moved =
+                        accepted.between(answers.name(shown.node), earlier.end_ns(), later.invoked_ns);
                     numbers.kept += u32::from(moved);
                 } else {
                     numbers.changed += 1;
@@ -325,73 +270,20 @@ impl Column {
 }
 
 impl Texts {
-    fn add(&mut self, shown: &AnsweredValue<'_>, content: &Value, writer: Option<&str>) {
+    /// `node` showed `content` beside a value that was written at `writer`.
+    fn add(&mut self, node: &Arc<str>, content: Value, writer: Option<&str>) {
         if content.is_nil() || self.all.len() > MAX_ORIGINS {
             return;
         }
-        if !self.all.contains(content) {
+        if !self.all.contains(&content) {
             self.all.insert(content.clone());
         }
         match writer {
-            Some(writer) if writer != shown.node => {
-                *self.foreign.entry((shown.node.to_owned(), content.clone())).or_default() += 1;
+            Some(writer) if writer != &**node => {
+                *self.foreign.entry((Arc::clone(node), content)).or_default() += 1
             }
-            Some(_) if !self.own.contains_key(shown.node) => {
-                self.own.insert(shown.node.to_owned(), content.clone());
-            }
+            Some(_) if !self.own.contains_key(node) => drop(self.own.insert(Arc::clone(node), content)),
             _ => {}
         }
-    }
-}
-
-/// Whether this member of a vector clock belongs to a node: it has the node's name, or one with a number for each life of it.
-pub fn names_a_node(name: &str, nodes: &[String]) -> bool {
-    let lives = |node: &String| {
-        name.strip_prefix(&**node).is_some_and(|life| life.contains(|c: char| c.is_ascii_digit()))
-    };
-    nodes.iter().any(|node| node == name || lives(node))
-}
-
-/// Whether it has a number for each node, or for those that have written so far. No part of it is a version.
-fn is_vector_clock(json: &Json, nodes: &[String]) -> bool {
-    match json {
-        Json::Object(members) => {
-            !members.is_empty()
-                && members.iter().all(|(name, json)| names_a_node(name, nodes) && json.is_number())
-        }
-        // Two numbers may also be a timestamp and the number of its node.
-        Json::Array(list) => list.len() > 2 && list.len() == nodes.len() && list.iter().all(Json::is_number),
-        _ => false,
-    }
-}
-
-/// Calls `see` with the path and the value of each member; of a vector clock only with its path. A text such as `9@A` is
-/// treated as `[9, "A"]`.
-fn each(json: &Json, nodes: &[String], path: &mut String, see: &mut impl FnMut(&str, Option<Value>)) {
-    if !path.is_empty() && is_vector_clock(json, nodes) {
-        return see(path, None);
-    }
-    let length = path.len();
-    let mut within = |name: &str, json: &Json| {
-        if length > 0 {
-            path.push('/');
-        }
-        path.push_str(name);
-        each(json, nodes, path, see);
-        path.truncate(length);
-    };
-    match json {
-        Json::Object(members) => members.iter().for_each(|(name, json)| within(name, json)),
-        Json::Array(list) => {
-            list.iter().enumerate().for_each(|(place, json)| within(&place.to_string(), json));
-        }
-        Json::String(text) => match Version::from_text(text) {
-            Some(Version { ts, origin }) if nodes.iter().any(|node| **node == *origin) => {
-                within("0", &ts.to_json());
-                within("1", &Json::from(&*origin));
-            }
-            _ => see(path, Some(Value::Text(text.as_str().into()))),
-        },
-        scalar => see(path, Some(Value::from_json(scalar))),
     }
 }

@@ -3,16 +3,15 @@
 use std::borrow::Cow;
 use std::io::Read;
 
-use super::ParseError;
 use super::bytes::Bytes;
-use super::json::show;
+use super::error::{ParseError, expected};
 
-/// The longest string or symbol, in bytes.
-pub(super) const MAX_TOKEN: usize = 16 * 1024 * 1024;
+/// The longest string or symbol of EDN, in bytes. JSON is limited before its strings are read.
+pub const MAX_TOKEN: usize = 16 * 1024 * 1024;
 
 /// The syntax of strings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Dialect {
+pub enum Dialect {
     /// Without line breaks; `/` may be escaped.
     Json,
     /// May contain line breaks.
@@ -23,7 +22,7 @@ pub(super) enum Dialect {
 
 /// Reads a string into `token`. The current byte must be the opening quote.
 #[inline]
-pub(super) fn string<R: Read>(
+pub fn string<R: Read>(
     bytes: &mut Bytes<R>,
     token: &mut Vec<u8>,
     dialect: Dialect,
@@ -36,7 +35,7 @@ pub(super) fn string<R: Read>(
         let plain = rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | b'\n')).unwrap_or(rest.len());
         token.extend_from_slice(&rest[..plain]);
         bytes.skip(plain);
-        if token.len() > MAX_TOKEN {
+        if token.len() > MAX_TOKEN && dialect != Dialect::Json {
             return Err(ParseError::Malformed(bytes.line, "this string is longer than 16 MiB".into()));
         }
         match (bytes.peek(), dialect) {
@@ -64,7 +63,7 @@ pub(super) fn string<R: Read>(
                 return Err(ParseError::Malformed(began, "expected `\"` to close this string".into()));
             }
             (found @ (None | Some(b'\n')), Dialect::Json) => {
-                return Err(expected(bytes, "`\"` at the string's end", found));
+                return Err(expected(bytes.line, "`\"` at the string's end", found));
             }
             // The string continues in the next window.
             (Some(_), _) => {}
@@ -77,14 +76,17 @@ const INVALID_BYTES: u32 = 0x10_F700;
 
 /// A token as text. Different tokens give different texts, even if they are invalid UTF-8; with replacement
 /// characters different values could become equal.
-pub(super) fn text(token: &[u8]) -> Cow<'_, str> {
+#[inline]
+pub fn text(token: &[u8]) -> Cow<'_, str> {
     const FIRST_BYTE: u8 = 0xF4;
     match std::str::from_utf8(token) {
-        Ok(text) if text.is_ascii() || memchr::memchr(FIRST_BYTE, token).is_none() => {
-            return Cow::Borrowed(text);
-        }
-        _ => {}
+        Ok(text) if text.is_ascii() || memchr::memchr(FIRST_BYTE, token).is_none() => Cow::Borrowed(text),
+        _ => Cow::Owned(with_invalid_bytes_mapped(token)),
     }
+}
+
+#[cold]
+fn with_invalid_bytes_mapped(token: &[u8]) -> String {
     let mut text = String::with_capacity(token.len());
     let mapped =
         |byte: &u8| char::from_u32(INVALID_BYTES + u32::from(*byte)).unwrap_or(char::REPLACEMENT_CHARACTER);
@@ -99,11 +101,7 @@ pub(super) fn text(token: &[u8]) -> Cow<'_, str> {
         }
         text.extend(chunk.invalid().iter().map(mapped));
     }
-    Cow::Owned(text)
-}
-
-fn expected<R: Read>(bytes: &Bytes<R>, what: &str, found: Option<u8>) -> ParseError {
-    ParseError::Malformed(bytes.line, format!("expected {what}, found {}", show(found)))
+    text
 }
 
 /// Reads an escape after `\`.
@@ -122,7 +120,7 @@ fn escape<R: Read>(bytes: &mut Bytes<R>, token: &mut Vec<u8>, dialect: Dialect) 
             bytes.bump();
             return code(bytes, token);
         }
-        _ => return Err(expected(bytes, "an escape such as `\\n` or `\\u00e9`", found)),
+        _ => return Err(expected(bytes.line, "an escape such as `\\n` or `\\u00e9`", found)),
     };
     bytes.bump();
     token.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
@@ -158,7 +156,7 @@ fn hex<R: Read>(bytes: &mut Bytes<R>) -> Result<u32, ParseError> {
     for _ in 0..4 {
         let found = bytes.peek();
         let Some(digit) = found.and_then(|byte| char::from(byte).to_digit(16)) else {
-            return Err(expected(bytes, "four hexadecimal digits after `\\u`", found));
+            return Err(expected(bytes.line, "four hexadecimal digits after `\\u`", found));
         };
         code = code * 16 + digit;
         bytes.bump();

@@ -1,0 +1,118 @@
+//! Reading `history.jsonl` with all that a run records.
+//!
+//! The file is decoded, parsed and limited as [any other history](super::import), and its events are paired by the same
+//! rules. The text is never in memory as a whole. Keys, nodes and operation names are stored once. An operation without
+//! a completion, for example because the harness was killed, has the outcome [`Info`](super::Outcome::Info): it may have
+//! taken effect.
+//!
+//! The recorder writes whole lines, so only the last one may be incomplete after a kill. It is ignored, as are the
+//! NUL bytes that some file systems leave after a power failure. Anything else is an error with file and line:
+//! checking a history that was repaired by guessing would prove nothing.
+
+mod harness;
+mod line;
+mod nodes;
+mod operations;
+mod problem;
+
+use std::fs::File;
+use std::io::{BufRead, Read};
+use std::path::Path;
+
+use self::line::{Names, Process, RunLine};
+use self::operations::Operations;
+pub use self::problem::{MAX_LINE, Problem, ReadError};
+use super::model::History;
+use super::sent::SentWrites;
+use super::syntax::bytes::Bytes;
+use super::syntax::decode::decoded;
+use super::syntax::line::Line;
+
+/// Reads the history in `path`, and the [writes that nodes sent each other](super::sent) beside it.
+pub fn read(path: &Path) -> Result<History, ReadError> {
+    let at = |problem| ReadError { file: path.into(), line: None, problem };
+    let mut file = File::open(path).map_err(|error| at(Problem::Io(error)))?;
+    Ok(History { sent: SentWrites::beside(path), ..read_lines(&mut file, path)? })
+}
+
+/// Reads a history from `source`; `name` is used in errors.
+pub fn read_from(mut source: impl BufRead, name: &Path) -> Result<History, ReadError> {
+    read_lines(&mut source, name)
+}
+
+fn read_lines(source: &mut dyn Read, name: &Path) -> Result<History, ReadError> {
+    let at = |line, problem| ReadError { file: name.into(), line: Some(line), problem };
+    let mut bytes = Bytes::new(decoded(source).map_err(|error| at(1, Problem::Io(error)))?);
+    bytes.look_ahead();
+    let mut reader = Reader::default();
+    loop {
+        let line = bytes.whole_line();
+        let (length, is_whole) = (line.len(), line.ends_with(b"\n"));
+        let added = reader.add(line.trim_ascii(), is_whole);
+        if let Some(error) = bytes.failed.take_if(|_| !is_whole) {
+            return Err(at(bytes.line, Problem::Io(error)));
+        }
+        if !is_whole && length as u64 >= MAX_LINE {
+            return Err(at(bytes.line, Problem::TooLong));
+        }
+        added.map_err(|problem| at(bytes.line, problem))?;
+        if !is_whole {
+            drop(bytes);
+            return Ok(reader.finish());
+        }
+        bytes.skip(length);
+        bytes.line += 1;
+    }
+}
+
+#[derive(Default)]
+struct Reader {
+    history: History,
+    names: Names,
+    operations: Operations,
+    /// The index and the time of the last event.
+    last: Option<(u64, u64)>,
+}
+
+impl Reader {
+    /// Adds the event on a line, which `is_whole` if it has a line break.
+    fn add(&mut self, text: &[u8], is_whole: bool) -> Result<(), Problem> {
+        let Reader { history, names, operations, last } = self;
+        let padding = text.iter().rev().take_while(|byte| !is_whole && **byte == 0).count();
+        history.torn = padding > 0;
+        let text = &text[..text.len() - padding];
+        if text.is_empty() {
+            return Ok(());
+        }
+        let mut members = Line::default();
+        if let Err(problem) = line::parse(text, &mut members) {
+            history.torn = !is_whole;
+            return if is_whole { Err(problem) } else { Ok(()) };
+        }
+        let line = &RunLine::new(text, &members, names)?;
+        match last.replace((line.index, line.time)) {
+            Some((before, _)) if line.index <= before => {
+                return Err(Problem::IndexBackwards { index: line.index, before });
+            }
+            Some((_, before)) if line.time < before => {
+                return Err(Problem::TimeBackwards { time: line.time, before });
+            }
+            _ => {}
+        }
+        match (line.process, line.outcome) {
+            (Process::Nemesis, _) => harness::add(history, names, line),
+            (Process::Node, _) => nodes::add(history, names, line),
+            (Process::Client(process), None) => operations.invoke(history, names, process, line),
+            (Process::Client(process), Some(outcome)) => {
+                operations.complete(history, names, (process, outcome), line)
+            }
+        }
+    }
+
+    fn finish(self) -> History {
+        let Reader { mut history, names, operations, .. } = self;
+        drop(names);
+        operations.versions.finish(&mut history);
+        history
+    }
+}

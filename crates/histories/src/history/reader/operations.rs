@@ -1,0 +1,187 @@
+//! The events of clients, paired into operations.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::line::{Names, RunLine};
+use super::problem::Problem;
+use crate::history::event::{Number, Version};
+use crate::history::model::{Claim, Entry, Held, History, MAX_NOT_UNDERSTOOD, Op, Outcome};
+use crate::history::open::{Invoked, OpenOps, Unpaired};
+use crate::history::spelling::Detector;
+use crate::history::syntax::json::Token;
+use crate::history::syntax::line::Details;
+
+#[derive(Default)]
+pub(super) struct Operations {
+    /// With their positions in the history.
+    open: OpenOps<usize>,
+    pub(super) versions: Detector,
+}
+
+impl Operations {
+    pub(super) fn invoke(
+        &mut self,
+        history: &mut History,
+        names: &mut Names,
+        process: u64,
+        line: &RunLine,
+    ) -> Result<(), Problem> {
+        let (f, key) = (Arc::clone(&line.f), line.name("key", line.members.key, names)?);
+        let invoked =
+            Invoked { f: Names::id(&f), key: key.as_ref().map_or(0, Names::id), pending: history.ops.len() };
+        if let Err(open) = self.open.invoke(process, invoked) {
+            return Err(Problem::TwoOpen { process, f: f.to_string(), open: history.ops[open].index });
+        }
+        history.ops.push(Op {
+            index: line.index,
+            end_index: None,
+            process,
+            f,
+            key,
+            value: line.members.value.to_value(),
+            node: line.name("node", line.members.node, names)?,
+            version: None,
+            invoked_ns: line.time,
+            returned_ns: None,
+            outcome: Outcome::Info,
+            error: None,
+            snapshot: None,
+            claim: None,
+            entries: None,
+        });
+        Ok(())
+    }
+
+    pub(super) fn complete(
+        &mut self,
+        history: &mut History,
+        names: &mut Names,
+        (process, outcome): (u64, Outcome),
+        line: &RunLine,
+    ) -> Result<(), Problem> {
+        let key = line.name("key", line.members.key, names)?;
+        let (f_id, key_id) = (Names::id(&line.f), key.as_ref().map(Names::id));
+        let place = self.open.complete(process, Some(f_id), key_id).map_err(|why| match why {
+            Unpaired::NotInvoked => {
+                Problem::NotInvoked { process, f: line.f.to_string(), kind: outcome.name() }
+            }
+            Unpaired::OtherFunction(open) | Unpaired::OtherKey(open) => {
+                let named = |f: &str, key: Option<&str>| key.map_or(f.to_owned(), |key| format!("{f} {key}"));
+                let op = &history.ops[open];
+                let (invoked, completed) = (named(&op.f, op.key.as_deref()), named(&line.f, key.as_deref()));
+                Problem::Mismatch { process, open: op.index, invoked, completed }
+            }
+        })?;
+        let (op, value) = (&mut history.ops[place], line.members.value);
+        (op.end_index, op.returned_ns, op.outcome) = (Some(line.index), Some(line.time), outcome);
+        match (outcome, &*line.f, value.items()) {
+            (Outcome::Ok, "snapshot", _) => op.snapshot = Some(Arc::new(snapshot(value, names)?)),
+            (Outcome::Ok, "history", Some(shown)) => {
+                op.entries = Some(Arc::new(shown.map(entry).collect::<Result<_, _>>()?));
+            }
+            (Outcome::Ok, ..) => op.succeed(value.to_value()),
+            _ => {}
+        }
+        // It differs from the first node if the client was redirected.
+        let node = line.name("node", line.members.node, names)?;
+        if node.is_some() && node.as_ref().map(Names::id) != op.node.as_ref().map(Names::id) {
+            let first = std::mem::replace(&mut op.node, node);
+            history.asked_first.extend(first.map(|first| (op.index, first)));
+        }
+        line.members
+            .details
+            .as_ref()
+            .map_or(Ok(()), |details| self.add_details(history, names, place, line, details))
+    }
+
+    /// Adds what an answer has besides its value to the operation at `place`.
+    fn add_details<'a>(
+        &mut self,
+        history: &mut History,
+        names: &mut Names,
+        place: usize,
+        line: &RunLine<'a>,
+        details: &Details<'a>,
+    ) -> Result<(), Problem> {
+        let op = &mut history.ops[place];
+        op.version = version("completion", details.version, names)?;
+        op.claim = claim(line, details.claim, names)?;
+        op.error = line.name("error", details.error, names)?;
+        let (index, counts) = (op.index, op.is_ok() || &*line.f == "snapshot");
+        if let Some(raw) = line.text("raw", details.raw)? {
+            let end = if history.not_understood.len() < MAX_NOT_UNDERSTOOD { raw.len() } else { 0 };
+            history.not_understood.insert(index, Arc::from(&raw[..end]));
+        }
+        if counts && !details.fields.is_null() {
+            self.versions.add(history, place, details.fields);
+        }
+        Ok(())
+    }
+}
+
+/// The value of an `ok` `snapshot`: `{"k1":{"value":17,"version":…}, …}`.
+fn snapshot(held: Token<'_>, names: &mut Names) -> Result<BTreeMap<Arc<str>, Held>, Problem> {
+    let wrong =
+        |found, expected| Problem::Field { field: "value", event: "snapshot".into(), found, expected };
+    let Some(held) = held.members() else {
+        return Err(wrong(held.to_json().to_string(), r#"an object, such as {"k1":{"value":17}}"#));
+    };
+    held.map(|(key, entry)| {
+        let Some([value, shown]) = entry.pick(["value", "version"]) else {
+            let expected = r#"an object with "value" and, where exposed, "version" for each key"#;
+            return Err(wrong(format!("{} under {key:?}", entry.to_json()), expected));
+        };
+        Ok((names.of(&key), Held { value: value.to_value(), version: version("snapshot", shown, names)? }))
+    })
+    .collect()
+}
+
+/// An element of the value of an `ok` `history`: `{"value":"m1","offset":0,"ts":17}`.
+fn entry(shown: Token<'_>) -> Result<Entry, Problem> {
+    let has_value = || shown.members().into_iter().flatten().any(|(name, _)| name == "value");
+    match shown.pick(["value", "offset", "ts"]) {
+        Some([value, offset, ts]) if !value.is_null() || has_value() => Ok(Entry {
+            value: value.to_value(),
+            offset: offset.as_u64(),
+            ts: Number::from_json(&ts.to_json()),
+        }),
+        _ => Err(Problem::Field {
+            field: "value",
+            event: "history".into(),
+            found: shown.to_json().to_string(),
+            expected: r#"entries such as {"value":"m1","offset":0,"ts":17}"#,
+        }),
+    }
+}
+
+fn version(event: &str, shown: Token<'_>, names: &mut Names) -> Result<Option<Version>, Problem> {
+    if shown.is_null() {
+        return Ok(None);
+    }
+    let [ts, origin] = shown.pick(["ts", "origin"]).unwrap_or_default();
+    match Number::of_version(&ts.to_value()) {
+        Some(ts) => Ok(Some(Version { ts, origin: names.of_token(origin).cloned().unwrap_or_default() })),
+        None => Err(Problem::Field {
+            field: "version",
+            event: event.into(),
+            found: if ts.is_null() { shown } else { ts }.to_json().to_string(),
+            expected: r#"a version whose ts is a number, such as {"ts":9,"origin":"B"}"#,
+        }),
+    }
+}
+
+fn claim<'a>(line: &RunLine<'a>, shown: Token<'a>, names: &mut Names) -> Result<Option<Box<Claim>>, Problem> {
+    let members = |shown: Token<'a>| shown.pick(["achieved", "acks", "term", "role", "leader"]);
+    let Some([achieved, acks, term, role, leader]) = line.optional("claim", shown, "an object", members)?
+    else {
+        return Ok(None);
+    };
+    Ok(Some(Box::new(Claim {
+        achieved: line.optional("achieved", achieved, "a boolean", |truth| truth.to_json().as_bool())?,
+        acks: line.number("acks", acks)?,
+        term: line.number("term", term)?,
+        role: line.name("role", role, names)?,
+        leader: line.name("leader", leader, names)?,
+    })))
+}

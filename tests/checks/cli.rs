@@ -240,3 +240,16 @@ fn the_ladder_of_a_run_is_shown_on_request() {
     assert!(row.contains("┆ invalid"), "{}", with.out);
     assert!(with.out.contains("convergence"), "{}", with.out);
 }
+
+#[test]
+fn a_history_without_the_messages_of_its_run_has_a_note() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = saved(&dir, "history.jsonl", &good().agree(&[("k", 1, "8A")]));
+    let says_so = |options: &[&str]| {
+        let said = harness(&[&[file.to_str().unwrap()], options].concat());
+        said.out.contains("sent.jsonl and messages.csv were not found")
+    };
+    assert!(says_so(&[]) && says_so(&["--json"]));
+    std::fs::write(dir.path().join("sent.jsonl"), "{\"is_complete\":true}\n").unwrap();
+    assert!(!says_so(&[]) && !says_so(&["--json"]));
+}

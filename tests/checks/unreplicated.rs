@@ -1,6 +1,6 @@
 //! Messages that a log acknowledged before another node can have confirmed them.
 
-use harness::check::{Violation, find};
+use harness::check::{Verdict, Violation, find};
 use harness::history::sent::SentWrite;
 use harness::history::{History, SentWrites};
 use proptest::prelude::*;
@@ -100,6 +100,26 @@ fn nothing_is_blamed_that_was_not_promised_or_cannot_be_seen() {
     assert_eq!(violations(&closed), [], "B may have replied by closing the connection");
     let elsewhere = recorded(published().agree(&["m"]), &[("A", "B", 200)], vec![]);
     assert_eq!(violations(&elsewhere), [], "it may be replicated in another way");
+}
+
+#[test]
+fn a_valid_verdict_says_if_it_could_not_look() {
+    let caveat = |history: &History| {
+        let result = find("log").unwrap().check(history);
+        assert_eq!(result.verdict, Verdict::Valid);
+        result.reason.unwrap_or_default()
+    };
+    let in_time = [("A", "B", 102), ("B", "A", 105)];
+    let messages = vec![answered(sent("A", "B", "m", 102), 105, "ok")];
+    assert_eq!(caveat(&recorded(published().agree(&["m"]), &in_time, messages.clone())), "");
+    let mut history = History { sent: None, ..too_early(published().agree(&["m"])) };
+    assert!(
+        caveat(&history).contains("was not checked: sent.jsonl and messages.csv of the run are not beside")
+    );
+    history.sent = Some(SentWrites::new(messages, true));
+    assert!(caveat(&history).contains("was not checked: messages.csv is missing"));
+    history.contract.elect_within_ms = None;
+    assert_eq!(caveat(&history), "", "nothing was promised");
 }
 
 /// Follows all that nodes can know, in order of time; transfers of one millisecond may be in any order.

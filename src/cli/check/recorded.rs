@@ -19,6 +19,8 @@ use crate::report::{Results, RunFacts, plain as shown, table};
 
 /// The most violations of one check that are drawn.
 const MAX_DRAWN: usize = 3;
+const WITHOUT_MESSAGES: &str = "sent.jsonl and messages.csv were not found, so violations and causes that only the messages \
+                                between nodes show cannot be found; check the history.jsonl in the run's folder";
 
 /// Reads the whole history, and adds the results of the checks `names`; without names, of those that it asks for.
 pub(super) fn on_history(
@@ -46,6 +48,10 @@ pub(super) fn on_history(
     judged.checks = results.checks.iter().zip(checked).map(json).collect();
     judged.verdict = results.verdict;
     judged.text = show_text(file.name(), &history, &results, style, args.verbose) + &pictures;
+    if history.sent.is_none() && history.contract.nodes.len() > 1 {
+        judged.text.push_str(&format!("\n{}\n", style.wrap(&format!("note: {WITHOUT_MESSAGES}"), 2)));
+        judged.more.insert("notes".into(), Json::from([WITHOUT_MESSAGES]));
+    }
     for why in beside_checks(&results) {
         judged.text.push_str(&format!("\n{}\n", style.wrap(&why, 2)));
     }

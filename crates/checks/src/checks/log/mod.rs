@@ -58,7 +58,7 @@ use serde_json::{Map, Value as Json, json};
 use crate::counts;
 use crate::facts::own_texts::WithoutOwnTexts;
 use crate::findings::messages::conclude;
-use crate::{Check, Measures};
+use crate::{Check, Measures, Verdict};
 use facts::{Logs, Topic};
 
 pub static LOG: Check = Check {
@@ -109,6 +109,10 @@ pub static LOG: Check = Check {
         result.excused = excused;
         result.stats = stats(&facts);
         cleaned.iter().for_each(|cleaned| cleaned.note(&mut result));
+        if result.verdict == Verdict::Valid {
+            let caveats = result.reason.take().into_iter().chain(unreplicated::unseen(history));
+            result.reason = caveats.reduce(|first, second| format!("{first}; {second}"));
+        }
         result
     },
     ..Check::DEFAULT

@@ -15,18 +15,36 @@ use super::facts::Logs;
 use crate::causes::Cause;
 use crate::facts::reach::transfers::Transfers;
 use crate::findings::text::times;
-use histories::history::sent::SentWrite;
+use histories::history::sent::{FILE_NAME, MESSAGES_FILE_NAME, SentWrite};
 use histories::history::{History, Impact, Op};
 
-/// Finds them only in runs that test whether the log survives the failure of a node.
-pub fn find(facts: &Logs) -> Vec<LogViolation> {
-    let (history, contract) = (facts.history, &facts.history.contract);
+/// Whether the run tests that the log survives the failure of a node.
+fn is_promised(history: &History) -> bool {
+    let contract = &history.contract;
     let fails = [Impact::EndsProcess, Impact::PausesProcess, Impact::CutsLink];
-    let is_promised = contract.write_quorum.map_or(contract.elect_within_ms.is_some(), |copies| copies > 1)
+    contract.write_quorum.map_or(contract.elect_within_ms.is_some(), |copies| copies > 1)
         && contract.nodes.len() >= 3
         && !contract.shares
-        && history.faults.iter().any(|fault| fault.does(&fails));
-    if !is_promised {
+        && history.faults.iter().any(|fault| fault.does(&fails))
+}
+
+/// The caveat for a run that promises copies, but in which [`find`] cannot find anything.
+pub fn unseen(history: &History) -> Option<String> {
+    if !is_promised(history) || Transfers::new(history).are_known() {
+        return None;
+    }
+    let why = match history.sent {
+        None => format!("{FILE_NAME} and {MESSAGES_FILE_NAME} of the run are not beside its history.jsonl"),
+        Some(_) if !history.bypasses.is_empty() => "nodes bypassed their links".to_owned(),
+        Some(_) => format!("{MESSAGES_FILE_NAME} is missing or does not list every message"),
+    };
+    Some(format!("whether messages were acknowledged before they were replicated was not checked: {why}"))
+}
+
+/// Finds them only in runs that promise copies.
+pub fn find(facts: &Logs) -> Vec<LogViolation> {
+    let (history, contract) = (facts.history, &facts.history.contract);
+    if !is_promised(history) {
         return Vec::new();
     }
     let transfers = Transfers::new(history);

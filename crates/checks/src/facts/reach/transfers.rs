@@ -17,6 +17,11 @@ impl<'h> Transfers<'h> {
         Transfers(nodes.iter().map(of).collect())
     }
 
+    /// Whether every transfer is listed.
+    pub fn are_known(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// When one node first sent another anything after `since_ns`, or may have.
     pub fn first_ns(&self, from: usize, to: usize, since_ns: u64) -> u64 {
         let Some(all) = &self.0 else { return since_ns };

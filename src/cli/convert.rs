@@ -10,6 +10,7 @@ use super::check::input::history_file;
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::history::export::{Converted, Target, convert};
 use crate::history::import::{Format, ImportError, Options};
+use crate::report::ci_log::{Escape, defuse};
 use crate::report::style::{clean, one_line};
 
 /// Arguments of `harness convert`.
@@ -52,7 +53,7 @@ pub fn main(args: &Args) -> ExitCode {
     let open = || -> io::Result<Box<dyn Write>> {
         Ok(match &args.output {
             Some(path) => Box::new(BufWriter::new(File::create(path)?)),
-            None => Box::new(BufWriter::new(io::stdout().lock())),
+            None => Box::new(Defused(BufWriter::new(io::stdout().lock()))),
         })
     };
     let options = Options { format: args.format, keyed: None };
@@ -72,6 +73,22 @@ pub fn main(args: &Args) -> ExitCode {
             eprintln!("error: {}", clean(&one_line(&error.to_string(), MAX_ERROR)));
             EXIT_USAGE.into()
         }
+    }
+}
+
+/// Standard output, which may be the log of a CI job. A command can only stand in a string, and the escapes of JSON mean
+/// the same in EDN, so readers of the history get the same values.
+struct Defused<W>(W);
+
+impl<W: Write> Write for Defused<W> {
+    /// Takes whole lines, as [`convert`] writes them.
+    fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
+        self.0.write_all(defuse(&String::from_utf8_lossy(lines), Escape::Json).as_bytes())?;
+        Ok(lines.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
     }
 }
 

@@ -14,6 +14,7 @@ use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::client::Protocol;
 use crate::document;
 use crate::grade::parse;
+use crate::report::style::clean;
 use crate::workload::{Cells, Workload};
 
 /// Check workload files, protocol files and rubrics, without running anything
@@ -38,7 +39,7 @@ pub fn main(args: ValidateArgs) -> ExitCode {
             match parse::read(file) {
                 Ok(rubric) => {
                     // Errors are ignored: the reader may have closed the pipe.
-                    let _ = writeln!(std::io::stdout(), "ok {}: {}", file.display(), rubric.summary());
+                    let _ = print(&format!("ok {}: {}\n", file.display(), rubric.summary()));
                 }
                 Err(errors) => {
                     show_errors(&errors);
@@ -50,7 +51,7 @@ pub fn main(args: ValidateArgs) -> ExitCode {
         if table.is_some_and(|table| Protocol::is_meant(|key| table.get(key).is_some())) {
             match Protocol::load(&file.display().to_string(), Path::new("")) {
                 Ok(protocol) => {
-                    let _ = writeln!(std::io::stdout(), "ok {}: {}", file.display(), protocol.summary());
+                    let _ = print(&format!("ok {}: {}\n", file.display(), protocol.summary()));
                 }
                 Err(errors) => {
                     show_errors(&errors);
@@ -76,7 +77,7 @@ pub fn main(args: ValidateArgs) -> ExitCode {
                     text.push_str(&schedule(workload));
                 }
                 // The reader may have closed the pipe (`| head`).
-                if std::io::stdout().write_all(text.as_bytes()).is_err() {
+                if print(&text).is_err() {
                     return ExitCode::from(EXIT_BROKEN);
                 }
             }
@@ -87,6 +88,11 @@ pub fn main(args: ValidateArgs) -> ExitCode {
         }
     }
     ExitCode::from(exit)
+}
+
+/// Prints text that quotes files and their names.
+fn print(text: &str) -> std::io::Result<()> {
+    std::io::stdout().write_all(clean(text).as_bytes())
 }
 
 fn schedule(workload: &Workload) -> String {

@@ -212,3 +212,16 @@ fn invalid_histories_are_not_converted_and_sources_not_overwritten() {
     let said = convert(&[fine.to_str().unwrap(), "--to", "xml"]);
     assert!(said.code == 2 && said.err.contains("written as edn or jsonl, not as `xml`"), "{}", said.err);
 }
+
+#[test]
+fn a_text_that_is_escaped_for_logs_keeps_its_meaning() {
+    let dir = tempfile::tempdir().unwrap();
+    let text = r#"{"process":0,"type":"invoke","f":"write","value":["x ::error::a ##[error]b \\ ::c"]}"#;
+    let path = written(&dir, "commands.jsonl", text);
+    let same = told(&import::read(&path, Options::default()).unwrap());
+    for to in ["edn", "jsonl"] {
+        let (out, _) = converted(&path, to);
+        assert!(!out.contains(" ::") && !out.contains("##["), "{out}");
+        assert_eq!(told(&import::read(&written(&dir, "back", &out), Options::default()).unwrap()), same);
+    }
+}

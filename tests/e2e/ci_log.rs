@@ -45,6 +45,21 @@ fn what_a_history_holds_is_no_command() {
     std::fs::write(&file, text).unwrap();
     shows_only_text(&lab, &["check", &file]);
     shows_only_text(&lab, &["check", "--json", &file]);
+    for format in ["edn", "jsonl"] {
+        shows_only_text(&lab, &["convert", &file, "--to", format]);
+    }
     // In an error.
     shows_only_text(&lab, &["report", &format!("no such\x1b[2J\n{FORGED}")]);
+}
+
+#[test]
+fn the_name_of_a_valid_file_is_no_command() {
+    let lab = Lab::new("ci-log-validate");
+    for built_in in ["outage.toml", "protocols/lab2.toml"] {
+        let file = lab.file().with_file_name(format!("\x1b[2J\n{FORGED}.toml"));
+        std::fs::copy(format!("{}/workloads/{built_in}", env!("CARGO_MANIFEST_DIR")), &file).unwrap();
+        let file = file.to_str().unwrap();
+        assert!(lab.command().args(["validate", file]).output().unwrap().status.success());
+        shows_only_text(&lab, &["validate", file]);
+    }
 }

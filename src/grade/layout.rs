@@ -51,7 +51,7 @@ pub(super) fn landmarks(rules: &SubmissionRules) -> Vec<PathBuf> {
             manifest.map(|(_, file)| (*file).to_owned()).into_iter().chain(files).collect()
         }
         None => {
-            let words = shell_words::split(&super::prepare::node_command(rules)).unwrap_or_default();
+            let words = shell_words::split(&node_command(rules)).unwrap_or_default();
             words.iter().filter_map(|word| Some(word.split_once(OWN_FILE)?.1.to_owned())).collect()
         }
     };

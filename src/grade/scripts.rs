@@ -22,7 +22,7 @@ pub(super) struct Repaired {
 /// data, and stay as they are.
 pub(super) fn repair(dir: &Path, rules: &SubmissionRules) -> Result<Repaired, TreeError> {
     let words = |command: &str| shell_words::split(command).unwrap_or_default();
-    let node = words(&super::prepare::node_command(rules).replace(OWN_FILE, "./"));
+    let node = words(&super::layout::node_command(rules).replace(OWN_FILE, "./"));
     let commands = [node, words(rules.build.as_deref().unwrap_or_default())];
     let named: Vec<PathBuf> = commands.iter().flatten().filter_map(|word| layout::relative(word)).collect();
     let programs = commands.iter().filter_map(|words| words.first().filter(|program| program.contains('/')));

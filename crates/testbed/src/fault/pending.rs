@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use super::kinds::{Draw, Effect, Fault};
+use super::draw::Draw;
+use super::kinds::{Effect, Fault};
 use super::roles::{NoSuchRole, ResolvedRole, Roles};
 use histories::seed::Rng;
 

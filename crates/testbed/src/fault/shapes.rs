@@ -1,6 +1,6 @@
 //! Shapes of partitions: which directed links each of them cuts.
 
-use super::kinds::Draw;
+use super::draw::Draw;
 
 /// Directed links as pairs (from, to).
 pub(in crate::fault) type Pairs = Vec<(String, String)>;

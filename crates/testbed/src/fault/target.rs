@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::kinds::Draw;
+use super::draw::Draw;
 use super::roles::{ResolvedRole, Role};
 use document::{Field, Val, list, nearest};
 

@@ -26,6 +26,7 @@ pub mod cli;
 pub mod grade;
 pub mod lab;
 pub mod run;
+pub mod runner;
 
 pub use checks as check;
 pub use dataplane::{client, load, machine, network, traffic};

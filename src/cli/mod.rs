@@ -15,7 +15,6 @@ mod report;
 mod run;
 mod schema;
 pub mod selftest;
-mod side_by_side;
 mod trace;
 mod try_out;
 mod validate;

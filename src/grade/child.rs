@@ -42,39 +42,9 @@ pub fn end(child: &mut Child) {
     // Fails if the group has already ended.
     let _ = killpg(group, Signal::SIGKILL);
     let _ = child.wait();
-    // Orphans of the group have become children of this process; see `adopt_orphans`.
+    // Orphans of the group have become children of this process; see `runner::process::adopt_orphans`.
     while !matches!(waitpid(Pid::from_raw(-group.as_raw()), None), Err(error) if error != Errno::EINTR) {}
 }
-
-/// Makes this process a subreaper, so that it can wait for orphans of its children.
-pub fn adopt_orphans() {
-    #[cfg(target_os = "linux")]
-    let _ = nix::sys::prctl::set_child_subreaper(true);
-}
-
-/// Makes the child die with this process, however it ends. The signal is already sent when the *thread* that
-/// starts the child ends, so that thread must wait for it.
-#[cfg(target_os = "linux")]
-pub fn die_with_us(command: &mut Command) {
-    use std::os::unix::process::CommandExt as _;
-
-    let us = nix::unistd::getpid();
-    // SAFETY: both calls are async-signal-safe, and nothing is allocated between fork and exec.
-    unsafe {
-        command.pre_exec(move || {
-            nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
-            // The parent may have died before the previous line.
-            if nix::unistd::getppid() != us {
-                libc::_exit(127);
-            }
-            Ok(())
-        });
-    }
-}
-
-/// Not needed: a run notices by itself when its warden's socket closes.
-#[cfg(not(target_os = "linux"))]
-pub fn die_with_us(_command: &mut Command) {}
 
 /// Starts the child in a jail, in which `folder` has the same path.
 #[cfg(target_os = "linux")]

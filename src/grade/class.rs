@@ -1,4 +1,4 @@
-//! Grades a class: runs all units without a result, as many at a time as fit ([`schedule`]).
+//! Grades a class: runs all units without a result, as many at a time as fit ([`runner`]).
 //!
 //! Runs that failed because of an overloaded machine are repeated one by one after all others.
 //! Results are written to the journal before they are used.
@@ -8,12 +8,10 @@ use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
-use std::thread::ScopedJoinHandle;
 use std::time::{Duration, Instant};
 
 pub use super::blame::ATTEMPTS;
 use super::blame::{self, Judgement};
-use super::host::HostWatch;
 use super::journal::{self, Journal, JournalError, KnownResults};
 use super::outputs::{self, OutputError, folder_of};
 use super::plan::Fingerprints;
@@ -21,18 +19,18 @@ use super::prepare::{self, BuildIsolation, PreparedSubmission};
 use super::record::{Blame, ClassPart, JournalLine, Mark, Superseded, UnitId, UnitRecord};
 use super::rubric::{Credit, Rubric, RubricItem};
 use super::run_unit::{self, RunEnd, RunOutcome, Unit};
-use super::schedule::{self, Agenda, Need, Task};
+use super::schedule::{Agenda, Need, Task};
 use super::score::{ClassScore, is_lost, score};
 use super::submission::Submission;
 use super::{layout, supersede};
+use crate::runner::host::HostWatch;
+use crate::runner::{self, Capacity, Jobs, Stop};
 use crate::sandbox;
 
 /// How long the disk may be full before grading aborts: longer than it takes to stop a run at its limit.
 const FULL_FOR: Duration = Duration::from_secs(60);
 /// Retry interval while it is full.
 const POLL: Duration = Duration::from_millis(500);
-/// How often it is checked whether a task has ended or another one fits.
-const PACE: Duration = Duration::from_millis(20);
 
 pub struct Grading<'a> {
     pub rubric: &'a Rubric,
@@ -58,7 +56,7 @@ pub struct Grading<'a> {
     pub harness: &'a Path,
     /// Tells whether the machine was overloaded.
     pub host: &'a HostWatch,
-    pub stop: &'a (dyn Fn() -> bool + Sync),
+    pub stop: Stop<'a>,
     /// Called for each event.
     pub tell: &'a (dyn Fn(&Event<'_>) + Sync),
 }
@@ -320,44 +318,42 @@ fn work(
     grading: &Grading<'_>,
     state: &Mutex<ClassProgress>,
     fingerprints: &Fingerprints,
-    mut agenda: Agenda,
+    agenda: Agenda,
     attempt: u32,
 ) {
-    let most = if attempt == 1 { grading.jobs.max(1) } else { 1 };
-    let perform = &|task: Task| {
-        let done = match task {
-            Task::Prepare(name) => prepare_submission(grading, state, &name)
-                .map(|made| drop(lock(state).ready.insert(name, made))),
-            Task::Run(unit) => run_pending(grading, state, fingerprints, &unit, attempt),
-        };
-        if let Err(error) = done {
-            lock(state).failed.get_or_insert(error);
-        }
-    };
-    std::thread::scope(|scope| {
-        let mut running: Vec<(Task, Instant, ScopedJoinHandle<'_, ()>)> = Vec::new();
-        loop {
-            running.retain(|(_, _, thread)| !thread.is_finished());
-            let warm = running.iter().filter(|(_, began, _)| began.elapsed() > schedule::WARM_UP).count();
-            let has_room =
-                !grading.by_load || schedule::has_room(grading.host.load(), warm, running.len() - warm);
-            let mut next = None;
-            if running.len() < most && has_room && !(grading.stop)() {
-                let state = lock(state);
-                let need = |unit: &UnitId| state.need(grading, unit);
-                (grading.tell)(&Event::Skipped(agenda.skip(need)));
-                let tasks: Vec<&Task> = running.iter().map(|(task, ..)| task).collect();
-                next = agenda.next(&tasks, need).filter(|_| state.failed.is_none());
-            }
-            match next {
-                Some(task) => {
-                    running.push((task.clone(), Instant::now(), scope.spawn(move || perform(task))))
-                }
-                None if running.is_empty() => return,
-                None => std::thread::sleep(PACE),
-            }
-        }
+    let most = if attempt == 1 { grading.jobs } else { 1 };
+    let capacity = Capacity { most, by_load: grading.by_load.then_some(grading.host) };
+    runner::run(&mut Round { grading, state, agenda }, capacity, grading.stop, |task| match task {
+        Task::Prepare(name) => prepare_submission(grading, state, name)
+            .map(|made| drop(lock(state).ready.insert(name.clone(), made))),
+        Task::Run(unit) => run_pending(grading, state, fingerprints, unit, attempt),
     });
+}
+
+/// One attempt at each unit of an agenda. Tasks write their results to the journal themselves, as that may have to wait
+/// for room on the disk.
+struct Round<'a> {
+    grading: &'a Grading<'a>,
+    state: &'a Mutex<ClassProgress>,
+    agenda: Agenda,
+}
+
+impl Jobs for Round<'_> {
+    type Job = Task;
+    type Outcome = Result<(), GradeError>;
+
+    fn next(&mut self, running: &[&Task]) -> Option<Task> {
+        let state = lock(self.state);
+        let need = |unit: &UnitId| state.need(self.grading, unit);
+        (self.grading.tell)(&Event::Skipped(self.agenda.skip(need)));
+        self.agenda.next(running, need).filter(|_| state.failed.is_none())
+    }
+
+    fn ended(&mut self, _task: Task, outcome: Self::Outcome) {
+        if let Err(error) = outcome {
+            lock(self.state).failed.get_or_insert(error);
+        }
+    }
 }
 
 /// Retries a step that failed on a full disk: a concurrent run may fill the disk until its limit stops it.

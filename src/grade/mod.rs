@@ -10,13 +10,11 @@ pub mod child;
 pub mod class;
 pub mod discover;
 mod fingerprint;
-pub mod host;
 mod intake;
 pub mod journal;
 mod layout;
 pub mod merge;
 pub mod outputs;
-pub mod own_network;
 pub mod parse;
 pub mod plan;
 mod platform;
@@ -32,6 +30,7 @@ mod supersede;
 pub mod tree;
 pub mod unpack;
 
+pub use crate::runner::{host, own_network};
 pub use record::{
     Blame, CheckMark, ClassPart, FoundViolation, HostLoad, JournalLine, Mark, Prepared, UnitId, UnitRecord,
 };

@@ -17,6 +17,7 @@ use super::submission::Submission;
 use super::{child, plan, tree};
 use crate::cluster::list_descendants;
 use crate::document::units::show_size;
+use crate::runner::process;
 use crate::sandbox::{Isolation, Jail, Limits, Program, walk};
 use crate::workload::{OWN_FILE, Overrides, Workload};
 
@@ -181,8 +182,8 @@ fn start(
     };
     let mut build = Command::new(program);
     child::clean_environment(&mut build);
-    child::adopt_orphans();
-    child::die_with_us(&mut build);
+    process::adopt_orphans();
+    process::die_with_us(&mut build);
     child::leave_terminal(&mut build);
     child::jail(&mut build, jail, dir);
     build

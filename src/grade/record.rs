@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::runner::host::HostLoad;
+
 /// One repeat of one item of the rubric for one submission.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct UnitId {
@@ -72,17 +74,6 @@ pub struct CheckMark {
     /// At most three violations, preferably of different kinds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub found: Vec<FoundViolation>,
-}
-
-/// The load of the machine while a unit ran.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct HostLoad {
-    /// Average share of CPU time in use, from 0 to 1.
-    pub busy: f64,
-    /// The longest delay of the monitoring thread's wake-ups, ms: how long a runnable thread waited for a CPU.
-    pub late_ms: u64,
-    /// Minimum available memory, bytes.
-    pub available: u64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

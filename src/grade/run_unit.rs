@@ -4,26 +4,21 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
 
-use nix::errno::Errno;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-
-use super::host::{HostWatch, MachineState};
 use super::record::UnitId;
 use super::rubric::{Rubric, RubricItem};
 use crate::document::{self, built_in};
 use crate::report::results::Results;
+use crate::runner::host::{HostWatch, MachineState};
+pub use crate::runner::process::RunEnd;
+use crate::runner::{Stop, own_network, process};
 use crate::seed::Rng;
 use crate::workload::OWN_FILE;
 
-const POLL: Duration = Duration::from_millis(20);
 /// Maximum length of the harness's error output that is kept, in characters.
 const WORDS: usize = 2_000;
-/// How long a run may take to clean up after it was asked to end.
-const GRACE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Unit<'a> {
@@ -97,18 +92,6 @@ impl Unit<'_> {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RunEnd {
-    /// It exited with this code.
-    Code(u8),
-    /// It was killed by a signal that the harness did not send.
-    Signal(i32),
-    /// It exceeded its time limit.
-    TimedOut,
-    /// The grading was interrupted.
-    Interrupted,
-}
-
 /// The outcome of a run.
 #[derive(Clone, Debug)]
 pub struct RunOutcome {
@@ -133,7 +116,7 @@ pub fn run(
     harness: &Path,
     folder: &Path,
     watch: &HostWatch,
-    stop: &(dyn Fn() -> bool + Sync),
+    stop: Stop<'_>,
 ) -> io::Result<RunOutcome> {
     set_aside(folder)?;
     fs::create_dir_all(folder)?;
@@ -160,50 +143,17 @@ pub fn run(
     command.arg("--results");
     super::child::clean_environment(&mut command);
     command.arg(folder.join("results"));
-    command.stdin(Stdio::null()).stdout(File::create(&out)?).stderr(File::create(&err)?);
-    super::own_network::enter(&mut command, unit.own_network);
-    super::child::adopt_orphans();
-    let period = watch.begin();
-    let began = Instant::now();
-    let pid = Pid::from_raw(command.spawn()?.id().cast_signed());
-    // No early returns from here on: the process must be reaped.
-    let mut asked: Option<(Instant, RunEnd)> = None;
-    let mut killed = false;
-    let (status, own_cpu_s) = loop {
-        if let Some(ended) = reap(pid)? {
-            break ended;
-        }
-        if asked.is_none() {
-            let why = match (stop(), began.elapsed() > unit.item.timeout) {
-                (true, _) => Some(RunEnd::Interrupted),
-                (false, true) => Some(RunEnd::TimedOut),
-                (false, false) => None,
-            };
-            if let Some(why) = why {
-                asked = Some((Instant::now(), why));
-                // The pid is valid until it is reaped.
-                let _ = kill(pid, Signal::SIGTERM);
-            }
-        } else if asked.is_some_and(|(since, _)| since.elapsed() > GRACE) && !killed {
-            killed = true;
-            // Its warden kills its descendants.
-            let _ = kill(pid, Signal::SIGKILL);
-        }
-        std::thread::sleep(POLL);
-    };
-    if libc::WIFSIGNALED(status) {
-        // Nodes must not change their files while these are read or removed.
-        crate::cluster::warden::await_orphans();
+    command.stdout(File::create(&out)?).stderr(File::create(&err)?);
+    if unit.own_network {
+        own_network::enter(&mut command);
     }
+    let period = watch.begin();
+    let ended = process::run(&mut command, Some(unit.item.timeout), stop);
     let machine = period.end();
-    let end = match asked {
-        Some((_, why)) => why,
-        None if libc::WIFEXITED(status) => RunEnd::Code(libc::WEXITSTATUS(status) as u8),
-        None => RunEnd::Signal(libc::WTERMSIG(status)),
-    };
+    let process::Ended { end, cpu_s: own_cpu_s, took, .. } = ended?;
     // Read from its standard output, not from its folder, which nodes may have modified.
     let results = fs::read(&out).ok().and_then(|text| serde_json::from_slice(&text).ok());
-    Ok(RunOutcome { end, results, said: read_words(&err), machine, own_cpu_s, took: began.elapsed() })
+    Ok(RunOutcome { end, results, said: read_words(&err), machine, own_cpu_s, took })
 }
 
 /// The name of the folder of a unit's last attempt. Those of earlier attempts continue with [`EARLIER`] and a number.
@@ -223,23 +173,6 @@ fn set_aside(folder: &Path) -> io::Result<()> {
     let mut prefix = folder.as_os_str().to_owned();
     prefix.push(EARLIER);
     fs::rename(folder, super::tree::numbered(&prefix))
-}
-
-/// Status of a child that has ended, and the CPU time of the child and its descendants, seconds (wait4(2)).
-fn reap(pid: Pid) -> io::Result<Option<(libc::c_int, f64)>> {
-    let mut status = 0;
-    // SAFETY: a rusage contains only numbers, so all-zero is valid.
-    let mut usage: libc::rusage = unsafe { std::mem::zeroed() };
-    // SAFETY: both pointers are to local variables of the right type.
-    match unsafe { libc::wait4(pid.as_raw(), &raw mut status, libc::WNOHANG, &raw mut usage) } {
-        0 => Ok(None),
-        -1 if Errno::last() == Errno::EINTR => Ok(None),
-        -1 => Err(io::Error::last_os_error()),
-        _ => {
-            let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
-            Ok(Some((status, seconds(usage.ru_utime) + seconds(usage.ru_stime))))
-        }
-    }
 }
 
 fn read_words(path: &Path) -> String {

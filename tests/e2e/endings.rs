@@ -96,6 +96,43 @@ fn an_interrupted_command_says_so_last() {
 }
 
 #[test]
+fn side_by_side_annotations_begin_their_lines() {
+    let lab = broken("broken").lab();
+    let mut command = lab.command();
+    command.env("GITHUB_ACTIONS", "true").env_remove("GITHUB_STEP_SUMMARY");
+    command.arg("run").args([lab.file(), lab.file()]).args(["--jobs", "2"]);
+    let ended = lab.start_command(command).wait();
+    let annotations = ended.expect_code(4).stderr.lines().filter(|line| line.starts_with("::error "));
+    assert_eq!(annotations.count(), 2, "{}", ended.stderr);
+}
+
+/// Starts a self-test of many runs, sends `signal` during the first, and checks that no process remains.
+fn selftest_after(signal: Signal) -> Ended {
+    let lab = Lab::new("selftest");
+    let mut command = lab.command();
+    command.args(["selftest", "--bug=correct", "--workload=lab2/outage.toml", "--seeds=50", "--jobs=1"]);
+    command.args(["--results", "results"]);
+    let mut running = lab.start_command(command);
+    running.until("the load has begun", || has_begun(&lab, "correct/lab2-outage"));
+    running.signal(signal);
+    let ended = running.wait();
+    lab.nothing_left();
+    ended
+}
+
+#[test]
+fn an_interrupted_self_test_blames_nobody() {
+    let ended = selftest_after(Signal::SIGINT);
+    assert_eq!(ended.expect_code(130).stderr, "interrupted; the runs so far are in results\n");
+    assert_eq!(ended.stdout, "");
+}
+
+#[test]
+fn a_killed_self_test_leaves_no_run_behind() {
+    assert_eq!(selftest_after(Signal::SIGKILL).status.code(), None);
+}
+
+#[test]
 fn json_and_quiet_output_have_no_overview() {
     for jobs in ["1", "2"] {
         let specs = [broken("one"), broken("two")];

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use super::{Source, report, sources};
 
 /// Files whose circles are still to be removed.
-const NOT_YET: [&str; 3] = ["crates/histories/src/check/linearizability/", "src/cli/", "src/grade/"];
+const NOT_YET: [&str; 1] = ["crates/histories/src/check/linearizability/"];
 /// Imports are followed this many times. The limit ends loops such as `use regex::regex`.
 const MAX_HOPS: usize = 6;
 const DEFINES: [&str; 8] = ["fn", "struct", "enum", "union", "type", "trait", "const", "static"];

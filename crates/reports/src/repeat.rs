@@ -178,6 +178,11 @@ pub fn rank(exit_code: u8) -> u8 {
     }
 }
 
+/// The exit code for two runs: a proven violation outranks an unknown verdict.
+pub fn worse(one: u8, other: u8) -> u8 {
+    if rank(other) > rank(one) { other } else { one }
+}
+
 fn cells(check: &RepeatCheck, total: usize) -> Vec<String> {
     let mut seeds: Vec<String> = check.invalid_seeds.iter().map(u64::to_string).collect();
     seeds.extend(check.unknown_seeds.iter().map(|seed| format!("{seed}?")));

@@ -17,18 +17,16 @@ use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID}
 use crate::document::{self, built_in};
 use crate::grade::class::{self, GradeError, Grading};
 use crate::grade::discover::{self, Download};
-use crate::grade::host;
 use crate::grade::journal::{JOURNAL, Journal, KnownResults};
 use crate::grade::merge;
 use crate::grade::outputs;
-use crate::grade::own_network;
 use crate::grade::prepare::BuildIsolation;
-use crate::grade::schedule;
 use crate::grade::score::{ClassScore, SubmissionScore, score};
 use crate::grade::{ClassPart, Rubric, parse};
 use crate::report::progress::ProgressMode;
 use crate::report::style::{Style, clean, one_line};
 use crate::run::interrupt::Interrupt;
+use crate::runner::{self, host, own_network};
 use crate::sandbox::{self, IN_FORCE, Isolation};
 
 /// Grade a class: every submission against a rubric
@@ -226,7 +224,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
         tell: &|event| progress.tell(event),
     };
     let class = class::grade(&grading);
-    progress.finish();
+    drop(progress);
     let class = class.map_err(|error| match error {
         GradeError::Node(_) | GradeError::OtherPart { .. } => usage(error),
         error => broken(error),
@@ -266,7 +264,7 @@ fn warn(isolation: &Isolation, own_network: bool) {
 
 /// The maximum number of parallel runs. It is 1 if they need the same ports and cannot have their own networks.
 fn jobs(args: &GradeArgs, rubric: &Rubric, own_network: bool) -> usize {
-    let jobs = args.jobs.map_or_else(schedule::most_jobs, usize::from);
+    let jobs = args.jobs.map_or_else(runner::most_jobs, usize::from);
     let fixed = rubric.items.iter().any(|item| item.fixed_ports);
     if fixed && !own_network && jobs > 1 {
         eprintln!(

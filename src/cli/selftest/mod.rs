@@ -7,21 +7,24 @@ mod causes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::process::{Command, ExitCode};
 
 use clap::Args;
 
 pub use cases::{CASES, Case, PROMISES_TOO_MUCH, Proof, SHIPPED};
 
-use super::{EXIT_BROKEN, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
+use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
 use crate::check::{CheckMode, Verdict};
 use crate::document::built_in;
 use crate::document::did_you_mean;
+use crate::report::progress::ProgressMode;
 use crate::report::results::{CheckRow, Results};
 use crate::report::selftest::{self, SelftestRow};
-use crate::report::style::Style;
+use crate::report::style::{Style, clean};
+use crate::run::interrupt::Interrupt;
+use crate::runner::process::{self, RunEnd};
+use crate::runner::progress::Board;
+use crate::runner::{self, Capacity, Stop};
 
 /// Test the harness itself: each bundled bug must be found, the correct nodes must pass
 #[derive(Args, Clone, Debug)]
@@ -68,7 +71,11 @@ pub fn main(args: &SelftestArgs) -> ExitCode {
         }
     };
     let rows = match unpack(&args.results).and_then(|workloads| run_all(args, &cases, &workloads)) {
-        Ok(rows) => rows,
+        Ok(Some(rows)) => rows,
+        Ok(None) => {
+            eprintln!("interrupted; the runs so far are in {}", args.results.display());
+            return ExitCode::from(EXIT_INTERRUPTED);
+        }
         Err(error) => {
             eprintln!("error: {error}");
             return ExitCode::from(EXIT_BROKEN);
@@ -133,36 +140,31 @@ fn unpack(results: &Path) -> io::Result<PathBuf> {
     dir.canonicalize()
 }
 
-fn run_all(args: &SelftestArgs, cases: &[Case], workloads: &Path) -> io::Result<Vec<SelftestRow>> {
+/// Runs each case with each seed; `None`: it was interrupted.
+fn run_all(args: &SelftestArgs, cases: &[Case], workloads: &Path) -> io::Result<Option<Vec<SelftestRow>>> {
     let harness = std::env::current_exe()?;
-    let runs: Vec<_> = cases
-        .iter()
-        .enumerate()
-        .flat_map(|(place, case)| (0..args.seeds).map(move |number| (place, case, args.first_seed + number)))
-        .collect();
-    let rows = Mutex::new(cases.iter().map(empty_row).collect::<Vec<_>>());
-    let (next, done) = (AtomicUsize::new(0), AtomicUsize::new(0));
-    let cpus = std::thread::available_parallelism().map_or(1, usize::from);
-    let jobs = args.jobs.map_or(2 * cpus, usize::from).min(runs.len());
-    std::thread::scope(|scope| {
-        for _ in 0..jobs {
-            scope.spawn(|| {
-                while let Some((place, case, seed)) = runs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let results = run_one(&harness, case, *seed, workloads, &args.results);
-                    let mut rows = rows.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-                    let story = enter(&mut rows[*place], case, *seed, &results);
-                    let number = done.fetch_add(1, Ordering::Relaxed) + 1;
-                    eprintln!(
-                        "[{number}/{}] {} {} seed {seed}: {story}",
-                        runs.len(),
-                        bug_name(case),
-                        case.workload
-                    );
-                }
-            });
-        }
+    let interrupt = Interrupt::install()?;
+    let stop = || interrupt.asked();
+    let seeds = args.first_seed..args.first_seed + args.seeds;
+    let runs = (0..cases.len()).flat_map(|place| seeds.clone().map(move |seed| (place, seed)));
+    let mut rows: Vec<SelftestRow> = cases.iter().map(empty_row).collect();
+    let mut board = Board::new(ProgressMode::Lines);
+    board.expect_runs(0, runs.clone().count());
+    let capacity = Capacity::fixed(args.jobs.map_or_else(runner::default_jobs, usize::from));
+    let perform = |&(place, seed): &(usize, u64)| {
+        run_one(&harness, &cases[place], seed, workloads, &args.results, &stop).transpose()
+    };
+    runner::run_all(runs, capacity, &stop, perform, |(place, seed), results| {
+        let (case, Some(results)) = (&cases[place], results) else { return };
+        let story = enter(&mut rows[place], case, seed, &results);
+        let (number, all) = board.count_one();
+        board.say(&clean(&format!(
+            "[{number}/{all}] {} {} seed {seed}: {story}",
+            bug_name(case),
+            case.workload
+        )));
     });
-    Ok(rows.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner))
+    Ok((!stop()).then_some(rows))
 }
 
 fn empty_row(case: &Case) -> SelftestRow {
@@ -178,32 +180,37 @@ fn empty_row(case: &Case) -> SelftestRow {
     }
 }
 
-/// Executes one run in a separate process, so that crashes and signals do not affect the others.
+/// Executes one run in a separate process, so that crashes and signals do not affect the others. `Ok(None)`: it was
+/// interrupted.
 fn run_one(
     harness: &Path,
     case: &Case,
     seed: u64,
     workloads: &Path,
     results: &Path,
-) -> Result<Results, String> {
+    stop: Stop<'_>,
+) -> Result<Option<Results>, String> {
     let quoted = shell_words::quote(&harness.to_string_lossy()).into_owned();
     // There the workload is wrong, not the node.
     let bug = case.bug.filter(|bug| *bug != PROMISES_TOO_MUCH);
     let bug = bug.map(|bug| format!(" --bug {bug}")).unwrap_or_default();
-    let output = Command::new(harness)
+    let mut command = Command::new(harness);
+    command
         .arg("run")
         .arg(workloads.join(case.workload))
         .args(["--node", &format!("{quoted} node {}{bug}", case.system())])
         // The lab's workloads use fixed ports, which would conflict between parallel runs.
         .args(["--set", "cluster.port=0"])
         .args(["--seed", &seed.to_string(), "--json", "--quiet", "--results"])
-        .arg(results.join(bug_name(case)))
-        .stdin(Stdio::null())
-        .stderr(Stdio::piped())
-        .output()
+        .arg(results.join(bug_name(case)));
+    let mut said = Vec::new();
+    let (ended, printed) = process::output(&mut command, stop, |line| said.push(line.to_owned()))
         .map_err(|error| error.to_string())?;
-    serde_json::from_slice(&output.stdout)
-        .map_err(|error| format!("no results ({error}): {}", String::from_utf8_lossy(&output.stderr).trim()))
+    if ended.end == RunEnd::Interrupted {
+        return Ok(None);
+    }
+    let results = serde_json::from_slice(&printed);
+    results.map(Some).map_err(|error| format!("no results ({error}): {}", said.join("\n").trim()))
 }
 
 /// Adds one run's results to its row; returns a line about it.

@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::*;
-use crate::grade::host::MachineState;
 use crate::grade::record::HostLoad;
 use crate::grade::rubric::{CheckPoints, Credit};
+use crate::runner::host::MachineState;
 
 fn item() -> RubricItem {
     let points = |check: &str| CheckPoints { check: check.into(), points: 1.0 };

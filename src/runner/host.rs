@@ -12,8 +12,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use nix::sys::statvfs::statvfs;
-
-use super::record::HostLoad;
+use serde::{Deserialize, Serialize};
 
 /// Duration of each sleep.
 const NAP: Duration = Duration::from_millis(10);
@@ -102,10 +101,21 @@ impl Space {
     }
 }
 
+/// The load of the machine while a run took place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HostLoad {
+    /// Average share of CPU time in use, from 0 to 1.
+    pub busy: f64,
+    /// The longest delay of the monitoring thread's wake-ups, ms: how long a runnable thread waited for a CPU.
+    pub late_ms: u64,
+    /// Minimum available memory, bytes.
+    pub available: u64,
+}
+
 /// The state of the machine during some period.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MachineState {
-    /// Measurements for the record of a unit.
+    /// The measurements that are stored with a result.
     pub load: HostLoad,
     /// Why a failure in this period does not count; `None`: the machine was not overloaded.
     pub overload: Option<String>,

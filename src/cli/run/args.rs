@@ -1,0 +1,69 @@
+//! The flags of `harness run`.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+
+use super::side_by_side::{Part, part};
+use crate::cli::overrides::OverrideArgs;
+
+/// The default folder for results.
+pub(in crate::cli) const DEFAULT_RESULTS: &str = "results";
+
+/// Run workloads: start the nodes, inject faults, check the history
+#[derive(Args, Clone, Debug)]
+pub struct RunArgs {
+    /// Workloads: files, or names from `harness list`, such as outage, lab2/outage or lab2 (all of that folder)
+    #[arg(required = true, value_name = "FILE")]
+    pub files: Vec<PathBuf>,
+    #[command(flatten)]
+    pub overrides: OverrideArgs,
+    /// How often to run each file, with consecutive seeds
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub repeat: u32,
+    /// The number of files to run in parallel [default: 2 for each CPU]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
+    pub jobs: Option<u16>,
+    #[arg(long, hide = true, value_parser = part)]
+    pub part: Option<Part>,
+    /// The folder for results
+    #[arg(long, value_name = "DIR", default_value = DEFAULT_RESULTS)]
+    pub results: PathBuf,
+    /// Print results.json on standard output instead of tables
+    #[arg(long)]
+    pub json: bool,
+    /// No progress, no tables: only the exit code, and errors
+    #[arg(long, short)]
+    pub quiet: bool,
+    /// Show everything that was found, not only what fits on a screen
+    #[arg(long, short, conflicts_with = "quiet")]
+    pub verbose: bool,
+    /// Isolate nodes from other files, processes and networks: none; auto, as far as this system supports it; full,
+    /// the same with a warning about what is missing, but never as root
+    #[arg(long, value_enum, value_name = "MODE", default_value_t = IsolationMode::None)]
+    pub isolation: IsolationMode,
+    /// End with exit code 4 if full isolation is not supported
+    #[arg(long)]
+    pub require_isolation: bool,
+    /// With isolation: a folder that appears empty to nodes
+    #[arg(long, value_name = "DIR")]
+    pub hide: Vec<PathBuf>,
+    /// Stop after the first run that is not valid
+    #[arg(long)]
+    pub fail_fast: bool,
+}
+
+/// How far nodes are isolated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum IsolationMode {
+    /// Not at all.
+    #[default]
+    None,
+    /// As far as this system supports it.
+    Auto,
+    /// The same, with a warning about what is missing, but not if nodes would be root of this machine.
+    Full,
+    /// Fully, or the run fails: as `--require-isolation`.
+    #[value(hide = true)]
+    Required,
+}

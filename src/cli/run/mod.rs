@@ -1,0 +1,155 @@
+//! `harness run`: runs workloads, checks the histories and reports.
+
+mod args;
+mod output;
+mod series;
+mod side_by_side;
+
+use std::process::ExitCode;
+
+pub(super) use args::DEFAULT_RESULTS;
+pub use args::{IsolationMode, RunArgs};
+pub(super) use output::{command, print};
+
+use super::names::{self, Notes};
+use super::overrides::show_errors;
+use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, EXIT_VALID};
+use crate::machine;
+use crate::report::overview::{self, WorkloadRow};
+use crate::report::repeat::worse;
+use crate::report::style::Style;
+use crate::run::interrupt::Interrupt;
+use crate::runner::{self, own_network};
+use crate::sandbox::{self, Isolation};
+use crate::workload::{Cells, Workload};
+
+/// Runs `harness run`: validates all files, then runs them.
+pub fn main(args: &RunArgs) -> ExitCode {
+    let files = names::workloads(&args.files, Notes::unless(args.quiet || args.part.is_some()));
+    let mut files = files.as_slice();
+    if let Some(part) = args.part {
+        part.begin();
+        files = files.get(part.file..=part.file).unwrap_or_default();
+    }
+    let mut workloads = Vec::new();
+    let mut has_errors = false;
+    for file in files {
+        match Workload::load_cells(file, &args.overrides.overrides()) {
+            Ok(workload) => workloads.push(workload),
+            Err(errors) => {
+                show_errors(&errors);
+                has_errors = true;
+            }
+        }
+    }
+    if has_errors {
+        return ExitCode::from(EXIT_USAGE);
+    }
+    // Workloads with the same fixed ports cannot run in parallel, unless each run has its own network.
+    let share_ports = || {
+        let clusters = workloads.iter().flat_map(|cells| &cells.list).map(|(_, workload)| &workload.cluster);
+        let fixed: Vec<_> = clusters.filter(|cluster| cluster.port.is_some_and(|port| port != 0)).collect();
+        fixed.iter().any(|cluster| cluster.host_network)
+            || !fixed.is_empty() && !own_network::is_available().unwrap_or(false)
+    };
+    let jobs = match args.jobs {
+        Some(jobs) => usize::from(jobs),
+        None if workloads.len() > 1 && share_ports() => 1,
+        None => runner::default_jobs(),
+    };
+    let mut rows: Vec<WorkloadRow> = workloads.iter().map(|cells| planned(args, cells)).collect();
+    // `fail_fast` needs sequential runs.
+    if workloads.len() > 1 && jobs > 1 && !args.fail_fast {
+        return run_side_by_side(args, rows, jobs);
+    }
+    // Must happen before a second thread is started. If private networks are not permitted, the run reports that.
+    if !workloads.iter().flat_map(|cells| &cells.list).any(|(_, workload)| workload.cluster.host_network) {
+        let _ = machine::prepare();
+    }
+    let isolation = match isolate(args) {
+        Ok(isolation) => isolation,
+        Err(why) => {
+            eprintln!("error: {why}");
+            return ExitCode::from(EXIT_BROKEN);
+        }
+    };
+    let interrupt = match Interrupt::install() {
+        Ok(interrupt) => interrupt,
+        Err(error) => {
+            eprintln!("error: cannot listen for signals: {error}");
+            return ExitCode::from(EXIT_BROKEN);
+        }
+    };
+    let mut worst = EXIT_VALID;
+    for (workload, row) in workloads.iter().zip(&mut rows) {
+        let code = series::run(args, workload, (&interrupt, isolation.as_ref()), row);
+        worst = worse(worst, code);
+        if interrupt.asked() || (args.fail_fast && code != EXIT_VALID) {
+            break;
+        }
+    }
+    conclude(args, &rows, worst)
+}
+
+/// The row of a workload before its first run.
+fn planned(args: &RunArgs, cells: &Cells) -> WorkloadRow {
+    let name = cells.list.first().map_or("", |(_, workload)| &workload.name);
+    WorkloadRow::new(name, cells.list.len() as u64 * u64::from(args.repeat))
+}
+
+/// Ends the output of several workloads with one verdict for all, and returns the exit code.
+fn conclude(args: &RunArgs, rows: &[WorkloadRow], worst: u8) -> ExitCode {
+    // An interrupt between two runs leaves only valid ones behind, which say nothing about the rest.
+    let is_cut_short = worst == EXIT_VALID && !rows.iter().all(WorkloadRow::is_complete);
+    let code = if is_cut_short { EXIT_INTERRUPTED } else { worst };
+    if args.part.is_some() {
+        rows.iter().for_each(side_by_side::hand_over);
+    } else if rows.len() > 1 && !args.json && !args.quiet {
+        print(&overview::render(rows, code, &Style::stdout()));
+    }
+    ExitCode::from(code)
+}
+
+fn run_side_by_side(args: &RunArgs, mut rows: Vec<WorkloadRow>, jobs: usize) -> ExitCode {
+    match Interrupt::install() {
+        Ok(interrupt) => {
+            let worst = side_by_side::run(&mut rows, jobs, &|| interrupt.asked());
+            conclude(args, &rows, worst)
+        }
+        Err(error) => {
+            eprintln!("error: cannot listen for signals: {error}");
+            ExitCode::from(EXIT_BROKEN)
+        }
+    }
+}
+
+/// Moves this process to its own network, and tests which isolation is supported; `None` if it was not requested.
+fn isolate(args: &RunArgs) -> Result<Option<Isolation>, String> {
+    let required = args.require_isolation || args.isolation == IsolationMode::Required;
+    if !required && args.isolation == IsolationMode::None {
+        return Ok(None);
+    }
+    let entered = sandbox::run_network::enter();
+    let mut isolation = sandbox::probe().map_err(|error| error.to_string())?;
+    if let (false, Err(error)) = (isolation.network, entered) {
+        let why = format!("no private network can be created: {error}");
+        if !sandbox::is_refusal(&error) {
+            return Err(why);
+        }
+        isolation.parts.insert("net".to_owned(), format!("not: {why}"));
+    }
+    let missing = isolation.missing();
+    if required && !(isolation.is_full() && isolation.network) {
+        let missing = missing.join("; ");
+        return Err(format!(
+            "--require-isolation: nodes cannot be isolated from other files, processes and networks: {missing}"
+        ));
+    }
+    if isolation.root && args.isolation == IsolationMode::Full {
+        return Err(format!("nodes would be root of this machine: {}", isolation.missing_namespaces()));
+    }
+    if args.isolation == IsolationMode::Full && !args.quiet {
+        missing.iter().for_each(|line| eprintln!("warning: isolation: {line}"));
+    }
+    Ok(Some(isolation))
+}

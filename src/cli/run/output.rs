@@ -1,0 +1,46 @@
+//! What all commands need to talk to the user: printing, and commands to type next.
+
+use std::io::Write as _;
+use std::path::Path;
+
+/// Prints `text`, and ignores errors: the reader may have closed the pipe (`| head`).
+pub(in crate::cli) fn print(text: &str) {
+    let mut out = std::io::stdout().lock();
+    let _ = out.write_all(text.as_bytes());
+    if !text.ends_with('\n') {
+        let _ = out.write_all(b"\n");
+    }
+    let _ = out.flush();
+}
+
+/// The command line for the harness with `words`, using the same program name as this process.
+pub(in crate::cli) fn command(words: Vec<String>) -> String {
+    let called = std::env::args().next().unwrap_or_else(|| "harness".to_owned());
+    // Set by `cargo run`.
+    let by_cargo = std::env::var_os("CARGO").is_some();
+    format!("{} {}", program(&called, by_cargo), shell_words::join(words))
+}
+
+/// The shell command that started the harness.
+fn program(called: &str, by_cargo: bool) -> String {
+    let profile = Path::new(called).parent().and_then(Path::file_name);
+    match profile.filter(|_| by_cargo).and_then(|profile| profile.to_str()) {
+        Some("release") => "cargo run --release --".to_owned(),
+        Some("debug") => "cargo run --".to_owned(),
+        _ => shell_words::quote(called).into_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_program_name_is_preserved() {
+        assert_eq!(program("target/release/harness", true), "cargo run --release --");
+        assert_eq!(program("target/debug/harness", true), "cargo run --");
+        assert_eq!(program("./target/release/harness", false), "./target/release/harness");
+        assert_eq!(program("harness", true), "harness");
+        assert_eq!(program("/opt/my tools/harness", false), "'/opt/my tools/harness'");
+    }
+}

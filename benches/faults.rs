@@ -93,6 +93,7 @@ fn pause(number: u64) -> ScheduledFault {
         demands,
         drawn: false,
         pending: None,
+        written: harness::fault::Written { value: "A".into(), draws: None },
     }
 }
 

@@ -13,9 +13,10 @@ use super::overrides::{OverrideArgs, show_errors};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::client::Protocol;
 use crate::document;
+use crate::fault::schedule::MAX_SCHEDULED;
 use crate::grade::parse;
 use crate::report::style::clean;
-use crate::workload::{Cells, Workload};
+use crate::workload::{Cells, Overrides, PlainWorkload, Workload};
 
 /// Check workload files, protocol files and rubrics, without running anything
 #[derive(Args, Debug)]
@@ -26,12 +27,18 @@ pub struct ValidateArgs {
     /// Show when each fault begins and ends
     #[arg(long)]
     schedule: bool,
+    /// Print the workload with one [[fault]] for each fault that its seed gives, to edit or to keep as a test
+    #[arg(long, conflicts_with = "schedule")]
+    expand: bool,
     #[command(flatten)]
     overrides: OverrideArgs,
 }
 
 pub fn main(args: ValidateArgs) -> ExitCode {
     let overrides = args.overrides.overrides();
+    if args.expand {
+        return ExitCode::from(expand(&args.files, &overrides));
+    }
     let mut exit = EXIT_VALID;
     for file in &names::any(&args.files) {
         let table = document::read(file).map(|(_, table)| table).ok();
@@ -93,6 +100,43 @@ pub fn main(args: ValidateArgs) -> ExitCode {
 /// Prints text that quotes files and their names.
 fn print(text: &str) -> std::io::Result<()> {
     std::io::stdout().write_all(clean(text).as_bytes())
+}
+
+/// Prints the plain form of one workload, and returns the exit code.
+fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
+    let refuse = |why: String| {
+        eprintln!("error: {why}");
+        EXIT_USAGE
+    };
+    let [file] = &names::any(files)[..] else {
+        return refuse("--expand prints one workload at a time".to_owned());
+    };
+    let name = file.display();
+    if document::read(file).is_ok_and(|(_, table)| {
+        parse::is_rubric(&table) || Protocol::is_meant(|key| table.get(key).is_some())
+    }) {
+        return refuse(format!("{name} is not a workload, so it has no faults to expand"));
+    }
+    let workload = match Workload::load(file, overrides) {
+        Ok(workload) => workload,
+        Err(errors) => {
+            show_errors(&errors);
+            return EXIT_USAGE;
+        }
+    };
+    if !workload.matrix.is_empty() {
+        let flags: Vec<String> =
+            workload.matrix.iter().map(|axis| format!("--var {}={}", axis.name, axis.values[0])).collect();
+        return refuse(format!("{name} has a matrix: choose one of its cells, as with {}", flags.join(" ")));
+    }
+    let (text, count) = (PlainWorkload::of(&workload).to_string(), workload.faults.len());
+    if count > MAX_SCHEDULED || text.len() as u64 > document::MAX_FILE_BYTES {
+        return refuse(format!(
+            "{name}: a list of {count} faults is too long for a workload file: shorten the load with --set load.duration=…"
+        ));
+    }
+    // The reader may have closed the pipe (`| head`).
+    std::io::stdout().write_all(text.as_bytes()).map_or(EXIT_BROKEN, |()| EXIT_VALID)
 }
 
 fn schedule(workload: &Workload) -> String {

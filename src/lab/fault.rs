@@ -25,8 +25,8 @@ pub(super) struct ManualFault {
     pub label: String,
     /// The affected nodes; empty for a fault on links.
     pub target: Vec<String>,
-    /// Its value, as in a workload.
-    pub value: toml::Value,
+    /// The fault as it was scheduled, before its roles were resolved.
+    pub scheduled: ScheduledFault,
     /// The leader at request time.
     pub leader: Option<String>,
     /// The experiment number. An experiment ends when the cluster settles.
@@ -42,16 +42,15 @@ pub(super) fn decode(
     nodes: &[String],
     at: Duration,
     seed: u64,
-) -> Result<(ScheduledFault, toml::Value), String> {
-    let table = toml::Table::try_from(body).map_err(|_| {
+) -> Result<ScheduledFault, String> {
+    let mut table = toml::Table::try_from(body).map_err(|_| {
         "expected a fault as in a workload, such as {\"kill\": \"n2\"} or {\"partition\": [[\"n1\"], [\"n2\", \"n3\"]]}".to_owned()
     })?;
     if let Some(key) = ["at", "every"].into_iter().find(|key| table.contains_key(*key)) {
         return Err(format!("`{key}` is for workloads: this fault begins now"));
     }
-    let mut whole = table.clone();
-    whole.insert("at".into(), NOW.into());
-    let document = toml::Table::from_iter([("fault".to_owned(), toml::Value::Array(vec![whole.into()]))]);
+    table.insert("at".into(), NOW.into());
+    let document = toml::Table::from_iter([("fault".to_owned(), toml::Value::Array(vec![table.into()]))]);
     let text = toml::to_string(&document).map_err(|error| error.to_string())?;
     let told = |problems: document::Problems| {
         let told: Vec<String> = problems.list.iter().map(ToString::to_string).collect();
@@ -70,8 +69,7 @@ pub(super) fn decode(
     let mut fault = faults.pop().ok_or("this names no fault")?;
     fault.until = fault.until.map(|until| at + until);
     fault.at = at;
-    let value = table.get(fault.f).cloned().ok_or("this names no fault")?;
-    Ok((fault, value))
+    Ok(fault)
 }
 
 #[cfg(test)]
@@ -82,7 +80,7 @@ mod tests {
 
     fn decoded(body: Json) -> Result<ScheduledFault, String> {
         let nodes = ["n1", "n2", "n3"].map(str::to_owned);
-        decode(&body, &nodes, Duration::from_secs(7), 1).map(|(fault, _)| fault)
+        decode(&body, &nodes, Duration::from_secs(7), 1)
     }
 
     #[test]

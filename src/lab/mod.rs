@@ -44,6 +44,7 @@ use view::View;
 
 use crate::run::engine::{self, Finished};
 use crate::run::stage::Stage;
+use crate::workload::PlainWorkload;
 
 /// Maximum duration of a session.
 const MAX_DURATION: Duration = Duration::from_secs(7 * 86_400);
@@ -71,7 +72,7 @@ pub fn serve(
     for Setup { workload, .. } in &mut setups {
         workload.faults.clear();
         workload.requests.clear();
-        workload.resolved = saved::without_schedule(workload).to_string();
+        workload.resolved = PlainWorkload::of(workload).to_string();
         workload.load.duration = MAX_DURATION;
         if workload.load.rate == 0.0 {
             workload.load.rate = DEFAULT_RATE;

@@ -7,9 +7,9 @@ use toml::{Table, Value};
 use super::fault::ManualFault;
 use super::session::Session;
 use crate::document::units::show_duration;
-use crate::fault::kinds;
 use crate::fault::target::minority;
-use crate::workload::{ScheduledRequest, Workload};
+use crate::fault::{ScheduledFault, kinds};
+use crate::workload::{PlainWorkload, ScheduledRequest, Workload};
 
 /// How long the load runs before the first fault or request, and after the last one.
 const MARGIN: Duration = Duration::from_secs(1);
@@ -30,88 +30,59 @@ pub(super) fn workload(workload: &Workload, session: &Session, all: bool) -> Str
     let first = faults.iter().map(|fault| fault.at).chain(asked()).min().unwrap_or(now);
     let last = faults.iter().map(|fault| fault.ended.unwrap_or(now)).chain(asked()).max();
     let origin = first.saturating_sub(MARGIN);
-    let mut document = without_schedule(workload);
-    if let (Some(last), Some(Value::Table(load))) = (last, document.get_mut("load")) {
-        load.insert("duration".to_owned(), shown(last - origin + MARGIN));
-        load.insert("rate".to_owned(), session.load().rate.into());
+    let mut plain = PlainWorkload::of(workload);
+    if let Some(last) = last {
+        plain.set_load("duration", show_duration(whole_ms(last - origin + MARGIN)));
+        plain.set_load("rate", session.load().rate);
     }
-    let document = toml::to_string_pretty(&document).unwrap_or_else(|error| format!("# {error}\n"));
-    let faults = faults.iter().map(|fault| table(fault, origin, &workload.cluster.nodes));
-    let schedule: String =
-        faults.chain(requests.iter().map(|typed| request(&typed.scheduled, origin))).collect();
-    format!(
-        "# Saved by `harness lab`: the faults and requests of the session, at the same times.\n\n{document}{schedule}"
-    )
+    plain.faults = faults.iter().map(|fault| scheduled(fault, origin, &workload.cluster.nodes)).collect();
+    let moved =
+        |typed: &ScheduledRequest| ScheduledRequest { at: whole_ms(typed.at - origin), ..typed.clone() };
+    plain.requests = requests.iter().map(|typed| moved(&typed.scheduled)).collect();
+    format!("# Saved by `harness lab`: the faults and requests of the session, at the same times.\n\n{plain}")
 }
 
-/// The workload without its faults and requests: a session has only manual ones.
-pub(super) fn without_schedule(workload: &Workload) -> Table {
-    // It was written by `toml`.
-    let mut document: Table = workload.resolved.parse().unwrap_or_default();
-    document.retain(|key, _| !matches!(key, "chaos" | "fault" | "request"));
-    document
+fn whole_ms(time: Duration) -> Duration {
+    Duration::from_millis(time.as_millis() as u64)
 }
 
-/// The request as a `[[request]]`.
-fn request(ScheduledRequest { at, node, request }: &ScheduledRequest, origin: Duration) -> String {
-    let mut table = Table::from_iter([("at".to_owned(), shown(*at - origin))]);
-    let value = if request.value.is_nil() { String::new() } else { request.value.plain() };
-    for (key, text) in [("node", &**node), ("f", request.op.name), ("key", &request.key), ("value", &value)] {
-        table.extend((!text.is_empty()).then(|| (key.to_owned(), text.into())));
-    }
-    format!("\n[[request]]\n{table}")
-}
-
-fn shown(time: Duration) -> Value {
-    show_duration(Duration::from_millis(time.as_millis() as u64)).into()
-}
-
-/// The fault as a `[[fault]]`, with its value on one line.
-fn table(fault: &ManualFault, origin: Duration, nodes: &[String]) -> String {
+/// The fault as it took place, in a run whose load begins at `origin`.
+fn scheduled(fault: &ManualFault, origin: Duration, nodes: &[String]) -> ScheduledFault {
     // A restart ends when its process has ended, however long that takes.
     let ends_by_itself = kinds::find(fault.f).is_some_and(|kind| kind.absent_for.is_some());
-    let lasted = fault.ended.filter(|_| !ends_by_itself).map(|ended| ended - fault.at);
-    let lasts = lasted.map(|lasted| format!("for = {}\n", shown(lasted.max(Duration::from_millis(1)))));
-    let value = match &fault.leader {
-        Some(leader) => with_role(&fault.value, leader, nodes),
-        None => fault.value.clone(),
-    };
-    format!(
-        "\n[[fault]]\nat = {}\n{}{} = {value}\n",
-        shown(fault.at - origin),
-        lasts.unwrap_or_default(),
-        fault.f
-    )
+    let ended = if ends_by_itself { fault.scheduled.until } else { fault.ended };
+    let at = whole_ms(fault.at - origin);
+    let until = ended.map(|ended| at + whole_ms(ended - fault.at));
+    let mut saved = ScheduledFault { at, until, label: fault.label.clone(), ..fault.scheduled.clone() };
+    if let Some(leader) = &fault.leader {
+        saved.written.value = with_role(&saved.written.value, leader, nodes);
+    }
+    saved
 }
 
 /// Replaces the leader's name by its role.
 fn with_role(value: &Value, leader: &str, nodes: &[String]) -> Value {
     let is_leader = |value: &Value| value.as_str() == Some(leader);
-    match value {
-        value if is_leader(value) => "leader".into(),
-        Value::Array(items) => {
-            match items.iter().filter_map(Value::as_array).find(|group| group.iter().any(is_leader)) {
-                // Groups of a partition.
-                Some(group) if items.len() == 2 => {
-                    let others = items.iter().filter_map(Value::as_array).map(Vec::len).sum::<usize>();
-                    let mut isolated = Table::from_iter([("isolate".to_owned(), "leader".into())]);
-                    if others < nodes.len() || group.len() != 1 && group.len() != minority(nodes.len()) {
-                        return value.clone();
-                    }
-                    if group.len() > 1 {
-                        isolated.insert("with".to_owned(), "minority".into());
-                    }
-                    isolated.into()
-                }
-                _ => value.clone(),
-            }
+    // Roles can name the leader's side of a partition only if it is alone, or a largest minority.
+    let isolated = |side: &Value| {
+        let size = side.as_array().filter(|side| side.iter().any(is_leader))?.len();
+        let mut table = Table::from_iter([("isolate".to_owned(), "leader".into())]);
+        table.extend((size > 1).then(|| ("with".to_owned(), "minority".into())));
+        (size == 1 || size == minority(nodes.len())).then_some(Value::Table(table))
+    };
+    let named = match value {
+        value if is_leader(value) => Some("leader".into()),
+        Value::Array(groups) if groups.len() == 2 => {
+            let members: usize = groups.iter().filter_map(Value::as_array).map(Vec::len).sum();
+            groups.iter().find_map(isolated).filter(|_| members == nodes.len())
         }
-        Value::Table(table) => {
+        Value::Table(table) => table.get("isolate").and_then(isolated).or_else(|| {
             let role = |(key, value): (&String, &Value)| (key.clone(), with_role(value, leader, nodes));
-            table.iter().map(role).collect::<Table>().into()
-        }
-        _ => value.clone(),
-    }
+            Some(table.iter().map(role).collect::<Table>().into())
+        }),
+        _ => None,
+    };
+    named.unwrap_or_else(|| value.clone())
 }
 
 #[cfg(test)]
@@ -133,6 +104,7 @@ mod tests {
             saved("[['n2', 'n1'], ['n3', 'n4', 'n5']]"),
             "{ isolate = \"leader\", with = \"minority\" }"
         );
+        assert_eq!(saved("{ isolate = ['n1', 'n4'] }"), "{ isolate = \"leader\", with = \"minority\" }");
         // Neither is expressible with roles.
         for groups in ["[[\"n1\", \"n2\", \"n3\"], [\"n4\", \"n5\"]]", "[[\"n1\"], [\"n2\"]]"] {
             assert_eq!(saved(groups), groups);

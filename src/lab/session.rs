@@ -146,7 +146,7 @@ impl Session {
         if faults.len() >= MAX_FAULTS {
             return Err(Refusal::conflict(format!("a session can have {MAX_FAULTS} faults")));
         }
-        let (mut scheduled, value) =
+        let mut scheduled =
             fault::decode(body, &self.nodes, self.elapsed(), self.seed).map_err(Refusal::invalid)?;
         scheduled.id = faults.len() as u64;
         faults.push(ManualFault {
@@ -156,7 +156,7 @@ impl Session {
             ended: None,
             label: scheduled.label.clone(),
             target: scheduled.target.clone(),
-            value,
+            scheduled: scheduled.clone(),
             leader: shared.targets.leaders().leader_id().map(|id| id.to_string()),
             experiment: self.experiment.load(Ordering::Relaxed),
         });

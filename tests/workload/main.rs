@@ -8,6 +8,7 @@ mod key_table;
 mod matrix;
 #[path = "../mutation/mod.rs"]
 mod mutation;
+mod plain;
 mod properties;
 mod provision;
 mod rare;

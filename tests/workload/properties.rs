@@ -66,7 +66,7 @@ fn names_of(demand: &Demand) -> Vec<&String> {
     }
 }
 
-fn with_nodes(count: usize, rest: &str) -> String {
+pub(super) fn with_nodes(count: usize, rest: &str) -> String {
     let names: Vec<String> = (0..count).map(|index| format!("\"n{index}\"")).collect();
     let base = BASE.replace("\"A\", \"B\", \"C\"", &names.join(", "));
     let start = base.find("[[fault]]").unwrap();

@@ -26,6 +26,16 @@ impl Rng {
         Self(Pcg64Mcg::seed_from_u64(mixed ^ (mixed >> 31)))
     }
 
+    /// The position in the stream, from which [`Rng::resume`] continues it.
+    pub fn state(&self) -> u128 {
+        self.0.state()
+    }
+
+    /// The stream that continues where one had this [`state`](Rng::state).
+    pub fn resume(state: u128) -> Self {
+        Self(Pcg64Mcg::new(state))
+    }
+
     /// The next 64 random bits.
     pub fn bits(&mut self) -> u64 {
         self.0.next_u64()

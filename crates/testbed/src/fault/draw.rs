@@ -14,12 +14,14 @@ pub struct Draw<'a> {
     pub roles: Option<&'a Roles>,
     /// The roles resolved so far, in order.
     pub resolved: Vec<ResolvedRole>,
+    /// The state of the stream before a draw whose result a workload cannot name, such as the order of a ring.
+    pub unnamed_from: Option<u128>,
 }
 
 impl<'a> Draw<'a> {
     /// Draws from `rng` among `nodes`, with unknown roles.
     pub fn new(nodes: &'a [String], rng: Rng) -> Self {
-        Draw { nodes, rng, roles: None, resolved: Vec::new() }
+        Draw { nodes, rng, roles: None, resolved: Vec::new(), unnamed_from: None }
     }
 
     /// Whether role names are used in place of nodes.

@@ -1,6 +1,6 @@
 //! Selects the directed links affected by a fault.
 
-use super::kinds::{Draw, Effect, Fault};
+use super::kinds::{Draw, Effect, Fault, table};
 use super::roles::Role;
 use super::target::Target;
 use super::{Demand, Impairment};
@@ -76,8 +76,16 @@ impl Links {
         Some((links?, decoded?))
     }
 
-    /// Draws the links as pairs (from, to), at least one, with a label: "A→C", "all links".
-    pub fn draw(&self, draw: &mut Draw<'_>) -> (String, Vec<(String, String)>) {
+    /// Draws at least one link, and applies the same impairment to each. The label is `verb`, the links ("A→C", "all
+    /// links") and `rest`. `settings` are the keys of the fault's table that describe the impairment.
+    pub fn effect(
+        &self,
+        draw: &mut Draw<'_>,
+        verb: &str,
+        rest: &str,
+        impairment: Impairment,
+        settings: &[(&'static str, toml::Value)],
+    ) -> Effect {
         let from = self.from.draw(draw);
         let mut to = self.to.draw(draw);
         if let [only] = from.as_slice()
@@ -86,13 +94,14 @@ impl Links {
             // Both ends were drawn independently and are the same node: use its links to all others.
             to = draw.nodes.iter().filter(|node| *node != only).cloned().collect();
         }
-        let pairs: Vec<(String, String)> = from
+        let demands = from
             .iter()
             .flat_map(|from| to.iter().map(move |to| (from.clone(), to.clone())))
             .filter(|(from, to)| from != to)
+            .map(|(from, to)| Demand::Link { from, to, impairment })
             .collect();
         let others = |few: &[String]| to.len() == draw.nodes.len() && !few.is_empty();
-        let label = if from.len() == draw.nodes.len() && to.len() == draw.nodes.len() {
+        let links = if from.len() == draw.nodes.len() && to.len() == draw.nodes.len() {
             "all links".to_owned()
         } else if others(&from) {
             format!("{}→others", from.join(", "))
@@ -101,15 +110,9 @@ impl Links {
         } else {
             format!("{}→{}", from.join(", "), to.join(", "))
         };
-        (label, pairs)
-    }
-
-    /// Applies the same impairment to each drawn link. The label is `verb`, the links and `rest`.
-    pub fn effect(&self, draw: &mut Draw<'_>, verb: &str, rest: &str, impairment: Impairment) -> Effect {
-        let (links, pairs) = self.draw(draw);
-        let label = format!("{verb} {links}{rest}");
-        let demands = pairs.into_iter().map(|(from, to)| Demand::Link { from, to, impairment }).collect();
-        Effect { target: Vec::new(), label, demands }
+        let ends = [("from", self.from.written(&from, draw)), ("to", self.to.written(&to, draw))];
+        let value = table(ends.into_iter().chain(settings.iter().cloned()));
+        Effect { target: Vec::new(), label: format!("{verb} {links}{rest}"), demands, value }
     }
 }
 
@@ -123,11 +126,13 @@ pub struct LinkFault {
     pub rest: String,
     /// Applied to each link.
     pub impairment: Impairment,
+    /// The keys and values with which a workload asks for this impairment.
+    pub settings: Vec<(&'static str, toml::Value)>,
 }
 
 impl Fault for LinkFault {
     fn expand(&self, draw: &mut Draw<'_>) -> Effect {
-        self.links.effect(draw, &self.verb, &self.rest, self.impairment)
+        self.links.effect(draw, &self.verb, &self.rest, self.impairment, &self.settings)
     }
 }
 

@@ -42,8 +42,19 @@ pub struct ScheduledFault {
     pub until: Option<Duration>,
     /// The demands while it is in force. With role names in place of nodes while `pending`.
     pub demands: Vec<Demand>,
-    /// Whether it was drawn by `[chaos]`; such a fault is not required to happen.
+    /// Whether it was drawn by `[chaos]` or is `optional`; such a fault is not required to happen.
     pub drawn: bool,
     /// What is resolved only when the fault begins: its targets or its exact start.
     pub pending: Option<pending::Pending>,
+    /// How a workload asks for exactly this fault.
+    pub written: Written,
+}
+
+/// What a `[[fault]]` must say, besides its times, to have certain targets and demands.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Written {
+    /// The value of its kind's key, with the names of the nodes that were drawn.
+    pub value: toml::Value,
+    /// The state of the random stream for what `value` cannot name, such as one of the followers.
+    pub draws: Option<u128>,
 }

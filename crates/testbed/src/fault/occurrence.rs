@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::ScheduledFault;
 use super::kinds::{Draw, Fault, FaultKind};
 use super::pending::{Pending, When};
+use super::{ScheduledFault, Written};
 
 /// One occurrence of a fault that has not been scheduled yet.
 pub(super) struct Occurrence {
@@ -21,7 +21,9 @@ impl Occurrence {
     pub fn expand(self, fault: &Arc<dyn Fault>, draw: &mut Draw<'_>) -> ScheduledFault {
         let rng = draw.rng.clone();
         draw.resolved.clear();
+        draw.unnamed_from = None;
         let effect = fault.expand(draw);
+        let draws = if draw.resolved.is_empty() { draw.unnamed_from } else { Some(rng.state()) };
         let pending = (self.when != When::Due || !draw.resolved.is_empty()).then(|| Pending {
             fault: Arc::clone(fault),
             nodes: draw.nodes.into(),
@@ -42,6 +44,7 @@ impl Occurrence {
             demands: effect.demands,
             drawn: self.drawn,
             pending,
+            written: Written { value: effect.value, draws },
         }
     }
 }

@@ -26,12 +26,19 @@ pub struct PlannedFault {
     lasting: Option<Duration>,
     every: Option<Duration>,
     when: When,
+    optional: bool,
+    draws: Option<u128>,
 }
 
-const WHENS: &[&str] = &["writing"];
+/// The latest beginning, and the longest duration and period, of a fault.
+pub(crate) const LONGEST: Duration = Duration::from_secs(7 * 86_400);
 
-/// Keys for the timing of a `[[fault]]`.
-const TIMES: &[Key] = &[
+/// The value of `when` for [`When::Writing`].
+pub(crate) const WRITING: &str = "writing";
+const WHENS: &[&str] = &[WRITING];
+
+/// The keys of a `[[fault]]` that go with every kind.
+const COMMON: &[Key] = &[
     key("at", "when it begins, from the start of the load", duration_schema),
     key("for", "how long it lasts (default: until the heal at the end of the load)", duration_schema),
     key(
@@ -44,12 +51,24 @@ const TIMES: &[Key] = &[
         "writing: it begins as soon as a write is under way at its target, or 1s later",
         || json!({ "enum": WHENS }),
     ),
+    key(
+        "optional",
+        "whether the run also counts if the fault finds no leader or no datagram, as with those of `[chaos]` \
+         (default: false)",
+        || json!({ "type": "boolean" }),
+    ),
+    key(
+        "draws",
+        "fixes what is drawn for it, such as one of the followers, whatever the seed and the time; `harness validate \
+         --expand` writes it",
+        || json!({ "type": "string", "pattern": "^[0-9a-fA-F]{32}$" }),
+    ),
 ];
 
-/// All keys of a `[[fault]]` table: those for timing, and one per kind of fault.
+/// All keys of a `[[fault]]` table: the common ones, and one per kind of fault.
 pub fn keys() -> Vec<Key> {
     let kinds = FAULTS.iter().map(|kind| key(kind.name, kind.about, kind.schema));
-    TIMES.iter().cloned().chain(kinds).collect()
+    COMMON.iter().cloned().chain(kinds).collect()
 }
 
 /// JSON Schema of `fault`.
@@ -81,9 +100,8 @@ fn decode_one(
     let kind = named(&section, keys);
     let fault = kind.as_ref().zip(nodes).and_then(|((kind, field), nodes)| (kind.decode)(field, nodes));
 
-    let long = Duration::from_secs(7 * 86_400);
     let at_field = section.required("at", "at = \"3s\"");
-    let mut at = at_field.as_ref().and_then(|field| field.duration(Duration::ZERO..=long));
+    let mut at = at_field.as_ref().and_then(|field| field.duration(Duration::ZERO..=LONGEST));
     if let (Some(begins), Some(field), Some(load)) = (at, &at_field, load)
         && begins >= load
     {
@@ -94,7 +112,7 @@ fn decode_one(
         at = None;
     }
     let lasting = match section.field("for") {
-        Some(field) => field.duration(Duration::from_millis(1)..=long).map(Some),
+        Some(field) => field.duration(Duration::from_millis(1)..=LONGEST).map(Some),
         None => Some(kind.as_ref().and_then(|(kind, _)| kind.absent_for)),
     };
     let every = match section.field("every") {
@@ -106,6 +124,8 @@ fn decode_one(
         Some(field) => field.word(WHENS).map(|_| When::Writing),
         None => Some(When::Due),
     };
+    let optional = section.field("optional").map_or(Some(false), |field| field.truth());
+    let draws = section.field("draws").map_or(Some(None), |field| draws(&field, &section).map(Some));
     Some(PlannedFault {
         kind: kind?.0,
         fault: fault?.into(),
@@ -113,7 +133,26 @@ fn decode_one(
         lasting: lasting?,
         every: every?,
         when: when?,
+        optional: optional?,
+        draws: draws?,
     })
+}
+
+/// Decodes the state of a fault's random stream.
+fn draws(field: &Field<'_>, section: &Section<'_>) -> Option<u128> {
+    let text = field.text()?;
+    if text.len() != 32 || !text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+        field.fail(
+            format!("is {text:?}"),
+            "expected 32 hexadecimal digits, as `harness validate --expand` writes",
+        );
+        return None;
+    }
+    if section.field("every").is_some() {
+        field.fail("would give each repetition the same targets", "expected either `draws` or `every`");
+        return None;
+    }
+    u128::from_str_radix(text, 16).ok()
 }
 
 fn named<'a>(section: &Section<'a>, keys: &[Key]) -> Option<(&'static FaultKind, Field<'a>)> {
@@ -157,7 +196,7 @@ fn every(
     lasting: Option<Option<Duration>>,
     load: Option<Duration>,
 ) -> Option<Duration> {
-    let every = field.duration(Duration::from_millis(10)..=Duration::from_secs(7 * 86_400))?;
+    let every = field.duration(Duration::from_millis(10)..=LONGEST)?;
     if lasting == Some(None) {
         field.fail("repeats a fault that is never lifted", "expected a `for` beside it");
         return None;
@@ -171,12 +210,13 @@ fn every(
 }
 
 /// Describes faults that end a node which another fault already keeps down. The later fault has no effect
-/// until the earlier one is lifted, and the node is restarted only when both are.
+/// until the earlier one is lifted, and the node is restarted only when both are. Optional faults are left
+/// out, like those of `[chaos]`, which may overlap.
 pub fn overlaps(schedule: &[ScheduledFault]) -> Vec<String> {
     let ends = |fault: &ScheduledFault| fault.until.unwrap_or(Duration::MAX);
     let mut found: Vec<String> = Vec::new();
     let mut since: BTreeMap<&str, &ScheduledFault> = BTreeMap::new();
-    for fault in schedule {
+    for fault in schedule.iter().filter(|fault| !fault.drawn) {
         let ended = fault.demands.iter().filter_map(|demand| match demand {
             Demand::Down { node, .. } => Some(node.as_str()),
             _ => None,
@@ -219,9 +259,9 @@ pub fn expand(planned: &[PlannedFault], nodes: &[String], load: Duration, seed: 
         let mut repeat = 0;
         while at < load && schedule.len() < MAX_SCHEDULED {
             let label = format!("fault/{}/{}/{twin}/{repeat}", plan.kind.name, plan.at.as_nanos());
-            let mut draw = Draw::new(nodes, Rng::new(seed, &label));
+            let mut draw = Draw::new(nodes, plan.draws.map_or_else(|| Rng::new(seed, &label), Rng::resume));
             let until = plan.lasting.map(|lasting| at + lasting).filter(|until| *until < load);
-            let occurrence = Occurrence { kind: plan.kind, at, until, when: plan.when, drawn: false };
+            let occurrence = Occurrence { kind: plan.kind, at, until, when: plan.when, drawn: plan.optional };
             schedule.push(occurrence.expand(&plan.fault, &mut draw));
             let Some(every) = plan.every else { break };
             at += every;

@@ -85,6 +85,26 @@ impl Target {
         order.into_iter().map(|index| draw.nodes[index].clone()).collect()
     }
 
+    /// How a workload names `drawn`, the nodes that were drawn for this target. It is called after all draws of a fault:
+    /// one with a role is drawn again when it begins, so all its targets stay as they were given.
+    pub fn written(&self, drawn: &[String], draw: &Draw<'_>) -> toml::Value {
+        let names = |names: &[String]| match names {
+            [only] => only.as_str().into(),
+            _ if names.len() == draw.nodes.len() => "all".into(),
+            _ => names.to_vec().into(),
+        };
+        match self {
+            _ if draw.resolved.is_empty() => names(drawn),
+            Target::Names(given) => names(given),
+            Target::One => "one".into(),
+            Target::Random => "random".into(),
+            Target::Minority => "minority".into(),
+            Target::Majority => "majority".into(),
+            Target::All => "all".into(),
+            Target::Role(role) => role.name().into(),
+        }
+    }
+
     /// The node names, if they are fixed.
     pub fn fixed<'a>(&'a self, nodes: &'a [String]) -> Option<&'a [String]> {
         match self {

@@ -16,6 +16,7 @@ mod bounded;
 mod command;
 mod decode;
 mod file;
+mod plain;
 mod render;
 mod request;
 mod resolved;
@@ -25,6 +26,7 @@ mod template;
 mod vars;
 
 pub use command::{CommandError, OWN_FILE, find_command, resolve};
+pub use plain::PlainWorkload;
 pub use render::{NodeFacts, PeerFacts, RenderError, RenderedNode, render_node, render_setup};
 pub use template::TemplateError;
 

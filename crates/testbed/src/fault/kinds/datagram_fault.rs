@@ -6,6 +6,7 @@ use super::{Draw, Fault};
 use crate::fault::Impairment;
 use crate::fault::links::{FROM, LinkFault, Links, TO};
 use crate::fault::target::Target;
+use document::units::show_duration;
 use document::{Field, Key, Section, key, table_schema};
 
 /// The key for the share, besides `from` and `to`.
@@ -34,7 +35,17 @@ pub(super) fn schema() -> Json {
 fn fault(links: Links, verb: &str, share: f64, impairment: Impairment) -> Box<dyn Fault> {
     // In percent, rounded to avoid artefacts of binary fractions.
     let percent = (share * 1e6).round() / 1e4;
-    Box::new(LinkFault { links, verb: format!("{verb} {percent}% on"), rest: String::new(), impairment })
+    let mut settings = vec![("share", share.into())];
+    if let Impairment::Reorder { within, .. } = impairment {
+        settings.push(("within", show_duration(within).into()));
+    }
+    Box::new(LinkFault {
+        links,
+        verb: format!("{verb} {percent}% on"),
+        rest: String::new(),
+        impairment,
+        settings,
+    })
 }
 
 /// Decodes `verb = 0.1` for all links, or `verb = { from = "A", to = "B", share = 0.1 }`.

@@ -40,7 +40,15 @@ fn schema() -> Json {
 fn fault(links: Links, by: Duration, jitter: Duration) -> Box<dyn Fault> {
     let upto = if jitter.is_zero() { String::new() } else { format!(" to {}", show_duration(by + jitter)) };
     let rest = format!(" by {}{upto}", show_duration(by));
-    Box::new(LinkFault { links, verb: "delay".into(), rest, impairment: Impairment::Delay { by, jitter } })
+    let mut settings = vec![("by", show_duration(by).into())];
+    settings.extend((!jitter.is_zero()).then(|| ("jitter", show_duration(jitter).into())));
+    Box::new(LinkFault {
+        links,
+        verb: "delay".into(),
+        rest,
+        impairment: Impairment::Delay { by, jitter },
+        settings,
+    })
 }
 
 fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {

@@ -32,6 +32,7 @@ fn fault(links: Links, by: Duration) -> Box<dyn Fault> {
         verb: "jitter".into(),
         rest,
         impairment: Impairment::Delay { by: Duration::ZERO, jitter: by },
+        settings: vec![("by", show_duration(by).into())],
     })
 }
 

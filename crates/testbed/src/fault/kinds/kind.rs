@@ -53,17 +53,25 @@ pub struct Effect {
     pub label: String,
     /// The demands on nodes and links.
     pub demands: Vec<Demand>,
+    /// The value of the fault's key that has this effect in a workload; see [`Target::written`].
+    pub value: toml::Value,
 }
 
 impl Effect {
     pub(in crate::fault) fn on_nodes(
         label: String,
+        value: toml::Value,
         nodes: Vec<String>,
         demand: impl Fn(String) -> Demand,
     ) -> Self {
         let demands = nodes.iter().cloned().map(demand).collect();
-        Effect { target: nodes, label, demands }
+        Effect { target: nodes, label, demands, value }
     }
+}
+
+/// A table in the value of a fault.
+pub(in crate::fault) fn table(entries: impl IntoIterator<Item = (&'static str, toml::Value)>) -> toml::Value {
+    toml::Value::Table(entries.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
 }
 
 /// JSON Schema of a duration.

@@ -1,6 +1,7 @@
 //! All kinds of faults: their syntax and the demands they expand to. One file per fault; see [`FAULTS`].
 
 pub use super::draw::Draw;
+pub(super) use kind::table;
 pub use kind::{Decode, Effect, Fault, FaultKind, duration_schema};
 
 mod corrupt;

@@ -15,6 +15,7 @@ pub(super) struct NodeFault {
 impl Fault for NodeFault {
     fn expand(&self, draw: &mut Draw<'_>) -> Effect {
         let nodes = self.target.draw(draw);
-        Effect::on_nodes(format!("{} {}", self.verb, nodes.join(", ")), nodes, self.demand)
+        let value = self.target.written(&nodes, draw);
+        Effect::on_nodes(format!("{} {}", self.verb, nodes.join(", ")), value, nodes, self.demand)
     }
 }

@@ -200,63 +200,71 @@ fn draw_any(draw: &mut Draw<'_>, target: Target) -> Box<dyn Fault> {
 
 impl Fault for Partition {
     fn expand(&self, draw: &mut Draw<'_>) -> Effect {
-        let cut = |label: String, target: Vec<String>, cuts: Pairs| {
+        let cut = |label: String, target: Vec<String>, cuts: Pairs, value: toml::Value| {
             let demands = cuts
                 .into_iter()
                 .map(|(from, to)| Demand::Link { from, to, impairment: Impairment::Cut })
                 .collect();
-            Effect { target, label, demands }
+            Effect { target, label, demands, value }
         };
-        let grouped =
-            |groups: &[Vec<String>]| cut(format!("partition {}", show(groups)), Vec::new(), between(groups));
+        let grouped = |groups: &[Vec<String>]| {
+            cut(format!("partition {}", show(groups)), Vec::new(), between(groups), groups.to_vec().into())
+        };
         // The links are unknown until the roles are resolved.
-        let unknown = |verb: &str, target: Vec<String>, rest: &str| {
-            let label = format!("{verb} {}{rest}", target.join(" "));
-            Effect { target, label, demands: Vec::new() }
+        let unknown = |verb: &str, target: Vec<String>, rest: &str, value: toml::Value| {
+            cut(format!("{verb} {}{rest}", target.join(" ")), target, Vec::new(), value)
         };
-        let isolated = |target: Vec<String>, rest: &str| unknown("isolate", target, rest);
         let nodes = draw.nodes;
         let count = nodes.len();
         match self {
             Partition::Groups(groups) => grouped(groups),
             Partition::Isolate(target) => {
                 let mut chosen = target.draw(draw);
-                if draw.has_unresolved_roles() {
-                    return isolated(chosen, "");
-                }
                 if chosen.len() == count {
                     // A random target can be all nodes; leave at least one on the other side.
                     let spared = draw.rng.below(count as u64) as usize;
                     chosen.remove(spared.min(chosen.len() - 1));
                 }
+                let value = super::table([("isolate", target.written(&chosen, draw))]);
+                if draw.has_unresolved_roles() {
+                    return unknown("isolate", chosen, "", value);
+                }
                 let groups = split(draw.nodes, &chosen);
-                Effect { target: chosen, ..grouped(&groups) }
+                Effect { target: chosen, value, ..grouped(&groups) }
             }
             Partition::IsolateWithMinority(target) => {
                 let mut chosen = target.draw(draw);
                 if draw.has_unresolved_roles() {
-                    return isolated(chosen, " with a minority");
+                    let value = super::table([
+                        ("isolate", target.written(&chosen, draw)),
+                        ("with", COMPANY[0].into()),
+                    ]);
+                    return unknown("isolate", chosen, " with a minority", value);
                 }
-                // Only nodes that are up count.
-                let up = draw.roles.map_or(nodes, |roles| roles.followers.as_slice());
+                // Beside a role, only nodes that are up count. Otherwise the label has named the company in advance.
+                let roles = draw.roles.filter(|_| !draw.resolved.is_empty());
+                let up = roles.map_or(nodes, |roles| roles.followers.as_slice());
                 let mut others: Vec<&String> = up.iter().filter(|node| !chosen.contains(*node)).collect();
                 draw.rng.shuffle(&mut others);
                 others.truncate(minority(count).saturating_sub(chosen.len()));
                 chosen.extend(others.into_iter().cloned());
                 let groups = split(nodes, &chosen);
-                Effect { target: groups[0].clone(), ..grouped(&groups) }
+                let value = super::table([("isolate", groups[0].clone().into())]);
+                Effect { target: groups[0].clone(), value, ..grouped(&groups) }
             }
-            Partition::OneWay(links) => links.effect(draw, "cut", "", Impairment::Cut),
+            Partition::OneWay(links) => links.effect(draw, "cut", "", Impairment::Cut, &[]),
             Partition::Bridge(target) => {
                 let bridge = target.draw(draw);
+                let value = super::table([("bridge", target.written(&bridge, draw))]);
                 if draw.has_unresolved_roles() {
-                    return unknown("partition but for", bridge, "");
+                    return unknown("partition but for", bridge, "", value);
                 }
                 let rest: Vec<String> =
                     draw.nodes.iter().filter(|node| !bridge.contains(node)).cloned().collect();
+                draw.unnamed_from = Some(draw.rng.state());
                 let groups = random_split(draw, &rest, rest.len() / 2);
                 let label = format!("partition {} but for {}", show(&groups), bridge.join(" "));
-                cut(label, bridge, between(&groups))
+                cut(label, bridge, between(&groups), value)
             }
             Partition::Halves => grouped(&random_split(draw, nodes, count / 2)),
             Partition::Random => {
@@ -264,8 +272,9 @@ impl Fault for Partition {
                 grouped(&random_split(draw, nodes, size))
             }
             Partition::Ring => {
+                draw.unnamed_from = Some(draw.rng.state());
                 let (order, cuts) = ring(draw);
-                cut(format!("partition in a ring {}", order.join(" ")), Vec::new(), cuts)
+                cut(format!("partition in a ring {}", order.join(" ")), Vec::new(), cuts, "ring".into())
             }
         }
     }

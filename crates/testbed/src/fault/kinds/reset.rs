@@ -44,7 +44,7 @@ fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
 impl Fault for Reset {
     fn expand(&self, draw: &mut Draw<'_>) -> Effect {
         match self {
-            Reset::On(links) => links.effect(draw, "reset", "", Impairment::Reset),
+            Reset::On(links) => links.effect(draw, "reset", "", Impairment::Reset, &[]),
             Reset::Touching(target) => {
                 let chosen = target.draw(draw);
                 let mut demands = Vec::new();
@@ -65,7 +65,8 @@ impl Fault for Reset {
                 } else {
                     format!("reset links of {}", chosen.join(", "))
                 };
-                Effect { target: if all { Vec::new() } else { chosen }, label, demands }
+                let value = target.written(&chosen, draw);
+                Effect { target: if all { Vec::new() } else { chosen }, label, demands, value }
             }
         }
     }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::{Draw, Effect, Fault, FaultKind, duration_schema};
+use super::{Draw, Effect, Fault, FaultKind, duration_schema, table};
 use crate::fault::Demand;
 use crate::fault::target::Target;
+use document::units::show_duration;
 use document::{Field, Key, Val, key, table_schema};
 
 pub(super) static SLOW: FaultKind = FaultKind {
@@ -65,6 +66,11 @@ impl Fault for Slow {
         let nodes = self.target.draw(draw);
         let label = format!("slow {} to {:.0}%", nodes.join(", "), self.running * 100.0);
         let (running, period) = (self.running, self.period);
-        Effect::on_nodes(label, nodes, |node| Demand::Slow { node, running, period })
+        let value = table([
+            ("node", self.target.written(&nodes, draw)),
+            ("running", running.into()),
+            ("period", show_duration(period).into()),
+        ]);
+        Effect::on_nodes(label, value, nodes, |node| Demand::Slow { node, running, period })
     }
 }

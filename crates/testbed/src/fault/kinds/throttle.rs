@@ -28,8 +28,15 @@ fn schema() -> Json {
 }
 
 fn fault(links: Links, rate: u64) -> Box<dyn Fault> {
-    let rest = format!(" to {}/s", show_size(rate));
-    Box::new(LinkFault { links, verb: "throttle".into(), rest, impairment: Impairment::Throttle { rate } })
+    let shown = format!("{}/s", show_size(rate));
+    let (rest, settings) = (format!(" to {shown}"), vec![("rate", shown.into())]);
+    Box::new(LinkFault {
+        links,
+        verb: "throttle".into(),
+        rest,
+        impairment: Impairment::Throttle { rate },
+        settings,
+    })
 }
 
 fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {

@@ -147,7 +147,19 @@ fn fault(f: &'static str, at_ms: u64, until_ms: Option<u64>, demands: Vec<Demand
     let until = until_ms.map(Duration::from_millis);
     let at = Duration::from_millis(at_ms);
     let label = f.into();
-    ScheduledFault { id: at_ms, f, target: vec![], label, at, until, demands, drawn: false, pending: None }
+    let written = crate::fault::Written { value: "".into(), draws: None };
+    ScheduledFault {
+        id: at_ms,
+        f,
+        target: vec![],
+        label,
+        at,
+        until,
+        demands,
+        drawn: false,
+        pending: None,
+        written,
+    }
 }
 
 fn down(how: HowDown) -> Vec<Demand> {

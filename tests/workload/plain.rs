@@ -1,0 +1,245 @@
+//! A schedule that is written as a plain workload has the same faults at the same times.
+
+use std::path::Path;
+use std::process::Command;
+
+use harness::document::built_in;
+use harness::fault::ScheduledFault;
+use harness::fault::kinds::FAULTS;
+use harness::fault::roles::Roles;
+use harness::workload::{Overrides, PlainWorkload, Workload};
+use proptest::prelude::*;
+
+use super::properties::with_nodes;
+use super::{BASE, edited, led, parse};
+
+/// All that a fault does, for each node that may lead when it begins.
+fn effects(fault: &ScheduledFault, nodes: &[String]) -> String {
+    let ScheduledFault { id, f, target, label, at, until, demands, drawn, pending, .. } = fault;
+    let mut text = format!("{id} {f} {target:?} {label} {at:?} {until:?} {demands:?} {drawn}");
+    let Some(pending) = pending else { return text };
+    text += &format!(" {:?}", pending.when);
+    for leader in nodes {
+        let followers = nodes.iter().filter(|node| *node != leader).cloned().collect();
+        let effect = pending.resolve(label, Some(&Roles { leader: leader.clone(), followers })).unwrap();
+        text += &format!("\n{} {:?} {:?}", effect.label, effect.target, effect.demands);
+    }
+    // Where no node tells whether it leads, the leader is drawn.
+    if pending.resolve(label, None).is_err() {
+        text += &format!("\n{:?}", pending.pick(nodes));
+    }
+    text
+}
+
+fn load(text: &str, seed: u64) -> Workload {
+    let overrides = Overrides { seed: Some(seed), ..Overrides::default() };
+    Workload::parse(text, Path::new("w.toml"), &overrides).unwrap_or_else(|errors| panic!("{errors}"))
+}
+
+/// Asserts that the plain form of `workload` means the same with another seed, and returns it.
+fn written(workload: &Workload) -> String {
+    let text = PlainWorkload::of(workload).to_string();
+    let again = load(&text, workload.seed ^ 1);
+    let nodes = &workload.cluster.nodes;
+    assert_eq!(text.matches("\n[[fault]]").count(), workload.faults.len(), "{text}");
+    assert_eq!(again.faults.len(), workload.faults.len(), "{text}");
+    for (one, other) in workload.faults.iter().zip(&again.faults) {
+        assert_eq!(effects(one, nodes), effects(other, nodes), "{:?}", one.written);
+    }
+    assert_eq!(again.requests, workload.requests);
+    assert_eq!(
+        PlainWorkload::of(&again).settings.get("load"),
+        PlainWorkload::of(workload).settings.get("load")
+    );
+    assert_eq!((&again.vars, &again.checks), (&workload.vars, &workload.checks));
+    text
+}
+
+#[test]
+fn every_shipped_workload_can_be_written_plainly() {
+    let mut faults = 0;
+    for (name, text) in built_in::workloads() {
+        let mut table: toml::Table = text.parse().unwrap();
+        // The programs of other people's systems need not be installed.
+        table["cluster"]["command"] = "true".into();
+        table.remove("setup");
+        for seed in 0..if table.contains_key("chaos") { 8 } else { 1 } {
+            println!("{name}, seed {seed}");
+            let workload = load(&table.to_string(), seed);
+            faults += workload.faults.len();
+            written(&workload);
+        }
+    }
+    assert!(faults > 500, "only {faults} faults");
+}
+
+/// Each form of each kind of fault. `SOME` stands for any target, and `ONE` for one that is a single node.
+const FORMS: &[&str] = &[
+    "kill = SOME",
+    "stop = SOME",
+    "restart = SOME",
+    "pause = SOME",
+    "slow = SOME",
+    "slow = { node = SOME, running = 0.37, period = '250ms' }",
+    "partition = 'halves'",
+    "partition = 'random'",
+    "partition = 'ring'",
+    "partition = 'bridge'",
+    "partition = [['n2'], ['n0']]",
+    "partition = { isolate = ONE }",
+    "partition = { isolate = 'random' }",
+    "partition = { isolate = 'followers' }",
+    "partition = { isolate = ONE, with = 'minority' }",
+    "partition = { bridge = ONE }",
+    "partition = { from = SOME, to = 'one' }",
+    "partition = { from = 'followers', to = 'followers' }",
+    "delay = '1500us'",
+    "delay = { from = 'random', to = SOME, by = '1s', jitter = '3ms' }",
+    "jitter = { from = SOME, by = '1s' }",
+    "throttle = { to = SOME, rate = '1.5kB/s' }",
+    "reset = SOME",
+    "reset = { from = 'one', to = SOME }",
+    "drop = 0.123456",
+    "duplicate = { from = SOME, share = 1 }",
+    "reorder = { from = SOME, to = 'one', share = 0.5, within = '20ms' }",
+    "corrupt = { to = SOME, share = 0.0001 }",
+];
+
+/// The first four are single nodes.
+const TARGETS: [&str; 10] = [
+    "'n1'",
+    "'one'",
+    "'leader'",
+    "'follower'",
+    "['n0', 'n2']",
+    "'random'",
+    "'minority'",
+    "'majority'",
+    "'all'",
+    "'followers'",
+];
+
+/// The last lasts beyond the load.
+const TIMES: [&str; 4] = ["", "for = '500ms'\nevery = '4s'", "for = '1s'\nwhen = 'writing'", "for = '1h'"];
+
+#[test]
+fn the_forms_have_every_kind_of_fault() {
+    for kind in FAULTS {
+        assert!(FORMS.iter().any(|form| form.starts_with(&format!("{} =", kind.name))), "{}", kind.name);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 48,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..Default::default()
+    })]
+
+    #[test]
+    fn every_form_of_fault_can_be_written_plainly(
+        seed in 0..=i64::MAX as u64,
+        nodes in 3_usize..7,
+        choices in prop::collection::vec((0..TARGETS.len(), 0..TIMES.len()), FORMS.len()),
+    ) {
+        let table = |(form, (target, times)): (&&str, &(usize, usize))| {
+            let fault = form.replace("SOME", TARGETS[*target]).replace("ONE", TARGETS[target % 4]);
+            format!("[[fault]]\nat = '1s'\n{}\n{fault}\n", TIMES[*times])
+        };
+        let tables: String = FORMS.iter().zip(&choices).map(table).collect();
+        written(&load(&led(&with_nodes(nodes, &tables)), seed));
+    }
+
+    #[test]
+    fn all_that_chaos_draws_can_be_written_plainly(
+        seed in 0..=i64::MAX as u64,
+        nodes in 3_usize..7,
+        target in prop::sample::select(TARGETS.to_vec()),
+    ) {
+        let kinds: Vec<&str> = FAULTS.iter().map(|kind| kind.name).collect();
+        let chaos = format!("[chaos]\nfaults = {kinds:?}\nevery = '500ms'\ntargets = {target}\n");
+        let workload = load(&led(&with_nodes(nodes, &chaos)), seed);
+        written(&workload);
+        let words = ["one", "random", "minority", "majority"].map(|word| format!("{word:?}"));
+        for value in workload.faults.iter().map(|fault| fault.written.value.to_string()) {
+            prop_assert!(!words.iter().any(|word| value.contains(word)), "{value}");
+        }
+    }
+}
+
+#[test]
+fn the_times_of_a_long_run_are_exact() {
+    let text = edited("duration = \"10s\"", "duration = \"2d\"") + "[chaos]\nevery = '3h'\n";
+    written(&load(&text, 1));
+}
+
+#[test]
+fn a_fault_keeps_its_follower_when_it_is_moved_or_others_are_removed() {
+    let chaos = "[chaos]\nfaults = ['delay']\nevery = '500ms'\ntargets = 'follower'\n";
+    let workload = load(&led(&with_nodes(7, chaos)), 1);
+    let roles = Roles { leader: "n0".into(), followers: workload.cluster.nodes[1..].to_vec() };
+    let hit =
+        |fault: &ScheduledFault| fault.pending.as_ref().unwrap().resolve("", Some(&roles)).unwrap().demands;
+    for fault in &workload.faults {
+        let moved = ScheduledFault { at: fault.at / 2, ..fault.clone() };
+        let alone = PlainWorkload { faults: vec![moved], ..PlainWorkload::of(&workload) };
+        assert_eq!(hit(&load(&alone.to_string(), 2).faults[0]), hit(fault));
+    }
+}
+
+#[test]
+fn mistakes_in_draws_are_named() {
+    let errors = |lines: &str| {
+        parse(&edited("kill = \"B\"", &format!("kill = 'one'\n{lines}"))).unwrap_err().to_string()
+    };
+    for draws in ["''", "'7'", &format!("'+{}'", "f".repeat(31)), &format!("'{}'", "g".repeat(32))] {
+        assert!(errors(&format!("draws = {draws}")).contains("expected 32 hexadecimal digits"), "{draws}");
+    }
+    let repeated = errors(&format!("draws = '{}'\nevery = '5s'", "f".repeat(32)));
+    assert!(repeated.contains("would give each repetition the same targets"), "{repeated}");
+}
+
+#[test]
+fn the_command_line_prints_a_plain_workload() {
+    let folder = tempfile::tempdir().unwrap();
+    let request = "[[request]]\nat = '1s'\nnode = 'A'\nf = 'write'\nkey = 'k'\nvalue = 'word'\n";
+    let text = format!("{BASE}{request}[chaos]\nfaults = ['partition', 'delay']\nevery = '3s'\n");
+    std::fs::write(folder.path().join("w.toml"), &text).unwrap();
+    let validate = |arguments: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_harness"));
+        let output = command.current_dir(folder.path()).arg("validate").args(arguments).output().unwrap();
+        (
+            output.status.code(),
+            String::from_utf8(output.stdout).unwrap(),
+            String::from_utf8(output.stderr).unwrap(),
+        )
+    };
+    let (code, printed, _) = validate(&["--expand", "--seed", "7", "w.toml"]);
+    assert_eq!((code, &printed), (Some(0), &written(&load(&text, 7))));
+    assert!(
+        printed.contains("\nseed = 7\n") && printed.contains("node = \"{{ harness }} node lww\""),
+        "{printed}"
+    );
+    insta::assert_snapshot!(
+        "plain",
+        printed.split_once("\n[[fault]]").map(|(_, rest)| format!("[[fault]]{rest}")).unwrap()
+    );
+
+    let many = [
+        "--expand",
+        "w.toml",
+        "--set=load.duration=99s",
+        "--set=fault.0.every=10ms",
+        "--set=chaos.every=100ms",
+    ];
+    for (arguments, said) in [
+        (&["--expand", "w.toml", "w.toml"][..], "one workload at a time"),
+        (&["--expand", "protocols/lab2"], "is not a workload"),
+        (&["--expand", "quorum/exercise3"], "--var"),
+        (&many, "too long for a workload file"),
+    ] {
+        let (code, printed, told) = validate(arguments);
+        assert!(code == Some(2) && printed.is_empty() && told.contains(said), "{arguments:?}: {told}");
+    }
+}

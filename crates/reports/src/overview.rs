@@ -26,6 +26,8 @@ pub struct WorkloadRow {
     violated: Vec<String>,
     /// The first reason of the worst run.
     why: String,
+    /// The first sentence about downtime in any run.
+    downtime: Option<String>,
     /// The folder of the worst run; of valid runs, that of the last.
     folder: Option<String>,
 }
@@ -91,6 +93,10 @@ impl WorkloadRow {
             if !self.violated.contains(&check.name) {
                 self.violated.push(check.name.clone());
             }
+        }
+        if let (None, Some(sentence)) = (&self.downtime, results.downtime.first()) {
+            let seed = if self.planned > 1 { format!("Seed {}: ", results.seed) } else { String::new() };
+            self.downtime = Some(seed + &shortened(sentence, REASON_WIDTH));
         }
         self.add(exit_code, results.why.first().map_or("", String::as_str), results.folder.clone());
     }
@@ -163,8 +169,9 @@ impl WorkloadRow {
 pub fn render(rows: &[WorkloadRow], exit_code: u8, style: &Style) -> String {
     let cells = |with_reports: bool| -> Vec<Vec<String>> {
         let of_row = |row: &WorkloadRow| {
-            let report = row.report().filter(|_| with_reports).unwrap_or_default();
-            let details = format!("{}\n{report}", row.reason()).trim().to_owned();
+            let lines = [Some(row.reason()), row.downtime.clone(), row.report().filter(|_| with_reports)];
+            let lines: Vec<String> = lines.into_iter().flatten().filter(|line| !line.is_empty()).collect();
+            let details = lines.join("\n");
             vec![row.workload.clone(), row.ending().name().to_owned(), details]
         };
         rows.iter().map(of_row).collect()

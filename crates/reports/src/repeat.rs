@@ -38,6 +38,9 @@ pub struct RepeatRun {
     pub duration_ms: u64,
     /// Why its verdict is not valid.
     pub why: Vec<String>,
+    /// What did not work for a long time, as in its results.
+    #[serde(default)]
+    pub downtime: Vec<String>,
     /// The results folder.
     pub folder: Option<String>,
     /// The command that repeats it.
@@ -110,6 +113,7 @@ impl RepeatSummary {
             exit_code: results.exit_code,
             duration_ms: results.duration_ms,
             why: results.why.clone(),
+            downtime: results.downtime.clone(),
             folder: results.folder.clone(),
             rerun: results.rerun.clone(),
         });
@@ -150,6 +154,15 @@ impl RepeatSummary {
             }
             if !first.rerun.is_empty() {
                 let _ = writeln!(out, "Run it again with that seed:\n  {}", style.text(&first.rerun));
+            }
+        }
+        let down: Vec<&RepeatRun> = self.runs.iter().filter(|run| !run.downtime.is_empty()).collect();
+        if let Some(first) = down.first() {
+            let line =
+                format!("downtime: {} of {total} {plural}, the first with seed {}", down.len(), first.seed);
+            let _ = writeln!(out, "\n{}", style.paint(Paint::Doubt, &style.wrap(&line, 2)));
+            for sentence in &first.downtime {
+                let _ = writeln!(out, "{}", style.wrap(&format!("- {sentence}"), 2));
             }
         }
         if total == 0 {
@@ -293,6 +306,24 @@ mod tests {
     └─────────────┴────────┴───────────┴───────┘
     all 2 runs were valid
     ");
+    }
+
+    #[test]
+    fn an_outage_is_named_although_all_runs_are_valid() {
+        let outage = "No write was acknowledged for 5.0 s.";
+        let down = Results { downtime: vec![outage.to_owned()], ..run(43, [Valid, Valid]) };
+        let mut summary = RepeatSummary::new("outage");
+        let mut row = crate::overview::WorkloadRow::new("outage", 3);
+        for results in [run(42, [Valid, Valid]), down, run(44, [Valid, Valid])] {
+            summary.push(&results);
+            row.push(&results, EXIT_VALID);
+        }
+        let text = summary.render(&Style::PLAIN);
+        let end =
+            format!("downtime: 1 of 3 runs, the first with seed 43\n- {outage}\nall 3 runs were valid\n");
+        assert!(text.ends_with(&end), "{text}");
+        let text = crate::overview::render(&[row], EXIT_VALID, &Style::PLAIN);
+        assert!(text.contains(&format!("Seed 43: {outage}")), "{text}");
     }
 
     #[test]

@@ -231,7 +231,8 @@ fn named(cell: &[(String, String)]) -> String {
 /// The result of one run of a matrix: `W=1 R=2 seed 7: invalid (quorum is violated)`.
 fn one_line(cell: &[(String, String)], results: &Results) -> String {
     let style = Style::stdout();
-    let why = results.why.first().map(|why| format!(" ({why})")).unwrap_or_default();
+    let why =
+        results.why.first().or(results.downtime.first()).map(|why| format!(" ({why})")).unwrap_or_default();
     let verdict = results.verdict.name();
     let line = format!("{} seed {}: {verdict}{why}", named(cell), results.seed);
     style.paint(Paint::of(results.verdict), &style.wrap(&line, 2))

@@ -114,6 +114,9 @@ pub enum GradeError {
     /// The rubric's command does not work on this machine for any submission.
     #[error("the rubric's `submission.node` cannot be run here: {0}")]
     Node(String),
+    /// A workload or protocol was removed or damaged after the rubric had been read.
+    #[error("a file of the rubric has become unreadable during the grading: {0}")]
+    Unreadable(String),
     /// Error of the file system, or a process could not be started.
     #[error("{what}: {source}")]
     Io {
@@ -437,7 +440,10 @@ fn run_pending(
         why,
         log,
         folder: relative(&left, &folder_of(grading.out, name)),
-        rerun: unit.rerun(hit_limit),
+        rerun: unit.rerun(hit_limit).map_err(|problems| {
+            let titles: Vec<&str> = problems.list.iter().map(|problem| problem.title.as_str()).collect();
+            GradeError::Unreadable(format!("{}: {}", problems.source.name, titles.join("; ")))
+        })?,
         duration_ms: u64::try_from(attempt.took.as_millis()).unwrap_or(u64::MAX),
         host: attempt.machine.load,
         basis: fingerprints.item(&item.name),

@@ -1,7 +1,7 @@
 //! Parses a rubric, and reports all errors with their positions.
 
 use std::collections::BTreeMap;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Component, Path};
 use std::time::Duration;
 
 use super::rubric::{CheckPoints, Credit, DIR, Rubric, RubricItem, SubmissionRules};
@@ -223,15 +223,15 @@ fn item(
     if !fine {
         return None;
     }
-    let protocol = PathBuf::from(&parsed.client.protocol);
-    let is_file = file.parent().is_some_and(|beside| beside.join(&protocol).is_file());
+    let workload = std::path::absolute(&file).unwrap_or(file);
+    let protocol = workload.parent().map(|beside| beside.join(&parsed.client.protocol));
     Some(RubricItem {
         name,
         about: text_of(section, "about"),
-        workload: std::path::absolute(&file).unwrap_or(file),
+        workload,
         repeats: u32::try_from(repeats).ok()?,
         timeout,
-        protocol: is_file.then_some(protocol),
+        protocol: protocol.filter(|file| file.is_file()),
         fixed_ports: parsed.cluster.port.is_some_and(|port| port != 0),
         set,
         vars,

@@ -47,8 +47,7 @@ fn of_item(rubric: &Rubric, item: &RubricItem, version: &str) -> String {
         item.name.clone(),
         content(&item.workload),
     ];
-    let beside = item.workload.parent().unwrap_or(Path::new(""));
-    parts.extend(item.protocol.iter().map(|protocol| content(&beside.join(protocol))));
+    parts.extend(item.protocol.iter().map(|protocol| content(protocol)));
     parts.extend(rubric.submission.limits.iter().map(|limit| format!("limit {limit}")));
     parts.extend(item.set.iter().map(|set| format!("set {set}")));
     parts.extend(item.vars.iter().map(|var| format!("var {var}")));

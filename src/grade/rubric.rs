@@ -56,7 +56,7 @@ pub struct RubricItem {
     pub timeout: Duration,
     /// Whether its nodes use ports fixed by the workload, so that two runs cannot be concurrent.
     pub fixed_ports: bool,
-    /// The protocol file of the workload, relative to it; `None`: a built-in protocol.
+    /// The protocol file of the workload, as an absolute path; `None`: a built-in protocol.
     pub protocol: Option<PathBuf>,
     /// Additional settings, as for `--set`.
     pub set: Vec<String>,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::record::UnitId;
 use super::rubric::{Rubric, RubricItem};
-use crate::document::{self, built_in};
+use crate::document::{self, Problems, built_in};
 use crate::report::results::Results;
 use crate::runner::host::{HostWatch, MachineState};
 pub use crate::runner::process::RunEnd;
@@ -58,9 +58,12 @@ impl Unit<'_> {
 
     /// Shell commands that repeat the run in the folder of a student's program. They name no file of this machine, and
     /// carry the workload with them unless it is built in. Limits need Linux, so they are only set `with_limits`.
-    pub fn rerun(&self, with_limits: bool) -> String {
+    ///
+    /// # Errors
+    /// The workload or its protocol cannot be read.
+    pub fn rerun(&self, with_limits: bool) -> Result<String, Problems> {
         let mut lines = Vec::from_iter(self.rubric.submission.build.clone());
-        let text_of = |path: &Path| document::read(path).map(|(source, _)| source.text).unwrap_or_default();
+        let text_of = |path: &Path| document::read(path).map(|(source, _)| source.text);
         let mut write = |text: String, ending: &str| {
             let file = format!("graded-{}{ending}", self.item.name);
             let text: Vec<&str> = text.lines().collect();
@@ -71,14 +74,13 @@ impl Unit<'_> {
             ));
             file
         };
-        let text = text_of(&self.item.workload);
+        let text = text_of(&self.item.workload)?;
         let workload = match built_in::workloads().find(|(_, shipped)| *shipped == text) {
             Some((name, _)) => name.to_owned(),
             None => write(text, ".toml"),
         };
-        let beside = self.item.workload.parent().unwrap_or(Path::new(""));
-        let protocol =
-            self.item.protocol.as_ref().map(|file| write(text_of(&beside.join(file)), ".protocol.toml"));
+        let protocol = self.item.protocol.as_deref().map(text_of).transpose()?;
+        let protocol = protocol.map(|text| write(text, ".protocol.toml"));
         let keep = |set: &str| {
             (with_limits || !set.starts_with("cluster.limits."))
                 && (protocol.is_none() || !set.starts_with("client.protocol="))
@@ -88,7 +90,7 @@ impl Unit<'_> {
         words.extend(protocol.into_iter().flat_map(|file| ["--protocol".to_owned(), file]));
         // As in the grading, each node starts in a copy of the folder.
         lines.push(format!("{} --set cluster.copy=\"$PWD\"", shell_words::join(words)));
-        lines.join("\n")
+        Ok(lines.join("\n"))
     }
 }
 
@@ -234,14 +236,21 @@ mod tests {
         };
         let flags = |item| format!("--node 'python3 ./node.py' --seed {}", unit(item).seed());
         let copy = "--set cluster.copy=\"$PWD\"";
-        assert_eq!(unit(0).rerun(false), format!("make all\nharness run lab2/outage {} {copy}", flags(0)));
-        assert!(unit(0).rerun(true).contains("cluster.limits.memory=4GiB"));
+        assert_eq!(
+            unit(0).rerun(false).unwrap(),
+            format!("make all\nharness run lab2/outage {} {copy}", flags(0))
+        );
+        assert!(unit(0).rerun(true).unwrap().contains("cluster.limits.memory=4GiB"));
         let expected = format!(
             "make all\ncat > graded-own.toml <<'END_OF_FILE'\n{own}END_OF_FILE\n\
              cat > graded-own.protocol.toml <<'END_OF_FILE'\n{protocol}END_OF_FILE\n\
              harness run graded-own.toml {} --protocol graded-own.protocol.toml {copy}",
             flags(1)
         );
-        assert_eq!(unit(1).rerun(false), expected);
+        assert_eq!(unit(1).rerun(false).unwrap(), expected);
+        for file in ["talk.toml", "own.toml"] {
+            fs::remove_file(folder.path().join(file)).unwrap();
+            assert!(unit(1).rerun(false).unwrap_err().to_string().contains(file));
+        }
     }
 }

@@ -63,3 +63,29 @@ fn the_name_of_a_valid_file_is_no_command() {
         shows_only_text(&lab, &["validate", file]);
     }
 }
+
+#[test]
+fn grades_are_escaped_in_a_log_and_exact_as_data() {
+    let lab = Lab::new("ci-log-grades");
+    let write = |file: &str, text: &str| std::fs::write(lab.dir.path().join(file), text).unwrap();
+    // An item is named after its workload.
+    write("##[error]forged.toml", harness::document::built_in::text("outage").unwrap());
+    let item = "[[item]]\nworkload = '##[error]forged.toml'\nchecks = { lww = 1 }\n";
+    write(
+        "rubric.toml",
+        &format!("name = 'Lab'\n[submission]\nnode = '{{{{ harness }}}} {{{{ dir }}}}'\n{item}"),
+    );
+    write("grading.jsonl", "{\"record\":\"part\",\"which\":1,\"of\":1,\"submissions\":[\"ann\"]}\n");
+    let merge = |out: &str| {
+        let mut command = lab.command();
+        command.args(["grade", "--merge", ".", "--rubric", "rubric.toml", "--format", "csv", "--out", out]);
+        command.env("CI", "true");
+        command
+    };
+    let logged = String::from_utf8(merge("logged").output().unwrap().stdout).unwrap();
+    let redirected = lab.start_command(merge("redirected")).wait();
+    let stored = std::fs::read_to_string(lab.dir.path().join("redirected/grades.csv"));
+    assert!(redirected.stdout.contains("##[error]forged"), "{redirected:?}");
+    assert_eq!(redirected.stdout, stored.unwrap());
+    assert_eq!(logged, redirected.stdout.replace("##[", "##\\["));
+}

@@ -1,6 +1,6 @@
 //! `harness grade DIR --rubric FILE`: grades the submissions of a class.
 
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -150,8 +150,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     }
     let mut theirs = vec![from.clone(), args.rubric.clone()];
     theirs.extend(rubric.items.iter().map(|item| item.workload.clone()));
-    let protocols =
-        rubric.items.iter().filter_map(|item| Some(item.workload.parent()?.join(item.protocol.as_ref()?)));
+    let protocols = rubric.items.iter().filter_map(|item| item.protocol.clone());
     let own: Vec<PathBuf> = theirs[1..].iter().cloned().chain(protocols).chain([out.to_owned()]).collect();
     let download = Download::unpack(from, out).map_err(usage)?;
     let mut submissions = match &download {
@@ -310,6 +309,7 @@ fn show(args: &GradeArgs, rubric: &Rubric, class: &ClassScore, known: &KnownResu
                 }
             )
         }
+        (Format::Csv, _) if prints_to_log() => as_log(&outputs::csv(rubric, class)),
         (Format::Csv, _) => outputs::csv(rubric, class),
         (Format::Json, _) => outputs::json(rubric, class),
         (Format::Gradescope, [only]) => outputs::gradescope(rubric, only, known),
@@ -322,4 +322,17 @@ fn show(args: &GradeArgs, rubric: &Rubric, class: &ClassScore, known: &KnownResu
     let _ = std::io::stdout().write_all(text.as_bytes());
     let open = class.submissions.iter().any(SubmissionScore::needs_review);
     ExitCode::from(if open { EXIT_UNKNOWN } else { EXIT_VALID })
+}
+
+/// Whether standard output is a terminal or the log of a CI job. A file, or a pipe elsewhere, gets data as it is.
+fn prints_to_log() -> bool {
+    // GitHub and GitLab set the first; the others are those of Azure Pipelines and TeamCity.
+    let is_ci = ["CI", "TF_BUILD", "TEAMCITY_VERSION"].iter().any(|name| std::env::var_os(name).is_some());
+    let is_file = || std::fs::metadata("/dev/stdout").is_ok_and(|target| target.is_file());
+    std::io::stdout().is_terminal() || is_ci && !is_file()
+}
+
+/// Cleans the rows of a CSV file, and keeps their ends.
+fn as_log(csv: &str) -> String {
+    csv.split("\r\n").map(clean).collect::<Vec<_>>().join("\r\n")
 }

@@ -12,7 +12,7 @@ use checks::{CheckMode, Verdict};
 /// Maximum number of seeds per row.
 const SHOWN_SEEDS: usize = 8;
 
-/// Summary of several runs. Its JSON is written to `summary.json`, next to the runs' results.
+/// Summary of several runs. `--json` prints it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RepeatSummary {
     /// The schema version, as in `results.json`.

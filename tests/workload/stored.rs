@@ -1,6 +1,7 @@
 //! What users have stored with released versions opens whole. Each folder of `tests/stored/` was written by the commit that
 //! it is named after; only the path of the binary was replaced. The gradings are tested in `src/grade/class/`.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -8,21 +9,37 @@ use harness::report::results::Results;
 use harness::workload::{Overrides, Workload};
 use serde_json::Value as Json;
 
-const COMMITS: [&str; 2] = ["aaf0c68", "e5dee82"];
+/// The folders of runs, with their verdicts. The bundled nodes had a bug in the invalid ones.
+const RUNS: [(&str, &str); 10] = [
+    ("aaf0c68", "invalid"),
+    ("e5dee82", "invalid"),
+    ("e5dee82/lww-valid", "valid"),
+    ("e5dee82/lww-invalid", "invalid"),
+    ("e5dee82/quorum-valid", "valid"),
+    ("e5dee82/quorum-invalid", "invalid"),
+    ("e5dee82/broadcast-valid", "valid"),
+    ("e5dee82/broadcast-invalid", "invalid"),
+    ("e5dee82/pubsub-valid", "valid"),
+    ("e5dee82/pubsub-invalid", "invalid"),
+];
 
-fn stored(commit: &str, file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored").join(commit).join(file)
+fn stored(folder: &str, file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored").join(folder).join(file)
 }
 
-fn stored_results(commit: &str) -> Json {
-    serde_json::from_slice(&std::fs::read(stored(commit, "results.json")).unwrap()).unwrap()
+fn stored_results(folder: &str) -> Json {
+    serde_json::from_slice(&std::fs::read(stored(folder, "results.json")).unwrap()).unwrap()
 }
 
-/// The exit code and output of `harness COMMAND PATH LAST`.
-fn run(command: &str, path: &Path, last: &str) -> (Option<i32>, String) {
+/// The exit code, standard output and standard error of `harness COMMAND PATH LAST`.
+fn run(command: &str, path: &Path, last: &str) -> (Option<i32>, String, String) {
     let output =
         Command::new(env!("CARGO_BIN_EXE_harness")).arg(command).arg(path).arg(last).output().unwrap();
-    (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    (
+        output.status.code(),
+        String::from_utf8(output.stdout).unwrap(),
+        String::from_utf8(output.stderr).unwrap(),
+    )
 }
 
 /// Asserts that `new` has everything that `old` has, at the same place.
@@ -39,40 +56,55 @@ fn assert_kept(old: &Json, new: &Json, at: &str) {
     }
 }
 
+fn checks(results: &Json) -> &[Json] {
+    results["checks"].as_array().unwrap()
+}
+
+fn violations(check: &Json) -> &[Json] {
+    check["violations"].as_array().unwrap()
+}
+
 #[test]
 fn results_keep_every_field_and_are_shown() {
-    for commit in COMMITS {
-        let read = Results::read(&stored(commit, "results.json")).unwrap();
-        assert_kept(&stored_results(commit), &serde_json::from_str(&read.to_json()).unwrap(), commit);
+    for (folder, _) in RUNS {
+        let then = stored_results(folder);
+        let read = Results::read(&stored(folder, "results.json")).unwrap();
+        assert_kept(&then, &serde_json::from_str(&read.to_json()).unwrap(), folder);
+        let first = checks(&then).iter().flat_map(violations).next();
+        let named = first.map_or(&checks(&then)[0]["name"], |violation| &violation["kind"]).as_str().unwrap();
         for format in ["--verbose", "--markdown", "--junit", "--html"] {
-            let (code, shown) = run("report", &stored(commit, ""), format);
-            assert!(code == Some(0) && shown.contains("diverged"), "{commit} {format}: {shown}");
+            let (code, shown, warned) = run("report", &stored(folder, ""), format);
+            assert!(code == Some(0) && shown.contains(named), "{folder} {format}: {shown}");
+            assert_eq!(warned, "", "{folder} {format}");
         }
     }
 }
 
 #[test]
-fn histories_get_the_verdicts_that_they_got_then() {
-    let verdicts = |results: &Json| {
-        let checks = results["checks"].as_array().unwrap().iter();
-        checks
-            .map(|check| ["name", "verdict", "violations_total"].map(|field| check[field].clone()))
-            .collect::<Vec<_>>()
+fn histories_get_the_verdicts_and_violations_that_they_got_then() {
+    let findings = |results: &Json| {
+        let of_check = |check: &Json| {
+            let proofs = violations(check).iter().map(|found| format!("{} {}", found["kind"], found["ops"]));
+            let proofs: Vec<String> = proofs.collect();
+            (
+                check["name"].to_string(),
+                format!("{} {} {proofs:?}", check["verdict"], check["violations_total"]),
+            )
+        };
+        checks(results).iter().map(of_check).collect::<BTreeMap<_, _>>()
     };
-    for commit in COMMITS {
-        let (code, now) = run("check", &stored(commit, "history.jsonl"), "--json");
-        assert_eq!(code, Some(1), "{commit}");
-        assert_eq!(
-            verdicts(&serde_json::from_str(&now).unwrap()),
-            verdicts(&stored_results(commit)),
-            "{commit}"
-        );
+    for (folder, verdict) in RUNS {
+        let (code, now, _) = run("check", &stored(folder, "history.jsonl"), "--json");
+        let (then, now) = (stored_results(folder), serde_json::from_str::<Json>(&now).unwrap());
+        assert_eq!(findings(&now), findings(&then), "{folder}");
+        assert_eq!([&then["verdict"], &now["verdict"]], [verdict; 2], "{folder}");
+        assert_eq!(code.map(i64::from), then["exit_code"].as_i64(), "{folder}");
     }
 }
 
 #[test]
 fn messages_are_traced() {
-    let (code, trace) = run("trace", &stored("e5dee82", ""), "100003");
+    let (code, trace, _) = run("trace", &stored("e5dee82", ""), "100003");
     assert!(code == Some(0) && trace.contains("POST /replicate"), "{trace}");
 }
 

@@ -12,84 +12,24 @@ use std::time::{Duration, Instant};
 
 pub use super::blame::ATTEMPTS;
 use super::blame::{self, Judgement};
+pub use super::grading::{Event, Grading};
 use super::journal::{self, Journal, JournalError, KnownResults};
 use super::outputs::{self, OutputError, folder_of};
 use super::plan::Fingerprints;
 use super::prepare::{self, BuildIsolation, PreparedSubmission};
-use super::record::{Blame, ClassPart, JournalLine, Mark, Superseded, UnitId, UnitRecord};
-use super::rubric::{Credit, Rubric, RubricItem};
+use super::record::{Blame, ClassPart, JournalLine, Mark, UnitId, UnitRecord};
+use super::rubric::Credit;
 use super::run_unit::{self, RunEnd, RunOutcome, Unit};
 use super::schedule::{Agenda, Need, Task};
 use super::score::{ClassScore, is_lost, score};
-use super::submission::Submission;
 use super::{layout, supersede};
-use crate::runner::host::HostWatch;
-use crate::runner::{self, Capacity, Jobs, Stop};
+use crate::runner::{self, Capacity, Jobs};
 use crate::sandbox;
 
 /// How long the disk may be full before grading aborts: longer than it takes to stop a run at its limit.
 const FULL_FOR: Duration = Duration::from_secs(60);
 /// Retry interval while it is full.
 const POLL: Duration = Duration::from_millis(500);
-
-pub struct Grading<'a> {
-    pub rubric: &'a Rubric,
-    /// The rubric's file, of which the output folder gets a copy; `None`: it must not be stored.
-    pub rubric_text: Option<&'a str>,
-    pub submissions: &'a [Submission],
-    /// Whether all earlier results are superseded.
-    pub fresh: bool,
-    /// The output folder, which must exist.
-    pub out: &'a Path,
-    pub part: ClassPart,
-    /// Maximum number of concurrent runs.
-    pub jobs: usize,
-    /// Whether fewer are started if the machine has no room for them.
-    pub by_load: bool,
-    /// Whether each run gets a network of its own.
-    pub own_network: bool,
-    /// Isolation of builds, and folders that are hidden from builds and nodes: other submissions and their results.
-    pub build_isolation: BuildIsolation<'a>,
-    /// Isolation of nodes, as for `harness run --isolation`.
-    pub isolation: &'a str,
-    /// The harness executable.
-    pub harness: &'a Path,
-    /// Tells whether the machine was overloaded.
-    pub host: &'a HostWatch,
-    pub stop: Stop<'a>,
-    /// Called for each event.
-    pub tell: &'a (dyn Fn(&Event<'_>) + Sync),
-}
-
-impl Grading<'_> {
-    fn item(&self, unit: &UnitId) -> Option<&RubricItem> {
-        self.rubric.items.iter().find(|item| item.name == unit.item)
-    }
-
-    /// Everything that is hidden from builds and nodes. Other parts of the class may be graded at the same time, so their
-    /// results are looked for each time.
-    fn hidden(&self) -> Vec<PathBuf> {
-        [self.build_isolation.hidden, &journal::beside(self.out)].concat()
-    }
-}
-
-/// An event of a grading.
-#[derive(Debug)]
-pub enum Event<'a> {
-    /// Earlier results no longer count.
-    Regrade(&'a Superseded),
-    /// Number of units with a result, and of all units.
-    Counted(usize, usize),
-    /// A submission that cannot be graded, and the reason.
-    Refused(&'a str, &'a str),
-    /// This many units need no run.
-    Skipped(usize),
-    /// A unit is being run; the number of the attempt.
-    Began(&'a UnitId, u32),
-    /// A unit will be run again, for this reason.
-    Again(&'a UnitId, &'a str),
-    Done(&'a UnitRecord),
-}
 
 /// A class could not be graded.
 #[derive(Debug, thiserror::Error)]

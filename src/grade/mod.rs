@@ -10,6 +10,7 @@ pub mod child;
 pub mod class;
 pub mod discover;
 mod fingerprint;
+mod grading;
 mod intake;
 pub mod journal;
 mod layout;

@@ -8,7 +8,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::class::Grading;
+use super::grading::Grading;
 use super::journal::{JOURNAL, KnownResults};
 use super::outputs::folder_of;
 use super::plan::{self, Fingerprints, VERSION};

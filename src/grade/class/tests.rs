@@ -8,10 +8,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use serde_json::Value as Json;
 
 use super::*;
-use crate::grade::CheckPoints;
 use crate::grade::discover;
 use crate::grade::parse;
 use crate::grade::record::Mark;
+use crate::grade::{CheckPoints, Rubric};
+use crate::runner::host::HostWatch;
 use crate::sandbox::Isolation;
 
 const RUBRIC: &str = r#"

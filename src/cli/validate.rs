@@ -10,6 +10,7 @@ use comfy_table::{Table, presets};
 
 use super::names;
 use super::overrides::{OverrideArgs, show_errors};
+use super::run::prints_to_log;
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::client::Protocol;
 use crate::document;
@@ -135,6 +136,7 @@ fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
             "{name}: a list of {count} faults is too long for a workload file: shorten the load with --set load.duration=…"
         ));
     }
+    let text = if prints_to_log() { clean(&text) } else { text };
     // The reader may have closed the pipe (`| head`).
     std::io::stdout().write_all(text.as_bytes()).map_or(EXIT_BROKEN, |()| EXIT_VALID)
 }

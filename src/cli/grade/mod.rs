@@ -1,6 +1,6 @@
 //! `harness grade DIR --rubric FILE`: grades the submissions of a class.
 
-use std::io::{IsTerminal as _, Write as _};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -13,6 +13,7 @@ use progress::Progress;
 
 use super::names::{self, Notes};
 use super::overrides::show_errors;
+use super::run::prints_to_log;
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::document::{self, built_in};
 use crate::grade::class::{self, GradeError, Grading};
@@ -322,14 +323,6 @@ fn show(args: &GradeArgs, rubric: &Rubric, class: &ClassScore, known: &KnownResu
     let _ = std::io::stdout().write_all(text.as_bytes());
     let open = class.submissions.iter().any(SubmissionScore::needs_review);
     ExitCode::from(if open { EXIT_UNKNOWN } else { EXIT_VALID })
-}
-
-/// Whether standard output is a terminal or the log of a CI job. A file, or a pipe elsewhere, gets data as it is.
-fn prints_to_log() -> bool {
-    // GitHub and GitLab set the first; the others are those of Azure Pipelines and TeamCity.
-    let is_ci = ["CI", "TF_BUILD", "TEAMCITY_VERSION"].iter().any(|name| std::env::var_os(name).is_some());
-    let is_file = || std::fs::metadata("/dev/stdout").is_ok_and(|target| target.is_file());
-    std::io::stdout().is_terminal() || is_ci && !is_file()
 }
 
 /// Cleans the rows of a CSV file, and keeps their ends.

@@ -1,6 +1,6 @@
 //! What all commands need to talk to the user: printing, and commands to type next.
 
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 
 /// Prints `text`, and ignores errors: the reader may have closed the pipe (`| head`).
@@ -11,6 +11,14 @@ pub(in crate::cli) fn print(text: &str) {
         let _ = out.write_all(b"\n");
     }
     let _ = out.flush();
+}
+
+/// Whether standard output is a terminal or the log of a CI job. A file, or a pipe elsewhere, gets data as it is.
+pub(in crate::cli) fn prints_to_log() -> bool {
+    // GitHub and GitLab set the first; the others are those of Azure Pipelines and TeamCity.
+    let is_ci = ["CI", "TF_BUILD", "TEAMCITY_VERSION"].iter().any(|name| std::env::var_os(name).is_some());
+    let is_file = || std::fs::metadata("/dev/stdout").is_ok_and(|target| target.is_file());
+    std::io::stdout().is_terminal() || is_ci && !is_file()
 }
 
 /// The command line for the harness with `words`, using the same program name as this process.

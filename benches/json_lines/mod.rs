@@ -1,8 +1,9 @@
 //! Generated histories as text.
 
-use harness::history::calls::Calls;
+use histories::history::Outcome;
+use histories::history::calls::Calls;
 
-/// The JSON lines of a history in which every operation succeeded.
+/// The JSON lines of a history. An operation of unknown outcome has no completion.
 pub fn of(calls: &Calls) -> String {
     let mut events: Vec<(u32, String)> = Vec::new();
     for call in &calls.calls {
@@ -15,7 +16,12 @@ pub fn of(calls: &Calls) -> String {
             )
         };
         events.push((call.invoke, line(call.invoke, "invoke", calls.values.get(call.input).to_json())));
-        events.push((call.ret, line(call.ret, "ok", calls.values.get(call.output).to_json())));
+        let (kind, value) = match call.outcome {
+            Outcome::Ok => ("ok", call.output),
+            Outcome::Fail => ("fail", call.input),
+            Outcome::Info => continue,
+        };
+        events.push((call.ret, line(call.ret, kind, calls.values.get(value).to_json())));
     }
     events.sort_unstable_by_key(|(position, _)| *position);
     events.into_iter().map(|(_, line)| line).collect()

@@ -1,7 +1,8 @@
 //! The linearizability engines against an exhaustive oracle that shares nothing with them: no specification, no
 //! memo, no pruning. It tries every order that real time allows, with every choice of which operations of unknown
-//! outcome happened. In [`sequential`] the same for orders that real time does not bind.
+//! outcome happened. In [`long`] the same for longer histories, and in [`sequential`] for orders that real time does not bind.
 
+mod long;
 mod sequential;
 
 use std::cell::Cell;
@@ -293,11 +294,14 @@ fn put_plainly(op: &Small) -> Plain {
     }
 }
 
+/// Whether the operation may have had an effect or observed something.
+fn is_informative(model: Model, op: &Small) -> bool {
+    op.outcome != Outcome::Fail || op.f == "cas" && model == Model::EtcdCasRegister
+}
+
 /// Whether some order is legal.
 fn legal(model: Model, history: &[Small]) -> bool {
-    let says_something =
-        |op: &&Small| op.outcome != Outcome::Fail || op.f == "cas" && model == Model::EtcdCasRegister;
-    let ops: Vec<Plain> = history.iter().filter(says_something).map(put_plainly).collect();
+    let ops: Vec<Plain> = history.iter().filter(|op| is_informative(model, op)).map(put_plainly).collect();
     order(model, &start(model), &mut vec![false; ops.len()], &ops)
 }
 

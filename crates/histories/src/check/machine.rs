@@ -8,11 +8,14 @@ use crate::check::models::{
     Counter, Initial, KvAppend, Meaning, Model, MultiRegister, Mutex, Queue, RawOp, Register, Set, Spec,
 };
 use crate::history::Outcome;
-use crate::history::calls::{Call, Calls};
-use crate::history::hash::FastMap;
+use crate::history::calls::{Call, Calls, OPEN};
+use crate::history::hash::{FastMap, FastSet};
 
 /// Result of an impossible step.
 pub(super) const NONE: u32 = u32::MAX;
+/// Stands for every state at once. Each operation is possible in it, and only one that changes the state and always
+/// results in the same one leaves it.
+pub(super) const ANY: u32 = u32::MAX - 1;
 /// Maximum size of the memo tables; they are cleared when full.
 const MAX_MEMO: usize = 1 << 20;
 
@@ -21,7 +24,7 @@ const MAX_MEMO: usize = 1 << 20;
 pub(super) struct SearchOp {
     /// Position of its invocation.
     pub(super) invoke: u32,
-    /// Position of its completion; [`OPEN`](crate::history::calls::OPEN) if it may not have taken effect.
+    /// Position of its completion; [`OPEN`] if it may not have taken effect.
     pub(super) ret: u32,
     /// Equal operations have equal kinds.
     pub(super) kind: u32,
@@ -179,9 +182,13 @@ impl<S: Spec> Machine for Interned<S> {
         if let Some(next) = self.memo.get(&transition) {
             return *next;
         }
-        let next = match self.spec.step(&self.states[state as usize], &self.kinds[kind as usize]) {
-            Some(next) => self.state(next),
-            None => NONE,
+        let next = match state {
+            ANY if self.is_read_only(kind) => ANY,
+            ANY => self.resulting_state(kind).unwrap_or(ANY),
+            _ => match self.spec.step(&self.states[state as usize], &self.kinds[kind as usize]) {
+                Some(next) => self.state(next),
+                None => NONE,
+            },
         };
         if self.memo.len() >= MAX_MEMO {
             self.memo.clear();
@@ -218,7 +225,7 @@ impl<S: Spec> Machine for Interned<S> {
     }
 
     fn is_lost(&self, state: u32, need: u32) -> bool {
-        self.spec.is_lost(&self.states[state as usize], &self.kinds[need as usize])
+        state != ANY && self.spec.is_lost(&self.states[state as usize], &self.kinds[need as usize])
     }
 
     fn may_restore(&mut self, kind: u32, need: u32) -> bool {
@@ -274,7 +281,7 @@ impl<S: Spec> Machine for Interned<S> {
         let decoded = self.decode(calls, call, relaxed)?;
         Ok(decoded.map(|(kind, must)| SearchOp {
             invoke: call.invoke,
-            ret: if must { call.ret } else { crate::history::calls::OPEN },
+            ret: if must { call.ret } else { OPEN },
             kind,
             call: index,
         }))
@@ -282,14 +289,15 @@ impl<S: Spec> Machine for Interned<S> {
 
     fn prune(&self, items: &mut Vec<SearchOp>) {
         // The machine may have kinds from other keys; consider only those of this object.
-        let present = crate::sorted(items.iter().map(|item| item.kind));
+        let mut seen = FastSet::default();
+        let present: Vec<u32> =
+            items.iter().map(|item| item.kind).filter(|kind| seen.insert(*kind)).collect();
         let ops: Vec<S::Op> = present.iter().map(|kind| self.kinds[*kind as usize].clone()).collect();
-        let removable = self.spec.unobserved(&ops);
-        if removable.iter().any(|removable| *removable) {
-            items.retain(|item| {
-                let at = present.binary_search(&item.kind);
-                item.ret != crate::history::calls::OPEN || !at.is_ok_and(|at| removable[at])
-            });
+        let unobserved =
+            present.into_iter().zip(self.spec.unobserved(&ops)).filter(|(_, unobserved)| *unobserved);
+        let removable: FastSet<u32> = unobserved.map(|(kind, _)| kind).collect();
+        if !removable.is_empty() {
+            items.retain(|item| item.ret != OPEN || !removable.contains(&item.kind));
         }
     }
 }

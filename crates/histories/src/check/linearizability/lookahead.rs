@@ -10,7 +10,7 @@
 //! unknown outcome, none invoked before the completion of the operation with the need, and all open ones have already
 //! taken effect.
 
-use super::search::{Slot, has, is_subset, set};
+use super::open::{Slot, has, is_subset, set};
 use crate::check::machine::{Machine, SearchOp};
 use crate::history::calls::OPEN;
 
@@ -63,7 +63,7 @@ impl<const W: usize> Lookahead<W> {
         let beyond = if next.len() < MAX_INVOCATIONS { OPEN } else { next[MAX_INVOCATIONS - 1].invoke };
         let open = (0..)
             .zip(slots)
-            .filter_map(|(at, held)| held.as_ref().map(|held| (Some(at), held.kind, held.ret)));
+            .filter_map(|(at, held)| held.as_ref().map(|held| (Some(at), held.op.kind, held.op.ret)));
         let ahead = next.iter().filter(|item| item.ret != OPEN).map(|item| (None, item.kind, item.ret));
         let mut ahead_count = 0;
         for (slot, kind, ret) in open.chain(ahead).filter(|(_, _, ret)| *ret < beyond) {
@@ -80,7 +80,7 @@ impl<const W: usize> Lookahead<W> {
                 }
                 let mut restorers = [0; W];
                 for (at, held) in slots.iter().enumerate() {
-                    if Some(at) != slot && held.is_some_and(|held| restores(held.kind)) {
+                    if Some(at) != slot && held.is_some_and(|held| restores(held.op.kind)) {
                         set(&mut restorers, at);
                     }
                 }

@@ -7,12 +7,14 @@
 
 mod check;
 mod lookahead;
+mod open;
 mod proof;
 mod prover;
 mod relax;
 mod search;
 mod steps;
 mod supply;
+mod sweep;
 mod table;
 mod timeline;
 mod zones;

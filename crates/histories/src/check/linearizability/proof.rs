@@ -109,11 +109,11 @@ fn late_delete(
 }
 
 /// Describes where the whole history got stuck, and the possible states there, if the proof is too large to compute its
-/// own states. If that operation is not part of the proof, or was stuck only because of lookahead, names the last
-/// completion of the proof instead.
+/// own states. If that operation is not part of the proof or was stuck only because of lookahead, or the states are not
+/// known, names the last completion of the proof instead.
 fn story_from_history(calls: &Calls, stuck: &DeadEnd, proof: &[u32]) -> (String, Vec<String>) {
     let foreseen = stuck.until > calls.calls[stuck.call as usize].ret;
-    if foreseen || !proof.contains(&stuck.call) {
+    if foreseen || stuck.states.is_empty() || !proof.contains(&stuck.call) {
         let ret = |call: &u32| Some(calls.calls[*call as usize].ret).filter(|ret| *ret != OPEN);
         let last = proof.iter().copied().max_by_key(ret).unwrap_or(stuck.call);
         let story = format!(
@@ -130,12 +130,9 @@ fn story_from_history(calls: &Calls, stuck: &DeadEnd, proof: &[u32]) -> (String,
         count => format!(", and no order of it and the {count} operations open beside it explains it"),
     };
     let story = format!(
-        "{} fits no order: when it completed, everything before it left {} possible{order}",
+        "{} fits no order: when it completed, everything before it left only {} possible{order}",
         calls.describe(&calls.calls[stuck.call as usize]),
-        match stuck.states.is_empty() {
-            true => "nothing".into(),
-            false => show_states(&stuck.states, " or ", MAX_STATE_CHARS),
-        },
+        show_states(&stuck.states, " or ", MAX_STATE_CHARS),
     );
     (story, stuck.states.clone())
 }

@@ -1,11 +1,10 @@
 //! Minimises a proof.
 //!
 //! Relaxing is monotone: a legal history stays legal when more is relaxed. So an operation that is necessary within a
-//! set is necessary within every subset that is still a proof. The set is minimised by repeating these steps, usually
-//! once or twice:
-//! - [`relax`] finds necessary operations all at once; these are fixed;
-//! - of the remaining ones, a minimal suffix is kept that is still a proof together with the fixed ones (found by
-//!   doubling and bisection). Without its first operation it is no proof, so that one is fixed, too.
+//! set is necessary within every subset that is still a proof. The set is minimised by repeating these steps:
+//! - of the operations that are not fixed, a minimal suffix is kept that is still a proof together with the fixed ones
+//!   (found by doubling and bisection). Without its first operation it is no proof, so that one is fixed, too;
+//! - if the proof seems to be large, [`relax`] finds necessary operations all at once, and these are fixed.
 //!
 //! Before that, large groups of operations are removed: everything except the last operations; observations, which
 //! explain nothing when relaxed; operations with the same effect, which are mostly necessary all or none. With few
@@ -19,9 +18,8 @@ use std::cell::Cell;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
-use super::relax::{Candidate, RelaxResult, relax};
-use super::search::{Limits, SearchResult, search, search_with};
-use super::supply::Supply;
+use super::relax::{Candidate, relax};
+use super::search::{Limits, SearchResult, search};
 use super::{Options, machine};
 use crate::check::budget::Budget;
 use crate::check::machine::{Machine, SearchOp};
@@ -34,8 +32,8 @@ const MIN_TIME: Duration = Duration::from_millis(200);
 const SMALL_SET: usize = 256;
 const MAX_EFFECTS: usize = 64;
 
-/// Number of operations examined to find out which effects matter.
-const SAMPLE: usize = 1024;
+/// Number of operations fixed by bisection after which a proof seems to be large.
+const FEW: u32 = 4;
 
 /// Effect of a relaxed operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,29 +116,26 @@ impl Prover {
     /// Reduces the proof `set` to a minimal one. Returns whether every operation is known to be necessary.
     pub(super) fn is_subset(&mut self, set: &[u32]) -> (Vec<u32>, bool) {
         let mask = self.mask(set);
-        self.minimise(mask)
+        self.minimise(mask, &[])
     }
 
     /// Reduces the proof `before` to a minimal one; the search got stuck at position `stuck_at`.
     pub(super) fn among(&mut self, before: &[u32], stuck_at: u32) -> (Vec<u32>, bool) {
         let mut mask = self.mask(before);
-        // Operations that completed later are rarely necessary.
-        let mut earlier = mask.clone();
-        for (at, operation) in self.operations.iter().enumerate() {
-            earlier[at] &= operation.kept.is_none_or(|item| item.ret <= stuck_at || item.ret == OPEN);
-        }
-        if self.is_proof(&earlier) == Some(true) {
-            mask = earlier;
+        // The search did not rely on later completions, unless their results restrict what the operations did.
+        for (operation, kept) in self.operations.iter().zip(&mut mask) {
+            let same_kind =
+                |item: SearchOp| operation.relaxed.is_some_and(|relaxed| relaxed.kind == item.kind);
+            let only_reads =
+                |item: SearchOp| operation.relaxed.is_none() && self.machine.is_read_only(item.kind);
+            *kept &= !operation
+                .kept
+                .is_some_and(|item| item.ret > stuck_at && (same_kind(item) || only_reads(item)));
         }
         let chosen = members(&mask);
         self.keep_last(&mut mask, &chosen);
-        if members(&mask).len() > SMALL_SET {
-            let observations: Vec<u32> =
-                members(&mask).into_iter().filter(|at| self.at(*at).relaxed.is_none()).collect();
-            self.keep_last(&mut mask, &observations);
-            self.keep_effects(&mut mask);
-        }
-        self.minimise(mask)
+        let likely = self.keep_effects(&mut mask);
+        self.minimise(mask, &likely)
     }
 
     fn at(&self, at: u32) -> &Operation {
@@ -185,17 +180,6 @@ impl Prover {
         let never = AtomicBool::new(false);
         let limits =
             Limits { budget: &budget, steps: u64::MAX, steps_taken: Cell::new(0), cancelled: &never };
-        // If it is illegal even with unlimited operations of unknown outcome, it is illegal. This is fast to check.
-        let unlimited = Supply::unlimited(&*self.machine, &self.items);
-        match search_with(&mut *self.machine, &self.items, unlimited, &limits) {
-            SearchResult::Stuck(_) => return Some(true),
-            SearchResult::Legal => {}
-            SearchResult::GivenUp(_) | SearchResult::Paused => return None,
-        }
-        // If it is legal with only some operations of unknown outcome, it is legal.
-        if let RelaxResult::Legal = self.relax(mask, mask, &[]) {
-            return Some(false);
-        }
         match search(&mut *self.machine, &self.items, &limits) {
             SearchResult::Legal => Some(false),
             SearchResult::Stuck(_) => Some(true),
@@ -219,78 +203,84 @@ impl Prover {
     }
 
     /// Keeps only those old operations whose effects the set needs to stay a proof. With few distinct values, these
-    /// could explain the contradictory result.
-    fn keep_effects(&mut self, mask: &mut Vec<bool>) {
-        let chosen = members(mask);
-        let old = &chosen[..chosen.len().saturating_sub(SMALL_SET)];
+    /// could explain the contradictory result. Returns the operations that are likely to be necessary.
+    fn keep_effects(&mut self, mask: &mut Vec<bool>) -> Vec<u32> {
+        let mut old = members(mask);
+        old.truncate(old.len().saturating_sub(SMALL_SET));
         let mut effects: Vec<Effect> = Vec::new();
-        for at in old {
-            if let Some(effect) = self.at(*at).effect
-                && !effects.contains(&effect)
-            {
+        for effect in old.iter().filter_map(|at| self.at(*at).effect) {
+            if effects.len() <= MAX_EFFECTS && !effects.contains(&effect) {
                 effects.push(effect);
             }
-            if effects.len() > MAX_EFFECTS {
-                return;
+        }
+        if effects.len() > MAX_EFFECTS {
+            effects.clear();
+        }
+        // One effect is mostly enough, and the searches that try this are short.
+        for effect in &effects {
+            if self.remove(mask, &mut old, |other| other != Some(*effect)) {
+                return members(mask).into_iter().filter(|at| self.at(*at).effect == Some(*effect)).collect();
             }
         }
-        // Start with the effects of operations that are necessary by themselves, then add as few others as possible.
-        let mut kept: Vec<Effect> = Vec::new();
-        // A sample of the last operations is enough to find these effects.
-        let mut fixed = mask.clone();
-        chosen.iter().rev().take(SAMPLE).for_each(|at| fixed[*at as usize] = false);
-        for at in self.necessary(mask, &fixed) {
-            kept.extend(
-                self.at(at).effect.filter(|effect| effects.contains(effect) && !kept.contains(effect)),
-            );
+        let observations: Vec<u32> =
+            members(mask).into_iter().filter(|at| self.at(*at).effect.is_none()).collect();
+        if !old.is_empty() {
+            self.keep_last(mask, &observations);
         }
-        effects.retain(|effect| !kept.contains(effect));
-        let with = |prover: &Self, mask: &[bool], kept: &[Effect]| {
-            let mut fewer = mask.to_vec();
-            for at in old {
-                fewer[*at as usize] = prover.at(*at).effect.is_some_and(|effect| kept.contains(&effect));
-            }
-            fewer
-        };
-        while !self.is_late() {
-            let fewer = with(self, mask, &kept);
-            if self.is_proof(&fewer) == Some(true) {
-                *mask = fewer;
-                return;
-            }
-            let (mut too_few, mut enough) = (0, effects.len());
-            while too_few + 1 < enough && !self.is_late() {
-                let count = too_few + (enough - too_few) / 2;
-                let fewer = with(self, mask, &[&kept, &effects[..count]].concat());
-                if self.is_proof(&fewer) == Some(true) { enough = count } else { too_few = count }
-            }
-            let Some(last) = enough.checked_sub(1) else { return };
-            kept.push(effects[last]);
-            effects.truncate(last);
+        for effect in effects {
+            self.remove(mask, &mut old, |other| other == Some(effect));
         }
+        Vec::new()
     }
 
-    fn minimise(&mut self, mut mask: Vec<bool>) -> (Vec<u32>, bool) {
+    /// Removes the operations with certain effects from `some` and from the set, if that stays a proof.
+    fn remove(
+        &mut self,
+        mask: &mut Vec<bool>,
+        some: &mut Vec<u32>,
+        goes: impl Fn(Option<Effect>) -> bool,
+    ) -> bool {
+        let mut fewer = mask.clone();
+        some.iter().filter(|at| goes(self.at(**at).effect)).for_each(|at| fewer[*at as usize] = false);
+        let is_proof = !self.is_late() && self.is_proof(&fewer) == Some(true);
+        if is_proof {
+            some.retain(|at| fewer[*at as usize]);
+            *mask = fewer;
+        }
+        is_proof
+    }
+
+    /// The `likely` operations, which are sorted, stay in the set until all others are decided.
+    fn minimise(&mut self, mut mask: Vec<bool>, mut likely: &[u32]) -> (Vec<u32>, bool) {
         let mut fixed = vec![false; mask.len()];
+        let (mut bisections, mut seems_large, mut kept_all) = (0_u32, false, false);
         loop {
-            let found = self.necessary(&mask, &fixed);
-            found.into_iter().for_each(|at| fixed[at as usize] = true);
-            let mut spare: Vec<u32> = members(&mask).into_iter().filter(|at| !fixed[*at as usize]).collect();
-            self.likely_last(&mut spare, &fixed);
+            if seems_large {
+                self.necessary(&mask, &fixed).into_iter().for_each(|at| fixed[at as usize] = true);
+            }
+            let mut spare = members(&mask);
+            spare.retain(|at| !fixed[*at as usize] && likely.binary_search(at).is_err());
             if spare.is_empty() {
-                return (self.calls(&mask), true);
+                if likely.is_empty() {
+                    return (self.calls(&mask), true);
+                }
+                (likely, seems_large) = (&[], !seems_large);
+                continue;
             }
-            let (enough, sure) = self.minimal_suffix(&fixed, &spare);
-            for at in &spare[..spare.len() - enough] {
-                mask[*at as usize] = false;
-            }
-            if enough == 0 {
-                return (self.calls(&mask), true);
-            }
+            self.likely_last(&mut spare, &fixed);
+            let (enough, sure) = self.minimal_suffix(&mask, &spare, kept_all);
+            kept_all = enough == spare.len();
+            let (needless, kept) = spare.split_at(spare.len() - enough);
+            needless.iter().for_each(|at| mask[*at as usize] = false);
             if !sure {
                 return self.one_by_one(mask, &fixed);
             }
-            fixed[spare[spare.len() - enough] as usize] = true;
+            if let Some(first) = kept.first() {
+                fixed[*first as usize] = true;
+            }
+            bisections += 1;
+            // Ever more rarely, in case it finds little.
+            seems_large = bisections >= FEW && bisections.is_power_of_two();
         }
     }
 
@@ -309,26 +299,27 @@ impl Prover {
         spare.sort_by_key(|at| most.is_some() && self.at(*at).effect == most);
     }
 
-    /// The number of last operations of `spare` needed for a proof together with the fixed ones, and whether one less
-    /// is certainly too few.
-    fn minimal_suffix(&mut self, fixed: &[bool], spare: &[u32]) -> (usize, bool) {
+    /// The number of last operations of `spare` needed for a proof together with the rest of the set, and whether one
+    /// less is certainly too few. `expect_all`: probably all of them are needed.
+    fn minimal_suffix(&mut self, mask: &[bool], spare: &[u32], expect_all: bool) -> (usize, bool) {
         let (mut too_few, mut enough, mut sure) = (None, spare.len(), true);
         let mut step = 0;
         // Doubling from zero, then bisection.
         loop {
             let count = match too_few {
                 Some(few) if few + 1 >= enough => return (enough, sure),
-                Some(few) if enough == spare.len() && few + step < enough => few + step,
+                Some(few) if enough + 1 >= spare.len() && few + step < enough => few + step,
                 Some(few) => few + (enough - few) / 2,
                 None if enough == 0 => return (0, sure),
+                None if expect_all && enough == spare.len() => enough - 1,
                 None => 0,
             };
             step = (2 * step).max(1);
             if self.is_late() {
                 return (enough, false);
             }
-            let mut fewer = fixed.to_vec();
-            spare[spare.len() - count..].iter().for_each(|at| fewer[*at as usize] = true);
+            let mut fewer = mask.to_vec();
+            spare[..spare.len() - count].iter().for_each(|at| fewer[*at as usize] = false);
             match self.is_proof(&fewer) {
                 Some(true) => enough = count,
                 answer => {
@@ -340,10 +331,14 @@ impl Prover {
         }
     }
 
-    /// Relaxes each operation of the set that is not fixed separately.
-    fn relax(&mut self, mask: &[bool], fixed: &[bool], asked: &[u32]) -> RelaxResult {
+    /// Operations of the set that are certainly necessary, without the fixed ones.
+    fn necessary(&mut self, mask: &[bool], fixed: &[bool]) -> Vec<u32> {
+        let asked: Vec<u32> = members(mask).into_iter().filter(|at| !fixed[*at as usize]).collect();
+        if asked.is_empty() {
+            return asked;
+        }
         let last = self.last(mask);
-        let mut numbers = (0..).zip(asked).peekable();
+        let mut numbers = (0..).zip(&asked).peekable();
         let mut candidates = Vec::with_capacity(self.operations.len());
         for (at, operation) in self.operations.iter().enumerate() {
             let number = numbers.next_if(|(_, asked)| **asked as usize == at).map(|(number, _)| number);
@@ -353,17 +348,8 @@ impl Prover {
                 candidates.push(Candidate { kept, relaxed, invoke: operation.invoke, asked: number });
             }
         }
-        debug_assert!(asked.iter().all(|at| mask[*at as usize] && !fixed[*at as usize]));
-        relax(&mut *self.machine, &candidates, asked.len() as u32, self.deadline)
-    }
-
-    /// Operations of the set that are certainly necessary, without the fixed ones.
-    fn necessary(&mut self, mask: &[bool], fixed: &[bool]) -> Vec<u32> {
-        let asked: Vec<u32> = members(mask).into_iter().filter(|at| !fixed[*at as usize]).collect();
-        match self.relax(mask, fixed, &asked) {
-            RelaxResult::Necessary(found) => found.into_iter().map(|number| asked[number as usize]).collect(),
-            RelaxResult::Legal | RelaxResult::GivenUp => Vec::new(),
-        }
+        let found = relax(&mut *self.machine, &candidates, asked.len() as u32, self.deadline);
+        found.into_iter().map(|number| asked[number as usize]).collect()
     }
 
     /// Removes runs of operations, shorter and shorter, while there is time.

@@ -22,7 +22,7 @@
 
 use std::time::Instant;
 
-use super::search::{Slot, has, is_subset, set, step_and_read, unset};
+use super::open::{Open, has, is_subset, members, set, unset, without};
 use crate::check::machine::{Machine, NONE, SearchOp};
 use crate::history::calls::OPEN;
 use crate::history::hash::FastMap;
@@ -47,7 +47,7 @@ const SPENT: u32 = 1;
 /// In [`Config::extra`]: an operation is relaxed and may still take effect: its kind plus this.
 const FIRST_KIND: u32 = 2;
 
-const MAX_CONFIGURATIONS: usize = 1 << 18;
+const MAX_CONFIGURATIONS: usize = 1 << 14;
 /// Maximum total size of the sets.
 const MAX_ENTRIES: usize = 1 << 24;
 
@@ -112,22 +112,14 @@ impl Origins {
     }
 }
 
-#[derive(Debug)]
-pub(super) enum RelaxResult {
-    Legal,
-    /// These of the given operations are certainly necessary.
-    Necessary(Vec<u32>),
-    /// A limit was exceeded.
-    GivenUp,
-}
-
-/// Relaxes each of the given operations separately (indices `0..asked`). `candidates` are in order of invocation.
+/// Relaxes each of the given operations of a proof separately (indices `0..asked`), and returns those that are
+/// certainly necessary; none if a limit is exceeded. `candidates` are in order of invocation.
 pub(super) fn relax(
     machine: &mut dyn Machine,
     candidates: &[Candidate],
     asked: u32,
     deadline: Instant,
-) -> RelaxResult {
+) -> Vec<u32> {
     let mut events: Vec<(u32, u32)> = Vec::with_capacity(candidates.len() * 2);
     for (at, candidate) in candidates.iter().enumerate() {
         events.push((candidate.invoke, (at as u32) << 1));
@@ -148,7 +140,7 @@ pub(super) fn relax(
         65..=256 => RelaxSearch::<4>::new(machine, candidates, asked, deadline).run(&events),
         _ => None,
     }
-    .unwrap_or(RelaxResult::GivenUp)
+    .unwrap_or_default()
 }
 
 struct RelaxSearch<'a, const W: usize> {
@@ -156,10 +148,8 @@ struct RelaxSearch<'a, const W: usize> {
     candidates: &'a [Candidate],
     asked: u32,
     deadline: Instant,
-    slots: Vec<Option<Slot<W>>>,
+    open: Open<W>,
     slot_of: Vec<u32>,
-    readers: [u64; W],
-    writers: [u64; W],
     /// Operations of unknown outcome that overwrite the state and are not reserved: (kind, count).
     free: Vec<(u32, u32)>,
     /// For each slot: the state that the operation reserved for it results in.
@@ -201,10 +191,8 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
             candidates,
             asked,
             deadline,
-            slots: Vec::new(),
+            open: Open::new(),
             slot_of: vec![u32::MAX; candidates.len()],
-            readers: [0; W],
-            writers: [0; W],
             free: Vec::new(),
             reserved: Vec::new(),
             reserved_extra: Vec::new(),
@@ -219,7 +207,7 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
         }
     }
 
-    fn run(mut self, events: &[(u32, u32)]) -> Option<RelaxResult> {
+    fn run(mut self, events: &[(u32, u32)]) -> Option<Vec<u32>> {
         for (_, event) in events {
             if event & 1 == 0 {
                 self.invoke(event >> 1);
@@ -227,14 +215,11 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
                 self.complete(event >> 1)?;
             }
             if self.frontier.is_empty() {
-                return Some(RelaxResult::Necessary(Vec::new()));
+                return None;
             }
         }
-        if self.frontier.iter().any(|(config, _)| config.extra == WHOLE) {
-            return Some(RelaxResult::Legal);
-        }
         let left = self.frontier.iter().map(|(_, origin)| *origin);
-        Some(RelaxResult::Necessary(self.origins.operations(left, self.asked)))
+        Some(self.origins.operations(left, self.asked))
     }
 
     fn invoke(&mut self, at: u32) {
@@ -308,31 +293,16 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
     }
 
     fn invoke_certain(&mut self, at: u32, item: SearchOp) -> usize {
-        let slot = self.slots.iter().position(Option::is_none).unwrap_or_else(|| {
-            self.slots.push(None);
-            self.reserved.push(NONE);
-            self.slots.len() - 1
-        });
+        let slot = self.open.insert(self.machine, item);
+        self.reserved.resize(self.open.slots.len(), NONE);
         self.reserved[slot] = self.reserve(item.kind);
-        let mut before = [0; W];
-        for (other, held) in self.slots.iter_mut().enumerate() {
-            if let Some(held) = held
-                && held.kind == item.kind
-            {
-                if held.ret < item.ret { set(&mut before, other) } else { set(&mut held.before, slot) }
-            }
-        }
-        self.slots[slot] = Some(Slot { kind: item.kind, ret: item.ret, call: item.call, before });
         self.slot_of[at as usize] = slot as u32;
-        if self.machine.is_read_only(item.kind) {
-            set(&mut self.readers, slot);
+        if has(&self.open.readers, slot) {
             for (config, _) in &mut self.frontier {
                 if self.machine.step(config.state, item.kind) != NONE {
                     set(&mut config.done, slot);
                 }
             }
-        } else {
-            set(&mut self.writers, slot);
         }
         slot
     }
@@ -345,12 +315,7 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
         for (config, _) in &mut self.frontier {
             unset(&mut config.done, slot);
         }
-        self.slots[slot] = None;
-        unset(&mut self.readers, slot);
-        unset(&mut self.writers, slot);
-        for other in self.slots.iter_mut().flatten() {
-            unset(&mut other.before, slot);
-        }
+        self.open.remove(slot);
         self.merge();
         Some(())
     }
@@ -405,21 +370,17 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
     }
 
     fn expand(&mut self, config: Config<W>, from: u32) {
-        for word in 0..W {
-            let mut bits = (self.writers[word] | self.readers[word]) & !config.done[word];
-            while bits != 0 {
-                let chosen = word * 64 + bits.trailing_zeros() as usize;
-                bits &= bits - 1;
-                if let Some(held) = self.slots[chosen]
-                    && is_subset(&held.before, &config.done)
-                {
-                    let mut next = config;
-                    set(&mut next.done, chosen);
-                    // Reads that are possible in the current state were already applied.
-                    self.reach(next, held.kind, from);
-                    if self.reserved[chosen] != NONE {
-                        self.reach(Config { state: self.reserved[chosen], ..next }, held.kind, from);
-                    }
+        let pending = [self.open.writers, self.open.readers].map(|mask| without(&mask, &config.done));
+        for chosen in pending.into_iter().flat_map(members) {
+            if let Some(held) = self.open.slots[chosen]
+                && is_subset(&held.before, &config.done)
+            {
+                let mut next = config;
+                set(&mut next.done, chosen);
+                // Reads that are possible in the current state were already applied.
+                self.reach(next, held.op.kind, from);
+                if self.reserved[chosen] != NONE {
+                    self.reach(Config { state: self.reserved[chosen], ..next }, held.op.kind, from);
                 }
             }
         }
@@ -436,11 +397,11 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
 
     /// Applies one step and then every read that became possible.
     fn reach(&mut self, mut config: Config<W>, kind: u32, from: u32) {
-        let (done, readers) = (&mut config.done, &self.readers);
-        let Some(state) = step_and_read(self.machine, config.state, done, kind, readers, &self.slots) else {
+        config.state = self.machine.step(config.state, kind);
+        if config.state == NONE {
             return;
-        };
-        config.state = state;
+        }
+        self.open.read(self.machine, config.state, OPEN, &mut config.done);
         let to = self.step.enter(config);
         // Configurations without a relaxed operation have no origins.
         if config.extra != WHOLE && to != from {

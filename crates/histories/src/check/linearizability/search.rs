@@ -1,45 +1,34 @@
-//! The general algorithm: just-in-time linearization over a frontier of configurations.
+//! The general algorithm: looks for one legal order first, and becomes exhaustive only as far as it has to.
 //!
-//! After Wing & Gong (1993) and Lowe (*Testing for linearizability*, 2017). Processes the events in order. A
-//! **configuration** is one possible past: the object's state, the open operations that have already taken effect, and
-//! the number of operations of unknown outcome that were used. The **frontier** contains all configurations consistent
-//! with the events so far. It changes at a completion: each configuration in which the completing operation has not
-//! taken effect is extended by other open operations, one after another, until it has. If none survives, the history is
-//! not linearizable and the search is stuck at this completion.
+//! A [`Sweep`] passes over the history with a narrow [`Beam`], which uses an operation of unknown outcome only when
+//! nothing else explains a result. If it reaches the end, it has found a legal order. If it gets stuck without ever
+//! having dropped a configuration, there is none. Otherwise either the history or the beam is at fault, and the search
+//! alternates between two attempts, which get about the same amount of work:
+//! - **Refuting.** It sweeps from an earlier checkpoint, drops nothing, and assumes more than is true: that anything
+//!   may have happened before the checkpoint, and that operations of unknown outcome take effect any number of times.
+//!   If even that sweep gets stuck, there is no legal order. This takes little work, as nothing is counted and most
+//!   contradictions are local. Further tries count only the kinds of operations that seem to have run out.
+//! - **Retrying.** It goes back further each time, with a wider beam, which narrows again after the obstacle. In the
+//!   end it starts from an exhaustive frontier and drops nothing, so it decides every history within the budget.
 //!
-//! *Just in time* is complete: an operation that takes effect after the completing one can wait until a completion
-//! needs it.
-//!
-//! Sound reductions of the frontier:
-//! - **Eager reads.** An operation that never changes the state (a read, a failed compare-and-set that observed another
-//!   value) takes effect as soon as possible: any continuation without it is also one with it. This does *not* hold for
-//!   writes, not even for a write of the current value, which may be needed later.
-//! - **Equal operations in order of deadline.** Of two equal open operations (two writes of 3), the one that completes
-//!   first goes first: exchanging them in a legal order gives a legal order.
-//! - **Operations of unknown outcome are counted by kind.** Equal ones are interchangeable after their invocation, and
-//!   one that certainly took effect goes before one that need not have.
-//! - **Sufficient supplies are not counted.** If an operation always results in the same state (a write, a
-//!   compare-and-set), using it twice between two operations that certainly took effect is redundant, because the same
-//!   state recurs. So if at least as many are left as there are completions to come, there will always be one. Neither
-//!   are they counted once, at every later time, more were invoked than *demanding* operations, which are not possible
-//!   in every state: see [`Supply`].
-//! - **Lookahead.** Results known to be observed later must still be possible: see [`lookahead`](super::lookahead).
-//! - **Dominance.** Of two configurations with the same state and the same open operations done, the one that used
-//!   fewer operations of unknown outcome can do everything the other one can.
-//!
-//! Complexity: exponential in the number of concurrent operations (the problem is NP-complete: Gibbons & Korach 1997);
-//! otherwise linear in the length of the history. A [`Budget`] limits time and memory.
+//! Complexity: exponential in the number of concurrent operations and in the kinds of operations of unknown outcome at
+//! worst (the problem is NP-complete: Gibbons & Korach 1997); linear in the length of the history if obstacles are
+//! local. A [`Budget`] limits time and memory.
 
 use std::cell::Cell;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 
-use super::lookahead::Lookahead;
-use super::supply::Supply;
-use super::table::{Config, ConfigSet, Counts};
+use super::sweep::{Abort, Beam, Frontier, Sweep};
 use crate::check::budget::Budget;
-use crate::check::machine::{Machine, NONE, SearchOp};
+use crate::check::machine::{Machine, SearchOp};
 use crate::history::calls::OPEN;
-use crate::history::hash::FastMap;
+
+/// Number of completions between two checkpoints.
+const INTERVAL: usize = 16;
+/// Width of the narrowest beam.
+const FIRST_WIDTH: usize = 16;
+/// Work for the first attempts at an obstacle. It doubles whenever the retries have used it up.
+const FIRST_WORK: u64 = 20_000;
 
 pub(super) struct Limits<'a> {
     /// Shared with all other searches under the same budget.
@@ -57,7 +46,7 @@ pub(super) struct Limits<'a> {
 pub(super) struct DeadEnd {
     /// The call whose completion contradicts all configurations.
     pub(super) call: u32,
-    /// Possible states of the object just before, as text.
+    /// States of the object just before, as text, which include the possible ones; empty if they are not known.
     pub(super) states: Vec<String>,
     /// Calls open at that moment.
     pub(super) open: Vec<u32>,
@@ -74,399 +63,190 @@ pub(super) enum SearchResult {
     Paused,
 }
 
-/// Why a search ends without a result.
-enum SearchAbort {
-    GivenUp(String),
-    Paused,
-}
-
-const MAX_SHOWN: usize = 8;
-
 /// Searches for a legal order. `items` are in order of invocation.
 pub(super) fn search(machine: &mut dyn Machine, items: &[SearchOp], limits: &Limits) -> SearchResult {
-    let supply = Supply::of(machine, items);
-    search_with(machine, items, supply, limits)
-}
-
-/// The same with a precomputed [`Supply`].
-pub(super) fn search_with(
-    machine: &mut dyn Machine,
-    items: &[SearchOp],
-    supply: Supply,
-    limits: &Limits,
-) -> SearchResult {
-    let mut open = 0_usize;
-    let mut widest = 0;
-    let mut events: Vec<(u32, u32)> = Vec::with_capacity(items.len() * 2);
-    for (at, item) in items.iter().enumerate() {
-        let at = at as u32;
-        events.push((item.invoke, at << 1));
-        if item.ret != OPEN {
-            events.push((item.ret, at << 1 | 1));
-        }
+    let certain = (0..).zip(items).filter(|(_, item)| item.ret != OPEN);
+    let mut by_completion: Vec<(u32, u32)> = certain.clone().map(|(at, item)| (item.ret, at)).collect();
+    by_completion.sort_unstable();
+    let (mut completed, mut widest) = (0, 0);
+    for (earlier, (_, item)) in certain.enumerate() {
+        completed += by_completion[completed..].iter().take_while(|(ret, _)| *ret < item.invoke).count();
+        widest = widest.max(earlier + 1 - completed);
     }
-    events.sort_unstable();
-    for (_, event) in &events {
-        if items[(event >> 1) as usize].ret != OPEN {
-            open = if event & 1 == 0 { open + 1 } else { open - 1 };
-            widest = widest.max(open);
-        }
-    }
-    match widest {
-        0..=64 => ConfigSearch::<1>::new(machine, items, supply, limits).run(&events),
-        65..=256 => ConfigSearch::<4>::new(machine, items, supply, limits).run(&events),
-        257..=1024 => ConfigSearch::<16>::new(machine, items, supply, limits).run(&events),
-        _ => SearchResult::GivenUp(format!(
+    let completions: Vec<u32> = by_completion.into_iter().map(|(_, at)| at).collect();
+    let result = match widest {
+        0..=64 => Search::<1>::new(machine, items, &completions, limits).run(),
+        65..=256 => Search::<4>::new(machine, items, &completions, limits).run(),
+        257..=1024 => Search::<16>::new(machine, items, &completions, limits).run(),
+        _ => Err(Abort::GivenUp(format!(
             "{widest} operations are open at once, more than the 1024 the general search can follow"
-        )),
+        ))),
+    };
+    match result {
+        Ok(None) => SearchResult::Legal,
+        Ok(Some(dead_end)) => SearchResult::Stuck(dead_end),
+        Err(Abort::GivenUp(why)) => SearchResult::GivenUp(why),
+        Err(Abort::Paused | Abort::OutOfWork) => SearchResult::Paused,
     }
 }
 
-/// An open operation that certainly took effect.
-#[derive(Clone, Copy)]
-pub(super) struct Slot<const W: usize> {
-    pub(super) kind: u32,
-    pub(super) ret: u32,
-    pub(super) call: u32,
-    /// Open operations of the same kind that go first.
-    pub(super) before: [u64; W],
+/// The factor by which the beam is wider, and a retry goes back further, at a level of effort.
+fn scale(level: u32) -> usize {
+    4_usize.saturating_pow(level)
 }
 
-/// Operations of unknown outcome of one kind.
-struct UnknownKind<const W: usize> {
-    kind: u32,
-    /// Number invoked so far.
-    invoked: u32,
-    settles: bool,
-    /// Open operations of this kind that certainly took effect, and go first.
-    before: [u64; W],
+fn beam(level: u32) -> Beam {
+    Beam { width: scale(level).saturating_mul(FIRST_WIDTH), frugal: level == 0, by_total: level < 2 }
 }
 
-struct ConfigSearch<'a, const W: usize> {
-    machine: &'a mut dyn Machine,
-    items: &'a [SearchOp],
-    limits: &'a Limits<'a>,
-    slots: Vec<Option<Slot<W>>>,
-    slot_of: Vec<u32>,
-    /// Open operations that never change the state, and all others.
-    readers: [u64; W],
-    writers: [u64; W],
-    unknown_kinds: Vec<UnknownKind<W>>,
-    unknown_kind_ids: FastMap<u32, u32>,
-    counts: Counts,
-    frontier: Vec<Config<W>>,
-    tried: ConfigSet<W>,
-    next: ConfigSet<W>,
-    stack: Vec<u32>,
-    /// Number of completions to come.
-    remaining_completions: u32,
-    supply: Supply,
-    lookahead: Lookahead<W>,
-    /// Number of invoked items.
-    invoked: usize,
-    now: u32,
-    states_kept: usize,
+struct Search<'a, const W: usize> {
+    sweep: Sweep<'a, W>,
+    completions: usize,
+    /// Earlier frontiers, oldest first and further apart the older they are. Only the first one is exhaustive.
+    checkpoints: Vec<Frontier<W>>,
+    /// Whether an operation can make an unknown state known. Otherwise assuming any past refutes nothing.
+    can_refute: bool,
 }
 
-impl<'a, const W: usize> ConfigSearch<'a, W> {
+impl<'a, const W: usize> Search<'a, W> {
     fn new(
         machine: &'a mut dyn Machine,
         items: &'a [SearchOp],
-        supply: Supply,
+        completions: &'a [u32],
         limits: &'a Limits<'a>,
     ) -> Self {
-        let initial = machine.initial();
-        let lookahead = Lookahead::new(machine, items);
-        ConfigSearch {
-            machine,
-            items,
-            limits,
-            slots: Vec::new(),
-            slot_of: vec![u32::MAX; items.len()],
-            readers: [0; W],
-            writers: [0; W],
-            unknown_kinds: Vec::new(),
-            unknown_kind_ids: FastMap::default(),
-            counts: Counts::new(),
-            frontier: vec![Config { state: initial, used: 0, done: [0; W] }],
-            tried: ConfigSet::new(),
-            next: ConfigSet::new(),
-            stack: Vec::new(),
-            remaining_completions: items.iter().filter(|item| item.ret != OPEN).count() as u32,
-            supply,
-            lookahead,
-            invoked: 0,
-            now: 0,
-            states_kept: 0,
+        let can_refute =
+            items.iter().any(|item| machine.settles(item.kind) && !machine.is_read_only(item.kind));
+        let sweep = Sweep::new(machine, items, completions, limits);
+        Search {
+            checkpoints: vec![sweep.frontier.clone()],
+            sweep,
+            completions: completions.len(),
+            can_refute,
         }
     }
 
-    fn run(mut self, events: &[(u32, u32)]) -> SearchResult {
-        for (seen, (position, event)) in events.iter().enumerate() {
-            self.now = *position;
-            let item = event >> 1;
-            if event & 1 == 0 {
-                self.invoke(item);
-                continue;
-            }
-            let survived = match self.complete(item) {
-                Ok(survived) => survived,
-                Err(SearchAbort::Paused) => return SearchResult::Paused,
-                Err(SearchAbort::GivenUp(why)) => {
-                    return SearchResult::GivenUp(format!(
-                        "{why} after {seen} of {} events, with {} configurations in question",
-                        events.len(),
-                        self.frontier.len() + self.tried.len()
-                    ));
-                }
-            };
-            if !survived {
-                return SearchResult::Stuck(self.stuck(item));
-            }
-        }
-        SearchResult::Legal
-    }
-
-    fn invoke(&mut self, at: u32) {
-        self.invoked = at as usize + 1;
-        let item = self.items[at as usize];
-        if item.ret == OPEN {
-            let id = *self.unknown_kind_ids.entry(item.kind).or_insert_with(|| {
-                let mut before = [0; W];
-                for (slot, held) in self.slots.iter().enumerate() {
-                    if held.is_some_and(|held| held.kind == item.kind) {
-                        set(&mut before, slot);
+    /// Returns where all orders end, or `None` if one is legal.
+    fn run(mut self) -> Result<Option<DeadEnd>, Abort> {
+        // The furthest completion at which a beam got stuck.
+        let (mut level, mut obstacle) = (0, 0);
+        let (mut work, mut shortages) = (FIRST_WORK, Default::default());
+        while self.sweep.frontier.completed < self.completions {
+            let at = self.sweep.frontier.completed;
+            match self.complete(beam(level)) {
+                Ok(true) if (at + 1).is_multiple_of(INTERVAL) => {
+                    self.add_checkpoint();
+                    if at >= obstacle {
+                        level = level.saturating_sub(1);
                     }
+                    if level == 0 {
+                        (work, self.sweep.max_work) = (FIRST_WORK, u64::MAX);
+                    }
+                    continue;
                 }
-                let settles = self.machine.settles(item.kind);
-                self.unknown_kinds.push(UnknownKind { kind: item.kind, invoked: 0, settles, before });
-                self.unknown_kinds.len() as u32 - 1
-            });
-            self.unknown_kinds[id as usize].invoked += 1;
-            return;
-        }
-        let slot = self.slots.iter().position(Option::is_none).unwrap_or_else(|| {
-            self.slots.push(None);
-            self.slots.len() - 1
-        });
-        let mut before = [0; W];
-        for (other, held) in self.slots.iter_mut().enumerate() {
-            if let Some(held) = held
-                && held.kind == item.kind
-            {
-                if held.ret < item.ret { set(&mut before, other) } else { set(&mut held.before, slot) }
+                Ok(true) => continue,
+                Ok(false) if self.sweep.frontier.exhaustive => return Ok(Some(self.sweep.dead_end())),
+                Ok(false) => {}
+                Err(Abort::OutOfWork) => {
+                    work *= 2;
+                    if let Some(dead_end) = self.refute(obstacle.max(at), &shortages, work)? {
+                        return Ok(Some(dead_end));
+                    }
+                    continue;
+                }
+                Err(abort) => return Err(abort),
             }
-        }
-        if let Some(id) = self.unknown_kind_ids.get(&item.kind) {
-            set(&mut self.unknown_kinds[*id as usize].before, slot);
-        }
-        self.slots[slot] = Some(Slot { kind: item.kind, ret: item.ret, call: item.call, before });
-        self.slot_of[at as usize] = slot as u32;
-        if self.machine.is_read_only(item.kind) {
-            set(&mut self.readers, slot);
-            for config in &mut self.frontier {
-                if self.machine.step(config.state, item.kind) != NONE {
-                    set(&mut config.done, slot);
+            if at > obstacle || level == 0 {
+                (obstacle, shortages) = (at, self.sweep.shortages());
+                if let Some(dead_end) = self.refute(obstacle, &shortages, FIRST_WORK)? {
+                    return Ok(Some(dead_end));
                 }
             }
-        } else {
-            set(&mut self.writers, slot);
+            level += 1;
+            let from = at.saturating_sub(scale(level).saturating_mul(INTERVAL / 2));
+            let kept = self.checkpoints.partition_point(|checkpoint| checkpoint.completed <= from).max(1);
+            self.checkpoints.truncate(kept);
+            self.sweep.frontier = self.checkpoints[kept - 1].clone();
         }
+        Ok(None)
     }
 
-    /// Processes a completion. Returns whether any configuration survives.
-    fn complete(&mut self, at: u32) -> Result<bool, SearchAbort> {
-        let slot = self.slot_of[at as usize] as usize;
-        if self.frontier.iter().any(|config| !has(&config.done, slot)) && !self.advance(slot)? {
+    fn complete(&mut self, beam: Beam) -> Result<bool, Abort> {
+        if !self.sweep.complete(beam)? {
             return Ok(false);
         }
-        for config in &mut self.frontier {
-            unset(&mut config.done, slot);
+        if self.sweep.frontier.completed.is_multiple_of(INTERVAL) {
+            self.sweep.frontier.compact();
         }
-        self.remaining_completions -= 1;
-        self.slots[slot] = None;
-        unset(&mut self.readers, slot);
-        unset(&mut self.writers, slot);
-        for other in self.slots.iter_mut().flatten() {
-            unset(&mut other.before, slot);
-        }
-        if let Some(id) = self.unknown_kind_ids.get(&self.items[at as usize].kind) {
-            unset(&mut self.unknown_kinds[*id as usize].before, slot);
-        }
-        self.collect_garbage();
+        self.sweep.collect_garbage(&mut self.checkpoints);
         Ok(true)
     }
 
-    /// Extends every configuration until the operation in `slot` has taken effect.
-    fn advance(&mut self, slot: usize) -> Result<bool, SearchAbort> {
-        self.tried.clear();
-        self.next.clear();
-        let unknown = self.unknown_kinds.iter().map(|unknown| unknown.kind);
-        self.lookahead.update(self.machine, &self.slots, unknown, &self.items[self.invoked..]);
-        for config in &self.frontier {
-            if self.lookahead.is_dead_end(self.machine, config.state, &config.done) {
-                continue;
+    fn add_checkpoint(&mut self) {
+        let frontier = &self.sweep.frontier;
+        // A checkpoint at a multiple of 2^k stays for 4 * 2^k completions, which leaves logarithmically many.
+        let stays = |at: usize| (frontier.completed - at) >> at.trailing_zeros() < 4;
+        self.checkpoints.retain(|old| !frontier.exhaustive && (old.exhaustive || stays(old.completed)));
+        self.checkpoints.push(frontier.clone());
+        self.sweep.other_bytes = self.checkpoints.iter().map(Frontier::bytes).sum();
+    }
+
+    /// Tries to show that there is no legal order, with `work` for each choice of the stocks to count. If that fails,
+    /// the retries go on where they were, with as much work as it took.
+    fn refute(
+        &mut self,
+        obstacle: usize,
+        shortages: &[Vec<bool>; 2],
+        work: u64,
+    ) -> Result<Option<DeadEnd>, Abort> {
+        if !self.can_refute {
+            return Ok(None);
+        }
+        let (began, frontier) = (self.sweep.work(), self.sweep.frontier.clone());
+        // Among the checkpoints, the frontier keeps its states when others are collected.
+        self.checkpoints.push(frontier);
+        let guesses = shortages.iter().filter(|counted| counted.contains(&true));
+        for counted in [&Vec::new()].into_iter().chain(guesses) {
+            self.sweep.set_unlimited(|stock| counted.get(stock) != Some(&true));
+            if let Some(dead_end) = self.refute_from_checkpoints(obstacle, work)? {
+                return Ok(Some(dead_end));
             }
-            if has(&config.done, slot) {
-                self.next.insert(*config, &self.counts);
+        }
+        self.sweep.set_unlimited(|_| false);
+        if let Some(frontier) = self.checkpoints.pop() {
+            self.sweep.frontier = frontier;
+        }
+        self.sweep.max_work = self.sweep.work() + work.max(self.sweep.work() - began);
+        Ok(None)
+    }
+
+    /// Sweeps from ever earlier checkpoints to the obstacle, until one gets stuck or the work is used up.
+    fn refute_from_checkpoints(&mut self, obstacle: usize, work: u64) -> Result<Option<DeadEnd>, Abort> {
+        self.sweep.max_work = self.sweep.work() + work;
+        let mut distance = INTERVAL / 2;
+        // The last one is the interrupted frontier.
+        for at in (0..self.checkpoints.len() - 1).rev() {
+            let checkpoint = &self.checkpoints[at];
+            let (start, end) = if checkpoint.exhaustive {
+                // A contradiction after the obstacle decides the history, too.
+                (Some(checkpoint.clone()), self.completions)
+            } else if obstacle - checkpoint.completed >= distance {
+                distance = 3 * (obstacle - checkpoint.completed);
+                (checkpoint.with_any_past(), obstacle + 1)
             } else {
-                self.tried.insert(*config, &self.counts);
-            }
-        }
-        self.stack.clear();
-        self.stack.extend(0..self.tried.len() as u32);
-        while let Some(node) = self.stack.pop() {
-            self.spend()?;
-            let Some(config) = self.tried.get(node) else { continue };
-            for word in 0..W {
-                let mut bits = self.writers[word] & !config.done[word];
-                while bits != 0 {
-                    let chosen = word * 64 + bits.trailing_zeros() as usize;
-                    bits &= bits - 1;
-                    if let Some(held) = self.slots[chosen]
-                        && is_subset(&held.before, &config.done)
-                    {
-                        let mut next = config;
-                        set(&mut next.done, chosen);
-                        self.reach(next, held.kind, slot);
-                    }
-                }
-            }
-            for id in 0..self.unknown_kinds.len() {
-                let unknown = &self.unknown_kinds[id];
-                let left = unknown.invoked.saturating_sub(self.counts.get(config.used, id as u32));
-                if left > 0 && is_subset(&unknown.before, &config.done) {
-                    let kind = unknown.kind;
-                    let plenty = self.supply.is_sufficient(kind, self.now)
-                        || unknown.settles && left >= self.remaining_completions;
-                    let mut next = config;
-                    let state = self.machine.step(config.state, kind);
-                    if state != NONE && state != config.state {
-                        if !plenty {
-                            next.used = self.counts.increment(config.used, id as u32);
-                        }
-                        self.reach(next, kind, slot);
-                    }
+                continue;
+            };
+            let Some(start) = start else { continue };
+            self.sweep.frontier = start;
+            while self.sweep.frontier.completed < end {
+                match self.complete(Beam::EVERYTHING) {
+                    Ok(true) => {}
+                    Ok(false) => return Ok(Some(self.sweep.dead_end())),
+                    Err(Abort::OutOfWork) => return Ok(None),
+                    Err(abort) => return Err(abort),
                 }
             }
         }
-        if self.next.is_empty() {
-            return Ok(false);
-        }
-        self.frontier.clear();
-        self.frontier.extend(self.next.iter());
-        Ok(true)
+        Ok(None)
     }
-
-    /// Applies one step and then every read that became possible.
-    #[inline]
-    fn reach(&mut self, mut config: Config<W>, kind: u32, target: usize) {
-        let (done, readers) = (&mut config.done, &self.readers);
-        let Some(state) = step_and_read(self.machine, config.state, done, kind, readers, &self.slots) else {
-            return;
-        };
-        config.state = state;
-        if self.lookahead.is_dead_end(self.machine, state, &config.done) {
-            return;
-        }
-        if has(&config.done, target) {
-            self.next.insert(config, &self.counts);
-        } else if let Some(node) = self.tried.insert(config, &self.counts) {
-            self.stack.push(node);
-        }
-    }
-
-    fn spend(&mut self) -> Result<(), SearchAbort> {
-        let steps_taken = self.limits.steps_taken.get() + 1;
-        self.limits.steps_taken.set(steps_taken);
-        if !steps_taken.is_multiple_of(512) {
-            return Ok(());
-        }
-        let budget = self.limits.budget;
-        if steps_taken > self.limits.steps || self.limits.cancelled.load(Ordering::Relaxed) {
-            return Err(SearchAbort::Paused);
-        }
-        if budget.is_over() {
-            return Err(SearchAbort::GivenUp(format!("the time of {} was used up", budget.show())));
-        }
-        let bytes = self.tried.bytes()
-            + self.next.bytes()
-            + self.counts.bytes()
-            + self.machine.bytes()
-            + self.frontier.capacity() * size_of::<Config<W>>();
-        if bytes > budget.memory_bytes {
-            let why = format!("the memory of {} MiB was used up", budget.memory_bytes >> 20);
-            return Err(SearchAbort::GivenUp(why));
-        }
-        Ok(())
-    }
-
-    /// Removes states and counts that no configuration uses, if there are many.
-    fn collect_garbage(&mut self) {
-        const MANY: usize = 16 << 20;
-        if self.machine.bytes() > MANY + 2 * self.states_kept {
-            self.machine.keep_only(&mut self.frontier.iter_mut().map(|config| &mut config.state));
-            self.states_kept = self.machine.bytes();
-        }
-        if self.counts.is_large() {
-            self.counts.keep_only(&mut self.frontier.iter_mut().map(|config| &mut config.used));
-        }
-    }
-
-    fn stuck(&self, at: u32) -> DeadEnd {
-        let mut seen = crate::sorted(self.frontier.iter().map(|config| config.state));
-        seen.truncate(MAX_SHOWN);
-        DeadEnd {
-            call: self.items[at as usize].call,
-            states: seen.into_iter().map(|state| self.machine.show(state)).collect(),
-            open: self.slots.iter().flatten().map(|held| held.call).collect(),
-            until: self.lookahead.horizon.max(self.items[at as usize].ret),
-        }
-    }
-}
-
-/// The state after one step. Also marks every read as `done` that is possible then (`readers` are the slots of reads).
-/// `None` if the step is impossible.
-#[inline]
-pub(super) fn step_and_read<const W: usize>(
-    machine: &mut dyn Machine,
-    state: u32,
-    done: &mut [u64; W],
-    kind: u32,
-    readers: &[u64; W],
-    slots: &[Option<Slot<W>>],
-) -> Option<u32> {
-    let state = machine.step(state, kind);
-    if state == NONE {
-        return None;
-    }
-    for word in 0..W {
-        let mut bits = readers[word] & !done[word];
-        while bits != 0 {
-            let reader = word * 64 + bits.trailing_zeros() as usize;
-            bits &= bits - 1;
-            if let Some(held) = &slots[reader]
-                && machine.step(state, held.kind) != NONE
-            {
-                set(done, reader);
-            }
-        }
-    }
-    Some(state)
-}
-
-pub(super) fn set<const W: usize>(mask: &mut [u64; W], bit: usize) {
-    mask[bit / 64] |= 1 << (bit % 64);
-}
-
-pub(super) fn unset<const W: usize>(mask: &mut [u64; W], bit: usize) {
-    mask[bit / 64] &= !(1 << (bit % 64));
-}
-
-pub(super) fn has<const W: usize>(mask: &[u64; W], bit: usize) -> bool {
-    mask[bit / 64] >> (bit % 64) & 1 == 1
-}
-
-pub(super) fn is_subset<const W: usize>(inner: &[u64; W], outer: &[u64; W]) -> bool {
-    inner.iter().zip(outer).all(|(inner, outer)| inner & !outer == 0)
 }

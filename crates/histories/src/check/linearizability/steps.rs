@@ -8,8 +8,8 @@
 //! Proofs are small, and most relaxed operations are removed as unobserved; if the limits are exceeded, story and
 //! diagram omit the states.
 
-use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
+use std::collections::{BTreeSet, VecDeque};
 
 use super::{Options, machine};
 use crate::check::machine::{Machine, NONE, SearchOp};
@@ -151,15 +151,16 @@ impl<'a> StateTracker<'a> {
 
     /// Adds every configuration that is reachable through open operations.
     fn expand(&mut self) -> Option<()> {
-        let mut stack: Vec<(u32, u64, Vec<u16>)> = Vec::new();
+        // Breadth first, so that the small counts are found before the larger ones that they dominate.
+        let mut queue: VecDeque<(u32, u64, Vec<u16>)> = VecDeque::new();
         for ((state, done), all) in &self.configurations {
-            stack.extend(all.iter().map(|used| (*state, *done, used.clone())));
+            queue.extend(all.iter().map(|used| (*state, *done, used.clone())));
         }
-        while let Some((state, done, used)) = stack.pop() {
+        while let Some((state, done, used)) = queue.pop_front() {
             for at in 0..self.open.len() {
                 let (bit, kind, _) = self.open[at];
                 if done & bit == 0 {
-                    self.reach(state, kind, (done | bit, used.clone()), &mut stack);
+                    self.reach(state, kind, (done | bit, used.clone()), &mut queue);
                 }
             }
             for at in 0..self.kinds.len() {
@@ -168,7 +169,7 @@ impl<'a> StateTracker<'a> {
                 if used[at] < self.available[at] {
                     let mut used = used.clone();
                     used[at] += u16::from(!plenty);
-                    self.reach(state, kind, (done, used), &mut stack);
+                    self.reach(state, kind, (done, used), &mut queue);
                 }
             }
             if self.steps_taken > MAX_STEPS {
@@ -183,7 +184,7 @@ impl<'a> StateTracker<'a> {
         state: u32,
         kind: u32,
         (done, used): (u64, Vec<u16>),
-        stack: &mut Vec<(u32, u64, Vec<u16>)>,
+        queue: &mut VecDeque<(u32, u64, Vec<u16>)>,
     ) {
         self.steps_taken += 1;
         let state = self.machine.step(state, kind);
@@ -203,6 +204,6 @@ impl<'a> StateTracker<'a> {
                 new.insert(vec![used.clone()]);
             }
         }
-        stack.push((state, done, used));
+        queue.push_back((state, done, used));
     }
 }

@@ -1,62 +1,76 @@
-//! Determines when there are always enough operations of unknown outcome, so that they need not be counted.
-//!
-//! Consider a legal order and an operation `k` that always results in the same state (it *settles*). An operation that
-//! certainly took effect is *demanding* unless it is possible in every state and settles, too (a plain write). Between
-//! two demanding operations `k` is needed at most once: everything before the last plain write in between can be
-//! removed, because that write makes up for it; after it, everything between the first and the last `k` can be removed,
-//! because the same state recurs. So at any moment `k` was needed at most once more often than demanding operations had
-//! been invoked, and in total at most as often as there are demanding operations. Once at least that many `k` have been
-//! invoked at every later moment, one is always left.
+//! The operations of unknown outcome. Equal ones are interchangeable after their invocation, so they are counted by
+//! kind.
+
+use std::cmp::Reverse;
 
 use crate::check::machine::{Machine, SearchOp};
 use crate::history::calls::OPEN;
 use crate::history::hash::FastMap;
 
-/// When operations of a kind need not be counted.
-pub(super) enum Supply {
-    /// By kind: from this position on.
-    From(FastMap<u32, u32>),
-    /// Always, for kinds that settle, even if there are not enough. A history without a legal order under this
-    /// assumption certainly has none.
-    Unlimited(FastMap<u32, bool>),
+/// The operations of unknown outcome of one kind.
+pub(super) struct Stock {
+    pub(super) kind: u32,
+    pub(super) overwrites: bool,
+    /// Whether they always result in the same state. Only then are there finitely many states if they are `unlimited`.
+    pub(super) settles: bool,
+    /// Whether the search assumes that any number of them take effect once the first one is invoked.
+    pub(super) unlimited: bool,
+    /// Positions of their invocations, ascending.
+    invoked: Vec<u32>,
 }
 
-struct KindSupply {
-    invoked: u32,
-    /// The last moment at which there were too few.
-    too_few: u32,
+impl Stock {
+    /// Whether one can take effect before the position `now` if `used` of them already did.
+    pub(super) fn has_more(&self, used: u32, now: u32) -> bool {
+        let next = if self.unlimited { 0 } else { used as usize };
+        self.invoked.get(next).is_some_and(|invoke| *invoke < now)
+    }
+}
+
+pub(super) struct Supply {
+    /// In order of their first invocation.
+    pub(super) stocks: Vec<Stock>,
 }
 
 impl Supply {
-    /// Computes the supply of the operations of unknown outcome among `items`, which are in order of invocation.
+    /// `items` are in order of invocation.
     pub(super) fn of(machine: &dyn Machine, items: &[SearchOp]) -> Supply {
-        let mut kinds: FastMap<u32, KindSupply> = FastMap::default();
-        let mut demanding = 0;
-        for item in items {
-            if item.ret != OPEN {
-                demanding += u32::from(!machine.overwrites(item.kind));
-            } else if machine.settles(item.kind) {
-                let kind_supply = kinds.entry(item.kind).or_insert(KindSupply { invoked: 0, too_few: 0 });
-                if kind_supply.invoked < demanding + 1 {
-                    kind_supply.too_few = item.invoke;
-                }
-                kind_supply.invoked += 1;
+        let mut ids: FastMap<u32, usize> = FastMap::default();
+        let mut stocks: Vec<Stock> = Vec::new();
+        for &SearchOp { kind, invoke, .. } in items.iter().filter(|item| item.ret == OPEN) {
+            let id = *ids.entry(kind).or_insert_with(|| {
+                let (overwrites, settles) = (machine.overwrites(kind), machine.settles(kind));
+                stocks.push(Stock { kind, overwrites, settles, unlimited: false, invoked: Vec::new() });
+                stocks.len() - 1
+            });
+            stocks[id].invoked.push(invoke);
+        }
+        Supply { stocks }
+    }
+
+    /// The stocks of which an operation was invoked before the position `now`.
+    pub(super) fn begun(&self, now: u32) -> &[Stock] {
+        &self.stocks[..self.stocks.partition_point(|stock| stock.invoked[0] < now)]
+    }
+
+    /// Lists up to `limit` stocks that are not used up, as (preference, index). The largest come first, which saves
+    /// scarce operations for results that nothing else explains; then the most recently invoked, because an operation
+    /// that takes effect mostly does so soon. Returns whether the list is complete.
+    pub(super) fn list(&self, now: u32, spent: &[u32], limit: usize, into: &mut Vec<(u64, u32)>) -> bool {
+        into.clear();
+        for ((id, stock), spent) in (0..).zip(self.begun(now)).zip(spent) {
+            if stock.has_more(*spent, now) {
+                let invoked = stock.invoked.partition_point(|invoke| *invoke < now);
+                let left = invoked as u64 - u64::from(*spent);
+                into.push((left << 32 | u64::from(stock.invoked[invoked - 1]), id));
             }
         }
-        // Kinds with too few operations at the end are always counted.
-        kinds.retain(|_, kind_supply| kind_supply.invoked >= demanding);
-        Supply::From(kinds.into_iter().map(|(kind, kind_supply)| (kind, kind_supply.too_few + 1)).collect())
-    }
-
-    pub(super) fn unlimited(machine: &dyn Machine, items: &[SearchOp]) -> Supply {
-        let unknown = items.iter().filter(|item| item.ret == OPEN);
-        Supply::Unlimited(unknown.map(|item| (item.kind, machine.settles(item.kind))).collect())
-    }
-
-    pub(super) fn is_sufficient(&self, kind: u32, now: u32) -> bool {
-        match self {
-            Supply::From(from) => from.get(&kind).is_some_and(|from| *from <= now),
-            Supply::Unlimited(settles) => settles.get(&kind).copied().unwrap_or(false),
+        let complete = into.len() <= limit;
+        if !complete {
+            into.select_nth_unstable_by_key(limit, |entry| Reverse(*entry));
+            into.truncate(limit);
         }
+        into.sort_unstable_by_key(|entry| Reverse(*entry));
+        complete
     }
 }

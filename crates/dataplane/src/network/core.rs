@@ -97,13 +97,19 @@ impl Core {
     pub fn watch(self: &Arc<Self>, stop: &Receiver<()>) {
         let mut swept = Instant::now();
         let mut last_changes = vec![PortsSeen { open: Vec::new(), since: swept }; self.nodes.len()];
+        // Each node is polled at its own pace, so that one that starts does not make a large cluster expensive to watch.
+        let mut due = vec![swept; self.nodes.len()];
         loop {
             if swept.elapsed() > SWEPT_EVERY {
                 self.sweep_flows();
                 swept = Instant::now();
             }
-            let pauses = last_changes.iter_mut().enumerate().map(|(node, last)| self.poll(node, last));
-            if stop.recv_timeout(pauses.min().unwrap_or(POLL_SETTLED)) != Err(RecvTimeoutError::Timeout) {
+            let now = Instant::now();
+            for (node, due) in due.iter_mut().enumerate().filter(|(_, due)| **due <= now) {
+                *due = now + self.poll(node, &mut last_changes[node]);
+            }
+            let pause = due.iter().min().map_or(POLL_SETTLED, |due| due.duration_since(now));
+            if stop.recv_timeout(pause.max(POLL_FAST)) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
         }

@@ -59,6 +59,8 @@ pub struct TrafficLog {
 
 struct SearchState {
     links: Vec<LinkTraffic>,
+    /// The index of each link, by sender and receiver.
+    indices: FastMap<(String, String), usize>,
     /// By the link from the node that opened the connection, and the number of the connection.
     exchanges: FastMap<(usize, u64), Exchange>,
     /// Data that may have been copied before older data of another link, with the index of its link.
@@ -97,6 +99,7 @@ impl TrafficLog {
             Rows { out: BufWriter::with_capacity(64 << 10, File::create(path)?), count: 0, result: Ok(()) };
         let seen = SearchState {
             links: Vec::new(),
+            indices: FastMap::default(),
             exchanges: FastMap::default(),
             recent: Vec::new(),
             rows,
@@ -115,7 +118,7 @@ impl TrafficLog {
         let seen = &mut *seen;
         let (now, mut bytes) = (Instant::now(), 0);
         let is_complete = scope.network.tap(|from, to, pieces| {
-            let link = link(&mut seen.links, from, to);
+            let link = seen.link(from, to);
             bytes += pieces.iter().map(|piece| piece.bytes.len()).sum::<usize>();
             seen.recent.extend(pieces.into_iter().map(|piece| (link, piece)));
         });
@@ -229,18 +232,25 @@ fn is_encoded(bytes: &[u8]) -> bool {
     others > MAX_FRAMING && others * 5 > bytes.len() || excerpt::find(bytes, GZIP).is_some()
 }
 
-/// The index of a link.
-fn link(links: &mut Vec<LinkTraffic>, from: &str, to: &str) -> usize {
-    links.iter().position(|link| &*link.from == from && &*link.to == to).unwrap_or_else(|| {
-        let index = links.len();
+impl SearchState {
+    /// The index of a link.
+    fn link(&mut self, from: &str, to: &str) -> usize {
+        if let Some(index) = self.indices.get(&(from.to_owned(), to.to_owned())) {
+            return *index;
+        }
+        let index = self.links.len();
         for (from, to, back) in [(from, to, index + 1), (to, from, index)] {
-            links.push(LinkTraffic { from: from.into(), to: to.into(), back, recorded: FastMap::default() });
+            self.indices.insert((from.to_owned(), to.to_owned()), self.links.len());
+            self.links.push(LinkTraffic {
+                from: from.into(),
+                to: to.into(),
+                back,
+                recorded: FastMap::default(),
+            });
         }
         index
-    })
-}
+    }
 
-impl SearchState {
     /// Searches a piece of data. Returns the writes in it, without their messages.
     fn read(&mut self, link: usize, piece: &Piece, scope: &SearchScope<'_>) -> Vec<FoundWrite> {
         let LinkTraffic { from, to, back, recorded } = &mut self.links[link];

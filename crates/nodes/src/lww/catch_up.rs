@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use reqwest::StatusCode;
+use serde::Deserialize;
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -18,19 +20,19 @@ use crate::http::Client;
 use crate::random;
 use crate::task;
 
-/// The interval between pulls,
+/// The shortest interval between pulls from one peer. A random time of up to the same length is added to each interval.
 const EVERY: Duration = Duration::from_millis(400);
-/// plus a random time of up to this many ms.
-const JITTER_MS: u64 = 400;
+/// A node pulls from all its peers together at most once in this time,
+const PER_PULL: Duration = Duration::from_millis(200);
+/// or once in this time for each key of its store, if that is longer. Comparing a key takes about a hundredth of it.
+const PER_KEY: Duration = Duration::from_micros(200);
 /// The timeout of a pull, long enough for slow links.
 const PULL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most concurrent pulls. One that began during a partition may hang, so others must be possible.
 const MAX_PULLS: usize = 4;
-/// Large stores are pulled less often, so that this takes at most 1 / this of the time.
-const MAX_SHARE: u32 = 20;
 
-/// Keeps `replica` and `peer` in the same state, for ever.
-pub async fn catch_up(replica: Arc<Replica>, peer: Arc<Peer>) {
+/// Keeps `replica` and `peer`, which is one of `peers`, in the same state, for ever.
+pub async fn catch_up(replica: Arc<Replica>, peer: Arc<Peer>, peers: usize) {
     // These bugs are the lack of anti-entropy.
     let bugs = [Bug::FireAndForget, Bug::NoCatchUp, Bug::BoundedQueue, Bug::SendsNotAll];
     if bugs.into_iter().any(|bug| replica.has(bug)) {
@@ -42,7 +44,7 @@ pub async fn catch_up(replica: Arc<Replica>, peer: Arc<Peer>) {
     loop {
         tokio::select! {
             () = sleep_until(next), if pulls.len() < MAX_PULLS => {
-                next = Instant::now() + EVERY + Duration::from_millis(random::below(JITTER_MS));
+                next = after(interval(peers, replica.key_count()));
                 let peer = Arc::clone(&peer);
                 task::spawn_in(&mut pulls, async move {
                     timeout(PULL_TIMEOUT, pull(&peer)).await.unwrap_or(Pulled::Failed(None))
@@ -50,14 +52,14 @@ pub async fn catch_up(replica: Arc<Replica>, peer: Arc<Peer>) {
             }
             Some(ended) = pulls.join_next() => match ended.unwrap_or(Pulled::Failed(None)) {
                 Pulled::Store(store) => {
-                    let began = Instant::now();
                     peer.seen_alive();
                     for write in replica.reconcile(store) {
                         peer.tell(write);
                     }
-                    next = next.max(Instant::now() + began.elapsed() * MAX_SHARE);
                 }
                 Pulled::Failed(why) => {
+                    // After a restart only a pull finds the writes that were still in the lost queue.
+                    next = next.min(after(EVERY));
                     if let (Some(why), false) = (why, complained) {
                         say!("{}: cannot catch up from {}: {why}", replica.id, peer.pool.url.as_str());
                         complained = true;
@@ -66,6 +68,16 @@ pub async fn catch_up(replica: Arc<Replica>, peer: Arc<Peer>) {
             },
         }
     }
+}
+
+/// The interval between pulls from one peer. It keeps their cost constant, whatever the size of the cluster and the store.
+fn interval(peers: usize, keys: usize) -> Duration {
+    PER_PULL.max(PER_KEY.mul_f64(keys as f64)).mul_f64(peers as f64).max(EVERY)
+}
+
+/// A random moment between one and two intervals from now, so that nodes do not pull at the same time.
+fn after(interval: Duration) -> Instant {
+    Instant::now() + interval + Duration::from_millis(random::below(interval.as_millis() as u64))
 }
 
 enum Pulled {
@@ -89,20 +101,36 @@ async fn pull(peer: &Peer) -> Pulled {
 
 /// The store in a `/status` answer, without invalid entries.
 fn parse_store(body: &[u8]) -> Option<BTreeMap<String, Write>> {
-    let mut answer: Json = serde_json::from_slice(body).ok()?;
-    let Json::Object(store) = answer.get_mut("store")?.take() else { return None };
-    let entry = |(key, mut entry): (String, Json)| {
-        let ts = entry.get("ts")?.as_u64().filter(|ts| *ts <= MAX_TS)?;
-        let origin = entry.get("origin")?.as_str()?.to_owned();
-        let value = entry.get_mut("value")?.take();
-        Some((key.clone(), Write { key, value, ts, origin }))
+    #[derive(Deserialize)]
+    struct Status<'a> {
+        #[serde(borrow)]
+        store: BTreeMap<String, &'a RawValue>,
+    }
+    #[derive(Deserialize)]
+    struct Entry {
+        // Otherwise a missing value would be read as `null`.
+        #[serde(deserialize_with = "Json::deserialize")]
+        value: Json,
+        ts: u64,
+        origin: String,
+    }
+    let entry = |(key, entry): (String, &RawValue)| {
+        let Entry { value, ts, origin } = serde_json::from_str(entry.get()).ok()?;
+        (ts <= MAX_TS).then(|| (key.clone(), Write { key, value, ts, origin }))
     };
-    Some(store.into_iter().filter_map(entry).collect())
+    let status: Status = serde_json::from_slice(body).ok()?;
+    Some(status.store.into_iter().filter_map(entry).collect())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn large_clusters_and_large_stores_are_pulled_less_often() {
+        let ms = |(peers, keys)| (interval(peers, keys).as_secs_f64() * 1e3).round() as u64;
+        assert_eq!([(1, 0), (2, 1000), (24, 1000), (2, 100_000)].map(ms), [400, 400, 4800, 40_000]);
+    }
 
     #[test]
     fn a_peers_store_is_parsed_without_invalid_entries() {

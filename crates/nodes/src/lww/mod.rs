@@ -88,7 +88,7 @@ fn spawn_replication(replica: &Arc<Replica>, urls: Vec<Url>, bug: Option<Bug>) {
     let peers: Vec<_> = urls.into_iter().map(|url| Peer::new(url, bug)).collect();
     for peer in &peers {
         let (replica, deliverer) = (Arc::clone(replica), Arc::clone(peer));
-        task::spawn(catch_up::catch_up(Arc::clone(&replica), Arc::clone(peer)));
+        task::spawn(catch_up::catch_up(Arc::clone(&replica), Arc::clone(peer), peers.len()));
         task::spawn(async move { deliverer.deliver(&replica.id).await });
     }
     if bug == Some(Bug::CachedReads) {

@@ -116,6 +116,10 @@ impl Replica {
         (entries, lamport)
     }
 
+    pub fn key_count(&self) -> usize {
+        self.lock().entries().len()
+    }
+
     /// Anti-entropy: applies newer writes of a peer's store, and returns those that the peer lacks.
     pub fn reconcile(&self, theirs: BTreeMap<String, Write>) -> Vec<Arc<Write>> {
         let mut state = self.lock();

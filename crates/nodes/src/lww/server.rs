@@ -10,6 +10,7 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use bytes::Bytes;
+use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::replica::Replica;
@@ -92,18 +93,29 @@ async fn replicate(State(app): Shared, body: Body) -> Result<Response, Refusal> 
 }
 
 async fn status(State(app): Shared) -> Response {
+    // Typed, since a tree of JSON values for a large store would keep the node from answering others for a long time.
+    #[derive(Serialize)]
+    struct Status<'a> {
+        ok: bool,
+        node: &'a str,
+        lamport: u64,
+        store: BTreeMap<&'a str, Entry<'a>>,
+        peers: &'a [String],
+    }
+    #[derive(Serialize)]
+    struct Entry<'a> {
+        value: &'a Json,
+        ts: u64,
+        origin: &'a str,
+    }
     let (entries, lamport) = app.replica.status().await;
-    let store: serde_json::Map<String, Json> = entries
-        .into_iter()
-        .map(|(key, entry)| {
-            let Write { value, ts, origin, .. } = &*entry.write;
-            (key, json!({"value": value, "ts": ts, "origin": origin}))
-        })
-        .collect();
-    let answered = json!({
-        "ok": true, "node": app.replica.id, "lamport": lamport, "store": store, "peers": app.peers,
+    let store = entries.iter().map(|(key, entry)| {
+        let Write { value, ts, origin, .. } = &*entry.write;
+        (key.as_str(), Entry { value, ts: *ts, origin })
     });
-    answer(StatusCode::OK, &answered)
+    let status =
+        Status { ok: true, node: &app.replica.id, lamport, store: store.collect(), peers: &app.peers };
+    axum::Json(status).into_response()
 }
 
 async fn unknown_endpoint(State(app): Shared, uri: Uri) -> Refusal {

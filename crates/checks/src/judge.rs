@@ -1,11 +1,11 @@
 //! Runs the checks of a run. `harness run`, `harness check` and `harness report` all use [`judge`], so that they agree
 //! on the same history.
 
-use std::cell::OnceCell;
+use std::cell::LazyCell;
 
 use crate::facts::final_answers;
-use crate::plain::{self, CheckOptions};
-use crate::{Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic};
+use crate::plain::{self, PlainCheck};
+use crate::{Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic, levels};
 use histories::history::calls::Calls;
 use histories::history::{History, Op};
 
@@ -15,9 +15,11 @@ pub type Checked = (String, CheckMode, CheckResult);
 /// Runs each check. One that panics is `unknown`, with the panic as reason.
 pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Run) -> Vec<Checked> {
     let history = run.history;
+    let asked: Vec<(&str, CheckMode)> = asked.into_iter().collect();
+    // This comes first, so that its tables are freed before the checks build theirs.
+    let session_view = SessionView::new(history, asked.iter().filter_map(|(name, _)| crate::find(name)));
     let decoded = DecodedHistory::new(history);
     let understood = decoded.of(run);
-    let session_view = SessionView { history, calls: OnceCell::new() };
     let made = |(name, mode): (&str, CheckMode)| {
         let result = match crate::find(name) {
             Some(check) => catch_panic(name, || {
@@ -83,38 +85,47 @@ fn saw_the_end(history: &History, check: &Check, mut result: CheckResult) -> Che
 }
 
 /// The operations of a run as sessions, regardless of the nodes that served them.
-struct SessionView<'h> {
-    history: &'h History,
-    calls: OnceCell<Option<Calls>>,
+struct SessionView {
+    /// The checks that they refute, by name, with the reason.
+    refuted: Vec<(&'static str, String)>,
 }
 
-impl SessionView<'_> {
+impl SessionView {
+    fn new<'c>(history: &History, checks: impl Iterator<Item = &'c Check>) -> Self {
+        let calls = LazyCell::new(|| {
+            let mut calls = Calls::of_plain_reads(history)?;
+            calls.follow(history);
+            Some(calls)
+        });
+        let refuted = checks.filter_map(|check| {
+            let plain = check.across_nodes?;
+            let reason = catch_panic(check.name, || refutation(plain, calls.as_ref()?));
+            Some((check.name, reason.unwrap_or_else(Some)?))
+        });
+        SessionView { refuted: refuted.collect() }
+    }
+
     /// Turns a `valid` into `unknown` if the operations alone refute it. The session guarantees are judged per node and
     /// by version, because an eventually consistent store promises no more. In the literature the guarantee of the same
     /// name holds for a client across nodes. If only that is violated, `valid` would be misleading and `invalid` would
     /// blame the store for something that it never promised.
     fn confirm(&self, check: &Check, result: CheckResult) -> CheckResult {
-        let is_valid = result.verdict == Verdict::Valid;
-        let Some(plain) = check.across_nodes.filter(|_| is_valid) else { return result };
-        let calls = self.calls.get_or_init(|| {
-            let mut calls = Calls::of_plain_reads(self.history)?;
-            calls.follow(self.history);
-            Some(calls)
-        });
-        let Some(Ok(answer)) = calls.as_ref().map(|calls| plain.judge(calls, &CheckOptions::default()))
-        else {
-            return result;
-        };
-        let Some(proof) = answer.proofs.first().filter(|_| answer.verdict == Verdict::Invalid) else {
-            return result;
-        };
-        let notes = calls.iter().flat_map(|calls| &calls.notes);
-        let notes: String = notes.map(|note| format!(" ({note})")).collect();
-        let reason = format!(
-            "it holds at each node by itself, but not across nodes: {}{notes}. A store whose replicas agree only in the end need not \
-             promise that; if yours does, this is a violation",
-            proof.story
-        );
-        CheckResult { verdict: Verdict::Unknown, reason: Some(reason), ..result }
+        match self.refuted.iter().find(|(name, _)| *name == check.name) {
+            Some((_, reason)) if result.verdict == Verdict::Valid => {
+                CheckResult { verdict: Verdict::Unknown, reason: Some(reason.clone()), ..result }
+            }
+            _ => result,
+        }
     }
+}
+
+/// Why a guarantee that may hold at each node does not hold across nodes.
+fn refutation(plain: &PlainCheck, calls: &Calls) -> Option<String> {
+    let proof = levels::first_violation(plain, calls)?;
+    let notes: String = calls.notes.iter().map(|note| format!(" ({note})")).collect();
+    Some(format!(
+        "it holds at each node by itself, but not across nodes: {}{notes}. A store whose replicas agree only in the end need not \
+         promise that; if yours does, this is a violation",
+        proof.story
+    ))
 }

@@ -154,12 +154,12 @@ fn reads(facts: &Facts, judged: JudgedReads) -> u64 {
     let (mut known, mut of_client) = (ProvenVersions::new(), ProvenVersions::new());
     let shown = facts.shown();
     // For each key the last acknowledged write, and for each write the one that was the last when it was invoked.
-    let (mut last, mut before): (FastMap<KeyId, WriteId>, FastMap<WriteId, WriteId>) = Default::default();
+    let (mut last, mut before) = (vec![None; facts.keys.all().len()], vec![None; facts.writes.len()]);
     let mut count = 0;
     let expected = |id: ObservationId,
                     known: &ProvenVersions<(NodeId, KeyId)>,
                     of_client: &ProvenVersions<(u64, NodeId, KeyId)>,
-                    before: &FastMap<WriteId, WriteId>| {
+                    before: &[Option<WriteId>]| {
         let observation = facts.observation(id);
         let acked = |writer: WriteId| facts.write(writer).acked_ns() < observation.asked_ns();
         let own = |writer: WriteId| acked(writer) && facts.write(writer).op.process == observation.op.process;
@@ -171,8 +171,8 @@ fn reads(facts: &Facts, judged: JudgedReads) -> u64 {
                 let is_bound = |bound: Option<(Stamp, Witness)>| {
                     bound.is_some_and(|(stamp, _)| observation.stamp == Some(stamp))
                 };
-                let is_older = |writer| match before.get(&writer) {
-                    Some(before) => shown.precedes(facts, *before, writer).is_some(),
+                let is_older = |writer: WriteId| match before[writer as usize] {
+                    Some(before) => shown.precedes(facts, before, writer).is_some(),
                     None => !facts.deletes.may_explain(key, until_ns),
                 };
                 let at_home = |writer| own(writer) && facts.write(writer).node == node && is_older(writer);
@@ -193,14 +193,14 @@ fn reads(facts: &Facts, judged: JudgedReads) -> u64 {
             count += u64::from(expected(id, &known, &of_client, &before));
         }
         ReplayEvent::Invoked(Witness::Write(id)) => {
-            before.extend(last.get(&facts.write(id).key).map(|last| (id, *last)));
+            before[id as usize] = last[facts.write(id).key as usize];
         }
         ReplayEvent::Returned(witness) => {
             let (node, key) = (facts.node_of(witness), facts.key_of(witness));
             known.raise(facts, (node, key), witness);
             let is_judged = match witness {
                 Witness::Write(id) => {
-                    last.insert(key, id);
+                    last[key as usize] = Some(id);
                     judged.session
                 }
                 Witness::Observation(_) => judged.again,

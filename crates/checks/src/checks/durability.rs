@@ -277,7 +277,7 @@ fn judge_forgotten(facts: &Facts, findings: &mut Findings<DurabilityViolation>) 
             }
             let earlier = 0..facts.life_until(observation.node, observation.answered_ns());
             let bound = earlier
-                .filter_map(|life: LifeId| own.in_life((observation.node, observation.key), life))
+                .filter_map(|life: LifeId| own.in_life(facts, (observation.node, observation.key), life))
                 .max_by_key(|(stamp, _)| *stamp);
             let Some((stamp, before)) = bound else { return };
             compared += 1;

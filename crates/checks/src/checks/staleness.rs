@@ -17,10 +17,10 @@ use hdrhistogram::Histogram;
 use serde_json::{Value as Json, json};
 
 use crate::counts;
-use crate::facts::{Facts, KeyId, ObservationId, WriteId};
+use crate::facts::groups::Groups;
+use crate::facts::{Facts, ObservationId, WriteId};
 use crate::{Check, CheckMode, CheckResult, Measures, Verdict};
 use histories::history::Level;
-use histories::history::hash::FastMap;
 
 /// Upper bounds of the age buckets for P(stale), ms since the last acknowledged write.
 const AGES_MS: [u64; 6] = [1, 10, 100, 1_000, 10_000, u64::MAX];
@@ -74,24 +74,19 @@ pub static STALENESS: Check = Check {
 };
 
 /// For each key: acknowledged writes by time of acknowledgement, and reads by time of invocation.
-fn by_key(facts: &Facts) -> Vec<(Vec<WriteId>, Vec<ObservationId>)> {
-    let mut keys: FastMap<KeyId, (Vec<WriteId>, Vec<ObservationId>)> = FastMap::default();
-    for (id, write) in facts.writes.iter().enumerate() {
-        if write.acked() && write.stamp.is_some() {
-            keys.entry(write.key).or_default().0.push(id as WriteId);
-        }
-    }
-    for (id, observation) in facts.observations.iter().enumerate() {
-        if observation.op.snapshot.is_none() && (observation.is_nil() || observation.stamp.is_some()) {
-            keys.entry(observation.key).or_default().1.push(id as ObservationId);
-        }
-    }
-    let mut keys: Vec<_> = keys.into_values().filter(|(writes, _)| !writes.is_empty()).collect();
-    for (writes, reads) in &mut keys {
+fn by_key<'f>(facts: &'f Facts) -> impl Iterator<Item = (Vec<WriteId>, Vec<ObservationId>)> + 'f {
+    let writes = (0..).zip(&facts.writes).filter(|(_, write)| write.acked() && write.stamp.is_some());
+    let writes = Groups::new(facts.keys.all().len(), writes.map(|(id, write)| (write.key, id)));
+    let reads = (0..).zip(&facts.observations);
+    let reads =
+        reads.filter(|(_, read)| read.op.snapshot.is_none() && (read.is_nil() || read.stamp.is_some()));
+    let reads = Groups::new(facts.keys.all().len(), reads.map(|(id, read)| (read.key, id)));
+    facts.keys.all().filter_map(move |key| {
+        let (mut writes, mut reads) = (writes.of(key).to_vec(), reads.of(key).to_vec());
         writes.sort_by_key(|id| facts.write(*id).acked_ns());
         reads.sort_by_key(|id| facts.observation(*id).asked_ns());
-    }
-    keys
+        (!writes.is_empty()).then_some((writes, reads))
+    })
 }
 
 struct Statistics {
@@ -120,6 +115,9 @@ impl Statistics {
     }
 
     fn measure(&mut self, facts: &Facts, writes: &[WriteId], reads: &[ObservationId]) {
+        if reads.is_empty() {
+            return;
+        }
         let stamp = |id: &WriteId| facts.write(*id).stamp;
         let ranks = histories::sorted(writes.iter().filter_map(stamp));
         let mut missed = MissedWrites::new(ranks.len());

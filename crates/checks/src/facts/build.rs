@@ -7,7 +7,7 @@ use super::per_key::{begin_anew, counts_per_key};
 use super::reach::merge;
 use super::silence::answered_alone;
 use super::stamp::Origins;
-use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, SessionStep, Write, WriteId};
+use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, SessionStep, Write, WriteId, Writers};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Durability, History, Level, Op, Outcome, Value, Version};
 
@@ -28,7 +28,8 @@ impl<'h> Facts<'h> {
             smaller_wins: OnceLock::new(),
             shown: OnceLock::new(),
             choices: OnceLock::new(),
-            by_value: FastMap::default(),
+            replay_order: OnceLock::new(),
+            by_value: Writers::default(),
             down: Vec::new(),
             origins_are_nodes: true,
         };
@@ -65,6 +66,7 @@ impl<'h> Facts<'h> {
     }
 
     fn add_writes(&mut self) {
+        self.by_value.first.reserve(self.history.ops.iter().filter(|op| op.writes()).count());
         for op in &self.history.ops {
             if let Some(node) = &op.node {
                 self.nodes.id(node);
@@ -74,7 +76,7 @@ impl<'h> Facts<'h> {
             let (Some(node), "write" | "delete") = (&op.node, &*op.f) else { continue };
             let id = self.writes.len() as WriteId;
             if &*op.f == "write" {
-                self.by_value.entry(&op.value).or_default().ids.push(id);
+                self.by_value.add(&op.value, id);
             }
             let node = self.nodes.id(node);
             self.writes.push(Write { op, node, key, stamp: None, version_source: None, first_shown: None });
@@ -134,11 +136,12 @@ impl<'h> Facts<'h> {
                 (_, _, Some(snapshot)) if op.is_ok() => {
                     let local = local();
                     for (name, held) in snapshot.iter() {
-                        let written = self.by_value.contains_key(&held.value);
                         match self.keys.find(name) {
-                            None if !written => drop(self.foreign_keys.insert(name)),
-                            _ => {
-                                let key = self.keys.id(name);
+                            None if self.writers(&held.value).is_empty() => {
+                                self.foreign_keys.extend([&**name]);
+                            }
+                            known => {
+                                let key = known.unwrap_or_else(|| self.keys.id(name));
                                 let shown = (&held.value, held.version.as_ref());
                                 self.add_observation(op, node, key, shown, local);
                             }
@@ -158,8 +161,8 @@ impl<'h> Facts<'h> {
         (value, version): (&'h Value, Option<&Version>),
         local: bool,
     ) {
-        let writer = match self.by_value.get(value).map(|writers| &writers.ids[..]) {
-            Some([only]) if !value.is_nil() => Some(*only),
+        let writer = match self.writers(value) {
+            [only] if !value.is_nil() => Some(*only),
             _ => None,
         };
         let mut stamp = version.filter(|_| !value.is_nil()).map(|version| self.origins.stamp(version));

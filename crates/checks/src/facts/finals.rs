@@ -1,7 +1,8 @@
 //! The final states of the nodes.
 
+use crate::facts::groups::Groups;
 use crate::facts::stamp::Stamp;
-use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
+use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::list;
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op, Outcome, Phase};
@@ -21,18 +22,44 @@ pub struct Finals<'h> {
     pub closed: Vec<NodeId>,
     /// Keys that one of `nodes` refused to show, with its answer. What it holds there is unknown.
     pub refused: Vec<(NodeId, KeyId, &'h str)>,
-    at: FastMap<(NodeId, KeyId), ObservationId>,
-    at_first: FastMap<(NodeId, KeyId), ObservationId>,
-    surviving: FastMap<KeyId, (Stamp, Witness)>,
-    /// The greatest version that a node provably had in its last life.
-    had: FastMap<(NodeId, KeyId), Stamp>,
-    written: FastMap<KeyId, Vec<WriteId>>,
+    at: ByNodeAndKey<ObservationId>,
+    at_first: ByNodeAndKey<ObservationId>,
+    /// By key.
+    surviving: Vec<Option<(Stamp, Witness)>>,
+    /// The witness of the greatest version that a node provably had in its last life.
+    had: ByNodeAndKey<Witness>,
+    /// By key.
+    written: Groups,
     busy: Vec<bool>,
+}
+
+/// A table with a row for each node. Replicas hold nearly all keys, so a hash table would only be larger.
+struct ByNodeAndKey<T>(Vec<Vec<Option<T>>>);
+
+impl<T: Copy> ByNodeAndKey<T> {
+    fn new(facts: &Facts) -> Self {
+        ByNodeAndKey(vec![Vec::new(); facts.nodes.all().len()])
+    }
+
+    fn get(&self, node: NodeId, key: KeyId) -> Option<T> {
+        *self.0.get(node as usize)?.get(key as usize)?
+    }
+
+    fn cell(&mut self, node: NodeId, key: KeyId) -> &mut Option<T> {
+        let row = &mut self.0[node as usize];
+        row.resize(row.len().max(key as usize + 1), None);
+        &mut row[key as usize]
+    }
 }
 
 /// Whether `node` ever returned a value when it was read.
 fn was_read(facts: &Facts, node: NodeId) -> bool {
     facts.observations.iter().any(|read| read.node == node && read.op.snapshot.is_none() && !read.is_nil())
+}
+
+/// Whether a write was invoked or acknowledged in the settle phase.
+fn is_late(write: &Write, settle_ns: u64) -> bool {
+    write.op.invoked_ns >= settle_ns || (write.acked() && write.acked_ns() >= settle_ns)
 }
 
 /// Why the final states were not read.
@@ -72,6 +99,8 @@ impl<'h> Finals<'h> {
         if history.converged_ms.is_none() && history.settled.is_none() && last_ns < deadline_ns {
             return Err("the history breaks off before the settle phase was over; let the run go on until it ends by itself".into());
         }
+        let in_time =
+            (0..).zip(&facts.writes).filter(|(_, write)| write.acked() && !is_late(write, settle_ns));
         let mut finals = Finals {
             settle_ns,
             nodes: Vec::new(),
@@ -80,16 +109,16 @@ impl<'h> Finals<'h> {
             not_understood: Vec::new(),
             closed: Vec::new(),
             refused: Vec::new(),
-            at: FastMap::default(),
-            at_first: FastMap::default(),
-            surviving: FastMap::default(),
-            had: FastMap::default(),
-            written: FastMap::default(),
+            at: ByNodeAndKey::new(facts),
+            at_first: ByNodeAndKey::new(facts),
+            surviving: vec![None; facts.keys.all().len()],
+            had: ByNodeAndKey::new(facts),
+            written: Groups::new(facts.keys.all().len(), in_time.map(|(id, write)| (write.key, id))),
             busy: vec![false; facts.keys.all().len()],
         };
         finals.classify_nodes(facts, deadline_ns);
         finals.add_observations(facts);
-        finals.add_writes(facts);
+        finals.find_busy_keys(facts);
         finals.find_survivors(facts);
         Ok(finals)
     }
@@ -179,27 +208,21 @@ impl<'h> Finals<'h> {
             if observation.op.snapshot.is_none() || observation.asked_ns() < self.settle_ns {
                 continue;
             }
-            let place = (observation.node, observation.key);
             if *first.entry(observation.node).or_insert(observation.op.index) == observation.op.index {
-                self.at_first.insert(place, id as ObservationId);
+                *self.at_first.cell(observation.node, observation.key) = Some(id as ObservationId);
             }
             if finals.get(&observation.node) == Some(&observation.op.index) {
-                self.at.insert(place, id as ObservationId);
+                *self.at.cell(observation.node, observation.key) = Some(id as ObservationId);
             }
         }
     }
 
-    fn add_writes(&mut self, facts: &Facts) {
+    fn find_busy_keys(&mut self, facts: &Facts) {
         for (_, key, _) in &self.refused {
             self.busy[*key as usize] = true;
         }
-        for (id, write) in facts.writes.iter().enumerate() {
-            let late = write.op.invoked_ns >= self.settle_ns
-                || (write.acked() && write.acked_ns() >= self.settle_ns);
-            self.busy[write.key as usize] |= late;
-            if write.acked() && !late {
-                self.written.entry(write.key).or_default().push(id as WriteId);
-            }
+        for write in &facts.writes {
+            self.busy[write.key as usize] |= is_late(write, self.settle_ns);
         }
     }
 
@@ -219,9 +242,12 @@ impl<'h> Finals<'h> {
             if self.absent.contains(&node) || !outlived {
                 continue;
             }
-            let had = self.had.entry((node, facts.key_of(witness))).or_insert(stamp);
-            *had = stamp.max(*had);
-            let known = self.surviving.entry(facts.key_of(witness)).or_insert((stamp, witness));
+            let key = facts.key_of(witness);
+            let had = self.had.cell(node, key).get_or_insert(witness);
+            if facts.stamp(*had) < Some(stamp) {
+                *had = witness;
+            }
+            let known = self.surviving[key as usize].get_or_insert((stamp, witness));
             if known.0 < stamp {
                 *known = (stamp, witness);
             }
@@ -235,12 +261,12 @@ impl<'h> Finals<'h> {
 
     /// What `node` held for `key`; `None` if the key was missing.
     pub fn held(&self, node: NodeId, key: KeyId) -> Option<ObservationId> {
-        self.at.get(&(node, key)).copied()
+        self.at.get(node, key)
     }
 
     /// Writes to `key` acknowledged before the settle phase.
     pub fn acked(&self, key: KeyId) -> &[WriteId] {
-        self.written.get(&key).map_or(&[], |writes| writes)
+        self.written.of(key)
     }
 
     /// Whether `key` was still written during the settle phase, or a node refused to show it, so that its final state proves
@@ -253,7 +279,7 @@ impl<'h> Finals<'h> {
     /// storage only this version and older ones must survive: every node that provably had a greater one was restarted,
     /// or gone, after it showed it.
     pub fn surviving(&self, key: KeyId) -> Option<(Stamp, Witness)> {
-        self.surviving.get(&key).copied()
+        *self.surviving.get(key as usize)?
     }
 
     /// Whether `write`, or one that wins over it, must exist at the end.
@@ -283,7 +309,7 @@ impl<'h> Finals<'h> {
             Some(stamp) => {
                 // Of two versions that tie, the node may have had the other one only.
                 let tied = |id| facts.observation(id).stamp.is_some_and(|held| held.is_tied(stamp));
-                let had = self.had.get(&(node, taken.key));
+                let had = self.had.get(node, taken.key).and_then(|witness| facts.stamp(witness));
                 (self.below(facts, node, taken.key, stamp) || self.held(node, taken.key).is_some_and(tied))
                     && had.is_none_or(|had| had.is_below(stamp) || had.is_tied(stamp))
             }
@@ -299,7 +325,7 @@ impl<'h> Finals<'h> {
     pub fn took_effect_late(&self, facts: &Facts, id: WriteId) -> bool {
         let write = facts.write(id);
         let had = |(node, _): &(NodeId, &Op)| {
-            let first = self.at_first.get(&(*node, write.key)).map(|first| facts.observation(*first));
+            let first = self.at_first.get(*node, write.key).map(|first| facts.observation(first));
             first.is_some_and(|first| {
                 first.writer == Some(id)
                     || first.stamp.zip(write.stamp).is_some_and(|(first, own)| first.covers(own))
@@ -311,9 +337,9 @@ impl<'h> Finals<'h> {
     /// Whether a delete of unknown outcome may have taken effect only after the settle phase had begun: some node had
     /// the key when first asked, but not at the end.
     pub fn deleted_late(&self, facts: &Facts, key: KeyId) -> bool {
-        let shows = |id: Option<&ObservationId>| id.is_some_and(|id| !facts.observation(*id).is_nil());
+        let shows = |id: Option<ObservationId>| id.is_some_and(|id| !facts.observation(id).is_nil());
         let lost = |(node, _): &(NodeId, &Op)| {
-            shows(self.at_first.get(&(*node, key))) && !shows(self.at.get(&(*node, key)))
+            shows(self.at_first.get(*node, key)) && !shows(self.at.get(*node, key))
         };
         facts.deletes.has_unknown_outcome(key) && self.nodes.iter().any(lost)
     }

@@ -12,27 +12,37 @@ pub enum ReplayEvent {
     Returned(Witness),
 }
 
-/// Calls `see` for the invocation and the return of every acknowledged write and every observation, in time order. At
-/// equal times invocations come first, so that such operations count as concurrent. O(n log n).
-pub fn replay(facts: &Facts, mut see: impl FnMut(ReplayEvent)) {
+/// See [`Facts::replay_order`]. O(n log n).
+fn replay_order(facts: &Facts) -> [Vec<Witness>; 2] {
     let writes = (0..facts.writes.len() as WriteId).filter(|id| facts.write(*id).acked()).map(Witness::Write);
     let observations = (0..facts.observations.len() as ObservationId).map(Witness::Observation);
-    let mut moments = Vec::with_capacity(2 * (facts.writes.len() + facts.observations.len()));
-    for witness in writes.chain(observations) {
-        let op = facts.op(witness);
-        moments.push((op.invoked_ns, false, op.index, witness));
-        moments.push((op.end_ns(), true, op.index, witness));
+    let mut invoked: Vec<Witness> = writes.chain(observations).collect();
+    // Both parts are in order already, so that this only merges them.
+    invoked.sort_by_key(|witness| (facts.op(*witness).invoked_ns, facts.op(*witness).index));
+    let mut returned = invoked.clone();
+    returned.sort_by_cached_key(|witness| (facts.op(*witness).end_ns(), facts.op(*witness).index));
+    [invoked, returned]
+}
+
+/// Calls `see` for the invocation and the return of every acknowledged write and every observation, in time order. At
+/// equal times invocations come first, so that such operations count as concurrent.
+pub fn replay(facts: &Facts, mut see: impl FnMut(ReplayEvent)) {
+    let [invoked, returned] = facts.replay_order.get_or_init(|| replay_order(facts));
+    let mut returned = returned.iter().copied().peekable();
+    for witness in invoked {
+        let now_ns = facts.op(*witness).invoked_ns;
+        while let Some(earlier) = returned.next_if(|earlier| facts.op(*earlier).end_ns() < now_ns) {
+            see(ReplayEvent::Returned(earlier));
+        }
+        see(ReplayEvent::Invoked(*witness));
     }
-    moments.sort_by_key(|(ns, answered, index, _)| (*ns, *answered, *index));
-    for (_, answered, _, witness) in moments {
-        see(if answered { ReplayEvent::Returned(witness) } else { ReplayEvent::Invoked(witness) });
-    }
+    returned.for_each(|witness| see(ReplayEvent::Returned(witness)));
 }
 
 /// The greatest version proven so far, per `K` and life of a node, and the greatest that also survives restarts.
 pub struct ProvenVersions<K> {
-    life: FastMap<(K, LifeId), (Stamp, Witness)>,
-    ever: FastMap<K, (Stamp, Witness)>,
+    life: FastMap<(K, LifeId), Witness>,
+    ever: FastMap<K, Witness>,
 }
 
 impl<K: Copy + Eq + Hash> ProvenVersions<K> {
@@ -43,21 +53,21 @@ impl<K: Copy + Eq + Hash> ProvenVersions<K> {
     /// Takes a witness into account. A witness without a known version is ignored.
     pub fn raise(&mut self, facts: &Facts, key: K, witness: Witness) {
         let Some(stamp) = facts.stamp(witness) else { return };
-        let higher = |known: &mut (Stamp, Witness)| {
-            if known.0 < stamp {
-                *known = (stamp, witness);
+        let higher = |known: &mut Witness| {
+            if facts.stamp(*known) < Some(stamp) {
+                *known = witness;
             }
         };
         if facts.durable(witness) {
-            self.ever.entry(key).and_modify(higher).or_insert((stamp, witness));
+            self.ever.entry(key).and_modify(higher).or_insert(witness);
         }
-        self.life.entry((key, facts.life_of(witness))).and_modify(higher).or_insert((stamp, witness));
+        self.life.entry((key, facts.life_of(witness))).and_modify(higher).or_insert(witness);
     }
 
     /// The greatest version that `node` must still have when it returns an answer at `until_ns`.
     pub fn binding(&self, facts: &Facts, key: K, node: NodeId, until_ns: u64) -> Option<(Stamp, Witness)> {
-        let life = self.life.get(&(key, facts.life_until(node, until_ns))).copied();
-        let ever = self.ever.get(&key).copied();
+        let life = self.in_life(facts, key, facts.life_until(node, until_ns));
+        let ever = self.ever.get(&key).and_then(|witness| facts.stamp(*witness).zip(Some(*witness)));
         match (life, ever) {
             (Some(life), Some(ever)) => Some(if life.0 >= ever.0 { life } else { ever }),
             (life, ever) => life.or(ever),
@@ -65,7 +75,8 @@ impl<K: Copy + Eq + Hash> ProvenVersions<K> {
     }
 
     /// The greatest version proven within one life.
-    pub fn in_life(&self, key: K, life: LifeId) -> Option<(Stamp, Witness)> {
-        self.life.get(&(key, life)).copied()
+    pub fn in_life(&self, facts: &Facts, key: K, life: LifeId) -> Option<(Stamp, Witness)> {
+        let witness = *self.life.get(&(key, life))?;
+        Some((facts.stamp(witness)?, witness))
     }
 }

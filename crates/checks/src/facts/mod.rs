@@ -46,6 +46,7 @@ mod events;
 pub mod final_answers;
 pub mod finals;
 pub mod floor;
+pub mod groups;
 pub mod misread;
 pub mod outages;
 pub mod own_texts;
@@ -106,14 +107,41 @@ impl<'h> Names<'h> {
     }
 }
 
+/// The writes of each value. Nearly all values have one, which needs no list.
 #[derive(Default)]
-struct Writers {
-    ids: Vec<WriteId>,
+struct Writers<'h> {
+    first: FastMap<&'h Value, WriteId>,
+    /// All writes of a value that has several, by the first of them.
+    repeated: FastMap<WriteId, Vec<WriteId>>,
+}
+
+impl<'h> Writers<'h> {
+    fn add(&mut self, value: &'h Value, id: WriteId) {
+        let first = *self.first.entry(value).or_insert(id);
+        if first != id {
+            self.repeated.entry(first).or_insert_with(|| vec![first]).push(id);
+        }
+    }
+
+    fn of(&self, value: &Value) -> &[WriteId] {
+        let Some(first) = self.first.get(value) else { return &[] };
+        self.repeated.get(first).map_or(std::slice::from_ref(first), Vec::as_slice)
+    }
 }
 
 /// For each write, node and life: when the node first showed the write.
 pub struct Shown {
-    first: FastMap<(WriteId, NodeId, LifeId), Witness>,
+    /// For each write, the index of the first of its sightings.
+    heads: Vec<u32>,
+    sightings: Vec<Sighting>,
+}
+
+/// The first time that a node showed a write in one life.
+struct Sighting {
+    by: (NodeId, LifeId),
+    witness: Witness,
+    /// The index of the next sighting of the same write.
+    next: u32,
 }
 
 /// Index of a history. Building it takes time and memory linear in the history.
@@ -144,7 +172,9 @@ pub struct Facts<'h> {
     shown: OnceLock<Shown>,
     /// See [`Self::choices`].
     pub choices: OnceLock<Choices>,
-    by_value: FastMap<&'h Value, Writers>,
+    /// The acknowledged writes and the observations, in the order of their invocations and in that of their returns.
+    replay_order: OnceLock<[Vec<Witness>; 2]>,
+    by_value: Writers<'h>,
     /// Per node: downtime of it or of any node that may store its data.
     down: Vec<Vec<(u64, u64)>>,
     origins_are_nodes: bool,
@@ -189,7 +219,7 @@ impl<'h> Facts<'h> {
     }
 
     pub fn writers(&self, value: &Value) -> &[WriteId] {
-        self.by_value.get(value).map_or(&[], |writers| &writers.ids)
+        self.by_value.of(value)
     }
 
     pub fn op(&self, witness: Witness) -> &'h Op {

@@ -16,6 +16,7 @@
 
 use std::cmp::Ordering;
 
+use crate::facts::groups::Groups;
 use crate::facts::{Facts, KeyId, NodeId, Write, WriteId};
 use histories::history::Number;
 use histories::history::hash::{FastMap, FastSet};
@@ -26,11 +27,9 @@ const BY_ONE_CLOCK: usize = 8;
 
 /// Whether the known versions count the writes of their key; `None` if there are too few to tell. O(n log n).
 pub fn counts_per_key(facts: &Facts) -> Option<bool> {
-    let mut asked: FastMap<KeyId, Vec<u64>> = FastMap::default();
-    for write in &facts.writes {
-        // Ascending, because writes are sorted by invocation.
-        asked.entry(write.key).or_default().push(write.op.invoked_ns);
-    }
+    // In order of invocation, as the writes are.
+    let asked =
+        Groups::new(facts.keys.all().len(), (0..).zip(&facts.writes).map(|(id, write)| (write.key, id)));
     let mut last_of_key: FastMap<(NodeId, KeyId), WriteId> = FastMap::default();
     let mut last: FastMap<NodeId, WriteId> = FastMap::default();
     let (mut grew, mut fell) = (0, 0);
@@ -38,7 +37,8 @@ pub fn counts_per_key(facts: &Facts) -> Option<bool> {
     let (mut stuck, mut falling) = (FastSet::default(), FastSet::default());
     for (id, write) in facts.writes.iter().enumerate() {
         let Some(stamp) = write.stamp else { continue };
-        let until = asked[&write.key].partition_point(|asked_ns| *asked_ns <= write.acked_ns());
+        let until =
+            asked.of(write.key).partition_point(|id| facts.write(*id).op.invoked_ns <= write.acked_ns());
         if !matches!(stamp.ts, Number::Int(count) if count >= 0 && count as u64 <= until as u64) {
             return Some(false);
         }

@@ -33,7 +33,9 @@ pub fn judge(facts: &Facts, observation: &Observation) -> Option<Phantom> {
     if observation.is_nil() {
         return None;
     }
-    let writers = facts.writers(observation.value);
+    // Nearly every value has one writer, which is known without a look-up.
+    let writers =
+        observation.writer.as_ref().map_or_else(|| facts.writers(observation.value), std::slice::from_ref);
     if writers.len() > MAX_WRITERS {
         return None;
     }

@@ -5,9 +5,12 @@
 //! holds x has lost w. Nothing else can be concluded: the last write in real time need not win.
 
 use crate::facts::finals::Finals;
-use crate::facts::{Facts, KeyId, NodeId, ObservationId, Shown, Witness, WriteId};
+use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, Shown, Sighting, Witness, WriteId};
 use histories::history::hash::FastMap;
 use histories::history::{History, Phase};
+
+/// In place of an index, at the end of a list of sightings.
+const END: u32 = u32::MAX;
 
 impl Facts<'_> {
     pub fn shown(&self) -> &Shown {
@@ -17,7 +20,7 @@ impl Facts<'_> {
 
 impl Shown {
     fn new(facts: &Facts) -> Self {
-        let mut shown = Shown { first: FastMap::default() };
+        let mut shown = Shown { heads: vec![END; facts.writes.len()], sightings: Vec::new() };
         for (id, write) in facts.writes.iter().enumerate().filter(|(_, write)| write.acked()) {
             shown.add(facts, id as WriteId, write.node, Witness::Write(id as WriteId));
         }
@@ -32,10 +35,25 @@ impl Shown {
 
     fn add(&mut self, facts: &Facts, write: WriteId, node: NodeId, witness: Witness) {
         let ends = |witness| facts.op(witness).end_ns();
-        let first = self.first.entry((write, node, facts.life_of(witness))).or_insert(witness);
-        if ends(witness) < ends(*first) {
-            *first = witness;
+        let by = (node, facts.life_of(witness));
+        match self.find(write, by) {
+            Some(at) if ends(witness) < ends(self.sightings[at].witness) => {
+                self.sightings[at].witness = witness
+            }
+            Some(_) => {}
+            None => {
+                let next = std::mem::replace(&mut self.heads[write as usize], self.sightings.len() as u32);
+                self.sightings.push(Sighting { by, witness, next });
+            }
         }
+    }
+
+    fn find(&self, write: WriteId, by: (NodeId, LifeId)) -> Option<usize> {
+        let mut at = self.heads[write as usize] as usize;
+        while self.sightings.get(at)?.by != by {
+            at = self.sightings[at].next as usize;
+        }
+        Some(at)
     }
 
     /// The witness for x ≺ w: the node of w had shown x before w was invoked, and no restart excuses it.
@@ -49,7 +67,7 @@ impl Shown {
             return Some(own);
         }
         let life = facts.life_until(newer.node, newer.acked_ns());
-        let first = *self.first.get(&(x, newer.node, life))?;
+        let first = self.sightings[self.find(x, (newer.node, life))?].witness;
         (facts.op(first).end_ns() < newer.op.invoked_ns).then_some(first)
     }
 

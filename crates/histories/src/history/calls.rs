@@ -258,8 +258,7 @@ impl Calls {
     /// Takes over what is known of the operations since their run: outcomes that are unknown after all, and restarts. The
     /// calls must be those of `history`.
     pub fn follow(&mut self, history: &History) {
-        for call in &mut self.calls {
-            let op = history.op(u64::from(call.invoke));
+        for (call, op) in with_operations(&mut self.calls, history) {
             if op.is_some_and(|op| op.outcome == Outcome::Info) {
                 (call.outcome, call.ret) = (Outcome::Info, OPEN);
             }
@@ -281,8 +280,8 @@ impl Calls {
         }
         restarts.sort_unstable();
         let mut next = restarts.len() as u32;
-        for call in &mut self.calls {
-            let Some(op) = history.op(u64::from(call.invoke)) else { continue };
+        for (call, op) in with_operations(&mut self.calls, history) {
+            let Some(op) = op else { continue };
             let until_ns = op.returned_ns.unwrap_or(u64::MAX);
             let over = restarts.iter().filter(|(_, started_ns)| *started_ns < op.invoked_ns).count() as u32;
             let begun = restarts.iter().filter(|(ended_ns, _)| *ended_ns <= until_ns).count() as u32;
@@ -344,6 +343,22 @@ impl Calls {
             _ => format!("p{} {f} {values}", call.process),
         }
     }
+}
+
+/// Each call with its operation. Calls are mostly successive operations, which then need no search.
+fn with_operations<'a>(
+    calls: &'a mut [Call],
+    history: &'a History,
+) -> impl Iterator<Item = (&'a mut Call, Option<&'a Op>)> {
+    let mut next = 0;
+    calls.iter_mut().map(move |call| {
+        let index = u64::from(call.invoke);
+        if history.ops.get(next).is_none_or(|op| op.index != index) {
+            next = history.ops.partition_point(|op| op.index < index);
+        }
+        next += 1;
+        (call, history.ops.get(next - 1).filter(|op| op.index == index))
+    })
 }
 
 /// The [output](Call::output) of a compare-and-set that failed with `error`.

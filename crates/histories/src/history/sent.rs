@@ -13,7 +13,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Value;
-use crate::history::hash::FastMap;
+use crate::history::hash::{FastMap, FastSet};
 
 /// The name of the file.
 pub const FILE_NAME: &str = "sent.jsonl";
@@ -146,8 +146,18 @@ impl SentWrites {
     /// Collects `sent`, in any order.
     pub fn new(sent: impl IntoIterator<Item = SentWrite>, is_complete: bool) -> Self {
         let mut by_write: FastMap<Arc<str>, Vec<SentWrite>> = FastMap::default();
-        for one in sent {
-            by_write.entry(Arc::clone(&one.write)).or_default().push(one);
+        let mut names: FastSet<Arc<str>> = FastSet::default();
+        for mut one in sent {
+            // A long run has many messages, so each name is stored once, and no list has room to spare.
+            for name in [&mut one.from, &mut one.to, &mut one.write] {
+                match names.get(name) {
+                    Some(known) => *name = Arc::clone(known),
+                    None => drop(names.insert(Arc::clone(name))),
+                }
+            }
+            let list = by_write.entry(Arc::clone(&one.write)).or_default();
+            list.reserve_exact(usize::from(list.len() < 4));
+            list.push(one);
         }
         by_write.values_mut().for_each(|list| list.sort_by_key(|sent| sent.time));
         SentWrites { is_complete, by_write, ..SentWrites::default() }

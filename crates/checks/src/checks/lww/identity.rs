@@ -10,16 +10,8 @@ use histories::history::hash::FastMap;
 
 /// Returns how many timestamps occur twice for the same key, that is, how many ties had to be decided.
 pub fn judge(facts: &Facts, findings: &mut Findings<LwwViolation>) -> u64 {
-    let mut by_stamp: FastMap<(Stamp, Option<KeyId>), Vec<WriteId>> = FastMap::default();
-    let mut by_ts: FastMap<(u32, Number), u32> = FastMap::default();
-    for (id, write) in facts.writes.iter().enumerate() {
-        let Some(stamp) = write.stamp else { continue };
-        *by_ts.entry((write.key, stamp.ts)).or_default() += 1;
-        if stamp.has_origin() {
-            by_stamp.entry((stamp, facts.clock_of(write.key))).or_default().push(id as WriteId);
-        }
-    }
-    for writes in by_stamp.values().filter(|writes| writes.len() > 1) {
+    let ties = count_ties(facts);
+    for writes in sharing_a_version(facts) {
         let mut acked = None;
         for (place, &later) in writes.iter().enumerate() {
             let neighbour = place.checked_sub(1).map(|place| writes[place]);
@@ -37,7 +29,34 @@ pub fn judge(facts: &Facts, findings: &mut Findings<LwwViolation>) -> u64 {
     for (shown, write) in relabelled(facts) {
         findings.add(facts, LwwViolation::Relabelled { write, shown });
     }
-    by_ts.values().filter(|writes| **writes > 1).count() as u64
+    ties
+}
+
+fn count_ties(facts: &Facts) -> u64 {
+    let mut timestamps: Vec<(KeyId, Number)> =
+        facts.writes.iter().filter_map(|write| Some((write.key, write.stamp?.ts))).collect();
+    timestamps.sort_unstable();
+    timestamps.chunk_by(PartialEq::eq).filter(|equal| equal.len() > 1).count() as u64
+}
+
+/// The writes of each version that has several, in order of invocation.
+fn sharing_a_version(facts: &Facts) -> Vec<Vec<WriteId>> {
+    let versions = (0..).zip(&facts.writes).filter_map(|(id, write)| {
+        Some(((write.stamp.filter(|stamp| stamp.has_origin())?, facts.clock_of(write.key)), id))
+    });
+    // Usually there are none, which sorting shows in a third of the memory of a table.
+    if histories::sorted(versions.clone().map(|(version, _)| version)).len() == versions.clone().count() {
+        return Vec::new();
+    }
+    let mut firsts: FastMap<(Stamp, Option<KeyId>), WriteId> = FastMap::default();
+    let mut shared: FastMap<WriteId, Vec<WriteId>> = FastMap::default();
+    for (version, id) in versions {
+        let first = *firsts.entry(version).or_insert(id);
+        if first != id {
+            shared.entry(first).or_insert_with(|| vec![first]).push(id);
+        }
+    }
+    firsts.values().filter_map(|first| shared.remove(first)).collect()
 }
 
 /// Whether two writes share a version although no restart explains it. `first` was invoked first.

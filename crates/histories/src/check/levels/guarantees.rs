@@ -41,7 +41,7 @@ use serde_json::{Map, Value as Json};
 use super::causal::{MAX_TIME, by_invocation, conclude, evidence, in_sessions, undecided_reason};
 use super::minimal::Prover;
 use super::registers::{Accesses, MODELS, Sessions, arrange};
-use super::versions::{Constraints, Guarantee, Reason, broken, broken_alone};
+use super::versions::{Applied, Constraints, Guarantee, MAX_AT_ONCE, Next, Reason, broken, broken_alone};
 use crate::check::plain::{CheckOptions, PlainCheck, PlainResult, PlainViolation};
 use crate::history::Value;
 use crate::history::calls::Calls;
@@ -50,64 +50,102 @@ pub static READ_YOUR_WRITES: PlainCheck = PlainCheck {
     name: "read-your-writes",
     about: "a client reads its own writes, or something newer",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Guarantee::ReadYourWrites),
+    judge: |calls, options| judge(calls, options, Guarantee::ReadYourWrites, Wanted::All),
 };
 
 pub static MONOTONIC_READS: PlainCheck = PlainCheck {
     name: "monotonic-reads",
     about: "a client's reads of a key never go back to something older",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Guarantee::MonotonicReads),
+    judge: |calls, options| judge(calls, options, Guarantee::MonotonicReads, Wanted::All),
 };
 
 pub static MONOTONIC_WRITES: PlainCheck = PlainCheck {
     name: "monotonic-writes",
     about: "a client's writes are seen in the order it made them",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Guarantee::MonotonicWrites),
+    judge: |calls, options| judge(calls, options, Guarantee::MonotonicWrites, Wanted::All),
 };
 
 pub static WRITES_FOLLOW_READS: PlainCheck = PlainCheck {
     name: "writes-follow-reads",
     about: "a client that sees a write also sees what the writer had read before",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Guarantee::WritesFollowReads),
+    judge: |calls, options| judge(calls, options, Guarantee::WritesFollowReads, Wanted::All),
 };
 
 const MAX_SHOWN: usize = 8;
 /// Maximum number of contradictions examined that turn out to prove nothing.
 const MAX_UNPROVEN: usize = 200;
 
-fn judge(calls: &Calls, options: &CheckOptions, guarantee: Guarantee) -> Result<PlainResult, String> {
+/// The first of the violations that `check` reports. For a session guarantee that takes a fraction of the time on a long history.
+pub fn first_violation(check: &PlainCheck, calls: &Calls) -> Option<PlainViolation> {
+    let guarantees = [
+        (&READ_YOUR_WRITES, Guarantee::ReadYourWrites),
+        (&MONOTONIC_READS, Guarantee::MonotonicReads),
+        (&MONOTONIC_WRITES, Guarantee::MonotonicWrites),
+        (&WRITES_FOLLOW_READS, Guarantee::WritesFollowReads),
+    ];
+    let options = CheckOptions::default();
+    let result = match guarantees.iter().find(|(known, _)| std::ptr::eq(*known, check)) {
+        Some((_, guarantee)) => judge(calls, &options, *guarantee, Wanted::First),
+        None => check.judge(calls, &options),
+    };
+    result.ok()?.proofs.into_iter().next()
+}
+
+/// Which violations a search has to find.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wanted {
+    All,
+    First,
+}
+
+fn judge(
+    calls: &Calls,
+    options: &CheckOptions,
+    guarantee: Guarantee,
+    wanted: Wanted,
+) -> Result<PlainResult, String> {
     let accesses = Accesses::new(calls, options)?;
     let sessions = arrange(&accesses.list, accesses.initial, &[]);
     let mut evidence = evidence(calls, &accesses, &sessions);
     let keys = calls.keys.len();
-    let mut constraints = Constraints::new(&sessions, keys, guarantee, false);
-    evidence.insert("judged".into(), Json::from(constraints.judged));
-    let cyclic = constraints.cyclic(&sessions);
-    if constraints.judged == 0 && !cyclic {
-        let why = match sessions.left_out {
-            0 => nothing_to_judge(guarantee),
-            _ => "values were written more than once, and no other read tells anything",
-        };
-        return Ok(PlainResult { evidence, ..PlainResult::unknown(why) });
-    }
     let mut search = SessionSearch {
         calls,
         guarantee,
         sessions: &sessions,
-        prover: Prover::new(&accesses, options.budget.within(MAX_TIME).end()),
+        prover: Prover::new(&accesses, Instant::now()),
         proofs: Vec::new(),
         found: Vec::new(),
         alone: 0,
         unproven: 0,
     };
-    let stale_initial = std::mem::take(&mut constraints.stale_initial);
-    search.check_initial_reads(&stale_initial);
-    if cyclic {
-        drop(constraints);
-        search.cycles();
+    let applied = Applied::new(&sessions, keys, guarantee);
+    let (mut judged, mut cyclic) = (0, false);
+    for part in applied.parts(keys, MAX_AT_ONCE) {
+        let constraints = Constraints::new(&applied, part, true);
+        let has_cycles = constraints.cyclic(&sessions);
+        (judged, cyclic) = (judged + constraints.judged, cyclic || has_cycles);
+        // The time for minimising begins with the first proof, however long it took to find.
+        if search.found.is_empty() {
+            search.prover.deadline = options.budget.within(MAX_TIME).end();
+        }
+        search.check_initial_reads(&constraints.stale_initial);
+        if has_cycles {
+            search.cycles(&constraints);
+        }
+        if wanted == Wanted::First && !search.proofs.is_empty() {
+            break;
+        }
+    }
+    evidence.insert("judged".into(), Json::from(judged));
+    if judged == 0 && !cyclic {
+        let why = match sessions.left_out {
+            0 => nothing_to_judge(guarantee),
+            _ => "values were written more than once, and no other read tells anything",
+        };
+        return Ok(PlainResult { evidence, ..PlainResult::unknown(why) });
     }
     let SessionSearch { proofs, found, alone, unproven, .. } = search;
     let mut reason = undecided_reason(&accesses, &sessions);
@@ -164,16 +202,18 @@ impl SessionSearch<'_> {
     }
 
     /// Examines cycles of constraints.
-    fn cycles(&mut self) {
-        let constraints = Constraints::new(self.sessions, self.calls.keys.len(), self.guarantee, true);
-        constraints.each_cycle(self.sessions, |_, cycle, ops| {
-            let key = self.sessions.nodes[cycle[0].from as usize].key;
+    fn cycles(&mut self, constraints: &Constraints) {
+        constraints.each_cycle(self.sessions, |key, cycle, ops| {
             if !self.found.contains(&key) {
                 let versions: Vec<u32> =
                     cycle.iter().map(|edge| self.sessions.nodes[edge.from as usize].call).collect();
                 self.attempt(key, &ops, &versions);
             }
-            self.unproven < MAX_UNPROVEN
+            match self.found.contains(&key) {
+                _ if self.unproven >= MAX_UNPROVEN => Next::Stop,
+                true => Next::Key,
+                false => Next::Cycle,
+            }
         });
     }
 

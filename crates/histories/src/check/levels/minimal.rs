@@ -5,12 +5,12 @@
 //! never. For registers, only the relaxed writes whose values the set reads remain relevant (including failed writes,
 //! which may have taken effect once relaxed). So each attempt examines only a few operations, however long the history.
 
+use std::cell::OnceCell;
 use std::time::Instant;
 
 use super::registers::{Access, Accesses, Sessions, arrange};
 use crate::history::Outcome;
-use crate::history::calls::ValueId;
-use crate::history::hash::{FastMap, FastSet};
+use crate::history::hash::FastSet;
 
 /// Maximum number of ways to match ambiguous reads with writes; beyond it, a set does not count as a proof.
 const MAX_PAIRINGS: u64 = 4096;
@@ -18,25 +18,28 @@ const MAX_PAIRINGS: u64 = 4096;
 /// Tests sets of operations, given as indices into [`Accesses::list`].
 pub(super) struct Prover<'a> {
     accesses: &'a Accesses,
-    /// All writes of a value, including failed ones.
-    writers: FastMap<(u32, ValueId), Vec<u32>>,
+    /// All writes, including failed ones, sorted by key and value when the first proof needs them.
+    writers: OnceCell<Vec<u32>>,
     pub(super) deadline: Instant,
 }
 
 impl<'a> Prover<'a> {
     pub(super) fn new(accesses: &'a Accesses, deadline: Instant) -> Self {
-        let mut writers: FastMap<(u32, ValueId), Vec<u32>> = FastMap::default();
-        for (at, access) in accesses.list.iter().enumerate() {
-            if let Some(value) = access.write {
-                writers.entry((access.key, value)).or_default().push(at as u32);
-            }
-        }
-        Prover { accesses, writers, deadline }
+        Prover { accesses, writers: OnceCell::new(), deadline }
     }
 
+    /// The writes of the value that `access` read, in order of invocation.
     fn writers_of(&self, access: &Access) -> &[u32] {
-        let read = access.read.and_then(|value| self.writers.get(&(access.key, value)));
-        read.map_or(&[], |writers| writers.as_slice())
+        let list = &self.accesses.list;
+        let written = |at: &u32| (list[*at as usize].key, list[*at as usize].write);
+        let writers = self.writers.get_or_init(|| {
+            let mut writers: Vec<u32> = (0..list.len() as u32).filter(|at| written(at).1.is_some()).collect();
+            writers.sort_by_cached_key(written);
+            writers
+        });
+        let read = (access.key, access.read);
+        &writers[writers.partition_point(|at| written(at) < read)
+            ..writers.partition_point(|at| written(at) <= read)]
     }
 
     /// The index of a call's access.

@@ -1,9 +1,11 @@
 //! Constraints that the session guarantees impose on the order of each key's versions.
 
+use std::ops::Range;
+
 use super::clocks::ByKey;
 use super::graph::{Edge, Graph};
 use super::registers::{INITIAL, NONE, Sessions, WRITE};
-use crate::history::hash::FastMap;
+use crate::history::hash::{FastMap, FastSet};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Guarantee {
@@ -13,11 +15,54 @@ pub(super) enum Guarantee {
     WritesFollowReads,
 }
 
+/// The most constraints that are held at once, unless a single key has more. Each takes up to 40 bytes.
+pub(super) const MAX_AT_ONCE: usize = 1 << 20;
+
+/// A guarantee, applied to the sessions of a history.
+pub(super) struct Applied<'s> {
+    sessions: &'s Sessions,
+    guarantee: Guarantee,
+    /// Operations that precede a write in its session, whose effect readers of the write must observe.
+    before: Option<ByKey>,
+}
+
+impl<'s> Applied<'s> {
+    pub(super) fn new(sessions: &'s Sessions, keys: usize, guarantee: Guarantee) -> Self {
+        let before = match guarantee {
+            Guarantee::MonotonicWrites => Some(ByKey::new(sessions, keys, |source| source == WRITE)),
+            Guarantee::WritesFollowReads => Some(ByKey::new(sessions, keys, |source| source < INITIAL)),
+            Guarantee::ReadYourWrites | Guarantee::MonotonicReads => None,
+        };
+        Applied { sessions, guarantee, before }
+    }
+
+    /// Splits the keys into parts with a limited number of constraints. No constraint joins two keys, so each part can be judged by
+    /// itself.
+    pub(super) fn parts(&self, keys: usize, max_constraints: usize) -> Vec<Range<u32>> {
+        let mut reads = vec![0; keys];
+        for node in self.sessions.nodes.iter().filter(|node| node.source != WRITE) {
+            reads[node.key as usize] += 1;
+        }
+        let (mut parts, mut first, mut constraints) = (Vec::new(), 0, 0);
+        for (key, reads) in (0..).zip(reads) {
+            let of_key = reads * self.before.as_ref().map_or(0, |before| before.of(key).count());
+            if constraints > 0 && constraints + of_key > max_constraints {
+                parts.push(first..key);
+                (first, constraints) = (key, 0);
+            }
+            constraints += of_key;
+        }
+        parts.push(first..keys as u32);
+        parts
+    }
+}
+
 /// The operations that imply a constraint; [`NONE`] if there are fewer than three.
 pub(super) type Reason = [u32; 3];
 
 pub(super) struct Constraints {
     guarantee: Guarantee,
+    keys: Range<u32>,
     /// Pairs of writes: `from` is older than `to`. [`Edge::via`] is twice the index into `reasons`, plus one for
     /// constraints of the premise.
     edges: Vec<Edge>,
@@ -28,6 +73,14 @@ pub(super) struct Constraints {
     pub(super) stale_initial: Vec<Reason>,
     /// Number of reads and writes that the guarantee restricts.
     pub(super) judged: u64,
+}
+
+/// How a search for cycles goes on.
+pub(super) enum Next {
+    Cycle,
+    /// With the cycles of other keys.
+    Key,
+    Stop,
 }
 
 /// What a session has done so far.
@@ -60,21 +113,17 @@ impl SessionState {
 }
 
 impl Constraints {
-    /// Collects all constraints. Time: at most reads × sessions.
-    pub(super) fn new(sessions: &Sessions, keys: usize, guarantee: Guarantee, with_reasons: bool) -> Self {
+    /// Collects the constraints on `keys`. Time: the number of operations, and at most their reads × sessions.
+    pub(super) fn new(applied: &Applied, keys: Range<u32>, with_reasons: bool) -> Self {
+        let (sessions, before) = (applied.sessions, applied.before.as_ref());
         let mut constraints = Constraints {
-            guarantee,
+            guarantee: applied.guarantee,
+            keys,
             edges: Vec::new(),
             reasons: Vec::new(),
             with_reasons,
             stale_initial: Vec::new(),
             judged: 0,
-        };
-        // Operations that precede a write in its session, whose effect readers of the write must observe.
-        let before = match guarantee {
-            Guarantee::MonotonicWrites => ByKey::new(sessions, keys, |source| source == WRITE),
-            Guarantee::WritesFollowReads => ByKey::new(sessions, keys, |source| source < INITIAL),
-            _ => ByKey::new(sessions, 0, |_| false),
         };
         let mut branches: FastMap<u32, Vec<u32>> = FastMap::default();
         for (session, parent) in (0_u32..).zip(&sessions.parents) {
@@ -85,11 +134,11 @@ impl Constraints {
         for session in (0..sessions.len()).filter(|session| sessions.parents[*session] == NONE) {
             let mut state = SessionState::default();
             for node in sessions.of(session) {
-                constraints.node(sessions, &before, node, &mut state);
+                constraints.node(sessions, before, node, &mut state);
                 for branch in branches.get(&node).into_iter().flatten() {
                     let mut state = state.clone();
                     for node in sessions.of(*branch as usize) {
-                        constraints.node(sessions, &before, node, &mut state);
+                        constraints.node(sessions, before, node, &mut state);
                     }
                 }
             }
@@ -97,18 +146,21 @@ impl Constraints {
         constraints
     }
 
-    fn node(&mut self, sessions: &Sessions, before: &ByKey, at: u32, state: &mut SessionState) {
+    fn node(&mut self, sessions: &Sessions, before: Option<&ByKey>, at: u32, state: &mut SessionState) {
         let node = &sessions.nodes[at as usize];
+        if before.is_some() && node.source < INITIAL {
+            state.see(sessions, node.source, at);
+        }
+        if !self.keys.contains(&node.key) {
+            return;
+        }
         if node.source == WRITE {
             self.write(at, node.key, state);
             state.wrote.insert(node.key, at);
             return;
         }
         self.read(at, node.key, node.source, state);
-        if matches!(self.guarantee, Guarantee::MonotonicWrites | Guarantee::WritesFollowReads) {
-            if node.source != INITIAL {
-                state.see(sessions, node.source, at);
-            }
+        if let Some(before) = before {
             self.seen(sessions, before, at, state);
         }
         if node.source != INITIAL {
@@ -195,11 +247,11 @@ impl Constraints {
     }
 
     /// Visits the guarantee's constraints that lie on cycles, grouped by strongly connected component, each with one
-    /// such cycle and the operations that imply it. Stops when `visit` returns `false`. Requires reasons.
+    /// such cycle and the operations that imply it. `visit` returns what to do next. Requires reasons.
     pub(super) fn each_cycle(
         &self,
         sessions: &Sessions,
-        mut visit: impl FnMut(u32, &[Edge], Vec<u32>) -> bool,
+        mut visit: impl FnMut(u32, &[Edge], Vec<u32>) -> Next,
     ) {
         let graph = self.graph(sessions);
         let component = graph.components();
@@ -207,7 +259,12 @@ impl Constraints {
         let mut judged: Vec<&Edge> =
             self.edges.iter().filter(inside).filter(|edge| edge.via & 1 == 0).collect();
         judged.sort_unstable_by_key(|edge| (component[edge.from as usize], edge.via));
+        let mut done: FastSet<u32> = FastSet::default();
         for edge in judged {
+            let key = sessions.nodes[edge.from as usize].key;
+            if done.contains(&key) {
+                continue;
+            }
             let part = component[edge.from as usize];
             let allowed = |node: u32| component[node as usize] == part;
             let Some(mut cycle) = graph.path(edge.to, edge.from, allowed, |via| 2 + (via & 1)) else {
@@ -216,8 +273,10 @@ impl Constraints {
             cycle.insert(0, *edge);
             let nodes = cycle.iter().flat_map(|edge| self.reasons[(edge.via >> 1) as usize]);
             let calls = nodes.filter(|node| *node != NONE).map(|node| sessions.nodes[node as usize].call);
-            if !visit(part, &cycle, calls.collect()) {
-                return;
+            match visit(key, &cycle, calls.collect()) {
+                Next::Cycle => {}
+                Next::Key => drop(done.insert(key)),
+                Next::Stop => return,
             }
         }
     }
@@ -225,7 +284,7 @@ impl Constraints {
 
 /// Whether a guarantee and its premise contradict each other. For few operations.
 pub(super) fn broken(sessions: &Sessions, keys: usize, guarantee: Guarantee) -> bool {
-    let constraints = Constraints::new(sessions, keys, guarantee, true);
+    let constraints = Constraints::new(&Applied::new(sessions, keys, guarantee), 0..keys as u32, true);
     if !constraints.stale_initial.is_empty() {
         return true;
     }
@@ -233,7 +292,7 @@ pub(super) fn broken(sessions: &Sessions, keys: usize, guarantee: Guarantee) -> 
     if constraints.cyclic(sessions) {
         constraints.each_cycle(sessions, |_, _, _| {
             found = true;
-            false
+            Next::Stop
         });
     }
     found
@@ -241,6 +300,34 @@ pub(super) fn broken(sessions: &Sessions, keys: usize, guarantee: Guarantee) -> 
 
 /// Whether a guarantee is violated regardless of its premise. For few operations.
 pub(super) fn broken_alone(sessions: &Sessions, keys: usize, guarantee: Guarantee) -> bool {
-    let constraints = Constraints::new(sessions, keys, guarantee, false).without_premise();
+    let applied = Applied::new(sessions, keys, guarantee);
+    let constraints = Constraints::new(&applied, 0..keys as u32, false).without_premise();
     !constraints.stale_initial.is_empty() || constraints.cyclic(sessions)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::registers::{Accesses, arrange};
+    use super::*;
+    use crate::check::generate::{GeneratorConfig, generate};
+    use crate::check::plain::CheckOptions;
+
+    #[test]
+    fn the_parts_together_have_all_constraints() {
+        let calls = generate(&GeneratorConfig { keys: 8, ..GeneratorConfig::register(1000, 5, 7) });
+        let accesses = Accesses::new(&calls, &CheckOptions::default()).unwrap();
+        let (sessions, keys) = (arrange(&accesses.list, accesses.initial, &[]), calls.keys.len());
+        for guarantee in [Guarantee::MonotonicWrites, Guarantee::WritesFollowReads] {
+            let applied = Applied::new(&sessions, keys, guarantee);
+            let collect = |max_constraints| {
+                let parts = applied.parts(keys, max_constraints).into_iter();
+                let parts: Vec<_> = parts.map(|part| Constraints::new(&applied, part, true)).collect();
+                let reasons = crate::sorted(parts.iter().flat_map(|part| part.reasons.clone()));
+                (parts.len(), parts.iter().map(|part| part.judged).sum::<u64>(), reasons)
+            };
+            let (whole, split) = (collect(MAX_AT_ONCE), collect(700));
+            assert!(whole.0 == 1 && split.0 > 2 && whole.1 > 0, "{} parts", split.0);
+            assert_eq!((whole.1, whole.2), (split.1, split.2));
+        }
+    }
 }

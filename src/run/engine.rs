@@ -14,6 +14,7 @@ use super::context::RunContext;
 use super::folder::Folder;
 use super::limits::{self, LimitWatch};
 use super::messages::MessageLog;
+use super::node_data::Disposable;
 pub use super::options::Options;
 use super::stage::{self, Stage, WATCH_POLL};
 use super::system::{SetupError, System};
@@ -68,6 +69,7 @@ pub fn run_controlled(
     let told =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", folder.workload().display()));
     std::fs::write(folder.workload(), &workload.resolved).map_err(told)?;
+    let disposable = Disposable::find(workload, &folder);
     let mut outcome = Outcome::default();
     match setup::system(workload, options, &folder) {
         Ok(system) if system.leaderless.is_some() => give_up(system, &mut outcome),
@@ -111,6 +113,9 @@ pub fn run_controlled(
     }
     let mut results =
         Results::build(&judged, checked, facts(workload, options, &folder, started, began, outcome));
+    if results.exit_code == 0 {
+        results.notes.extend(disposable.remove());
+    }
     let page = page::render(&results, &page::RunFiles::read(folder.root(), &results, Some(judged.history)));
     let left = [
         (folder.results(), results.write(&folder.results())),

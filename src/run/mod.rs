@@ -11,6 +11,7 @@ pub mod interrupt;
 mod jail;
 mod limits;
 mod messages;
+mod node_data;
 pub mod options;
 pub mod order;
 mod outages;

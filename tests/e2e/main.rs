@@ -32,6 +32,7 @@ mod lab;
 mod leader;
 mod matrix;
 mod misread;
+mod node_data;
 mod one_store;
 mod python;
 mod quorum;

@@ -182,6 +182,8 @@ pub struct ClusterSpec {
     pub files: Vec<NodeFile>,
     /// `dir`: where the nodes' directories are created; `None`: in `nodes/` of the results folder.
     pub dir: Option<PathBuf>,
+    /// `keep-data`: whether the nodes' directories are removed after a run that has passed.
+    pub discards_data: bool,
     /// `cwd`: the working directory of all nodes; `None`: the node's own directory.
     pub cwd: Option<PathBuf>,
     /// `durability`

@@ -18,6 +18,8 @@ use histories::history::{Durability, Tie};
 
 /// The most nodes of a cluster: each ordered pair has a proxy.
 const MAX_NODES: usize = 64;
+/// The values of `keep-data`.
+const KEEP_DATA: [&str; 2] = ["always", "on-failure"];
 
 pub(in crate::workload) const KEYS: &[Key] = &[
     key("nodes", "the ids of the nodes", || {
@@ -52,6 +54,12 @@ pub(in crate::workload) const KEYS: &[Key] = &[
         "dir",
         "the folder in which the nodes' own directories are created (default: `nodes/` in the run's folder)",
         text_schema,
+    ),
+    key(
+        "keep-data",
+        "whether the nodes' own directories are kept after every run, or only after one whose exit code is not 0. \
+         Logs, and directories that existed before the run, are always kept (default: `always`)",
+        || json!({ "enum": KEEP_DATA }),
     ),
     key(
         "cwd",
@@ -292,6 +300,7 @@ pub(in crate::workload) fn cluster(
         copy: provision::folder_at(section, "copy", workload_dir),
         files: files.unwrap_or_default(),
         dir: folder("dir").map(PathBuf::from),
+        discards_data: word("keep-data", &KEEP_DATA) == Some("on-failure"),
         cwd: folder("cwd").and_then(|_| provision::folder_at(section, "cwd", workload_dir)),
         durability: word("durability", &Durability::NAMES)
             .and_then(Durability::from_name)

@@ -31,9 +31,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 const CLIENTS: u32 = 50;
 const ROUNDS: usize = 3;
 const ROUND: Duration = Duration::from_secs(2);
-/// The targets of issue 2.
+/// The aims.
 const WANTED_RATE: f64 = 60_000.0;
-const WANTED_RATIO: f64 = 0.5;
+const WANTED_RATIO: f64 = 0.6;
 
 const BODY: &str = r#"{"ok":true,"node":"A","key":"k1","value":17,"ts":9,"origin":"A"}"#;
 const GET: &str = "GET /get?key=k1 HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";

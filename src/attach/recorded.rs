@@ -35,7 +35,7 @@ impl Answers {
         let index = self.history.ops.len();
         let returned = self.began.elapsed();
         let ns = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
-        self.fields.extend(answer.fields.iter().map(|fields| (index, (**fields).clone())));
+        self.fields.extend(answer.parsed_fields().map(|fields| (index, fields)));
         self.history.ops.push(Op {
             index: index as u64,
             end_index: Some(index as u64),

@@ -89,7 +89,7 @@ impl OperationRunner<'_> {
     fn shown(&mut self, place: usize, key: &str, value: &Value) -> Option<Members> {
         let (answer, _) = self.read_until(place, READ.name, key, value)?;
         let mut members = Members::new();
-        flatten(answer.fields.as_deref()?, "", &mut members);
+        flatten(&answer.parsed_fields()?, "", &mut members);
         members.retain(|_, member| Value::from_json(member) != *value);
         Some(members)
     }

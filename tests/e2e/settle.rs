@@ -37,6 +37,26 @@ fn replicas_that_no_longer_change_have_diverged() {
     assert_eq!(results["settle"]["end"]["how"], "stuck");
 }
 
+#[test]
+#[ignore = "slow tier: takes every core"]
+fn large_states_that_differ_are_compared_more_often_than_they_are_recorded() {
+    let load = "rate = 0\nduration = \"3s\"\nclients = 12\nonce = 1\nmix = { write = 1 }";
+    let spec = Spec { load, settle: "5s", ..Spec::new("large") }.bug("no-catch-up");
+    let (lab, ended) = spec.fault("1s", "1s", "kill = \"B\"").run();
+    let results = ended.expect_code(1).json();
+    assert_eq!(check(&results, "convergence")["violations"][0]["kind"], "diverged");
+    let text = std::fs::read_to_string(lab.history()).unwrap();
+    let states = text.lines().filter(|line| line.contains(r#""type":"ok","f":"snapshot""#));
+    let bytes: Vec<f64> = states.map(|line| line.len() as f64).collect();
+    let took_s = results["settle"]["end"]["took_ms"].as_f64().unwrap() / 1e3;
+    // The first and the last state of each of the three nodes are always recorded.
+    let between = bytes[3..bytes.len() - 3].iter().sum::<f64>();
+    assert!(
+        between <= 5e5 * took_s + bytes[bytes.len() - 3..].iter().sum::<f64>(),
+        "{bytes:?} in {took_s} s"
+    );
+}
+
 fn asks_others(wrong: &'static str) {
     let node = python("first_try.py");
     let node = format!("{node} --wrong={wrong}");

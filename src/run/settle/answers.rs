@@ -24,7 +24,7 @@ pub(super) async fn settle(
     let targets = &waiting.shared.targets;
     let mut probers = waiting.probers();
     waiting
-        .until(POLL, async || {
+        .until(POLL, async |is_recorded| {
             let mut look = Observation::default();
             // A node that does not answer would cost a timeout for each key.
             let mut asked: Vec<_> = probers.iter_mut().collect();
@@ -33,7 +33,7 @@ pub(super) async fn settle(
                     look.missing += 1;
                     break;
                 }
-                let answers = join_all(asked.iter_mut().map(|prober| prober.perform(invoke))).await;
+                let answers = join_all(asked.iter_mut().map(|prober| prober.poll(invoke, is_recorded))).await;
                 let mut answered = answers.iter().map(|answer| answer.answered);
                 asked.retain(|_| answered.next() == Some(true));
                 let is_ok = |answer: &&Answer| answer.outcome == Outcome::Ok;

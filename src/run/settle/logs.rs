@@ -25,11 +25,11 @@ pub(super) async fn settle(
     let targets = &waiting.shared.targets;
     let mut probers = waiting.probers();
     waiting
-        .until(POLL, async || {
+        .until(POLL, async |is_recorded| {
             let mut look = Observation::default();
             for read in reads {
                 let topic = &read.key;
-                let answers = join_all(probers.iter_mut().map(|prober| prober.perform(read))).await;
+                let answers = join_all(probers.iter_mut().map(|prober| prober.poll(read, is_recorded))).await;
                 let shown: Vec<&[Entry]> =
                     answers.iter().filter_map(|answer| Some(answer.entries.as_deref()?.as_slice())).collect();
                 look.silent = look.silent.max((answers.len() - shown.len()) as u64);

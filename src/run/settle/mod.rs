@@ -29,7 +29,7 @@ pub async fn settle(
         Replica::Answers => {
             answers::settle(&waiting, workload.load.kind, &plan.final_ops(&written_keys(shared, plan))).await
         }
-        Replica::Deliveries => waiting.until(POLL, async || delivered(workload, shared)).await,
+        Replica::Deliveries => waiting.until(POLL, async |_| delivered(workload, shared)).await,
         Replica::Logs => {
             logs::settle(&waiting, &plan.final_ops(&shared.targets.all_keys(plan.topics())), subscribers)
                 .await

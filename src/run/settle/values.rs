@@ -42,8 +42,13 @@ pub(super) async fn settle(
     let is_used = |key: &str, held: &Held| used.contains(key) || written.has_value(&held.value);
     let mut last = Vec::new();
     let settled = waiting
-        .until(POLL, async || {
-            let answers = join_all(probers.iter_mut().map(|prober| prober.snapshot(keys))).await;
+        .until(POLL, async |is_recorded| {
+            // Frees the previous states before the next ones arrive.
+            last.clear();
+            let answers = match is_recorded {
+                true => join_all(probers.iter_mut().map(|prober| prober.snapshot(keys))).await,
+                false => join_all(probers.iter_mut().map(|prober| prober.unrecorded_snapshot(keys))).await,
+            };
             let held: Vec<_> = answers.iter().map(|answer| answer.snapshot.as_deref()).collect();
             let shown = shown_keys(&held, is_used);
             passed_on.held(&held, &shown, written);

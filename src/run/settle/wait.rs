@@ -14,13 +14,14 @@ use crate::workload::Settle;
 
 /// The shortest pause between two reads of the replicas' state.
 pub(super) const POLL: Duration = Duration::from_millis(50);
-/// The pause grows to 1 / this of the elapsed time: every poll is recorded, and a long wait needs no more polls than
-/// a short one.
+/// The pause grows to 1 / this of the elapsed time, so that a long wait needs no more polls than a short one.
 const PAUSE_SHARE: u32 = 20;
-/// The longest pause, except to limit the growth of the history
+/// The longest pause.
 const LONGEST_POLL: Duration = Duration::from_secs(5);
-/// to this many bytes per second.
+/// Polls add at most this many bytes per second to the history, apart from the last one.
 const MAX_RECORDED_RATE: f64 = 5e5;
+/// A pause is extended up to this to keep to that rate. If that is not enough, polls in between are not recorded.
+const LONGEST_RATE_PAUSE: Duration = Duration::from_secs(1);
 /// The most replicated writes that are remembered.
 const MAX_SEEN: usize = 1 << 20;
 
@@ -33,8 +34,13 @@ pub(super) struct SettleWait<'a, C> {
 }
 
 impl<C: Fn() -> bool> SettleWait<'_, C> {
-    /// Repeats `look` until the wait ends.
-    pub async fn until(&self, poll: Duration, mut look: impl AsyncFnMut() -> Observation) -> Option<Settled> {
+    /// Repeats `look` until the wait ends. Its argument says whether to record the answers. The first and the last look are
+    /// always recorded, so that the history shows why the wait ended.
+    pub async fn until(
+        &self,
+        poll: Duration,
+        mut look: impl AsyncFnMut(bool) -> Observation,
+    ) -> Option<Settled> {
         let began = Instant::now();
         let nodes = Nodes { nodes: self.nodes, shared: self.shared };
         let waits_before = nodes.cpu_waits();
@@ -42,14 +48,20 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
         let not_before = retried_by.map_or(Duration::ZERO, |moment| moment.saturating_duration_since(began));
         let mut settle_timer = SettleTimer::new(self.settle.within, self.settle.at_most, not_before);
         let mut sent = PassedOn::default();
+        let mut record_from = Duration::ZERO;
         self.shared.traffic.restart();
         loop {
             let (asked, recorded) = (began.elapsed(), self.shared.recorder.written().bytes);
-            let mut seen = look().await;
+            let is_recorded = asked >= record_from;
+            let mut seen = look(is_recorded).await;
             sent.sent(self.shared);
             seen.passed_on += sent.count;
             let now = began.elapsed();
             if let Some(how) = settle_timer.judge(seen, now, &nodes) {
+                if !is_recorded {
+                    record_from = Duration::ZERO;
+                    continue;
+                }
                 let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
                 return Some(Settled {
                     how,
@@ -72,8 +84,11 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
             self.shared.progress.event(&RunEvent::Unsettled(left));
             // Pauses at least as long as the nodes took to answer, to spare slow ones.
             let pause = (now / PAUSE_SHARE).max(now - asked).min(LONGEST_POLL);
-            let recorded = self.shared.recorder.written().bytes - recorded;
-            let rate_limit = Duration::from_secs_f64(recorded as f64 / MAX_RECORDED_RATE);
+            if is_recorded {
+                let recorded = self.shared.recorder.written().bytes - recorded;
+                record_from = now + Duration::from_secs_f64(recorded as f64 / MAX_RECORDED_RATE);
+            }
+            let rate_limit = record_from.saturating_sub(now).min(LONGEST_RATE_PAUSE);
             tokio::time::sleep(pause.max(poll).max(rate_limit)).await;
         }
     }

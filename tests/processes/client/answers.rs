@@ -57,10 +57,10 @@ async fn what_may_be_a_version_is_kept() {
     let body = r#"{"ok":true,"key":"k1","value":17,"clock":"9","node":"B","version":{"of":[9,"B"]}}"#;
     let (written, read) = answers(http(200, body)).await;
     let kept = serde_json::json!({"clock": "9", "node": "B"});
-    assert_eq!((written.fields.as_deref(), read.fields.as_deref()), (Some(&kept), Some(&kept)));
+    assert_eq!((written.parsed_fields(), read.parsed_fields()), (Some(kept.clone()), Some(kept)));
     let held = snapshot(http(200, r#"{"clock":12,"data":{"k1":{"val":17,"clock":9,"node":"B"}}}"#)).await;
     let kept = serde_json::json!({"entries": {"k1": {"clock": 9, "node": "B"}}});
-    assert_eq!(held.fields.as_deref(), Some(&kept));
+    assert_eq!(held.parsed_fields(), Some(kept));
 }
 
 /// History and results nest a value several levels deeper, and must still parse.
@@ -340,7 +340,8 @@ async fn logs_over_http_are_read_entry_by_entry() {
         let entries = answer.entries.as_ref().map_or(&[][..], |entries| entries.as_slice());
         assert_eq!((answer.outcome, entries.len()), (outcome, count), "{body}: {answer:?}");
         // Uncommitted ones are recorded too, but not as entries.
-        let pending = answer.fields.map_or(0, |fields| fields["/uncommitted"].as_array().unwrap().len());
+        let pending =
+            answer.parsed_fields().map_or(0, |fields| fields["/uncommitted"].as_array().unwrap().len());
         assert_eq!(count + pending, body.matches("\"text\"").count(), "{body}");
         if let [first, second] = entries {
             assert_eq!((&first.value, first.offset), (&Value::Text("m1".into()), Some(0)));

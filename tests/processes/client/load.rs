@@ -320,18 +320,41 @@ async fn a_protocol_without_snapshots_reads_key_by_key_at_once() {
 }
 
 #[tokio::test]
+async fn a_client_without_a_rate_backs_off_while_its_connections_are_refused() {
+    let stage = Stage::new(&spec(1, 0.0), &[nobody()], PATIENT, None);
+    stage.perform(8).await;
+    let times: Vec<u64> = stage.events().iter().map(|event| event["time"].as_u64().unwrap()).collect();
+    // From each completion to the next invocation.
+    let pauses_us = times[1..].chunks_exact(2).map(|pair| (pair[1] - pair[0]) / 1000);
+    for (pause_us, least_ms) in pauses_us.zip([1, 2, 4, 8, 10, 10, 10]) {
+        assert!(pause_us >= least_ms * 1000, "{times:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_snapshot_of_many_keys_has_more_time() {
+    let silent = server(|_, mut stream| while request(&mut stream).is_some() {});
+    let stage = Stage::new(&spec(1, 0.0), &[silent], HASTY, None);
+    let mut prober = Prober::new(&stage.targets, 1, 0).unwrap();
+    for (keys, timeout) in [(9_999, " within 300ms"), (10_000, " within 600ms")] {
+        let error = prober.snapshot(&vec![Arc::from("k"); keys]).await.error.unwrap();
+        assert!(error.ends_with(timeout), "{error}");
+    }
+}
+
+#[tokio::test]
 async fn a_refused_key_does_not_hide_the_others() {
     let text = "[read]\npath = '/get?key={{ key }}'\nvalue = '/value'\n";
     let protocol = Arc::new(Protocol::parse(text, Path::new("bare.toml"), "bare").unwrap());
     let stage = Stage::speaking(protocol, &spec(1, 0.0), &[by_key(true).0], PATIENT, None);
     let mut prober = Prober::new(&stage.targets, 1, 0).unwrap();
     let answer = prober.snapshot(&["k1", "k2", "k3"].map(Arc::from)).await;
+    assert_eq!(answer.parsed_fields().unwrap(), json!({"/refused": {"k2": "status 404: not found"}}));
     assert_eq!(answer.snapshot.unwrap().keys().map(|key| &**key).collect::<Vec<_>>(), ["k1", "k3"]);
-    assert_eq!(*answer.fields.unwrap(), json!({"/refused": {"k2": "status 404: not found"}}));
     // Nor does a key whose read fails.
     let ill = prober.snapshot(&["k1", "k4"].map(Arc::from)).await;
+    assert_eq!(ill.parsed_fields().unwrap(), json!({"/refused": {"k4": "status 500: ill"}}));
     assert_eq!(ill.snapshot.unwrap().keys().map(|key| &**key).collect::<Vec<_>>(), ["k1"]);
-    assert_eq!(*ill.fields.unwrap(), json!({"/refused": {"k4": "status 500: ill"}}));
     let all = prober.snapshot(&[Arc::from("k4")]).await;
     assert_eq!((all.error.as_deref(), all.raw), (Some("reading k4: status 500: ill"), None));
 }

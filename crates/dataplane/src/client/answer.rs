@@ -4,10 +4,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::Value as Json;
+use serde_json_borrow::Value as Json;
 
 use histories::history::model::Held;
-use histories::history::recorder::Completion;
+use histories::history::recorder::{Answered, Completion};
 use histories::history::{Claim, Entry, Number, Outcome, Value, Version};
 use loads::{OpSpec, Shape};
 
@@ -25,8 +25,8 @@ pub struct Answer {
     pub value: Value,
     pub version: Option<Version>,
     /// Members of the answer that may be its version, if the protocol does not say which is; of a snapshot, those of
-    /// its `entries`.
-    pub fields: Option<Box<Json>>,
+    /// its `entries`. It is the text of a JSON object.
+    pub fields: Option<String>,
     /// `ok` snapshot: the keys and values of the node.
     pub snapshot: Option<Arc<BTreeMap<Arc<str>, Held>>>,
     /// `ok` history: the entries, the oldest first.
@@ -101,18 +101,24 @@ impl Answer {
     }
 
     /// The form that the history records.
-    pub fn completion(&self) -> Completion<'_> {
-        Completion {
+    pub fn completion(&self) -> Answered<'_> {
+        let completion = Completion {
             outcome: self.outcome,
             value: Some(&self.value),
             version: self.version.as_ref(),
-            fields: self.fields.as_deref(),
+            fields: None,
             snapshot: self.snapshot.as_deref(),
             entries: self.entries.as_ref().map(|entries| entries.as_slice()),
             claim: self.claim.as_deref(),
             error: self.error.as_deref(),
             raw: self.raw.as_deref(),
-        }
+        };
+        Answered { completion, fields: self.fields.as_deref() }
+    }
+
+    /// [`Answer::fields`], parsed.
+    pub fn parsed_fields(&self) -> Option<serde_json::Value> {
+        serde_json::from_str(self.fields.as_ref()?).ok()
     }
 }
 
@@ -190,10 +196,10 @@ fn beginning(bytes: &[u8], chars: usize) -> String {
 }
 
 /// The text of a scalar.
-pub(super) fn text_of(json: &Json) -> Option<Cow<'_, str>> {
+pub(super) fn text_of<'j>(json: &'j Json<'_>) -> Option<Cow<'j, str>> {
     match json {
-        Json::String(text) => Some(Cow::Borrowed(text)),
-        Json::Number(number) => Some(Cow::Owned(number.to_string())),
+        Json::Str(text) => Some(Cow::Borrowed(text)),
+        Json::Number(number) => Some(Cow::Owned(serde_json::Number::from(*number).to_string())),
         Json::Bool(truth) => Some(Cow::Borrowed(if *truth { "true" } else { "false" })),
         _ => None,
     }
@@ -202,22 +208,25 @@ pub(super) fn text_of(json: &Json) -> Option<Cow<'_, str>> {
 /// A number, or a string that contains one in JSON syntax.
 pub(super) fn number_of(json: &Json) -> Option<Number> {
     match json {
-        Json::String(text) => Number::from_json(&Json::Number(serde_json::from_str(text.trim()).ok()?)),
-        other => Number::from_json(other),
+        Json::Str(text) => {
+            Number::from_json(&serde_json::Value::Number(serde_json::from_str(text.trim()).ok()?))
+        }
+        Json::Number(_) => Number::from_json(&json.into()),
+        _ => None,
     }
 }
 
 pub(super) fn to_value(json: &Json, kind: ValueKind) -> Value {
     match kind {
-        ValueKind::Number => number_of(json).map_or_else(|| Value::from_json(json), Value::Number),
+        ValueKind::Number => number_of(json).map_or_else(|| Value::from_json(&json.into()), Value::Number),
         ValueKind::Text => match text_of(json) {
             // The values of the load are whole numbers.
             Some(text) => match text.parse::<i64>().ok().filter(|number| number.to_string() == text) {
                 Some(number) => Value::int(number),
                 None => Value::Text(text.as_ref().into()),
             },
-            None => Value::from_json(json),
+            None => Value::from_json(&json.into()),
         },
-        ValueKind::Json => Value::from_json(json),
+        ValueKind::Json => Value::from_json(&json.into()),
     }
 }

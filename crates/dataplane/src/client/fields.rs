@@ -1,7 +1,12 @@
 //! The members of an answer that may be the version of its value. Which of them are is determined after the run: see
 //! `history::spelling`.
 
-use serde_json::{Map, Value as Json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json_borrow::{Map, Value as Json};
+
+use histories::history::recorder::string_json;
 
 /// The most members of one answer that are recorded.
 const MAX_MEMBERS: usize = 16;
@@ -12,36 +17,45 @@ const MAX_DEPTH: usize = 2;
 /// Names that are no versions.
 const EXCLUDED: [&str; 4] = ["key", "value", "val", "error"];
 
-/// The numbers and short texts in the object `json`; `None` if there are none.
-pub(super) fn of(json: &Json) -> Option<Json> {
+/// The numbers and short texts in the object `json`, as the text of an object; `None` if there are none.
+pub(super) fn of(json: &Json<'_>) -> Option<String> {
     let mut left = MAX_MEMBERS;
-    let kept = within(json.as_object()?, MAX_DEPTH, &mut left);
-    (!kept.is_empty()).then_some(Json::Object(kept))
+    serde_json::to_string(&within(json.as_object()?, MAX_DEPTH, &mut left)?).ok()
 }
 
-fn within(members: &Map<String, Json>, depth: usize, left: &mut usize) -> Map<String, Json> {
-    let mut kept = Map::new();
-    for (name, json) in members {
-        if name.len() > MAX_BYTES || EXCLUDED.contains(&name.as_str()) {
+/// The text of an object with the fields of each key; `None` if there are none. Of a key that is repeated the last ones count.
+pub(crate) fn by_key(fields: Vec<(Arc<str>, String)>) -> Option<String> {
+    let mut text = Vec::new();
+    for (key, fields) in BTreeMap::from_iter(fields) {
+        text.push(if text.is_empty() { b'{' } else { b',' });
+        string_json(&mut text, &key);
+        text.push(b':');
+        text.extend_from_slice(fields.as_bytes());
+    }
+    String::from_utf8(text).ok().filter(|text| !text.is_empty()).map(|text| text + "}")
+}
+
+fn within<'j>(members: &'j Map<'j>, depth: usize, left: &mut usize) -> Option<Json<'j>> {
+    let mut kept = Map::default();
+    for (name, json) in members.iter() {
+        if name.len() > MAX_BYTES || EXCLUDED.contains(&name) {
             continue;
         }
         if let Some(json) = short(json, depth - 1, left) {
-            kept.insert(name.clone(), json);
+            kept.insert(name, json);
         }
     }
-    kept
+    (!kept.is_empty()).then_some(Json::Object(kept))
 }
 
-fn short(json: &Json, depth: usize, left: &mut usize) -> Option<Json> {
+fn short<'j>(json: &'j Json<'j>, depth: usize, left: &mut usize) -> Option<Json<'j>> {
     match json {
-        Json::Object(members) if depth > 0 => {
-            Some(within(members, depth, left)).filter(|kept| !kept.is_empty()).map(Json::Object)
-        }
+        Json::Object(members) if depth > 0 => within(members, depth, left),
         // `[9, "B"]`: all elements or none, so that their indices stay the same.
         Json::Array(list) if depth > 0 && (1..=3).contains(&list.len()) => {
             list.iter().map(|json| short(json, 0, left)).collect::<Option<_>>().map(Json::Array)
         }
-        Json::Number(_) | Json::String(_) if *left > 0 => {
+        Json::Number(_) | Json::Str(_) if *left > 0 => {
             *left -= 1;
             let fits = json.as_str().is_none_or(|text| text.len() <= MAX_BYTES);
             fits.then(|| json.clone())
@@ -52,8 +66,21 @@ fn short(json: &Json, depth: usize, left: &mut usize) -> Option<Json> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use serde_json::json;
+    use serde_json::{Map, Value as Json, json};
+
+    use super::{MAX_MEMBERS, by_key};
+
+    fn of(json: &Json) -> Option<Json> {
+        super::of(&json.into()).map(|text| serde_json::from_str(&text).unwrap())
+    }
+
+    #[test]
+    fn the_last_fields_of_a_repeated_key_count() {
+        let fields = [("k\"", "{}"), ("k1", "{\"ts\":1}"), ("k1", "{\"ts\":2}")];
+        let text = by_key(fields.map(|(key, fields)| (key.into(), fields.to_owned())).into());
+        assert_eq!(text.as_deref(), Some(r#"{"k\"":{},"k1":{"ts":2}}"#));
+        assert_eq!(by_key(Vec::new()), None);
+    }
 
     #[test]
     fn numbers_and_short_texts_are_recorded() {

@@ -151,6 +151,8 @@ pub(super) struct Reply<'a> {
 #[derive(Debug)]
 pub(super) struct Http {
     address: Address,
+    /// The value of the header `Host`.
+    host: String,
     keep_alive: bool,
     is_tls: bool,
     /// `None` during an operation, so that the connection is closed if the operation is dropped.
@@ -170,6 +172,7 @@ pub(super) struct Http {
 impl Http {
     pub fn new(address: Address, keep_alive: bool, is_tls: bool) -> Self {
         Self {
+            host: address.places[0].address.to_string(),
             address,
             keep_alive,
             is_tls,
@@ -198,7 +201,7 @@ impl Http {
         out.push(b' ');
         operation.path.render(out, request);
         out.extend_from_slice(b" HTTP/1.1\r\nHost: ");
-        write_address(out, self.address.places[0].address);
+        out.extend_from_slice(self.host.as_bytes());
         if !self.keep_alive {
             out.extend_from_slice(b"\r\nConnection: close");
         }
@@ -422,12 +425,6 @@ fn is_quiet(stream: &TcpStream, since: Instant) -> bool {
     let mut byte = [std::mem::MaybeUninit::uninit()];
     // Asks the kernel: tokio notices a close only when its driver runs next.
     SockRef::from(stream).peek(&mut byte).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
-}
-
-fn write_address(out: &mut Vec<u8>, address: SocketAddr) {
-    use std::io::Write;
-    // Writing to a Vec cannot fail.
-    let _ = write!(out, "{address}");
 }
 
 #[cfg(test)]

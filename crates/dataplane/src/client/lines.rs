@@ -50,7 +50,7 @@ impl MessagePattern {
             Number::from_json(&json)
         });
         let entry = Entry {
-            value: to_value(&Json::from(text("value")?), kind),
+            value: to_value(&text("value")?.into(), kind),
             offset: text("offset").and_then(|offset| offset.parse().ok()),
             ts,
         };

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use serde_json::Value as Json;
+use serde_json_borrow::Value as Json;
 
 use super::answer::body::Body;
 use super::answer::place::Place;
@@ -86,7 +86,7 @@ impl Metadata {
 fn bool_of(json: &Json) -> Option<bool> {
     match json {
         Json::Bool(truth) => Some(*truth),
-        Json::String(text) => text.trim().to_ascii_lowercase().parse().ok(),
+        Json::Str(text) => text.trim().to_ascii_lowercase().parse().ok(),
         _ => None,
     }
 }

@@ -17,7 +17,7 @@ mod answer;
 mod connect;
 mod console;
 mod decode;
-mod fields;
+pub(crate) mod fields;
 mod http;
 mod interface;
 mod line;

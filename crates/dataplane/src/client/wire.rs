@@ -1,5 +1,7 @@
 //! Parsing HTTP/1.x answers. It is as tolerant as possible, because students write their own servers.
 
+use std::mem::MaybeUninit;
+
 use httparse::{ParserConfig, Status};
 
 /// The longest status line and headers together.
@@ -31,15 +33,15 @@ pub(super) enum Framing {
 
 /// Parses the head at the start of `bytes`; `None` if it is incomplete.
 pub(super) fn head(bytes: &[u8]) -> Result<Option<Head>, String> {
-    let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
-    let mut response = httparse::Response::new(&mut headers);
+    let mut headers = [const { MaybeUninit::uninit() }; MAX_HEADERS];
+    let mut response = httparse::Response::new(&mut []);
     let mut config = ParserConfig::default();
     config
         .allow_spaces_after_header_name_in_responses(true)
         .allow_obsolete_multiline_headers_in_responses(true)
         .allow_multiple_spaces_in_response_status_delimiters(true)
         .ignore_invalid_headers_in_responses(true);
-    let len = match config.parse_response(&mut response, bytes) {
+    let len = match config.parse_response_with_uninit_headers(&mut response, bytes, &mut headers) {
         Ok(Status::Complete(len)) => len,
         Ok(Status::Partial) if bytes.len() > MAX_HEAD_BYTES => {
             return Err("headers of more than 64 KiB".into());

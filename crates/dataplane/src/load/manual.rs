@@ -43,6 +43,7 @@ impl ManualClient {
         }
         let permit = target.permit().await;
         targets.begin(op, self.place, key, asked, targets.live.scheduled_until());
+        targets.recorder.invoke(asked);
         let began = Instant::now();
         let token = self.token.as_deref().unwrap_or_default();
         let request = Request { f, key: named.unwrap_or_default(), value, token };

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::SemaphorePermit;
 
 use super::Targets;
+use crate::client::fields::by_key;
 use crate::client::{Answer, Client, Request};
 use histories::history::model::Held;
 use histories::history::recorder::RecordedRequest;
@@ -16,6 +17,10 @@ use loads::Invoke;
 /// Total time limit for refused reads when all keys are read: the node may refuse each only after an internal
 /// timeout.
 const LONGEST_REFUSING: Duration = Duration::from_secs(10);
+
+/// A snapshot gets the timeout of an operation once more for every so many keys: the node has to list them all, and the harness
+/// parses the answers of all nodes in turn.
+const KEYS_PER_TIMEOUT: usize = 10_000;
 
 /// Probes one node. A process of its own in the history.
 #[derive(Debug)]
@@ -82,15 +87,8 @@ impl Prober {
         // Only the first request waits for a permit before the invocation; later ones wait within the operation.
         let permit = target.permit().await;
         targets.recorder.invoke(asked);
-        let mut answer = self.read_state(keys, permit).await;
-        // The state may have other names for the keys, such as `/kv/k1`.
-        let is_foreign = |held: &BTreeMap<_, _>| {
-            !held.is_empty() && !keys.is_empty() && !keys.iter().any(|key| held.contains_key(key))
-        };
-        if answer.snapshot.as_deref().is_some_and(is_foreign) && self.targets.protocol.local_read().is_some()
-        {
-            answer = self.read_each(keys).await;
-        }
+        let answer = self.read_state(keys, permit).await;
+        let answer = self.under_own_names(answer, keys).await;
         targets.recorder.complete(asked, answer.completion());
         targets.live.probed(self.place, f, &answer);
         answer
@@ -119,6 +117,12 @@ impl Prober {
     }
 
     /// Reads the same as [`Prober::snapshot`], without recording it.
+    pub async fn unrecorded_snapshot(&mut self, keys: &[Arc<str>]) -> Answer {
+        let state = self.look(keys).await;
+        self.under_own_names(state, keys).await
+    }
+
+    /// Reads the node's state under whatever names it gives the keys, without recording it.
     pub async fn look(&mut self, keys: &[Arc<str>]) -> Answer {
         let targets = Arc::clone(&self.targets);
         let permit = targets.list[self.place].permit().await;
@@ -132,17 +136,37 @@ impl Prober {
         self.client.perform(&Request::new(invoke.op.name, &invoke.key, &invoke.input)).await
     }
 
+    /// Replaces a state that has other names for the keys, such as `/kv/k1`, by reads of `keys`.
+    async fn under_own_names(&mut self, state: Answer, keys: &[Arc<str>]) -> Answer {
+        let is_foreign = |held: &BTreeMap<_, _>| {
+            !held.is_empty() && !keys.is_empty() && !keys.iter().any(|key| held.contains_key(key))
+        };
+        match state.snapshot.as_deref().is_some_and(is_foreign)
+            && self.targets.protocol.local_read().is_some()
+        {
+            true => self.read_each(keys).await,
+            false => state,
+        }
+    }
+
     async fn read_state(&mut self, keys: &[Arc<str>], permit: Option<SemaphorePermit<'_>>) -> Answer {
         let protocol = Arc::clone(&self.targets.protocol);
         let mut answer = None;
         if protocol.has_snapshot() {
-            answer = Some(self.client.perform(&Request::new("snapshot", "", &Value::Nil)).await);
+            let timeout = self.targets.timeout.saturating_mul(1 + (keys.len() / KEYS_PER_TIMEOUT) as u32);
+            answer =
+                Some(self.client.invoke(&Request::new("snapshot", "", &Value::Nil), timeout, None).await);
         }
         drop(permit);
         match (answer, protocol.local_read()) {
             (Some(answer), read) if !answer.unsupported || read.is_none() => answer,
             (_, read) => self.read_all(read.unwrap_or(loads::register::READ.name), keys).await,
         }
+    }
+
+    /// [`Prober::perform`] if it `is_recorded`, else [`Prober::look_by`].
+    pub async fn poll(&mut self, invoke: &Invoke, is_recorded: bool) -> Answer {
+        if is_recorded { self.perform(invoke).await } else { self.look_by(invoke).await }
     }
 
     /// Performs and records a final operation.
@@ -170,7 +194,7 @@ impl Prober {
     async fn read_all(&mut self, read: &str, keys: &[Arc<str>]) -> Answer {
         let targets = Arc::clone(&self.targets);
         let mut held = BTreeMap::new();
-        let (mut fields, mut refused) = (serde_json::Map::new(), serde_json::Map::new());
+        let (mut fields, mut refused) = (Vec::new(), serde_json::Map::new());
         // The first refusal, and how long the node took for all.
         let (mut first, mut refusing) = (None, Duration::ZERO);
         for key in keys {
@@ -197,9 +221,7 @@ impl Prober {
                 }
                 continue;
             }
-            if let Some(found) = answer.fields {
-                fields.insert(key.to_string(), *found);
-            }
+            fields.extend(answer.fields.map(|found| (Arc::clone(key), found)));
             if !answer.value.is_nil() {
                 held.insert(Arc::clone(key), Held { value: answer.value, version: answer.version });
             }
@@ -218,15 +240,12 @@ impl Prober {
                 false if failed.status == Some(500) => return failed,
                 false => refused::DECLINED,
             };
-            return Answer { fields: Some(Box::new(serde_json::json!({ member: refused }))), ..failed };
+            return Answer { fields: Some(serde_json::json!({ member: refused }).to_string()), ..failed };
         }
-        let mut told = serde_json::Map::new();
-        for (name, members) in [("reads", fields), (refused::MEMBER, refused)] {
-            if !members.is_empty() {
-                told.insert(name.to_owned(), members.into());
-            }
-        }
-        let fields = (!told.is_empty()).then(|| Box::new(told.into()));
+        let refused = (!refused.is_empty()).then(|| serde_json::Value::Object(refused).to_string());
+        let told = [("reads", by_key(fields)), (refused::MEMBER, refused)];
+        let fields =
+            by_key(told.into_iter().filter_map(|(name, members)| Some((name.into(), members?))).collect());
         Answer { fields, ..Answer::held(held) }
     }
 }

@@ -1,6 +1,7 @@
 //! The clients of the load: each performs the operations of its schedule, one at a time, and records them.
 
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
@@ -17,6 +18,10 @@ use histories::history::recorder::RecordedRequest;
 
 /// How often an operation is redirected at most: to the leader that a node names, and to its successor.
 const MAX_HOPS: usize = 2;
+/// Without a limit of the rate, a client pauses for this long after a refused connection, which takes only microseconds.
+const FIRST_BACK_OFF: Duration = Duration::from_millis(1);
+/// The pause doubles with each further refusal, up to this. The end of an outage is seen at most this much later.
+const LONGEST_BACK_OFF: Duration = Duration::from_millis(10);
 
 /// Performs `plan` until its duration has passed on `clock`, `stop` is true, or the history cannot be written; then
 /// waits for outstanding answers, at most the timeout of an operation. Dropping the future abandons them.
@@ -60,6 +65,8 @@ pub(super) struct Session {
     clients: Vec<Option<Box<dyn Client>>>,
     /// The session's token, as returned by nodes.
     token: Option<Arc<str>>,
+    /// The pause before the next operation, if the connection of the last one was refused.
+    back_off: Option<Duration>,
 }
 
 impl Session {
@@ -80,6 +87,7 @@ impl Session {
             process: u64::from(client),
             clients: targets.list.iter().map(|_| None).collect(),
             token: None,
+            back_off: None,
         }
     }
 
@@ -94,6 +102,12 @@ impl Session {
                 self.targets.live.skipped(missed);
                 let slot = self.stream.next_at();
                 if !self.sleep_until(slot.min(end)).await || slot >= end {
+                    break;
+                }
+            } else if let Some(pause) = self.back_off {
+                self.targets.recorder.flush();
+                let resumes = self.clock.elapsed() + pause;
+                if !self.sleep_until(resumes.min(end)).await || resumes >= end {
                     break;
                 }
             } else {
@@ -143,6 +157,13 @@ impl Session {
         let asked =
             RecordedRequest { process: self.process, f: op.name, key: named, value, node: &target.id };
         targets.begin(op, first, key, asked, planned.at);
+        if paced {
+            targets.recorder.invoke(asked);
+        } else {
+            let index = targets.recorder.invoke_deferred(asked);
+            let_ready_tasks_run().await;
+            targets.recorder.flush_through(index);
+        }
         let state = SessionState { process: self.process, node: first, outcome: None };
         targets.live.session(self.client, state);
         let began = Instant::now();
@@ -157,6 +178,8 @@ impl Session {
             targets.recorder.complete_deferred(asked, answer.completion());
         }
         targets.end(op, place, key, value, &answer, began.elapsed());
+        let longer = self.back_off.map_or(FIRST_BACK_OFF, |pause| LONGEST_BACK_OFF.min(2 * pause));
+        self.back_off = answer.refused.then_some(longer);
         let outcome = Some(answer.outcome);
         targets.live.session(self.client, SessionState { node: place, outcome, ..state });
         if op.mutates() && answer.outcome == Outcome::Info {
@@ -270,6 +293,19 @@ impl Session {
 fn slots_passed(next_at: Duration, moment: Duration, period: Duration) -> Option<u64> {
     let late = moment.checked_sub(next_at)?;
     late.as_nanos().checked_div(period.as_nanos()).map(|passed| passed as u64)
+}
+
+/// Yields to the tasks that are ready now. Unlike [`tokio::task::yield_now`], it does not poll the sockets for more.
+async fn let_ready_tasks_run() {
+    let mut has_yielded = false;
+    let yield_once = |context: &mut Context<'_>| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    };
+    std::future::poll_fn(yield_once).await
 }
 
 async fn over(stop: &mut watch::Receiver<bool>, clock: &mut LoadClock, end: Duration) {

@@ -107,7 +107,7 @@ impl Targets {
         self.protocol.has("subscribe") && self.protocol.delivers()
     }
 
-    /// Records that `op` is about to be sent to the node with index `place`. `at`: its scheduled time.
+    /// Counts that `op` is about to be sent to the node with index `place`. `at`: its scheduled time.
     pub(super) fn begin(
         &self,
         op: &OpSpec,
@@ -123,7 +123,6 @@ impl Targets {
             self.messages.publish(key, asked.value);
         }
         self.live.begun(place, op.mutates(), at);
-        self.recorder.invoke(asked);
     }
 
     /// Counts the answer of the node with index `place`, which took `took`.

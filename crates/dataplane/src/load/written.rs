@@ -1,5 +1,6 @@
 //! The values that clients write, to recognise them in snapshots and in the traffic between nodes.
 
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher as _;
 use std::ops::Range;
@@ -8,8 +9,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use foldhash::fast::FixedState;
 
 use super::binary;
-use histories::history::Value;
 use histories::history::sent::{is_in_word, word_of, words};
+use histories::history::{Number, Value};
 
 /// The most writes kept. Recognising a part of them is sufficient.
 const MAX_WRITES: usize = 1 << 20;
@@ -71,7 +72,11 @@ pub struct WrittenValues(Mutex<WordHashes>);
 
 impl WrittenValues {
     pub fn note(&self, key: Option<&str>, value: &Value) {
-        let text = value.plain();
+        let mut digits = itoa::Buffer::new();
+        let text = match value {
+            Value::Number(Number::Int(int)) => Cow::Borrowed(digits.format(*int)),
+            other => Cow::Owned(other.plain()),
+        };
         let (word, key) = (word_of(text.as_bytes()).as_bytes(), key.map(str::as_bytes));
         let mut known = self.lock();
         if known.values.len() < MAX_WRITES {

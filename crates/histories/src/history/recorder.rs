@@ -1,6 +1,6 @@
 //! Writes `history.jsonl` during a run.
 //!
-//! Each call returns after the event's `write(2)` (except [`Recorder::complete_deferred`]). So an invocation is in
+//! Each call returns after the event's `write(2)` (except those that defer it). So an invocation is in
 //! the kernel's page cache before its request is sent, and a SIGKILL of the harness loses no events and can only
 //! truncate the last line. Only [`Recorder::finish`] syncs to the disk, as the machine itself is not expected to
 //! crash.
@@ -68,6 +68,20 @@ pub struct Completion<'a> {
     pub raw: Option<&'a str>,
 }
 
+/// A [`Completion`] whose `fields` may be JSON text already, so that no tree of values has to be built for each operation.
+#[derive(Clone, Copy, Debug)]
+pub struct Answered<'a> {
+    pub completion: Completion<'a>,
+    /// An object on one line. It is recorded in the place of [`Completion::fields`].
+    pub fields: Option<&'a str>,
+}
+
+impl<'a> From<Completion<'a>> for Answered<'a> {
+    fn from(completion: Completion<'a>) -> Self {
+        Self { completion, fields: None }
+    }
+}
+
 impl Default for Completion<'_> {
     fn default() -> Self {
         Self {
@@ -106,7 +120,7 @@ pub struct Recorder {
 #[derive(Debug)]
 struct Log {
     file: File,
-    /// Lines that are not written yet. Empty between calls, except for deferred completions.
+    /// Lines that are not written yet. Empty between calls, except for deferred events.
     lines: Vec<u8>,
     events: u64,
     /// What was written to the file.
@@ -154,7 +168,17 @@ impl Recorder {
 
     /// Records an invocation and returns the event's `index`.
     pub fn invoke(&self, asked: RecordedRequest<'_>) -> u64 {
-        self.event(true, |line| {
+        self.invocation(true, asked)
+    }
+
+    /// As [`Recorder::invoke`], but the caller must call [`Recorder::flush_through`] before it sends the request. Clients
+    /// that are ready at the same time then share one `write(2)`.
+    pub fn invoke_deferred(&self, asked: RecordedRequest<'_>) -> u64 {
+        self.invocation(false, asked)
+    }
+
+    fn invocation(&self, at_once: bool, asked: RecordedRequest<'_>) -> u64 {
+        self.event(at_once, |line| {
             let begin = line.len();
             process(line, asked.process);
             line.extend_from_slice(b",\"type\":\"invoke\"");
@@ -169,15 +193,15 @@ impl Recorder {
     }
 
     /// Records a completion and returns the event's `index`.
-    pub fn complete(&self, asked: RecordedRequest<'_>, how: Completion<'_>) -> u64 {
-        self.completion(true, asked, how)
+    pub fn complete<'a>(&self, asked: RecordedRequest<'_>, how: impl Into<Answered<'a>>) -> u64 {
+        self.completion(true, asked, how.into())
     }
 
     /// As [`Recorder::complete`], but written together with the next event. The caller must either record one soon or
     /// call [`Recorder::flush`]. If the harness is killed in between, the outcome is unknown, as if it had been
-    /// killed before the answer arrived. Saving a `write(2)` per operation saves about 5 % of its total cost.
-    pub fn complete_deferred(&self, asked: RecordedRequest<'_>, how: Completion<'_>) -> u64 {
-        self.completion(false, asked, how)
+    /// killed before the answer arrived.
+    pub fn complete_deferred<'a>(&self, asked: RecordedRequest<'_>, how: impl Into<Answered<'a>>) -> u64 {
+        self.completion(false, asked, how.into())
     }
 
     /// Writes deferred events.
@@ -185,10 +209,22 @@ impl Recorder {
         self.write_lines(&mut self.lock());
     }
 
-    fn completion(&self, at_once: bool, asked: RecordedRequest<'_>, how: Completion<'_>) -> u64 {
+    /// Writes deferred events, unless the one with `index` has been written.
+    pub fn flush_through(&self, index: u64) {
+        let mut log = self.lock();
+        if log.written.events <= index {
+            self.write_lines(&mut log);
+        }
+    }
+
+    fn completion(&self, at_once: bool, asked: RecordedRequest<'_>, answered: Answered<'_>) -> u64 {
+        let how = answered.completion;
+        // Arbitrary JSON from a node, formatted by the library.
+        let formatted = how.fields.map(Json::to_string);
+        let fields = answered.fields.or(formatted.as_deref());
         self.event(at_once, |line| {
             let begin = line.len();
-            completion(line, &asked, &how);
+            completion(line, &asked, &how, fields);
             let (bytes, is_listing) = (line.len() - begin, how.snapshot.is_some() || how.entries.is_some());
             self.oversized.answered(asked.node, bytes, is_listing);
             if bytes >= MAX_EVENT {
@@ -197,7 +233,7 @@ impl Recorder {
                 let outcome = if is_listing { Outcome::Fail } else { how.outcome };
                 let error = format!("its answer takes {} MiB to write down", bytes >> 20);
                 let short = Completion { outcome, error: Some(&error), ..Completion::default() };
-                completion(line, &asked, &short);
+                completion(line, &asked, &short, None);
             }
         })
     }
@@ -335,7 +371,7 @@ impl Recorder {
     }
 }
 
-fn completion(line: &mut Vec<u8>, asked: &RecordedRequest<'_>, how: &Completion<'_>) {
+fn completion(line: &mut Vec<u8>, asked: &RecordedRequest<'_>, how: &Completion<'_>, fields: Option<&str>) {
     process(line, asked.process);
     line.extend_from_slice(match how.outcome {
         Outcome::Ok => b",\"type\":\"ok\"",
@@ -354,10 +390,9 @@ fn completion(line: &mut Vec<u8>, asked: &RecordedRequest<'_>, how: &Completion<
         line.extend_from_slice(b",\"version\":");
         version_json(line, version);
     }
-    if let Some(fields) = how.fields {
+    if let Some(fields) = fields {
         line.extend_from_slice(b",\"fields\":");
-        // Arbitrary JSON from a node, formatted by the library.
-        line.extend_from_slice(fields.to_string().as_bytes());
+        line.extend_from_slice(fields.as_bytes());
     }
     if let Some(claim) = how.claim.filter(|claim| !claim.is_empty()) {
         claim_json(line, claim);
@@ -567,6 +602,29 @@ mod tests {
             let json: Json = serde_json::from_str(&text).unwrap();
             assert_eq!(serde_json::from_value::<Claim>(json["claim"].clone()).unwrap(), claim);
         }
+    }
+
+    #[test]
+    fn deferred_invocations_share_one_write() {
+        let folder = tempfile::tempdir().unwrap();
+        let recorder = Recorder::create(folder.path().join("history.jsonl")).unwrap();
+        let invoke = |process| {
+            recorder.invoke_deferred(RecordedRequest {
+                process,
+                f: "read",
+                key: None,
+                value: &Value::Nil,
+                node: "A",
+            })
+        };
+        let written_after = |index| {
+            recorder.flush_through(index);
+            recorder.written().events
+        };
+        let [first, second] = [0, 1].map(invoke);
+        assert_eq!(written_after(first), 2);
+        let third = invoke(2);
+        assert_eq!([second, third].map(written_after), [2, 3]);
     }
 
     #[test]

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use regex::Regex;
-use serde_json::Value as Json;
+use serde_json_borrow::Value as Json;
 
-use super::place::{Place, find};
+use super::place::{Place, find, member};
 use super::text_of;
 
 /// Maximum depth of an answer's JSON. Parsers allow 128, and the files of a run put a value into several more levels.
@@ -17,7 +17,7 @@ pub(in crate::client) struct Body<'a> {
     pub bytes: &'a [u8],
     pub text: Option<&'a str>,
     /// `None` if it is none, or `is_too_deep`.
-    pub json: Option<Json>,
+    pub json: Option<Json<'a>>,
     pub is_too_deep: bool,
 }
 
@@ -46,7 +46,7 @@ impl<'a> Body<'a> {
         let refused = || self.text.is_some_and(|text| is(&REFUSED, text));
         match &self.json {
             Some(Json::Object(members)) => {
-                let any = |names: &[&str]| names.iter().filter_map(|name| members.get(*name)).any(failed);
+                let any = |names: &[&str]| names.iter().filter_map(|name| member(members, name)).any(failed);
                 let is_plain = !members.contains_key("ok") && !members.contains_key("success");
                 any(&MADE) || is_plain && (any(&TOLD) || refused())
             }
@@ -56,7 +56,7 @@ impl<'a> Body<'a> {
     }
 
     /// The values found at `places`.
-    pub fn find<'b>(&'b self, places: &'b [Place]) -> impl Iterator<Item = Cow<'b, Json>> {
+    pub fn find<'b>(&'b self, places: &'b [Place]) -> impl Iterator<Item = Cow<'b, Json<'b>>> {
         find(places, self.json.as_ref(), self.text)
     }
 }

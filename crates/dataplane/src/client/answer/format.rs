@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::Value as Json;
+use serde_json_borrow::Value as Json;
 
 use super::body::{Body, DEEPEST};
 use super::place::{Place, find};
@@ -16,7 +16,7 @@ use crate::client::metadata::Metadata;
 use histories::history::model::Held;
 use histories::history::refused::UNCOMMITTED;
 use histories::history::spelling::siblings;
-use histories::history::{Entry, Number, Outcome, Value, Version};
+use histories::history::{Entry, Outcome, Value, Version};
 
 /// The most entries of a log that are recorded although they are not committed.
 const MAX_PENDING: usize = 100;
@@ -57,7 +57,7 @@ pub(in crate::client) struct AnswerFormat {
 }
 
 /// The keys of a node, and members that may be versions.
-type Snapshot = (BTreeMap<Arc<str>, Held>, Option<Box<Json>>);
+type Snapshot = (BTreeMap<Arc<str>, Held>, Option<String>);
 
 impl AnswerFormat {
     /// Interprets the answer with `status` and `body` to an operation with the key and value `asked`.
@@ -74,11 +74,12 @@ impl AnswerFormat {
         let is_whole_store = purpose == Purpose::Read && !self.entries.is_empty();
         if self.detects_versions && answer.outcome == Outcome::Ok && !answer.value.is_nil() && !is_whole_store
         {
-            answer.fields = body.json.as_ref().and_then(fields::of).map(Box::new);
+            answer.fields = body.json.as_ref().and_then(fields::of);
         }
         if let Some(list) = self.several_values(purpose, &answer, &body) {
-            let fields = answer.fields.get_or_insert_with(|| Box::new(serde_json::json!({})));
+            let mut fields = answer.parsed_fields().unwrap_or_default();
             fields[siblings::MEMBER] = list.iter().map(|json| to_value(json, kind).to_json()).collect();
+            answer.fields = Some(fields.to_string());
         }
         if let Some(metadata) = &self.metadata {
             metadata.complete(&mut answer, &body);
@@ -99,7 +100,7 @@ impl AnswerFormat {
         purpose: Purpose,
         answer: &Answer,
         body: &'b Body<'_>,
-    ) -> Option<&'b [Json]> {
+    ) -> Option<&'b [Json<'b>]> {
         let is_value = purpose == Purpose::Read && self.entries.is_empty() && !answer.value.is_nil();
         let place = self.value.first().filter(|_| is_value && answer.outcome == Outcome::Ok)?;
         let Place::Pointer(pointer) = place else { return None };
@@ -233,10 +234,10 @@ impl AnswerFormat {
         if message.is_empty() { format!("status {status}") } else { format!("status {status}: {message}") }
     }
 
-    fn version(&self, json: Option<&Json>, text: Option<&str>) -> Option<Version> {
+    fn version(&self, json: Option<&Json<'_>>, text: Option<&str>) -> Option<Version> {
         let found = |found: Cow<'_, Json>| match &*found {
-            Json::String(text) => Version::from_text(text),
-            other => Some(Version { ts: Number::from_json(other)?, origin: Arc::default() }),
+            Json::Str(text) => Version::from_text(text),
+            other => Some(Version { ts: number_of(other)?, origin: Arc::default() }),
         };
         let Version { ts, origin: beside } = find(&self.ts, json, text).find_map(found)?;
         let origin: Option<Arc<str>> =
@@ -258,15 +259,14 @@ impl AnswerFormat {
         });
         let entries = found.find(|found| found.is_object() || found.is_array());
         let entries = entries.ok_or("the answer has no map of keys")?;
-        let mut fields = serde_json::Map::new();
+        let mut fields: Vec<(Arc<str>, String)> = Vec::new();
         let mut entry = |key: &str, entry: &Json| -> Result<(Arc<str>, Held), String> {
             let value = find(&self.value, Some(entry), None).next();
             let value = value.ok_or_else(|| format!("the entry of {key} has no value"))?;
             let version = self.version(Some(entry), None);
-            if let Some(found) = fields::of(entry).filter(|_| self.detects_versions) {
-                fields.insert(key.to_owned(), found);
-            }
-            Ok((key.into(), Held { value: to_value(&value, kind), version }))
+            let (key, found) = (Arc::from(key), self.detects_versions.then(|| fields::of(entry)).flatten());
+            fields.extend(found.map(|found| (Arc::clone(&key), found)));
+            Ok((key, Held { value: to_value(&value, kind), version }))
         };
         let held: Result<BTreeMap<_, _>, String> = match entries {
             Json::Object(map) => map.iter().map(|(key, held)| entry(key, held)).collect(),
@@ -280,7 +280,7 @@ impl AnswerFormat {
                 .collect(),
             _ => Err("the answer has no map of keys".into()),
         };
-        let fields = (!fields.is_empty()).then(|| Box::new(serde_json::json!({ "entries": fields })));
+        let fields = fields::by_key(fields).map(|fields| format!("{{\"entries\":{fields}}}"));
         Ok((held?, fields))
     }
 
@@ -309,7 +309,7 @@ impl AnswerFormat {
         // `null` is an empty list in Go, unless the answer is a refusal.
         let is_empty = || found().any(Json::is_null) && !body.is_denial();
         let entries = match found().find_map(Json::as_array) {
-            Some(entries) => entries.as_slice(),
+            Some(entries) => entries,
             None if is_empty() => &[],
             None => return Err("the answer has no list of entries".into()),
         };
@@ -350,7 +350,7 @@ impl AnswerFormat {
         };
         if !pending.is_empty() {
             let values = pending.into_iter().flatten().map(|entry| entry.value.to_json());
-            shown.fields = Some(Box::new(serde_json::json!({ UNCOMMITTED: values.collect::<Vec<_>>() })));
+            shown.fields = Some(serde_json::json!({ UNCOMMITTED: values.collect::<Vec<_>>() }).to_string());
         }
         // `value` may be the wrong place.
         let is_suspect = self.no_ops

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use regex::Regex;
-use serde_json::Value as Json;
+use serde_json_borrow::{Map, Value as Json};
 
 #[derive(Clone, Debug)]
 pub(in crate::client) enum Place {
@@ -48,36 +48,41 @@ impl Pointer {
         self.0.is_empty()
     }
 
-    pub(super) fn find<'j>(&self, json: &'j Json) -> Option<&'j Json> {
+    pub(super) fn find<'j>(&self, json: &'j Json<'j>) -> Option<&'j Json<'j>> {
         Self::follow(&self.0, json)
     }
 
     /// The list, if it points to the first element of one.
-    pub(super) fn list_of_first<'j>(&self, json: &'j Json) -> Option<&'j [Json]> {
+    pub(super) fn list_of_first<'j>(&self, json: &'j Json<'j>) -> Option<&'j [Json<'j>]> {
         let (last, parents) = self.0.split_last()?;
         let list = Self::follow(parents, json).filter(|_| last.index == Some(0))?;
-        list.as_array().map(Vec::as_slice)
+        list.as_array()
     }
 
-    fn follow<'j>(tokens: &[Token], json: &'j Json) -> Option<&'j Json> {
+    fn follow<'j>(tokens: &[Token], json: &'j Json<'j>) -> Option<&'j Json<'j>> {
         tokens.iter().try_fold(json, |json, token| match json {
-            Json::Object(map) => map.get(&token.name),
+            Json::Object(map) => member(map, &token.name),
             Json::Array(list) => list.get(token.index?),
             _ => None,
         })
     }
 }
 
+/// The member of an object. Of several with one name the last counts, as for most parsers.
+pub(super) fn member<'j>(object: &'j Map<'j>, name: &str) -> Option<&'j Json<'j>> {
+    object.as_vec().iter().rfind(|(own, _)| **own == *name).map(|(_, json)| json)
+}
+
 /// What is found at each of `places`.
 pub(super) fn find<'b>(
     places: &'b [Place],
-    json: Option<&'b Json>,
+    json: Option<&'b Json<'b>>,
     text: Option<&'b str>,
-) -> impl Iterator<Item = Cow<'b, Json>> {
+) -> impl Iterator<Item = Cow<'b, Json<'b>>> {
     places.iter().filter_map(move |place| match place {
-        Place::Pointer(pointer) if pointer.is_whole() => json
-            .filter(|json| matches!(json, Json::Null | Json::Number(_) | Json::String(_)))
-            .map(Cow::Borrowed),
+        Place::Pointer(pointer) if pointer.is_whole() => {
+            json.filter(|json| matches!(json, Json::Null | Json::Number(_) | Json::Str(_))).map(Cow::Borrowed)
+        }
         Place::Pointer(pointer) => pointer.find(json?).map(Cow::Borrowed),
         Place::Base64(pointer) => {
             let bytes = BASE64_STANDARD.decode(pointer.find(json?)?.as_str()?).ok()?;

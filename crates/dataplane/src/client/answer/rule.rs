@@ -1,7 +1,7 @@
 //! Rules of a protocol file about what answers mean.
 
 use regex::Regex;
-use serde_json::Value as Json;
+use serde_json_borrow::Value as Json;
 
 use super::body::Body;
 use super::place::Place;
@@ -52,7 +52,7 @@ pub(in crate::client) enum Condition {
     /// Present and null.
     Null,
     /// Equal; numbers are compared as numbers.
-    Equals(Json),
+    Equals(serde_json::Value),
     /// The text (or a number's digits) matches.
     Matches(Regex),
 }
@@ -74,11 +74,14 @@ impl Condition {
         match self {
             Condition::Exists => !found.is_null(),
             Condition::Null => found.is_null(),
-            Condition::Equals(wanted) => match (Number::from_json(wanted), Number::from_json(found)) {
-                (Some(wanted), Some(found)) => wanted == found,
-                _ => wanted == found,
-            },
-            Condition::Matches(_) if found.is_boolean() => false,
+            Condition::Equals(wanted) => {
+                let found = serde_json::Value::from(found);
+                match (Number::from_json(wanted), Number::from_json(&found)) {
+                    (Some(wanted), Some(found)) => wanted == found,
+                    _ => *wanted == found,
+                }
+            }
+            Condition::Matches(_) if found.is_bool() => false,
             Condition::Matches(regex) => text_of(found).is_some_and(|text| regex.is_match(&text)),
         }
     }

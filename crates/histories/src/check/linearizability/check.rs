@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value as Json};
 
+use super::judgement::KIND;
 use super::{Failure, Judgement, Options, judge};
 use crate::check::Verdict;
 use crate::check::counts;
@@ -9,9 +10,6 @@ use crate::check::models::{Model, Register, read};
 use crate::check::plain::{PlainCheck, PlainResult, PlainViolation, observes};
 use crate::history::Outcome;
 use crate::history::calls::{Call, Calls, ValueId};
-
-/// Kind of its violations.
-pub(super) const KIND: &str = "not-linearizable";
 
 /// `linearizability` (Herlihy & Wing 1990) for any model; see [`super`].
 pub static LINEARIZABILITY: PlainCheck = PlainCheck {

@@ -6,8 +6,10 @@
 //! invalid verdict comes with a [`Failure`], a minimal set of operations that proves it ([`proof`]).
 
 mod check;
+mod judgement;
 mod lookahead;
 mod open;
+mod options;
 mod proof;
 mod prover;
 mod relax;
@@ -20,121 +22,27 @@ mod timeline;
 mod zones;
 
 use std::cell::Cell;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::time::Duration;
 
+pub use self::judgement::{Failure, Judgement};
+pub use self::options::Options;
 pub use check::{LINEARIZABILITY, observations};
 pub use timeline::{picture, timeline};
 
-use self::search::{DeadEnd, Limits, SearchResult};
-use self::zones::{RegisterFunctions, Role, Scratch, Zones};
+use self::judgement::KeyVerdict;
+use self::options::{machine, register_functions};
+use self::search::SearchResult;
+use self::sweep::Limits;
+use self::zones::{RegisterFunctions, Scratch, Zones};
 use super::Verdict;
-use super::budget::Budget;
-use super::machine::{self, Interned, Machine, SearchOp};
-use super::models::{Initial, Model, Register, Spec};
+use super::machine::{Machine, SearchOp};
 use crate::history::Value;
-use crate::history::calls::{Calls, ValueId};
-
-const PROOF_TIME: Duration = Duration::from_millis(2500);
+use crate::history::calls::Calls;
 
 /// Search steps for each key in the first round, and the factor by which they grow each round. One key may take forever
 /// while another one quickly proves that the history is invalid.
 const FIRST_STEPS: u64 = 20_000;
 const STEP_GROWTH: u64 = 16;
-
-/// What the history is judged by.
-#[derive(Clone)]
-enum Object {
-    Model(Model, Initial),
-    /// A specification of the caller's own.
-    Spec {
-        by_key: bool,
-        machine: Arc<dyn Fn() -> Box<dyn Machine> + Send + Sync>,
-    },
-}
-
-impl Object {
-    fn by_key(&self) -> bool {
-        match self {
-            Object::Model(model, _) => model.by_key(),
-            Object::Spec { by_key, .. } => *by_key,
-        }
-    }
-}
-
-#[derive(Clone)]
-pub struct Options {
-    object: Object,
-    /// Limits of the general search.
-    pub budget: Budget,
-    /// Whether to use the general search even if the fast algorithm applies.
-    pub search_only: bool,
-    /// Whether to compute a minimal proof for an invalid verdict.
-    pub prove: bool,
-    /// Time limit for minimising the proof; the smallest one found so far is returned.
-    pub proof_time: Duration,
-}
-
-impl Options {
-    /// Default budget, fastest algorithm, with proof.
-    pub fn new(model: Model, initial: Initial) -> Self {
-        Options::of(Object::Model(model, initial))
-    }
-
-    /// The same for a specification of the caller's own. `by_key`: each key is an object of its own.
-    pub fn of_spec<S: Spec + Clone + Send + 'static>(spec: S, by_key: bool) -> Self {
-        let machine = move || Box::new(Interned::new(spec.clone())) as Box<dyn Machine>;
-        Options::of(Object::Spec { by_key, machine: Arc::new(machine) })
-    }
-
-    fn of(object: Object) -> Self {
-        Options { object, budget: Budget::default(), search_only: false, prove: true, proof_time: PROOF_TIME }
-    }
-}
-
-#[derive(Clone, Debug)]
-pub struct Judgement {
-    /// Invalid if any key is, else unknown if any key is.
-    pub verdict: Verdict,
-    pub reason: Option<String>,
-    pub keys: usize,
-    /// Number of objects judged by the fast algorithm.
-    pub keys_by_zones: usize,
-    pub keys_invalid: usize,
-    /// Number of objects left undecided because another one proved the history invalid.
-    pub keys_left: usize,
-    /// Number of configurations expanded by the general search.
-    pub steps: u64,
-    /// The first violation.
-    pub failure: Option<Failure>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
-    /// [`Value::Nil`] if the history has no keys.
-    pub key: Value,
-    /// The proof, in order of invocation: no legal order exists even if the results of all other operations are ignored
-    /// and their outcomes unknown. Indices into [`Calls::calls`].
-    pub proof: Vec<u32>,
-    /// Whether every operation of the proof is known to be necessary.
-    pub minimal: bool,
-    /// Further operations that help to understand it.
-    pub context: Vec<u32>,
-    /// For the general search: the possible states of the object where it got stuck.
-    pub states: Vec<String>,
-    /// What happened, in one sentence.
-    pub story: String,
-}
-
-enum KeyVerdict {
-    Legal,
-    Unknown(String),
-    /// More search steps are needed.
-    Undecided,
-    Conflict(zones::Conflict),
-    Stuck(DeadEnd),
-}
 
 /// Judges a history.
 ///
@@ -324,37 +232,5 @@ impl<'a> KeyJudge<'a> {
             SearchResult::Paused => KeyVerdict::Undecided,
         };
         Ok((verdict, false))
-    }
-}
-
-/// The register functions of the history for the fast algorithm; `None` if the model is not a register.
-fn register_functions(calls: &Calls, options: &Options) -> Option<RegisterFunctions> {
-    let Object::Model(model @ (Model::Register | Model::CasRegister | Model::EtcdCasRegister), initial) =
-        &options.object
-    else {
-        return None;
-    };
-    let role = |f: &str| match f {
-        "read" | "get" => Role::Read,
-        "write" | "put" => Role::Write,
-        "delete" => Role::Delete,
-        "snapshot" => Role::Ignored,
-        _ => Role::Other,
-    };
-    let initial = match initial {
-        Initial::Value(value) => calls.values.find(value),
-        _ => Some(ValueId::NIL),
-    };
-    Some(RegisterFunctions {
-        roles: calls.functions.iter().map(|f| role(f)).collect(),
-        initial,
-        unrecorded: Register::nil_is_unrecorded(*model).then_some(ValueId::NIL),
-    })
-}
-
-fn machine(options: &Options) -> Result<Box<dyn Machine>, String> {
-    match &options.object {
-        Object::Model(model, initial) => machine::of_model(*model, initial),
-        Object::Spec { machine, .. } => Ok(machine()),
     }
 }

@@ -8,12 +8,14 @@
 //! The algorithms provide a first proof: the operations at the four ends of two conflicting zones, or everything before
 //! the point where the search got stuck. [`prover`](super::prover) minimises it.
 
+use super::judgement::KeyVerdict;
+use super::options::register_functions;
 use super::prover::Prover;
-use super::search::DeadEnd;
 use super::steps::{Step, steps};
+use super::sweep::DeadEnd;
 use super::timeline::show_states;
 use super::zones::{Conflict, RegisterFunctions, ends};
-use super::{Failure, KeyVerdict, Options, register_functions};
+use super::{Failure, Options};
 use crate::check::models::show_value;
 use crate::history::calls::{Calls, OPEN, ValueId};
 use crate::history::{Outcome, Value};

@@ -18,9 +18,11 @@ use std::cell::Cell;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
+use super::Options;
+use super::options::machine;
 use super::relax::{Candidate, relax};
-use super::search::{Limits, SearchResult, search};
-use super::{Options, machine};
+use super::search::{SearchResult, search};
+use super::sweep::Limits;
 use crate::check::budget::Budget;
 use crate::check::machine::{Machine, SearchOp};
 use crate::history::calls::{Calls, OPEN};

@@ -13,13 +13,9 @@
 //!
 //! Complexity: exponential in the number of concurrent operations and in the kinds of operations of unknown outcome at
 //! worst (the problem is NP-complete: Gibbons & Korach 1997); linear in the length of the history if obstacles are
-//! local. A [`Budget`] limits time and memory.
+//! local. A [`Budget`](crate::check::budget::Budget) limits time and memory.
 
-use std::cell::Cell;
-use std::sync::atomic::AtomicBool;
-
-use super::sweep::{Abort, Beam, Frontier, Sweep};
-use crate::check::budget::Budget;
+use super::sweep::{Abort, Beam, DeadEnd, Frontier, Limits, Sweep};
 use crate::check::machine::{Machine, SearchOp};
 use crate::history::calls::OPEN;
 
@@ -29,30 +25,6 @@ const INTERVAL: usize = 16;
 const FIRST_WIDTH: usize = 16;
 /// Work for the first attempts at an obstacle. It doubles whenever the retries have used it up.
 const FIRST_WORK: u64 = 20_000;
-
-pub(super) struct Limits<'a> {
-    /// Shared with all other searches under the same budget.
-    pub(super) budget: &'a Budget,
-    /// Maximum number of configurations to expand.
-    pub(super) steps: u64,
-    /// Number of configurations expanded.
-    pub(super) steps_taken: Cell<u64>,
-    /// Set when the result is no longer needed.
-    pub(super) cancelled: &'a AtomicBool,
-}
-
-/// Where no configuration could continue.
-#[derive(Clone, Debug)]
-pub(super) struct DeadEnd {
-    /// The call whose completion contradicts all configurations.
-    pub(super) call: u32,
-    /// States of the object just before, as text, which include the possible ones; empty if they are not known.
-    pub(super) states: Vec<String>,
-    /// Calls open at that moment.
-    pub(super) open: Vec<u32>,
-    /// The last event considered: the completion of that call, or a later one due to lookahead.
-    pub(super) until: u32,
-}
 
 #[derive(Clone, Debug)]
 pub(super) enum SearchResult {

@@ -11,7 +11,8 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, VecDeque};
 
-use super::{Options, machine};
+use super::Options;
+use super::options::machine;
 use crate::check::machine::{Machine, NONE, SearchOp};
 use crate::history::calls::{Calls, OPEN};
 use crate::history::hash::FastMap;

@@ -24,13 +24,14 @@
 //! says when to stop. Every configuration found is a legal order, whatever the beam; an empty frontier proves something
 //! only if it is [exhaustive](Frontier::exhaustive).
 
-use std::sync::atomic::Ordering;
+use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::lookahead::Lookahead;
 use super::open::{Open, count, has, members, set, unset, without};
-use super::search::{DeadEnd, Limits};
 use super::supply::{Stock, Supply};
 use super::table::{Config, ConfigSet, Counts};
+use crate::check::budget::Budget;
 use crate::check::machine::{ANY, Machine, NONE, SearchOp};
 use crate::history::calls::OPEN;
 
@@ -43,6 +44,30 @@ const TRIED_WITH_SURVIVOR: usize = 8;
 const TRIED_WITHOUT_SURVIVOR: usize = 64;
 /// Per unit of a beam's width: the kinds of operations of unknown outcome to try.
 const KINDS: usize = 4;
+
+pub(super) struct Limits<'a> {
+    /// Shared with all other searches under the same budget.
+    pub(super) budget: &'a Budget,
+    /// Maximum number of configurations to expand.
+    pub(super) steps: u64,
+    /// Number of configurations expanded.
+    pub(super) steps_taken: Cell<u64>,
+    /// Set when the result is no longer needed.
+    pub(super) cancelled: &'a AtomicBool,
+}
+
+/// Where no configuration could continue.
+#[derive(Clone, Debug)]
+pub(super) struct DeadEnd {
+    /// The call whose completion contradicts all configurations.
+    pub(super) call: u32,
+    /// States of the object just before, as text, which include the possible ones; empty if they are not known.
+    pub(super) states: Vec<String>,
+    /// Calls open at that moment.
+    pub(super) open: Vec<u32>,
+    /// The last event considered: the completion of that call, or a later one due to lookahead.
+    pub(super) until: u32,
+}
 
 /// How much of the frontier is kept.
 #[derive(Clone, Copy)]

@@ -37,7 +37,7 @@ pub fn picture(
     ops.sort_unstable_by_key(|call| calls.calls[*call as usize].invoke);
     ops.dedup();
     // Other checks allow orders that contradict real time, so these states would be wrong.
-    let model = options.model.filter(|_| proof.kind == super::check::KIND);
+    let model = options.model.filter(|_| proof.kind == super::judgement::KIND);
     let after = model.and_then(|model| {
         let by_key = model.by_key();
         let key = calls.calls.get(*ops.first()? as usize)?.key;

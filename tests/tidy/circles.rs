@@ -8,8 +8,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 
 use super::{Source, report, sources};
 
-/// Files whose circles are still to be removed.
-const NOT_YET: [&str; 1] = ["crates/histories/src/check/linearizability/"];
 /// Imports are followed this many times. The limit ends loops such as `use regex::regex`.
 const MAX_HOPS: usize = 6;
 const DEFINES: [&str; 8] = ["fn", "struct", "enum", "union", "type", "trait", "const", "static"];
@@ -287,8 +285,7 @@ fn circles(sources: &[Source]) -> Vec<String> {
 
 #[test]
 fn no_file_depends_on_itself_through_others() {
-    let mut found = circles(&sources());
-    found.retain(|circle| !NOT_YET.iter().any(|folder| circle.starts_with(folder)));
+    let found = circles(&sources());
     report("imports have no circles; move what both sides need to a file below them:", found);
 }
 

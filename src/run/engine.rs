@@ -116,7 +116,9 @@ pub fn run_controlled(
     if results.exit_code == 0 {
         results.notes.extend(disposable.remove());
     }
-    let page = page::render(&results, &page::RunFiles::read(folder.root(), &results, Some(judged.history)));
+    // Frees what the checks have derived, which is as large as the history, before the page is built.
+    drop(judged);
+    let page = page::render(&results, &page::RunFiles::read(folder.root(), &results, Some(&history)));
     let left = [
         (folder.results(), results.write(&folder.results())),
         (folder.junit(), std::fs::write(folder.junit(), junit::render(&results))),

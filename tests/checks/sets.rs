@@ -76,6 +76,8 @@ fn an_element_that_any_node_lacks_in_the_end_is_lost() {
 #[test]
 fn an_answer_that_is_not_final_proves_neither_a_loss_nor_that_there_is_none() {
     for shown in [ALL, LACKING] {
+        let running = add(add(history("disk"), 7, "ok", 10), 8, "ok", 20);
+        is_unknown(&round(running, [shown; 3], 500), "have not been given time to settle");
         let early = || round(settling("disk"), [shown; 3], 1100);
         is_unknown(&early(), "was ended while the nodes could still agree");
         is_unknown(&done(round(early(), [None; 3], 1400)), "no node showed k1");

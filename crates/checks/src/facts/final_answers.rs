@@ -30,6 +30,12 @@ pub fn gap(history: &History) -> Option<String> {
     if let Some(why) = history.unfinished() {
         return Some(why);
     }
+    if history.phase_began_ns(Phase::Settle).is_none() {
+        return Some(
+            "the nodes have not been given time to settle, and only the answers after that show a loss"
+                .to_owned(),
+        );
+    }
     let finals = histories::sorted(of(history).map(|op| &op.key));
     let mut changed = history.ops.iter().filter(|op| op.is_ok() && loads::spec(&op.f).mutates());
     let unread = changed.find(|op| finals.binary_search(&&op.key).is_err())?;

@@ -15,7 +15,6 @@ mod set;
 
 pub use generator::{Generator, Invoke, Settings, Turn};
 pub use histories::history::Keys;
-pub use listing::elements;
 pub use load::{Load, Replica};
 pub use op::{Effect, OpSpec, Shape};
 pub use registry::{IMPLIED, LOADS, find, judged_by, names, of, spec};

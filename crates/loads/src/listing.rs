@@ -1,4 +1,4 @@
-//! Outputs that are lists, and their short form for reports.
+//! The short form of a list, for reports.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +6,6 @@ use histories::history::Value;
 
 /// A list with more items is shortened.
 const MAX_WHOLE: usize = 6;
-
-/// The items of a list; none if `value` is something else.
-pub fn elements(value: &Value) -> Vec<Value> {
-    value.to_json().as_array().into_iter().flatten().map(Value::from_json).collect()
-}
 
 /// The words for a list of one kind.
 pub(crate) struct Listing {

@@ -3,7 +3,7 @@
 use histories::history::{Op, Value};
 
 use crate::generator::Invoke;
-use crate::listing::{Listing, elements};
+use crate::listing::Listing;
 use crate::load::Load;
 use crate::op::{Effect, OpSpec, Shape};
 
@@ -25,7 +25,7 @@ pub static SET: Load = Load {
 
 /// Nodes may list the same set in different orders.
 fn in_order(set: &Value) -> Vec<Value> {
-    let mut elements = elements(set);
+    let mut elements: Vec<Value> = set.items().into_iter().flatten().collect();
     elements.sort_unstable();
     elements
 }

@@ -162,7 +162,7 @@ impl Targets {
             self.messages.seen(key, &last.value);
         }
         if op.output == Shape::List {
-            loads::elements(&answer.value).iter().for_each(|item| self.messages.seen(key, item));
+            answer.value.items().into_iter().flatten().for_each(|item| self.messages.seen(key, &item));
         }
     }
 

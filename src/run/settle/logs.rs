@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 
 use super::timer::Observation;
 use super::wait::SettleWait;
-use crate::history::Entry;
 use crate::history::model::Settled;
+use crate::history::{Entry, Value};
 use crate::load::Subscribers;
 use crate::loads::Invoke;
 
@@ -33,11 +33,11 @@ pub(super) async fn settle(
                 let shown: Vec<&[Entry]> =
                     answers.iter().filter_map(|answer| Some(answer.entries.as_deref()?.as_slice())).collect();
                 look.silent = look.silent.max((answers.len() - shown.len()) as u64);
-                let values =
-                    |entries: &[Entry]| entries.iter().map(|entry| entry.value.clone()).collect::<Vec<_>>();
+                let values: Vec<Vec<Value>> =
+                    shown.iter().map(|log| log.iter().map(|entry| entry.value.clone()).collect()).collect();
                 let mut missing = 0;
-                for log in &shown {
-                    let (there, lacking) = targets.count_expected(topic, &values(log));
+                for log in &values {
+                    let (there, lacking) = targets.count_expected(topic, log);
                     look.passed_on += there;
                     missing += lacking;
                 }
@@ -47,7 +47,7 @@ pub(super) async fn settle(
                     missing += u64::from(!subscribers.are_complete(targets, topic, log));
                 }
                 // Logs with the same entries may differ in their order.
-                let differ = shown.windows(2).any(|pair| values(pair[0]) != values(pair[1]));
+                let differ = values.windows(2).any(|pair| pair[0] != pair[1]);
                 look.missing += missing.max(u64::from(differ));
             }
             look

@@ -24,6 +24,7 @@ pub mod sent;
 pub mod spelling;
 pub mod starved;
 mod syntax;
+pub mod transactions;
 
 pub use event::{Number, Value, Version};
 pub use impact::Impact;

@@ -173,6 +173,12 @@ impl<'a, R: Read> Edn<'a, R> {
                 draft.set_integer(field, integer, pairing);
                 continue;
             }
+            if field == Field::Value
+                && let Some(length) = pairing.scan(self.bytes.rest(), b"nil")
+            {
+                self.bytes.skip(length);
+                continue;
+            }
             let name = (field.is_further() && pairing.watched()).then(|| text(&self.token).into_owned());
             self.flaw = None;
             draft.set(field, name, self.value()?, pairing);

@@ -196,8 +196,9 @@ fn add_draft(line: &Line, source: &[u8], number: u64, pairing: &mut Pairing) -> 
     set(&mut draft, Field::Type, line.kind, pairing);
     set(&mut draft, Field::F, line.f, pairing);
     set(&mut draft, Field::Key, line.key, pairing);
+    let is_scanned = matches!(line.value, Token::Other(text) if pairing.scan(text, b"null").is_some());
     // No check of operations uses the value of a snapshot, which is large.
-    if !matches!(line.f, Token::Plain(b"snapshot")) {
+    if !is_scanned && !matches!(line.f, Token::Plain(b"snapshot")) {
         set(&mut draft, Field::Value, line.value, pairing);
     }
     if let Some(details) = &line.details {

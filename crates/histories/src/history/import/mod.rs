@@ -34,6 +34,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
+use std::sync::Arc;
 
 pub use self::order::Order;
 use self::pairing::Pairing;
@@ -48,6 +49,8 @@ use super::syntax::json::Cursor;
 use super::syntax::limits::Size;
 use super::syntax::line::Line;
 use super::syntax::wrapper::{contains, is_list_of_events};
+use super::transactions::Transactions;
+use super::transactions::decode::{Decoder, Refusal};
 use crate::names::unknown;
 
 /// A format of histories that can be read.
@@ -208,7 +211,7 @@ pub fn read(path: &Path, options: Options) -> Result<Calls, ImportError> {
 /// # Errors
 /// As [`read()`]; and [`ImportError::Refused`] with an error of `watch`.
 pub fn read_watched(path: &Path, options: Options, watch: &mut Watch<'_>) -> Result<Calls, ImportError> {
-    pair(open(path)?, path, options, None, Some(watch)).map(|(calls, _)| calls)
+    pair(open(path)?, path, options, None, Some(watch), None).map(|(calls, _)| calls)
 }
 
 fn open(path: &Path) -> Result<File, ImportError> {
@@ -268,7 +271,47 @@ pub fn read_ordered(
     options: Options,
     order: Option<Order>,
 ) -> Result<(Calls, Vec<OtherReading>), ImportError> {
-    pair(input, path, options, order, None)
+    pair(input, path, options, order, None, None)
+}
+
+/// Why a history could not be read as transactions.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TransactionsError {
+    /// The file cannot be read, or has a mistake such as a malformed step or an element that is appended twice.
+    #[error(transparent)]
+    Unreadable(ImportError),
+    /// The file has other operations, or registers whose values do not show who wrote them. [`read_from`] may read it.
+    #[error(transparent)]
+    Unsuitable(ImportError),
+}
+
+/// Reads a history of transactions, in less time and memory than [`read_ordered`] and [`Transactions::from_calls`] take.
+///
+/// # Errors
+/// [`TransactionsError`]: with file, line and what was expected.
+pub fn read_transactions(
+    input: impl Read,
+    path: &Path,
+    options: Options,
+    order: Option<Order>,
+) -> Result<Transactions, TransactionsError> {
+    let mut decoder = Decoder::default();
+    let paired = pair(input, path, options, order, None, Some(&mut decoder));
+    let (calls, readings) = paired.map_err(|error| match (error, decoder.refusal) {
+        (ImportError::Broken { path, line, what }, Some(Refusal::Unsuitable)) => {
+            TransactionsError::Unsuitable(ImportError::Malformed { path, line, what })
+        }
+        (ImportError::Broken { path, line, what }, Some(Refusal::Malformed)) => {
+            TransactionsError::Unreadable(ImportError::Malformed { path, line, what })
+        }
+        (error, _) => TransactionsError::Unreadable(error),
+    })?;
+    let steps = Arc::new(decoder.finish(calls.keys.clone()));
+    let mut transactions = Transactions::of_decoded(calls, steps.clone());
+    let other = |reading: OtherReading| (Transactions::of_decoded(reading.calls, steps.clone()), reading.why);
+    transactions.other_orders = readings.into_iter().map(other).collect();
+    Ok(transactions)
 }
 
 fn bytes_of<'a>(input: impl Read + 'a, path: &Path) -> Result<Bytes<Box<dyn Read + 'a>>, ImportError> {
@@ -281,6 +324,7 @@ fn pair<'a>(
     options: Options,
     order: Option<Order>,
     watch: Option<&'a mut Watch<'a>>,
+    decoder: Option<&'a mut Decoder>,
 ) -> Result<(Calls, Vec<OtherReading>), ImportError> {
     let mut bytes = bytes_of(input, path)?;
     let sniffed = Format::sniff(bytes.look_ahead());
@@ -296,6 +340,7 @@ fn pair<'a>(
     // The recorder has a field for the key, so a value with two elements is not `[key value]`.
     let keyed = options.keyed.or_else(|| is_ours(bytes.rest()).then_some(false));
     let mut pairing = Pairing::new(keyed, watch);
+    pairing.decoder = decoder;
     let parsed = match format {
         Format::Jsonl | Format::JepsenJson => json::read(&mut bytes, &mut pairing),
         Format::JepsenEdn | Format::PorcupineKv => edn::read(&mut bytes, &mut pairing),

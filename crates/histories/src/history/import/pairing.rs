@@ -9,11 +9,12 @@ use super::order::{Order, Time, Times};
 use super::outcomes::{failure_of_cas, is_refusal};
 use super::reading::OtherReading;
 use crate::history::calls::{Call, Calls, OPEN, ValueId};
-use crate::history::model::returns_input;
+use crate::history::model::{returns_input, single_copy_name};
 use crate::history::open::{Invoked, OpenOps, Unpaired};
 use crate::history::syntax::error::{counted, printable};
 use crate::history::syntax::recent::Recent;
 use crate::history::syntax::strings::text;
+use crate::history::transactions::decode::Decoder;
 use crate::history::{Level, Outcome, Value};
 
 /// One event, for the callback of [`read_watched`](super::read_watched).
@@ -68,6 +69,8 @@ enum Keyed {
 pub(super) struct Pairing<'a> {
     pub(super) calls: Calls,
     watch: Option<&'a mut Watch<'a>>,
+    /// If there is one, it gets the values, and the input of a call is the id of its transaction.
+    pub(super) decoder: Option<&'a mut Decoder>,
     /// The error of the callback, if it failed.
     pub(super) refused: Option<std::io::Error>,
     /// Whether the first event was the `run` of our own recorder; `None` before the first event.
@@ -101,6 +104,7 @@ impl<'a> Pairing<'a> {
         Pairing {
             calls: Calls::new(),
             watch,
+            decoder: None,
             refused: None,
             ours: None,
             open: OpenOps::default(),
@@ -121,6 +125,17 @@ impl<'a> Pairing<'a> {
     /// Whether there is a callback, which needs all fields of events.
     pub(super) fn watched(&self) -> bool {
         self.watch.is_some()
+    }
+
+    /// Tries to take the value of the next event, with which `text` begins, as the steps of a transaction. Returns its
+    /// length in bytes.
+    #[inline]
+    pub(super) fn scan(&mut self, text: &[u8], nil: &[u8]) -> Option<usize> {
+        self.decoder.as_mut()?.scan(text, nil)
+    }
+
+    pub(super) fn has_scanned(&self) -> bool {
+        self.decoder.as_ref().is_some_and(|decoder| decoder.scanned)
     }
 
     /// Whether no event has been added.
@@ -218,6 +233,9 @@ impl<'a> Pairing<'a> {
             (Some(client), EventType::Invoke) => self.invoke(client, event, position)?,
             (Some(client), EventType::Done(outcome)) => self.complete(client, event, outcome, position)?,
         };
+        if let Some(decoder) = &mut self.decoder {
+            decoder.scanned = false;
+        }
         let Some(watch) = &mut self.watch else { return Ok(()) };
         let is_tuple = client.is_some() && event.key.is_none() && matches!(self.keyed, Keyed::Yes { .. });
         let seen = ReadEvent {
@@ -286,7 +304,14 @@ impl<'a> Pairing<'a> {
                 open.line
             ));
         }
-        let input = self.calls.values.intern_json(value);
+        let input = match &mut self.decoder {
+            None => self.calls.values.intern_json(value),
+            Some(decoder) => match &*self.calls.functions[usize::from(event.f)] {
+                // An operation of the harness itself, which is dropped in the end.
+                f if self.ours == Some(true) && single_copy_name(f).is_none() => ValueId::NIL,
+                f => ValueId::small(decoder.invoke(f, key, value)?.into()).unwrap_or(ValueId::NIL),
+            },
+        };
         self.calls.calls.push(Call {
             process: (client % NAMED) as u32,
             key,
@@ -336,7 +361,11 @@ impl<'a> Pairing<'a> {
             ));
         }
         let mut output = ValueId::NIL;
-        if outcome == Outcome::Ok && self.is_ours() {
+        if let Some(decoder) = &mut self.decoder {
+            if let (Outcome::Ok, Some(txn)) = (outcome, invoked.input.as_small()) {
+                decoder.complete(txn, value)?;
+            }
+        } else if outcome == Outcome::Ok && self.is_ours() {
             // As in `Op::succeed`, so that a run has the same calls however it is read.
             let f = self.calls.name(&invoked);
             if invoked.input != ValueId::NIL && Level::from_name(f).is_some() {

@@ -2,7 +2,7 @@
 //!
 //! A [`history`] is what clients asked of a system and what came back, recorded by `harness` or read from the formats of
 //! other tools ([`history::import`]: Jepsen, Porcupine). The [`check`]s need nothing but operations: linearizability,
-//! weaker consistency levels, sets, queues, counters. [`seed`] is reproducible randomness for generated histories.
+//! weaker consistency levels, [isolation levels](check::isolation) of transactions, sets, queues, counters. [`seed`] is reproducible randomness for generated histories.
 //!
 //! Common objects have a [`Model`](check::models::Model). Any other one is a [`Spec`](check::models::Spec) of your own:
 //!

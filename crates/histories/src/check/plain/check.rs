@@ -32,7 +32,8 @@ pub struct PlainViolation {
     pub minimal: bool,
     /// Further operations that help to understand it.
     pub context: Vec<u32>,
-    /// Possible states of the object where the search got stuck, as text.
+    /// Possible states of the object where the search got stuck, as text. Of a cycle of transactions, the lines of its
+    /// [picture](crate::check::isolation::picture).
     pub states: Vec<String>,
     /// What happened, in one or two sentences: "p3 read 17 after …".
     pub story: String,

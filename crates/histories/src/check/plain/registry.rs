@@ -3,7 +3,7 @@
 use super::check::PlainCheck;
 use super::registration::Registration;
 use crate::check::models::Model;
-use crate::check::{levels, linearizability, objects};
+use crate::check::{isolation, levels, linearizability, objects};
 use crate::history::Value;
 use crate::history::calls::Calls;
 
@@ -43,7 +43,19 @@ pub const REGISTRY: &[Registration] = &[
     Registration { timeless: true, updates: &["release", "unlock"], ..Registration::of(&objects::FENCING) },
     Registration { timeless: true, updates: &["open", "transfer"], ..Registration::of(&objects::BANK) },
     Registration { timeless: true, updates: &["open", "transfer"], ..Registration::of(&objects::BANK_TOTAL) },
+    of_transactions(&isolation::STRICT_SERIALIZABLE),
+    of_transactions(&isolation::STRONG_SESSION_SERIALIZABLE),
+    of_transactions(&isolation::SERIALIZABLE),
+    of_transactions(&isolation::SNAPSHOT_ISOLATION),
+    of_transactions(&isolation::REPEATABLE_READ),
+    of_transactions(&isolation::READ_ATOMIC),
+    of_transactions(&isolation::READ_COMMITTED),
+    of_transactions(&isolation::READ_UNCOMMITTED),
 ];
+
+const fn of_transactions(check: &'static PlainCheck) -> Registration {
+    Registration { timeless: true, is_mutual: isolation::is_cycle, ..Registration::of(check) }
+}
 
 const fn of_counters(check: &'static PlainCheck) -> Registration {
     Registration { updates: &["add", "increment", "decrement", "inc", "dec"], ..Registration::of(check) }
@@ -114,7 +126,8 @@ pub fn find(name: &str) -> Option<&'static PlainCheck> {
 
 /// The check specific to objects of this model, regardless of the order of operations.
 pub fn of_object(model: Model) -> Option<&'static PlainCheck> {
-    PLAIN.iter().copied().find(|check| check.models == [model])
+    // The checks of transactions are levels.
+    PLAIN.iter().copied().find(|check| check.models == [model] && model != Model::MultiRegister)
 }
 
 /// The check for objects without a model: id generators, queues that are drained (a drain is many dequeues, which

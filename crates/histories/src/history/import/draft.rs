@@ -181,10 +181,12 @@ impl Draft {
             }
             (None, Some(odd)) if pairing.watched() => pairing.function(odd.to_string().as_bytes()),
             // Elle does not look at the function of a transaction. A completion has that of its invocation.
-            (None, None) if is_client && kind == EventType::Invoke => match pairing.has_scanned() || is_transaction(&self.value) {
-                true => pairing.function(b"txn"),
-                false => return Err(missing("f")),
-            },
+            (None, None) if is_client && kind == EventType::Invoke => {
+                match pairing.has_scanned() || is_transaction(&self.value) {
+                    true => pairing.function(b"txn"),
+                    false => return Err(missing("f")),
+                }
+            }
             (None, _) => NO_FUNCTION,
         };
         let Draft { key, ref value, time, index, ref error, is_final, ref more, .. } = *self;

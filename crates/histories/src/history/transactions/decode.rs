@@ -54,7 +54,9 @@ impl Decoder {
             return Err(self.refuse(Refusal::Unsuitable, format!("expected a transaction, found a {f}")));
         }
         if self.steps.all.len().max(self.steps.ends.len()) + self.parser.steps.len() >= MAX_STEPS {
-            return Err(self.refuse(Refusal::Malformed, format!("more steps than can be checked ({MAX_STEPS})")));
+            return Err(
+                self.refuse(Refusal::Malformed, format!("more steps than can be checked ({MAX_STEPS})"))
+            );
         }
         let txn = self.steps.ends.len() as u32;
         for at in 0..self.parser.steps.len() {
@@ -99,8 +101,12 @@ impl Decoder {
         let (name, value) = (self.parser.values.get(name).plain(), self.parser.values.get(value));
         let unique = "expected each value once for a key, so that a read shows who wrote it";
         let (refusal, why) = match (is_both, verb) {
-            (true, _) => (Refusal::Unsuitable, format!("{name} is written and appended to: expected one of both")),
-            (_, Verb::Append) => (Refusal::Malformed, format!("{value} is appended to {name} twice: {unique}")),
+            (true, _) => {
+                (Refusal::Unsuitable, format!("{name} is written and appended to: expected one of both"))
+            }
+            (_, Verb::Append) => {
+                (Refusal::Malformed, format!("{value} is appended to {name} twice: {unique}"))
+            }
             _ => (Refusal::Unsuitable, format!("{value} is written to {name} twice: {unique}")),
         };
         Err(self.refuse(refusal, why))
@@ -117,7 +123,7 @@ impl Decoder {
         let invoked = self.steps.of(txn);
         if invoked.len() != self.parser.steps.len() {
             let (asked, answered) = (invoked.len(), self.parser.steps.len());
-            let why = format!("a transaction of {asked} steps completes with {answered}: expected the same steps");
+            let why = format!("expected as many steps as were invoked, {asked}, found {answered}");
             return Err(self.refuse(Refusal::Malformed, why));
         }
         for (at, step) in invoked.enumerate() {

@@ -97,7 +97,7 @@ impl Parser {
             // In Clojure, further digits after a zero are octal.
             [b'0', rest @ ..] => (ValueId::small(0)?, rest),
             [b'1'..=b'9', ..] => {
-                let (mut number, mut digits) = (0, 0);
+                let (mut number, mut digits) = (0_i64, 0_usize);
                 while digits < MAX_DIGITS
                     && let Some(digit @ b'0'..=b'9') = text.get(digits).copied()
                 {
@@ -195,13 +195,16 @@ mod tests {
         for (text, nil) in [(json, "null"), (edn, "nil")] {
             assert_eq!(parser.scan(format!("{text}}}").as_bytes(), nil.as_bytes()), Some(text.len()));
             assert_eq!(state(&parser), expected);
-            assert!((0..text.len()).all(|cut| parser.scan(&text.as_bytes()[..cut], nil.as_bytes()).is_none()));
+            assert!(
+                (0..text.len()).all(|cut| parser.scan(&text.as_bytes()[..cut], nil.as_bytes()).is_none())
+            );
         }
     }
 
     #[test]
     fn a_scan_leaves_unusual_values_to_the_parser() {
-        for value in ["1.5", "-1", "010", "1N", "1234567890", "nile", ":a/b", "\"a b\"", "1 2", "\n1", "[1]"] {
+        for value in ["1.5", "-1", "010", "1N", "1234567890", "nile", ":a/b", "\"a b\"", "1 2", "\n1", "[1]"]
+        {
             let text = format!("[[:w :x {value}]]");
             assert_eq!(Parser::default().scan(text.as_bytes(), b"nil"), None, "{value}");
         }

@@ -42,7 +42,12 @@ impl Transactions {
             }
         }
         let steps = Arc::new(decoder.finish(calls.keys.clone()));
-        Ok(Transactions { calls: calls.calls.clone(), steps, other_orders: Vec::new(), notes: calls.notes.clone() })
+        Ok(Transactions {
+            calls: calls.calls.clone(),
+            steps,
+            other_orders: Vec::new(),
+            notes: calls.notes.clone(),
+        })
     }
 
     /// From calls whose inputs are the ids that the decoder of `steps` gave.

@@ -1,0 +1,99 @@
+//! The isolation levels, and which dependencies between transactions each of them respects.
+
+use std::str::FromStr;
+
+use crate::names::unknown;
+
+/// An isolation level. [`Level::ALL`] has each before those that it implies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Level {
+    StrictSerializable,
+    StrongSessionSerializable,
+    Serializable,
+    SnapshotIsolation,
+    /// Adya's PL-2.99. Without predicates it differs from serializability only in that a transaction need not see its own
+    /// writes. What databases call so is often snapshot isolation, or less.
+    RepeatableRead,
+    ReadAtomic,
+    ReadCommitted,
+    ReadUncommitted,
+}
+
+crate::named!(Level {
+    StrictSerializable = "strict-serializable",
+    StrongSessionSerializable = "strong-session-serializable",
+    Serializable = "serializable",
+    SnapshotIsolation = "snapshot-isolation",
+    RepeatableRead = "repeatable-read",
+    ReadAtomic = "read-atomic",
+    ReadCommitted = "read-committed",
+    ReadUncommitted = "read-uncommitted",
+});
+
+impl FromStr for Level {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        Level::from_name(name).ok_or_else(|| unknown("isolation level", name, &Level::NAMES))
+    }
+}
+
+impl Level {
+    /// Whether each history at this level is also at the `other` one.
+    pub fn implies(self, other: Level) -> bool {
+        let next: &[Level] = match self {
+            Level::StrictSerializable => &[Level::StrongSessionSerializable],
+            Level::StrongSessionSerializable => &[Level::Serializable],
+            Level::Serializable => &[Level::SnapshotIsolation, Level::RepeatableRead],
+            Level::SnapshotIsolation => &[Level::ReadAtomic],
+            Level::RepeatableRead | Level::ReadAtomic => &[Level::ReadCommitted],
+            Level::ReadCommitted => &[Level::ReadUncommitted],
+            Level::ReadUncommitted => &[],
+        };
+        self == other || next.iter().any(|next| next.implies(other))
+    }
+
+    /// The rules that define the level, and the weaker ones, whose cycles are worse anomalies, worst first.
+    pub(super) fn rules(self) -> (Rules, &'static [Rules]) {
+        use Rules::{Atomic, Reads, Serial, Sessions, Snapshot, Time, Writes};
+        match self {
+            Level::StrictSerializable => (Time, &[Writes, Reads, Snapshot, Serial]),
+            Level::StrongSessionSerializable => (Sessions, &[Writes, Reads, Snapshot, Serial]),
+            Level::Serializable | Level::RepeatableRead => (Serial, &[Writes, Reads, Snapshot]),
+            Level::SnapshotIsolation => (Snapshot, &[Writes, Reads]),
+            Level::ReadAtomic => (Atomic, &[Writes, Reads]),
+            Level::ReadCommitted => (Reads, &[Writes]),
+            Level::ReadUncommitted => (Writes, &[]),
+        }
+    }
+}
+
+/// The dependencies that may not form a cycle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(super) enum Rules {
+    /// ww among transactions that are known to have committed. A dirty read does not show that.
+    Writes,
+    /// ww and wr.
+    Reads,
+    /// The same, where whoever saw one write of a transaction saw all of them.
+    Atomic,
+    /// ww, wr and rw, but no rw directly after another.
+    Snapshot,
+    /// ww, wr and rw.
+    Serial,
+    /// These and the order of each process.
+    Sessions,
+    /// These and the order in time.
+    Time,
+}
+
+impl Rules {
+    pub(super) fn has_wr(self) -> bool {
+        self >= Rules::Reads
+    }
+
+    pub(super) fn has_rw(self) -> bool {
+        self >= Rules::Snapshot
+    }
+}

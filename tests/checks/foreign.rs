@@ -131,7 +131,9 @@ fn the_model_and_its_initial_state_can_be_chosen() {
     assert!(open.out.contains("no operation succeeded"), "{}", open.out);
     assert_eq!(checked(&nil, &["--check", "linearizability", "--model", "register"]).code, 1);
 
+    // With a value that is written twice, transactions are judged as operations on one object.
     let txn = edn(&[
+        (0, "txn", "[[:w :x 1]]", "[[:w :x 1]]"),
         (0, "txn", "[[:w :x 1]]", "[[:w :x 1]]"),
         (1, "txn", "[[:r :x nil] [:r :y nil]]", "[[:r :x 1] [:r :y 5]]"),
     ]);
@@ -268,9 +270,12 @@ fn every_check_can_be_selected_by_name_without_a_panic() {
     let lock = edn(&[(0, "acquire", "nil", "1"), (1, "acquire", "nil", "2"), (0, "release", "1", "1")]);
     let bank = edn(&[(0, "read", "nil", "{0 5}")]);
     let ids = edn(&[(0, "generate", "nil", "1"), (1, "generate", "nil", "2")]);
+    let txn = edn(&[(0, "txn", "[[:w :x 1]]", "[[:w :x 1]]"), (1, "txn", "[[:r :x nil]]", "[[:r :x 1]]")]);
     for check in harness::check::plain::PLAIN {
         let mut judged = 0;
-        for text in [&register, &keyed, &set, &counter, &queue, &order, &lock, &bank, &ids, &String::new()] {
+        for text in
+            [&register, &keyed, &set, &counter, &queue, &order, &lock, &bank, &ids, &txn, &String::new()]
+        {
             let said = checked(text, &["--check", check.name]);
             assert!([0, 1, 2, 3].contains(&said.code), "{}: {} {}", check.name, said.code, said.err);
             assert!(!said.err.contains("panicked"), "{}: {}", check.name, said.err);

@@ -32,8 +32,8 @@ pub use facts::failover::hides_nodes;
 pub use findings::diagram::{DiagramEvent, space_time};
 pub use findings::text::{at, list};
 pub use histories::check::{
-    MAX_VIOLATIONS, Verdict, budget, catch_panic, counts, generate, ladder, levels, linearizability, models,
-    objects, plain,
+    MAX_VIOLATIONS, Verdict, budget, catch_panic, counts, generate, isolation, ladder, levels,
+    linearizability, models, objects, plain,
 };
 pub use judge::{Checked, judge};
 pub use run::Run;

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use super::evidence::describe_check;
 use super::style::{Paint, Style};
+use checks::isolation::Level;
 use checks::models::Model;
 use checks::operations::{Judged, Levels, picture};
 use checks::plain::CheckOptions;
@@ -52,6 +53,12 @@ pub fn ladder(ladder: &Levels, calls: &Calls, model: Option<Model>, style: &Styl
                 format!("{other} is less, and is violated")
             }
             (Some(other), _) => format!("follows from {other}"),
+            // Each isolation level forbids other anomalies, and only those of the strongest are drawn.
+            (None, Some(own))
+                if rung.verdict == Verdict::Invalid && Level::from_name(rung.name).is_some() =>
+            {
+                histories::sorted(own.result.violations.iter().map(|violation| violation.kind)).join(", ")
+            }
             (None, Some(own)) => judged(&own.result),
             (None, None) => String::new(),
         };

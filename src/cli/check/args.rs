@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::check;
 use crate::check::budget::Budget;
+use crate::check::isolation::{Assumption, Level};
 use crate::check::models::{Initial, Model};
 use crate::document::units;
 use crate::history::Durability;
@@ -33,8 +34,11 @@ multi-register; add: set or counter, by the values read.
 The verdict is unknown if no read completed, or if it depends on something that the file does not show; the reason \
 then names the option that decides.
 
-For transactions of reads, writes and appends, linearizability means strict serializability, and sequential means strong \
-session serializability.
+Transactions of reads, writes and appends are placed on the ladder of isolation levels: strict-serializable > \
+strong-session-serializable > serializable > snapshot-isolation > read-atomic > read-committed > read-uncommitted; \
+serializable > repeatable-read > read-committed. The exit code is that of strict-serializable; --level asks for another \
+one. If a value is written to a register twice, or with --model multi-register, they are placed on the strength ladder, \
+where linearizability means strict serializability, and sequential means strong session serializability.
 
 Exit codes: 0 all required checks valid, 1 a violation, 2 bad usage or an unreadable history, 3 a required check is \
 unknown. With several files the worst result counts.")]
@@ -45,6 +49,14 @@ pub struct Args {
     /// Run only these checks, all as required
     #[arg(long, value_name = "NAME", num_args = 1..)]
     pub(super) check: Vec<String>,
+    /// The isolation level that transactions must have: strict-serializable, strong-session-serializable, serializable,
+    /// snapshot-isolation, repeatable-read, read-atomic, read-committed or read-uncommitted
+    #[arg(long, value_name = "L", conflicts_with_all = ["check", "model", "ladder", "durability"])]
+    pub(super) level: Vec<Level>,
+    /// What to assume of the order of a register's versions, in transactions: wfr-keys, sequential-keys,
+    /// linearizable-keys or transaction-order=INDEX:RANK,...
+    #[arg(long, value_name = "A", conflicts_with_all = ["check", "model", "durability"])]
+    pub(super) assume: Vec<Assumption>,
     /// The model to check against: register, cas-register, etcd-cas-register, multi-register, kv-append, counter,
     /// set, queue or mutex [default: inferred from the operations]
     #[arg(long, value_name = "M")]
@@ -94,6 +106,11 @@ impl Args {
             return Err("no history is named: expected `harness check [OPTIONS] FILE...`".into());
         }
         Ok(args)
+    }
+
+    /// Whether an option is given that only transactions have.
+    pub(super) fn needs_transactions(&self) -> bool {
+        !self.level.is_empty() || !self.assume.is_empty()
     }
 
     pub(super) fn budget(&self) -> Budget {

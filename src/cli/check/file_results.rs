@@ -2,6 +2,8 @@
 
 use serde_json::{Map, Value as Json, json};
 
+use crate::check::models::Model;
+use crate::check::operations::{Judged, Rung};
 use crate::check::{CheckMode, CheckResult, Verdict};
 
 /// The results for one file: as text and as JSON.
@@ -28,4 +30,17 @@ pub(super) fn check_json(name: &str, mode: CheckMode, model: Option<Json>, resul
         ("stats", Some(json!(result.stats))),
     ];
     Json::Object(fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
+}
+
+pub(super) fn rung_json(rung: &Rung) -> Json {
+    json!({
+        "name": rung.name,
+        "verdict": rung.verdict,
+        "implied_by": rung.implied_by,
+        "check": rung.judged.as_ref().map(judged_json),
+    })
+}
+
+pub(super) fn judged_json(Judged { check, options, result }: &Judged) -> Json {
+    check_json(check.name, CheckMode::Required, Some(json!(options.model.map(Model::name))), result)
 }

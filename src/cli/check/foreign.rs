@@ -4,12 +4,12 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::file_results::{FileResults, check_json};
+use super::file_results::{FileResults, judged_json, rung_json};
 use super::{Args, Input};
 use crate::check::models::{Initial, Model};
-use crate::check::operations::{Judged, Operations, Rung};
+use crate::check::operations::Operations;
 use crate::check::plain::CheckOptions;
-use crate::check::{Check, CheckMode, Verdict, start};
+use crate::check::{Check, Verdict, start};
 use crate::history::History;
 use crate::history::import::{self, Format};
 use crate::report::plain as shown;
@@ -168,17 +168,4 @@ impl Foreign {
         let _ = writeln!(judged.text, "\n{}", style.wrap(&hint, 2));
         judged.more.insert("hint".into(), json!(hint));
     }
-}
-
-fn rung_json(rung: &Rung) -> Json {
-    json!({
-        "name": rung.name,
-        "verdict": rung.verdict,
-        "implied_by": rung.implied_by,
-        "check": rung.judged.as_ref().map(judged_json),
-    })
-}
-
-fn judged_json(Judged { check, options, result }: &Judged) -> Json {
-    check_json(check.name, CheckMode::Required, Some(json!(options.model.map(Model::name))), result)
 }

@@ -1,13 +1,15 @@
 //! `harness check FILE…`: checks recorded histories.
 //!
 //! Histories recorded by the harness have nodes, versions and faults, so all checks apply ([`recorded`]). Other
-//! histories have only operations, for the plain checks ([`foreign`]). The kind is detected from the content.
+//! histories have only operations, for the plain checks ([`foreign`]) or the isolation levels ([`transactions`]).
+//! The kind is detected from the content.
 
 mod args;
 mod file_results;
 mod foreign;
 pub(super) mod input;
 pub(super) mod recorded;
+mod transactions;
 
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -87,6 +89,13 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
             "{name}: --durability is for histories recorded by harness; this one has no crashes"
         ));
     }
+    let may_be_transactions = of_operations.is_empty() && args.model.is_none();
+    if may_be_transactions
+        && (!is_run || args.needs_transactions())
+        && let Some(judged) = transactions::judge(args, file, format)?
+    {
+        return Ok(judged);
+    }
     if modelled && !needs_operations {
         return Err(format!(
             "{name}: --model and --initial are for checks of operations: name one with --check, or add --ladder"
@@ -102,6 +111,13 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     };
     if !needs_operations {
         return Ok(judged);
+    }
+    if is_run
+        && may_be_transactions
+        && let Some(ladder) = transactions::judge(args, file, format)?
+    {
+        judged.text.push_str(&format!("\n{}", ladder.text));
+        return Ok(FileResults { more: ladder.more, ..judged });
     }
     let mut foreign = Foreign::read(args, file, format)?;
     match &history {

@@ -1,13 +1,16 @@
 //! Judges a history that consists only of operations, such as one of Jepsen's, with the checks of [`OF_OPERATIONS`](crate::OF_OPERATIONS).
 
 mod doubts;
+mod judged;
 pub(crate) mod result;
+pub mod transactions;
 
 use self::doubts::Doubts;
+pub use self::judged::{Judged, Levels, Rung};
 pub use self::result::picture;
 use crate::models::Model;
 use crate::plain::{self, CheckOptions};
-use crate::{Check, CheckResult, Verdict, find_of_operations, ladder};
+use crate::{Check, CheckResult, find_of_operations, ladder};
 use histories::history::calls::Calls;
 use histories::history::import::{Format, OtherReading};
 
@@ -20,39 +23,6 @@ pub struct Operations {
     pub chosen: Option<Model>,
     pub options: CheckOptions,
     doubts: Doubts,
-}
-
-/// A check with its parameters and its result.
-#[derive(Clone)]
-pub struct Judged {
-    pub check: &'static Check,
-    pub options: CheckOptions,
-    pub result: CheckResult,
-}
-
-/// One level of the strength ladder.
-pub struct Rung {
-    pub name: &'static str,
-    pub verdict: Verdict,
-    /// The level that decides this one, unless its own check did.
-    pub implied_by: Option<&'static str>,
-    /// Its own check, if that ran.
-    pub judged: Option<Judged>,
-}
-
-/// Where a history stands on the strength ladder.
-pub struct Levels {
-    /// The verdict of the strongest level.
-    pub verdict: Verdict,
-    /// The levels that judge the model, strongest first.
-    pub rungs: Vec<Rung>,
-    pub not_for_model: Vec<&'static str>,
-    /// The levels that hold while no stronger one does.
-    pub strongest: Vec<&'static str>,
-    /// The check that proves the violation of the strongest violated level.
-    pub failure: Option<Judged>,
-    /// Why some levels are `unknown` although their checks decided.
-    pub note: Option<&'static str>,
 }
 
 impl Operations {

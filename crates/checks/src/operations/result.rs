@@ -2,8 +2,11 @@
 
 use crate::facts::swaps;
 use crate::plain::{CheckOptions, PlainResult, PlainViolation, Registration};
-use crate::{Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, linearizability};
+use crate::{
+    Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, isolation, linearizability,
+};
 use histories::history::calls::Calls;
+use histories::history::transactions::Transactions;
 use histories::history::{History, Op, Value};
 
 /// Judges a run with a plain check. Its violations name nodes and faults.
@@ -25,20 +28,32 @@ pub fn of_run(plain: &Registration, run: &Run) -> CheckResult {
 /// The result for a history that has nothing but operations. Its violations have [`ProofDetails`].
 pub fn of_operations(answer: PlainResult, calls: &Calls) -> CheckResult {
     check_result(answer, |proof| {
-        let key = (!proof.key.is_nil()).then(|| match proof.key.to_json() {
-            serde_json::Value::String(key) => key,
-            other => other.to_string(),
-        });
-        let bare = violation(&proof, calls);
-        let details = ProofDetails {
-            minimal: proof.minimal,
-            told: proof.ops.iter().map(|index| calls.describe(&calls.calls[*index as usize])).collect(),
-            context: positions(&proof.context, calls),
-            states: proof.states.clone(),
-            proof,
-        };
-        Violation { key, details: Some(Box::new(details)), ..bare }
+        let told = proof.ops.iter().map(|index| calls.describe(&calls.calls[*index as usize])).collect();
+        let (ops, context) = (positions(&proof.ops, calls), positions(&proof.context, calls));
+        detailed(proof, ops, told, context)
     })
+}
+
+/// The same for a history that was read as transactions.
+pub(super) fn of_transactions(answer: PlainResult, history: &Transactions) -> CheckResult {
+    check_result(answer, |proof| {
+        let told: Vec<String> = proof.ops.iter().map(|txn| history.describe(*txn)).collect();
+        let ops = proof.ops.iter().map(|txn| u64::from(history.position(*txn))).collect();
+        let listed = told.join("\n");
+        let violation = detailed(proof, ops, told, Vec::new());
+        Violation { diagram: violation.diagram.or(Some(listed)), ..violation }
+    })
+}
+
+fn detailed(proof: PlainViolation, ops: Vec<u64>, told: Vec<String>, context: Vec<u64>) -> Violation {
+    let key = (!proof.key.is_nil()).then(|| match proof.key.to_json() {
+        serde_json::Value::String(key) => key,
+        other => other.to_string(),
+    });
+    let bare = violation(&proof, ops);
+    let states = if bare.diagram.is_some() { Vec::new() } else { proof.states.clone() };
+    let details = ProofDetails { minimal: proof.minimal, told, context, states, proof };
+    Violation { key, details: Some(Box::new(details)), ..bare }
 }
 
 fn check_result(answer: PlainResult, tell: impl Fn(PlainViolation) -> Violation) -> CheckResult {
@@ -53,7 +68,7 @@ fn check_result(answer: PlainResult, tell: impl Fn(PlainViolation) -> Violation)
     }
 }
 
-fn violation(proof: &PlainViolation, calls: &Calls) -> Violation {
+fn violation(proof: &PlainViolation, ops: Vec<u64>) -> Violation {
     Violation {
         kind: proof.kind,
         key: match &proof.key {
@@ -65,9 +80,9 @@ fn violation(proof: &PlainViolation, calls: &Calls) -> Violation {
         story: proof.story.clone(),
         // Plain operations show that something is wrong, but not why.
         cause: Cause::none(),
-        ops: positions(&proof.ops, calls),
+        ops,
         faults: Vec::new(),
-        diagram: None,
+        diagram: isolation::picture(proof),
         details: None,
     }
 }
@@ -82,7 +97,7 @@ fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls, history: 
     Violation {
         nodes: histories::sorted(blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned)),
         faults: history.faults_during(from_ns, to_ns),
-        ..violation(proof, calls)
+        ..violation(proof, positions(&proof.ops, calls))
     }
 }
 
@@ -94,6 +109,9 @@ fn positions(indices: &[u32], calls: &Calls) -> Vec<u64> {
 /// Draws the operations of a violation; `None` if there is nothing to draw, or one of them is not among `calls`.
 pub fn picture(calls: &Calls, options: &CheckOptions, violation: &Violation, width: usize) -> Option<String> {
     if let Some(details) = &violation.details {
+        if violation.diagram.is_some() {
+            return violation.diagram.clone();
+        }
         return linearizability::picture(calls, options, &details.proof, width);
     }
     let call = |index: &u64| {

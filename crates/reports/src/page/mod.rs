@@ -227,11 +227,16 @@ fn of_violation(
         }
     }
     let _ = writeln!(out, "<p class=\"story\">{}</p>", shown(&violations::sentence(&violation.story)));
+    // A cycle is the proof itself, so it comes before the picture of when its transactions ran.
+    let cycle = violation.diagram.as_ref().filter(|_| checks::isolation::is_cycle(&violation.kind));
+    if let Some(cycle) = cycle {
+        let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(cycle));
+    }
     if let Some(drawing) = diagram::draw(results, violation, files) {
         let arrows = if drawing.wide.contains("class=\"message") { ARROWS } else { "" };
         let caption = "What happened, in order; distances between moments are not to scale. Shaded, if any: faults in force.";
         out.push_str(&figure(&drawing, &format!("{caption}{arrows}")));
-    } else if let Some(text) = &violation.diagram {
+    } else if let (Some(text), None) = (&violation.diagram, cycle) {
         let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(text));
     }
     let _ = writeln!(

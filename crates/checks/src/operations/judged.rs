@@ -1,0 +1,37 @@
+//! What the checks of operations found.
+
+use crate::plain::CheckOptions;
+use crate::{Check, CheckResult, Verdict};
+
+/// A check with its parameters and its result.
+#[derive(Clone)]
+pub struct Judged {
+    pub check: &'static Check,
+    pub options: CheckOptions,
+    pub result: CheckResult,
+}
+
+/// One level of the strength ladder.
+pub struct Rung {
+    pub name: &'static str,
+    pub verdict: Verdict,
+    /// The level that decides this one, unless its own check did.
+    pub implied_by: Option<&'static str>,
+    /// Its own check, if that ran.
+    pub judged: Option<Judged>,
+}
+
+/// Where a history stands on the strength ladder.
+pub struct Levels {
+    /// The verdict of the strongest level.
+    pub verdict: Verdict,
+    /// The levels that judge the model, strongest first.
+    pub rungs: Vec<Rung>,
+    pub not_for_model: Vec<&'static str>,
+    /// The levels that hold while no stronger one does.
+    pub strongest: Vec<&'static str>,
+    /// The check that proves the violation of the strongest violated level.
+    pub failure: Option<Judged>,
+    /// Why some levels are `unknown` although their checks decided.
+    pub note: Option<&'static str>,
+}

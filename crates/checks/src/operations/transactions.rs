@@ -1,0 +1,50 @@
+//! Judges a history of transactions by its isolation levels.
+
+use super::judged::{Judged, Levels, Rung};
+use super::result::of_transactions;
+use crate::isolation::{self, Level, Options};
+use crate::models::Model;
+use crate::plain::{CheckOptions, PlainResult};
+use crate::{Verdict, catch_panic, find_of_operations};
+use histories::history::transactions::Transactions;
+
+/// Decides one level.
+///
+/// # Errors
+/// The initial values do not fit the history.
+pub fn level(history: &Transactions, level: Level, options: &Options) -> Result<Judged, String> {
+    let answer = catch_panic(level.name(), || isolation::judge(history, level, options))
+        .unwrap_or_else(|why| Ok(PlainResult::unknown(why)))?;
+    judged(history, level.name(), answer, options).ok_or_else(|| format!("there is no check `{level}`"))
+}
+
+/// Decides all levels.
+///
+/// # Errors
+/// As [`level`].
+pub fn levels(history: &Transactions, options: &Options) -> Result<Levels, String> {
+    let mut rungs: Vec<Rung> = Vec::new();
+    for rung in catch_panic("of isolation", || isolation::ladder(history, options))?? {
+        let judged = rung.answer.and_then(|answer| judged(history, rung.name, answer, options));
+        rungs.push(Rung { name: rung.name, verdict: rung.verdict, implied_by: rung.implied_by, judged });
+    }
+    let is_strongest = |rung: &&Rung| rung.verdict == Verdict::Valid && rung.implied_by.is_none();
+    let mut own = rungs.iter().filter_map(|rung| rung.judged.as_ref());
+    Ok(Levels {
+        verdict: rungs.first().map_or(Verdict::Unknown, |rung| rung.verdict),
+        strongest: rungs.iter().filter(is_strongest).map(|rung| rung.name).collect(),
+        failure: own.find(|judged| judged.result.verdict == Verdict::Invalid).cloned(),
+        not_for_model: Vec::new(),
+        note: None,
+        rungs,
+    })
+}
+
+fn judged(history: &Transactions, name: &str, answer: PlainResult, options: &Options) -> Option<Judged> {
+    let options = CheckOptions {
+        model: Some(Model::MultiRegister),
+        initial: options.initial.clone(),
+        budget: options.budget,
+    };
+    Some(Judged { check: find_of_operations(name)?, options, result: of_transactions(answer, history) })
+}

@@ -1,0 +1,93 @@
+//! Reads a history as transactions, and shows its isolation levels.
+
+use std::fmt::Write as _;
+
+use serde_json::{Map, json};
+
+use super::args::Args;
+use super::file_results::{FileResults, judged_json, rung_json};
+use super::input::Input;
+use crate::check::Verdict;
+use crate::check::isolation::{Assumption, Options};
+use crate::check::models::{Initial, Model};
+use crate::check::operations::transactions::{level, levels};
+use crate::history::calls::Calls;
+use crate::history::import::{self, Format, TransactionsError};
+use crate::history::transactions::Transactions;
+use crate::report::plain as shown;
+use crate::report::style::{Style, one_line};
+
+/// Checks the levels that `--level` names, or else all. `None` if the user has asked for nothing that needs transactions,
+/// and the history is not one whose isolation can be judged.
+pub(super) fn judge(
+    args: &Args,
+    file: &Input,
+    format: Option<Format>,
+) -> Result<Option<FileResults>, String> {
+    let reading = import::Options { format, keyed: None };
+    let history = match import::read_transactions(file.read()?, file.name(), reading, args.order) {
+        Err(TransactionsError::Unsuitable(_)) if !args.needs_transactions() => return Ok(None),
+        Ok(history) if history.is_empty() && !args.needs_transactions() => return Ok(None),
+        other => other.map_err(|error| error.to_string())?,
+    };
+    let name = one_line(&file.name().display().to_string(), usize::MAX);
+    let options = Options::new(args.initial.clone().unwrap_or_default(), args.assume.clone(), args.budget());
+    let assumed: Vec<&str> = args.assume.iter().map(Assumption::name).collect();
+    let style = Style::stdout();
+    let facts = [
+        ("format", json!(format.map(Format::name))),
+        ("model", json!(Model::MultiRegister.name())),
+        ("operations", json!(history.len())),
+        ("notes", json!(history.notes())),
+        ("assumptions", json!(assumed)),
+    ];
+    let mut judged = FileResults {
+        verdict: Verdict::Valid,
+        text: head(&name, &history, format, &options, &style),
+        checks: Vec::new(),
+        more: facts.into_iter().map(|(name, value)| (name.to_owned(), value)).collect::<Map<_, _>>(),
+    };
+    // Each violation brings its own picture, so there is nothing to look up.
+    let no_calls = Calls::new();
+    if args.level.is_empty() {
+        let levels = match levels(&history, &options) {
+            Err(_) if !args.needs_transactions() => return Ok(None),
+            other => other.map_err(|why| format!("{name}: {why}"))?,
+        };
+        judged.verdict = levels.verdict;
+        judged.text.push_str(&shown::ladder(&levels, &no_calls, None, &style));
+        judged.more.insert("ladder".into(), levels.rungs.iter().map(rung_json).collect());
+        judged.more.insert("strongest".into(), json!(levels.strongest));
+    } else {
+        let runs = args.level.iter().map(|asked| level(&history, *asked, &options));
+        let runs = runs.collect::<Result<Vec<_>, _>>().map_err(|why| format!("{name}: {why}"))?;
+        judged.verdict = runs.iter().fold(Verdict::Valid, |worst, run| worst.max(run.result.verdict));
+        judged.checks = runs.iter().map(judged_json).collect();
+        judged.text.push_str(&shown::checks(&runs, &no_calls, &style));
+    }
+    if !assumed.is_empty() {
+        let said = format!("The verdict assumes {} of the order of versions.", assumed.join(" and "));
+        let _ = writeln!(judged.text, "\n{}", style.wrap(&said, 2));
+    }
+    Ok(Some(judged))
+}
+
+fn head(
+    name: &str,
+    history: &Transactions,
+    format: Option<Format>,
+    options: &Options,
+    style: &Style,
+) -> String {
+    let plural = if history.len() == 1 { "transaction" } else { "transactions" };
+    let format = format.map_or("unknown format", Format::name);
+    let mut text = format!("{}: {} {plural} ({format})\n", style.text(name), history.len());
+    if options.initial == Initial::Default {
+        let start = "lists begin empty and registers nil; --initial 0 or x=0,y=0 chooses other values";
+        let _ = writeln!(text, "{}", style.wrap(start, 2));
+    }
+    for note in history.notes() {
+        let _ = writeln!(text, "{}", style.wrap(&format!("note: {note}"), 2));
+    }
+    text + "\n"
+}

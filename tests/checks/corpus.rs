@@ -15,7 +15,7 @@ use crate::convert::{converted, events, told, written};
 use crate::foreign::check;
 
 /// The folder with the histories and their `EXPECTED.tsv`.
-fn shared() -> PathBuf {
+pub fn shared() -> PathBuf {
     let named = std::env::var_os("HARNESS_HISTORIES");
     let folder = PathBuf::from(named.expect("HARNESS_HISTORIES must name the folder of the histories"));
     assert!(folder.join("EXPECTED.tsv").is_file(), "{} has no EXPECTED.tsv", folder.display());

@@ -23,6 +23,7 @@ mod foreign_spellings;
 mod importing;
 mod innocent;
 mod inputs_and_outputs;
+mod isolation;
 mod ladder;
 mod leaders;
 mod less;

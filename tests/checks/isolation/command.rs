@@ -1,0 +1,70 @@
+//! `harness check` on transactions.
+
+use serde_json::{Value as Json, json};
+
+use super::anomalies::edn;
+use crate::foreign::checked;
+
+const WRITE_SKEW: &str = "r x [], a y 1 | r y [], a x 1 ; r x [1], r y [1]";
+
+#[test]
+fn a_level_is_judged_and_its_cycle_drawn() {
+    let history = edn(WRITE_SKEW);
+    assert_eq!(checked(&history, &["--level", "snapshot-isolation"]).code, 0);
+    for flag in ["--level", "--check"] {
+        let said = checked(&history, &[flag, "serializable"]);
+        assert_eq!(said.code, 1, "{}{}", said.out, said.err);
+        for part in
+            ["#1 G2-item", "+-> T0 (p0) read x=[], appended 1 to y", "rw: T1 read y=[], so it ran before T0"]
+        {
+            assert!(said.out.contains(part), "{part}: {}", said.out);
+        }
+    }
+}
+
+#[test]
+fn without_a_level_the_ladder_shows_the_strongest() {
+    let said = checked(&edn(WRITE_SKEW), &["--json"]);
+    let report: Json = serde_json::from_str(&said.out).unwrap();
+    assert_eq!((said.code, &report["strongest"]), (1, &json!(["snapshot-isolation"])));
+    assert_eq!(report["ladder"][0]["check"]["violations"][0]["ops"], json!([0, 1]));
+}
+
+#[test]
+fn an_assumption_is_named_in_the_verdict() {
+    let history = edn("w x 1 ; w x 2 ; r x 1");
+    assert_eq!(checked(&history, &["--level", "serializable"]).code, 0);
+    let said = checked(&history, &["--level", "serializable", "--assume", "sequential-keys"]);
+    assert_eq!(said.code, 1, "{}{}", said.out, said.err);
+    assert!(
+        said.out.contains("cyclic-versions") && said.out.contains("assumes sequential-keys"),
+        "{}",
+        said.out
+    );
+}
+
+#[test]
+fn registers_may_begin_with_other_values() {
+    let history = edn("r x 0, w x 1 ; r x 1");
+    assert!(checked(&history, &[]).out.contains("garbage-read"));
+    assert_eq!(checked(&history, &["--initial", "0"]).code, 0);
+    assert_eq!(checked(&history, &["--level", "serializable", "--initial", "x=1"]).code, 2);
+}
+
+#[test]
+fn bad_input_is_refused_with_its_line() {
+    let good = edn("a x 1 ; r x [1]");
+    for (text, expected) in [
+        (edn("a x 1 ; a x 1"), ":3: 1 is appended to x twice"),
+        (edn("w x 1 ; w x 1"), ":3: 1 is written to x twice"),
+        (edn("w x 1 ; a x 2"), ":3: x is written and appended to"),
+        (edn("a x 1 ; cas x 2"), ":3: expected a step of r, w or append, found \"cas\""),
+        (good.replace("[:r :x nil]", "[:r :x]"), ":3: expected a step [function key value]"),
+        (good.replace("[:r :x [1]]", "[:r :y [1]]"), ":4: step 1 differs from its invocation"),
+        (good.replace("[[:r :x [1]]]", "[]"), ":4: expected as many steps as were invoked, 1, found 0"),
+        ("{:process 0, :type :invoke, :f :read, :value nil}".to_owned(), ":1: expected a transaction"),
+    ] {
+        let said = checked(&text, &["--level", "serializable"]);
+        assert!(said.code == 2 && said.err.contains(expected), "{expected}: {}{}", said.out, said.err);
+    }
+}

@@ -1,0 +1,64 @@
+//! Long histories of simulated databases.
+
+use harness::check::Verdict;
+use harness::check::isolation::generate::{Simulation, Store};
+use harness::check::isolation::{Assumption, Level, Options, judge};
+use harness::history::transactions::Transactions;
+
+use super::{judged, kinds, read};
+use crate::tiers::{Size, in_both_tiers};
+
+in_both_tiers!(
+    a_store_has_its_level_and_no_stronger_one,
+    true_assumptions_raise_no_alarm,
+    one_anomaly_among_many_transactions_is_proven_by_its_own
+);
+
+fn simulated(simulation: &Simulation) -> Transactions {
+    let mut text = Vec::new();
+    simulation.write(&mut text).unwrap();
+    read(str::from_utf8(&text).unwrap())
+}
+
+fn a_store_has_its_level_and_no_stronger_one(size: Size) {
+    for (store, own, stronger) in [
+        (Store::Serial, Level::StrictSerializable, None),
+        (Store::Snapshot, Level::SnapshotIsolation, Some((Level::Serializable, "G2-item"))),
+        (Store::ReadCommitted, Level::ReadCommitted, Some((Level::SnapshotIsolation, "lost-update"))),
+    ] {
+        for (seed, registers) in (0..size.pick(1, 10)).flat_map(|seed| [(seed, false), (seed, true)]) {
+            let mut simulation = Simulation::new(store, size.pick(3_000, 20_000), seed);
+            (simulation.registers, simulation.unknown) = (registers, 0.02);
+            let history = simulated(&simulation);
+            // Without time to guide it, the search may give up on the levels in between.
+            for level in
+                Level::ALL.into_iter().filter(|level| own.implies(*level) && (!registers || *level == own))
+            {
+                let result = judged(&history, level);
+                assert_eq!(result.verdict, Verdict::Valid, "{level} of {simulation:?}: {result:#?}");
+            }
+            if let Some((level, kind)) = stronger.filter(|_| !registers) {
+                assert!(kinds(&judged(&history, level)).contains(&kind), "{level} of {simulation:?}");
+            }
+        }
+    }
+}
+
+fn true_assumptions_raise_no_alarm(size: Size) {
+    let mut simulation = Simulation::new(Store::Serial, size.pick(1_000, 20_000), 1);
+    (simulation.registers, simulation.unknown) = (true, 0.02);
+    let mut options = Options::default();
+    options.assumptions = vec![Assumption::WfrKeys, Assumption::SequentialKeys, Assumption::LinearizableKeys];
+    let result = judge(&simulated(&simulation), Level::StrictSerializable, &options).unwrap();
+    assert_eq!(result.verdict, Verdict::Valid, "{result:#?}");
+}
+
+fn one_anomaly_among_many_transactions_is_proven_by_its_own(size: Size) {
+    let mut simulation = Simulation::new(Store::Serial, size.pick(2_000, 200_000), 2);
+    simulation.write_skew = true;
+    let history = simulated(&simulation);
+    let result = judged(&history, Level::StrictSerializable);
+    assert_eq!(kinds(&result), ["G2-item"]);
+    assert!(result.proofs[0].minimal && result.proofs[0].ops.len() == 2, "{result:#?}");
+    assert_eq!(judged(&history, Level::SnapshotIsolation).verdict, Verdict::Valid);
+}

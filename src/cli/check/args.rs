@@ -37,7 +37,7 @@ then names the option that decides.
 Transactions of reads, writes and appends are placed on the ladder of isolation levels: strict-serializable > \
 strong-session-serializable > serializable > snapshot-isolation > read-atomic > read-committed > read-uncommitted; \
 serializable > repeatable-read > read-committed. The exit code is that of strict-serializable; --level asks for another \
-one. If a value is written to a register twice, or with --model multi-register, they are placed on the strength ladder, \
+one. If a value is written or appended to a key twice, or with --model multi-register, they are placed on the strength ladder, \
 where linearizability means strict serializability, and sequential means strong session serializability.
 
 Exit codes: 0 all required checks valid, 1 a violation, 2 bad usage or an unreadable history, 3 a required check is \
@@ -108,9 +108,16 @@ impl Args {
         Ok(args)
     }
 
+    /// The isolation levels that are named: by `--level`, or by `--check` if it names nothing else.
+    pub(super) fn levels(&self) -> Vec<Level> {
+        let checks: Option<Vec<Level>> = self.check.iter().map(|name| Level::from_name(name)).collect();
+        let checks = checks.filter(|_| self.model.is_none() && !self.ladder).unwrap_or_default();
+        [self.level.as_slice(), &checks].concat()
+    }
+
     /// Whether an option is given that only transactions have.
     pub(super) fn needs_transactions(&self) -> bool {
-        !self.level.is_empty() || !self.assume.is_empty()
+        !self.levels().is_empty() || !self.assume.is_empty()
     }
 
     pub(super) fn budget(&self) -> Budget {

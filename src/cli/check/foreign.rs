@@ -45,6 +45,14 @@ impl Foreign {
         self.operations.calls.follow(history);
     }
 
+    /// Says of a file of transactions why it is not placed among the isolation levels.
+    pub(super) fn note_no_isolation(&mut self, why: &str) {
+        if self.operations.model == Ok(Model::MultiRegister) {
+            let note = format!("isolation levels are not judged: {}", one_line(why, MAX_QUOTED));
+            self.operations.calls.notes.push(note);
+        }
+    }
+
     /// The heading for this file.
     pub(super) fn head(&self, style: &Style) -> String {
         let count = self.operations.calls.calls.len();

@@ -21,6 +21,7 @@ pub use self::args::Args;
 use self::file_results::FileResults;
 use self::foreign::Foreign;
 use self::input::Input;
+use self::transactions::Isolation;
 use super::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::check::{self, OF_OPERATIONS, Verdict};
 use crate::history::import::{self, Format};
@@ -90,11 +91,12 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
         ));
     }
     let may_be_transactions = of_operations.is_empty() && args.model.is_none();
-    if may_be_transactions
-        && (!is_run || args.needs_transactions())
-        && let Some(judged) = transactions::judge(args, file, format)?
-    {
-        return Ok(judged);
+    let mut no_isolation = None;
+    if of_history.is_empty() && (args.needs_transactions() || may_be_transactions && !is_run) {
+        match transactions::judge(args, file, format)? {
+            Isolation::Judged(judged) => return Ok(judged),
+            Isolation::Unsuitable(why) => no_isolation = Some(why),
+        }
     }
     if modelled && !needs_operations {
         return Err(format!(
@@ -114,12 +116,15 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     }
     if is_run
         && may_be_transactions
-        && let Some(ladder) = transactions::judge(args, file, format)?
+        && let Isolation::Judged(ladder) = transactions::judge(args, file, format)?
     {
         judged.text.push_str(&format!("\n{}", ladder.text));
         return Ok(FileResults { more: ladder.more, ..judged });
     }
     let mut foreign = Foreign::read(args, file, format)?;
+    if let Some(why) = no_isolation {
+        foreign.note_no_isolation(&why);
+    }
     match &history {
         Some(history) => {
             foreign.follow(history);

@@ -6,10 +6,12 @@ use serde_json::{Map, json};
 
 use super::args::Args;
 use super::file_results::{FileResults, judged_json, rung_json};
+use super::foreign::Foreign;
 use super::input::Input;
 use crate::check::Verdict;
 use crate::check::isolation::{Assumption, Options};
 use crate::check::models::{Initial, Model};
+use crate::check::operations::Judged;
 use crate::check::operations::transactions::{level, levels};
 use crate::history::calls::Calls;
 use crate::history::import::{self, Format, TransactionsError};
@@ -17,17 +19,27 @@ use crate::history::transactions::Transactions;
 use crate::report::plain as shown;
 use crate::report::style::{Style, one_line};
 
-/// Checks the levels that `--level` names, or else all. `None` if the user has asked for nothing that needs transactions,
-/// and the history is not one whose isolation can be judged.
-pub(super) fn judge(
-    args: &Args,
-    file: &Input,
-    format: Option<Format>,
-) -> Result<Option<FileResults>, String> {
+/// Up to so many transactions, any violation is worth the search for initial values that explain it.
+const MAX_HINTED: usize = 1_000;
+
+/// What came of reading a file as transactions.
+pub(super) enum Isolation {
+    Judged(FileResults),
+    /// Why its levels cannot be judged. The user has not asked for one, so other checks may take the file.
+    Unsuitable(String),
+}
+
+/// Checks the levels that the user has named, or else all.
+pub(super) fn judge(args: &Args, file: &Input, format: Option<Format>) -> Result<Isolation, String> {
+    let (asked, is_required) = (args.levels(), args.needs_transactions());
     let reading = import::Options { format, keyed: None };
     let history = match import::read_transactions(file.read()?, file.name(), reading, args.order) {
-        Err(TransactionsError::Unsuitable(_)) if !args.needs_transactions() => return Ok(None),
-        Ok(history) if history.is_empty() && !args.needs_transactions() => return Ok(None),
+        Err(TransactionsError::Unsuitable(why)) if !is_required => {
+            return Ok(Isolation::Unsuitable(why.to_string()));
+        }
+        Ok(history) if history.is_empty() && !is_required => {
+            return Ok(Isolation::Unsuitable("there is no transaction".to_owned()));
+        }
         other => other.map_err(|error| error.to_string())?,
     };
     let name = one_line(&file.name().display().to_string(), usize::MAX);
@@ -49,17 +61,27 @@ pub(super) fn judge(
     };
     // Each violation brings its own picture, so there is nothing to look up.
     let no_calls = Calls::new();
-    if args.level.is_empty() {
+    let has_garbage = |run: &Judged| run.result.violations.iter().any(|found| found.kind == "garbage-read");
+    if asked.is_empty() {
         let levels = match levels(&history, &options) {
-            Err(_) if !args.needs_transactions() => return Ok(None),
+            Err(why) if !is_required => return Ok(Isolation::Unsuitable(why)),
             other => other.map_err(|why| format!("{name}: {why}"))?,
         };
         judged.verdict = levels.verdict;
         judged.text.push_str(&shown::ladder(&levels, &no_calls, None, &style));
         judged.more.insert("ladder".into(), levels.rungs.iter().map(rung_json).collect());
         judged.more.insert("strongest".into(), json!(levels.strongest));
+        let strongest = levels.rungs.first().and_then(|rung| rung.judged.as_ref());
+        let doubt = strongest.and_then(|run| run.result.reason.as_ref());
+        if let Some(why) = doubt.filter(|_| levels.verdict == Verdict::Unknown) {
+            judged.more.insert("note".into(), json!(why));
+        }
+        let may_hint = history.len() <= MAX_HINTED || strongest.is_some_and(has_garbage);
+        if levels.verdict == Verdict::Invalid && may_hint && assumed.is_empty() {
+            Foreign::read(args, file, format)?.add_start(&mut judged, &style);
+        }
     } else {
-        let runs = args.level.iter().map(|asked| level(&history, *asked, &options));
+        let runs = asked.iter().map(|asked| level(&history, *asked, &options));
         let runs = runs.collect::<Result<Vec<_>, _>>().map_err(|why| format!("{name}: {why}"))?;
         judged.verdict = runs.iter().fold(Verdict::Valid, |worst, run| worst.max(run.result.verdict));
         judged.checks = runs.iter().map(judged_json).collect();
@@ -69,7 +91,7 @@ pub(super) fn judge(
         let said = format!("The verdict assumes {} of the order of versions.", assumed.join(" and "));
         let _ = writeln!(judged.text, "\n{}", style.wrap(&said, 2));
     }
-    Ok(Some(judged))
+    Ok(Isolation::Judged(judged))
 }
 
 fn head(

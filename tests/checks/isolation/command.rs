@@ -46,9 +46,18 @@ fn an_assumption_is_named_in_the_verdict() {
 #[test]
 fn registers_may_begin_with_other_values() {
     let history = edn("r x 0, w x 1 ; r x 1");
-    assert!(checked(&history, &[]).out.contains("garbage-read"));
+    let said = checked(&history, &[]).out;
+    assert!(said.contains("garbage-read") && said.contains("With --initial x=0"), "{said}");
     assert_eq!(checked(&history, &["--initial", "0"]).code, 0);
     assert_eq!(checked(&history, &["--level", "serializable", "--initial", "x=1"]).code, 2);
+}
+
+#[test]
+fn repeated_values_go_to_the_strength_ladder_unless_a_level_is_named() {
+    let said = checked(&edn("a x 1 ; a x 1 ; r x [1 1]"), &["--json"]);
+    let report: Json = serde_json::from_str(&said.out).unwrap();
+    assert_eq!((said.code, &report["strongest"]), (0, &json!(["linearizability"])));
+    assert!(report["notes"][0].as_str().unwrap().contains(":3: 1 is appended to x twice"), "{report}");
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn a_store_has_its_level_and_no_stronger_one(size: Size) {
     for (store, own, stronger) in [
         (Store::Serial, Level::StrictSerializable, None),
         (Store::Snapshot, Level::SnapshotIsolation, Some((Level::Serializable, "G2-item"))),
-        (Store::ReadCommitted, Level::ReadCommitted, Some((Level::SnapshotIsolation, "lost-update"))),
+        (Store::ReadCommitted, Level::ReadCommitted, Some((Level::SnapshotIsolation, "G-single"))),
     ] {
         for (seed, registers) in (0..size.pick(1, 10)).flat_map(|seed| [(seed, false), (seed, true)]) {
             let mut simulation = Simulation::new(store, size.pick(3_000, 20_000), seed);

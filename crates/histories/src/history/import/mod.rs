@@ -278,10 +278,11 @@ pub fn read_ordered(
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TransactionsError {
-    /// The file cannot be read, or has a mistake such as a malformed step or an element that is appended twice.
+    /// The file cannot be read, or has a mistake such as a malformed step.
     #[error(transparent)]
     Unreadable(ImportError),
-    /// The file has other operations, or registers whose values do not show who wrote them. [`read_from`] may read it.
+    /// The file has other operations, or repeats a value for a key, so that reads do not show who wrote it.
+    /// [`read_from`] may read it.
     #[error(transparent)]
     Unsuitable(ImportError),
 }

@@ -47,7 +47,8 @@ impl Decoder {
     /// Adds a transaction, invoked as `f` on the key `scope`, and returns its id.
     pub(crate) fn invoke(&mut self, f: &str, scope: u32, value: &Json) -> Result<u32, String> {
         if !std::mem::take(&mut self.scanned) {
-            let refusal = if f == "txn" { Refusal::Malformed } else { Refusal::Unsuitable };
+            let refusal =
+                if f == "txn" && !value.is_null() { Refusal::Malformed } else { Refusal::Unsuitable };
             self.parser.take(value).map_err(|why| self.refuse(refusal, why))?;
         }
         if self.parser.steps.is_empty() && f != "txn" {
@@ -100,16 +101,12 @@ impl Decoder {
         }
         let (name, value) = (self.parser.values.get(name).plain(), self.parser.values.get(value));
         let unique = "expected each value once for a key, so that a read shows who wrote it";
-        let (refusal, why) = match (is_both, verb) {
-            (true, _) => {
-                (Refusal::Unsuitable, format!("{name} is written and appended to: expected one of both"))
-            }
-            (_, Verb::Append) => {
-                (Refusal::Malformed, format!("{value} is appended to {name} twice: {unique}"))
-            }
-            _ => (Refusal::Unsuitable, format!("{value} is written to {name} twice: {unique}")),
+        let why = match (is_both, verb) {
+            (true, _) => format!("{name} is written and appended to: expected only one of the two"),
+            (_, Verb::Append) => format!("{value} is appended to {name} twice: {unique}"),
+            _ => format!("{value} is written to {name} twice: {unique}"),
         };
-        Err(self.refuse(refusal, why))
+        Err(self.refuse(Refusal::Unsuitable, why))
     }
 
     /// Takes what the reads of a committed transaction found. A completion with nil does not say.

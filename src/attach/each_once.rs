@@ -10,7 +10,7 @@ use super::running::{RETRY_INTERVAL, Running};
 use super::writers;
 use crate::client::{Answer, Exchange, Request};
 use crate::history::{Outcome, Value};
-use crate::loads::{Effect, Invoke, Replica, Settings, Turn};
+use crate::loads::{Effect, Invoke, Replica, Settings, Step, Turn};
 use crate::workload::Workload;
 
 /// How long it may take until a node shows what was acknowledged.
@@ -31,12 +31,11 @@ pub(super) fn perform(
     mix.retain(|op| !load.setup_ops().contains(op));
     mix.sort_by_key(|op| (!op.mutates(), load.ops.iter().position(|own| own == op)));
     let finals = (load.final_ops)(&key, &mix);
-    let mut generator =
-        (load.generator)(&Settings { size: workload.load.size as usize, ..Settings::default() });
+    let (size, style) = (workload.load.size as usize, workload.load.style);
+    let mut generator = (load.generator)(&Settings { size, style, ..Settings::default() });
     let mut added = Vec::new();
     for (number, op) in (FIRST_VALUE as u64..).zip(mix) {
-        let invoke =
-            generator.next(Turn { op, key: Arc::clone(&key), own_key: None, is_burst: false, number });
+        let invoke = generator.next(Turn::new(op, Arc::clone(&key), number));
         if !finals.contains(&invoke) {
             generator.completed(&invoke, Outcome::Ok, &trial.at_any_node(&invoke)?.value);
             if invoke.op.effect == Effect::Swaps {
@@ -47,7 +46,10 @@ pub(super) fn perform(
                 Effect::Replaces | Effect::Swaps | Effect::Removes => {
                     added = Vec::from_iter(invoke.op.written(&invoke.input));
                 }
-                _ => {}
+                _ => {
+                    let writes = invoke.op.steps(&invoke.input).into_iter().filter(Step::writes);
+                    added.extend(writes.map(|step| step.value));
+                }
             }
         }
     }

@@ -48,6 +48,7 @@ pub(super) async fn perform(session: &Session, asked: TypedRequest) -> Result<Js
     session.must_not_settle()?;
     let shared = session.shared()?;
     let request = SingleRequest::new(shared.targets.protocol(), &asked.f, &asked.key, &asked.value)?;
+    request.must_have_style(session.plan.style())?;
     session.note_request(&shared, &asked.node, &request)?;
     let (f, value) = (request.op.name, &request.op.written(&request.value).unwrap_or_default());
     let writes = !value.is_nil();

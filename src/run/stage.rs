@@ -129,13 +129,13 @@ impl Stage<'_> {
         Ok(true)
     }
 
-    /// Reads all keys as clients do, if a check expects the newest values of these reads.
+    /// Reads all keys as clients do, if a check expects the newest values of these reads, or the load is of transactions.
     fn read_back(&self) {
         let Workload { load, checks, .. } = self.workload;
         let is_judged = |name: &str| check::find(name).is_some_and(|check| check.plain.is_some());
         let is_asked = checks.iter().any(|(name, _)| is_judged(name))
             || self.plan.operations().any(|op| *op == register::STRONG_READ);
-        if load.kind.replica == Replica::Values && is_asked {
+        if load.kind.replica == Replica::Values && is_asked || load.kind.has_transactions() {
             let keys = written_keys(self.shared, self.plan);
             let reading = read_back(self.plan, &self.shared.targets, &keys, READ_BACK_WITHIN);
             self.runtime.block_on(reading);

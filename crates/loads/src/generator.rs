@@ -9,6 +9,7 @@ use std::sync::Arc;
 use histories::history::{Outcome, Value};
 
 use crate::op::OpSpec;
+use crate::steps::Style;
 
 /// The smallest number written. In messages between nodes, smaller numbers could be timestamps or ports.
 const FIRST_NUMBER: i64 = 100_000;
@@ -38,6 +39,8 @@ pub struct Turn {
     pub op: &'static OpSpec,
     /// One of the keys in use.
     pub key: Arc<str>,
+    /// Further ones, up to the load's `keys_per_turn`. A key may be drawn more than once.
+    pub more_keys: Vec<Arc<str>>,
     /// In a share of the turns (`load.once`): a key that no other turn is given.
     pub own_key: Option<Arc<str>>,
     /// Whether other clients use `key` at the same moment (`load.burst`). Then the operation should keep it.
@@ -47,6 +50,11 @@ pub struct Turn {
 }
 
 impl Turn {
+    /// A turn with a single key, outside a burst.
+    pub fn new(op: &'static OpSpec, key: Arc<str>, number: u64) -> Self {
+        Self { op, key, more_keys: Vec::new(), own_key: None, is_burst: false, number }
+    }
+
     /// A value that is unique in the run: a number, or with `bytes` above 0 a text of at least that length. The first word
     /// of the text identifies it in the messages between nodes.
     pub fn unique_value(&self, bytes: usize) -> Value {
@@ -83,6 +91,8 @@ pub struct Settings {
     pub repeat: f64,
     /// Whether a write has an id by which the system knows it when it is sent again.
     pub has_ids: bool,
+    /// `load.style`
+    pub style: Style,
 }
 
 /// The operations of one client.

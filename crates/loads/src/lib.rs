@@ -16,6 +16,8 @@ mod queue;
 pub mod register;
 mod registry;
 mod set;
+mod steps;
+mod txn;
 mod unique_ids;
 
 pub use generator::{Generator, Invoke, Settings, Turn};
@@ -23,3 +25,4 @@ pub use histories::history::Keys;
 pub use load::{Load, Replica};
 pub use op::{Effect, OpSpec, Shape};
 pub use registry::{IMPLIED, LOADS, find, judged_by, names, of, spec};
+pub use steps::{Action, Step, Style};

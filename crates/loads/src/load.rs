@@ -24,6 +24,11 @@ pub struct Load {
     /// The operations that are performed whatever the mix. They belong to every mix, if need be with the weight 0.
     pub always: &'static [&'static OpSpec],
     pub keys: Keys,
+    /// How many keys the schedule draws for each operation.
+    pub keys_per_turn: usize,
+    /// Unless `load.rotate` says otherwise, a key is replaced when it has been the first key of about this many turns. `None`:
+    /// after a second.
+    pub turns_per_key: Option<u32>,
     /// What is performed once before the clients begin, given their keys. If there is anything, keys are never replaced.
     pub setup: fn(&[Arc<str>]) -> Vec<Invoke>,
     pub generator: fn(&Settings) -> Box<dyn Generator>,
@@ -55,7 +60,8 @@ pub enum Replica {
     Logs,
     /// In what the final operations take away. They are repeated at each node until they return null.
     Drained,
-    /// Nowhere: the answers during the load are all there is to judge, so there is no settle phase.
+    /// Nowhere: the answers to clients are all there is to judge, so there is no settle phase. Final operations are performed
+    /// once, as those of clients are.
     Nothing,
 }
 
@@ -75,6 +81,8 @@ impl Load {
         default_mix: &[],
         always: &[],
         keys: Keys::Rotating,
+        keys_per_turn: 1,
+        turns_per_key: None,
         setup: |_| Vec::new(),
         generator: |settings| Box::new(WritesAndReads::new(settings)),
         final_ops: |key, mix| {
@@ -105,7 +113,13 @@ impl Load {
 
     /// Whether it writes unique values, whose length is `load.value-size`.
     pub fn writes_values(&self) -> bool {
-        self.ops.iter().any(|op| op.input == Shape::Value || op.input.members().contains(&"value"))
+        self.has_transactions()
+            || self.ops.iter().any(|op| op.input == Shape::Value || op.input.members().contains(&"value"))
+    }
+
+    /// Whether its operations consist of steps, whose kind is `load.style`.
+    pub fn has_transactions(&self) -> bool {
+        self.ops.iter().any(|op| op.input == Shape::Steps)
     }
 
     /// The operations of its set-up.

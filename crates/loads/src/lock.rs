@@ -83,7 +83,7 @@ mod tests {
         let mut client = (LOCK.generator)(&Settings::default());
         let step = |(number, &(op, outcome))| {
             let key = format!("k{number}").into();
-            let asked = client.next(Turn { op, key, own_key: None, is_burst: false, number });
+            let asked = client.next(Turn::new(op, key, number));
             client.completed(&asked, outcome, token);
             format!("{} {}", asked.op.name, asked.key)
         };

@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     fn turn(op: &'static OpSpec, number: u64) -> Turn {
-        Turn { op, key: "k1".into(), own_key: None, is_burst: false, number }
+        Turn::new(op, "k1".into(), number)
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 use histories::history::Value;
 
+use crate::steps::Step;
+
 /// An operation of a load.
 #[derive(Debug, PartialEq, Eq)]
 pub struct OpSpec {
@@ -61,6 +63,8 @@ pub enum Shape {
     List,
     /// A list of messages, which may have offsets and timestamps.
     Log,
+    /// The [`Step`]s of a transaction.
+    Steps,
 }
 
 impl Shape {
@@ -114,6 +118,16 @@ impl OpSpec {
     /// Whether it changes anything. If it gets no answer, its outcome is unknown and its client's process ends.
     pub fn mutates(&self) -> bool {
         self.effect != Effect::None
+    }
+
+    /// Whether it changes anything with this `input`. A transaction may consist of reads.
+    pub fn changes(&self, input: &Value) -> bool {
+        self.mutates() && (self.input != Shape::Steps || self.steps(input).iter().any(Step::writes))
+    }
+
+    /// The steps in its `input`; none unless it is a transaction.
+    pub fn steps(&self, input: &Value) -> Vec<Step> {
+        if self.input == Shape::Steps { Step::all(input).unwrap_or_default() } else { Vec::new() }
     }
 
     /// Whether its input is a value that is unique in the run, and can be followed from node to node.

@@ -121,7 +121,7 @@ mod tests {
         let mut client = (REGISTER.generator)(&Settings::default());
         let steps = [(&CAS, Outcome::Ok), (&CAS, Outcome::Fail), (&READ, Outcome::Ok), (&CAS, Outcome::Ok)];
         let inputs = (1..).zip(steps).map(|(number, (op, outcome))| {
-            let asked = client.next(Turn { op, key: "k1".into(), own_key: None, is_burst: false, number });
+            let asked = client.next(Turn::new(op, "k1".into(), number));
             client.completed(&asked, outcome, &Value::int(7));
             asked.input.to_string()
         });

@@ -17,6 +17,7 @@ pub static LOADS: &[&Load] = &[
     &crate::lock::LOCK,
     &crate::bank::BANK,
     &crate::unique_ids::UNIQUE_IDS,
+    &crate::txn::TXN,
 ];
 
 /// The loads whose operations a protocol file may define without naming its `kind`. They share no name of an operation.
@@ -79,12 +80,12 @@ mod tests {
         for load in LOADS {
             let key = "k1".into();
             let mut generator = (load.generator)(&Settings::default());
-            let turn = |(number, op)| Turn { op, key: "k1".into(), own_key: None, is_burst: false, number };
+            let turn = |(number, op)| Turn::new(op, "k1".into(), number);
             let mut all: Vec<_> =
                 (1..).zip(load.ops.iter().copied()).map(|it| generator.next(turn(it))).collect();
             let finals = (load.final_ops)(&key, load.ops);
             let drains = load.replica == Replica::Drained;
-            assert!(finals.iter().all(|invoke| invoke.op.mutates() == drains), "{load}");
+            assert!(finals.iter().all(|invoke| invoke.op.changes(&invoke.input) == drains), "{load}");
             assert!(load.setup_ops().iter().all(|op| load.always.contains(op)), "{load}");
             all.extend(finals.into_iter().chain((load.setup)(&[key])));
             for invoke in all {

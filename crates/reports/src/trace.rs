@@ -8,7 +8,7 @@ use checks::at;
 use histories::history::hash::FastMap;
 use histories::history::sent::{SentWrite, word_of};
 use histories::history::{History, Level, Op, Outcome, Phase, Value};
-use loads::{Effect, spec};
+use loads::{Effect, Load, Step, spec};
 
 /// The most messages listed.
 const MAX_MESSAGES: usize = 40;
@@ -29,6 +29,9 @@ pub fn render(history: &History, wanted: &str, style: &Style) -> Result<String, 
     let load = loads::of(history);
     let written = |op: &Op| load.spec(&op.f).written(&op.value);
     let is_it = |value: &Value| word_of(value.plain().as_bytes()) == word_of(wanted.as_bytes());
+    if load.has_transactions() {
+        return of_transactions(history, load, wanted, style);
+    }
     if let Some((write, value)) = history.ops.iter().find_map(|op| Some((op, written(op).filter(is_it)?))) {
         return Ok(of_value(history, &Op { value, ..write.clone() }, style));
     }
@@ -46,6 +49,34 @@ pub fn render(history: &History, wanted: &str, style: &Style) -> Result<String, 
         ));
     }
     Ok(of_key(history, wanted, &writes, style))
+}
+
+/// The transactions that use the key `wanted`, or write or read that value. Their messages are not followed.
+fn of_transactions(history: &History, load: &Load, wanted: &str, style: &Style) -> Result<String, String> {
+    let is_it = |value: &Value| word_of(value.plain().as_bytes()) == word_of(wanted.as_bytes());
+    let has_it = |step: &Step| match step.value.items() {
+        _ if *step.key == *wanted => true,
+        Some(mut elements) => elements.any(|element| is_it(&element)),
+        None => !step.value.is_nil() && is_it(&step.value),
+    };
+    let mut rows = Vec::new();
+    for op in &history.ops {
+        let steps = load.spec(&op.f).steps(if op.is_ok() { op.output() } else { op.input() });
+        if steps.iter().any(has_it) {
+            rows.push(vec![
+                at(op.invoked_ns),
+                format!("p{}", op.process),
+                op.node.as_deref().unwrap_or_default().to_owned(),
+                outcome(op).to_owned(),
+                (load.describe)(op, &[]).plain(),
+            ]);
+        }
+    }
+    if rows.is_empty() {
+        return Err(format!("no transaction has {wanted}; expected a key or a written value"));
+    }
+    let table = style.table(&["time", "client", "node", "outcome", "steps"], &rows, |_, _| None);
+    Ok(format!("{table}\n"))
 }
 
 fn of_key(history: &History, key: &str, writes: &[&Op], style: &Style) -> String {

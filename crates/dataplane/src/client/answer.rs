@@ -148,6 +148,8 @@ pub enum Purpose {
     Delete,
     /// Changes the store and returns a value.
     Obtain,
+    /// Performs the steps of a transaction, and returns them with what was read.
+    Transact,
     /// Reads one key.
     Read,
     /// Reads all keys of a node.
@@ -171,6 +173,7 @@ pub enum Purpose {
 impl Purpose {
     pub(super) fn of(op: &OpSpec) -> Self {
         match (op.mutates(), op.input, op.output) {
+            (_, Shape::Steps, _) => Purpose::Transact,
             (true, ..) if op.has_output() => Purpose::Obtain,
             (true, Shape::Nothing, _) => Purpose::Delete,
             (true, Shape::Message, _) => Purpose::Send,
@@ -184,7 +187,7 @@ impl Purpose {
 
     /// Whether it changes the store.
     pub fn mutates(self) -> bool {
-        matches!(self, Purpose::Write | Purpose::Delete | Purpose::Obtain | Purpose::Send)
+        matches!(self, Purpose::Write | Purpose::Delete | Purpose::Obtain | Purpose::Transact | Purpose::Send)
     }
 
     /// The outcome of an operation that was sent but not answered.

@@ -75,7 +75,7 @@ fn operation_keys(purpose: Purpose, transport: Transport) -> Vec<&'static str> {
         Purpose::List if is_http => &["answer", "entries", "entry", "value", "error"],
         Purpose::List => &["answer", "error", "entry"],
         Purpose::Map => &["answer", "entries", "entry", "key", "value", "error"],
-        Purpose::Obtain => &["answer", "value", "error"],
+        Purpose::Obtain | Purpose::Transact => &["answer", "value", "error"],
         Purpose::Send | Purpose::Status if is_http => &["answer", "error"],
         _ => &["answer", "ts", "origin", "error"],
     };
@@ -291,7 +291,7 @@ fn operation(
         headers.push(("Content-Type".to_owned(), Template::text(content_type)));
     }
     let method = table.field("method").and_then(|field| method(&field)).unwrap_or(match purpose {
-        Purpose::Write | Purpose::Obtain | Purpose::Send => "POST",
+        Purpose::Write | Purpose::Obtain | Purpose::Transact | Purpose::Send => "POST",
         Purpose::Delete => "DELETE",
         _ => "GET",
     });
@@ -348,7 +348,9 @@ fn report_missing(table: &Section<'_>, operation: &Operation, kind: Option<&Load
     }
     let needed: &[(&str, &str)] = match purpose {
         Purpose::Read if is_http => &[("value", "where in the answer it is")],
-        Purpose::Obtain if output != Shape::Token => &[("value", "where in the answer it is")],
+        Purpose::Obtain | Purpose::Transact if output != Shape::Token => {
+            &[("value", "where in the answer it is")]
+        }
         Purpose::Map if table.field("entry").is_none() => &[(
             "entries",
             "where in the answer the object or list is; `entries = \"\"` if it is nothing else",

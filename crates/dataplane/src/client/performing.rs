@@ -38,7 +38,7 @@ impl Operation {
     /// The outcome of a request with the value `value`.
     pub(super) fn conclude(&self, answered: Result<Answer, RequestError>, value: &Value) -> Answer {
         let unanswered = |error| Answer::broken(self.purpose.unanswered(), value, error);
-        match answered {
+        let mut answer = match answered {
             Ok(answer) => Answer { answered: true, ..answer },
             Err(RequestError::Refused(error)) => {
                 Answer { refused: true, ..Answer::broken(Outcome::Fail, value, error) }
@@ -48,7 +48,12 @@ impl Operation {
             Err(RequestError::Invalid(error, bytes)) => {
                 Answer { raw: Some(answer::quote(&bytes)), ..unanswered(error) }
             }
+        };
+        // A transaction of reads has no effect that could come later.
+        if answer.outcome == Outcome::Info && self.spec.is_some_and(|op| op.mutates() && !op.changes(value)) {
+            answer.outcome = Outcome::Fail;
         }
+        answer
     }
 }
 

@@ -47,6 +47,7 @@ impl ManualClient {
         if op.has_key {
             targets.note_manual_key(key);
         }
+        op.steps(value).iter().for_each(|step| targets.note_manual_key(&step.key));
         let permit = target.permit().await;
         targets.begin(op, self.place, key, asked, targets.live.scheduled_until());
         targets.recorder.invoke(asked);

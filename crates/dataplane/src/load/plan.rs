@@ -11,16 +11,15 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::spec::{LoadSpec, Route};
+use super::spec::{LoadSpec, Route, UNSCHEDULED_PERIOD};
 use super::subscriber::Numbers;
 use histories::history::{Outcome, Value};
 use histories::seed::Rng;
-use loads::{Generator, Invoke, Keys, OpSpec, Settings, Turn};
+use loads::{Generator, Invoke, Keys, OpSpec, Settings, Style, Turn};
 
-/// With `rate = 0` operations have no scheduled time; keys are rotated as if each client performed one per millisecond.
-const UNSCHEDULED_PERIOD: Duration = Duration::from_millis(1);
 /// A longer load reuses its keys: otherwise the nodes' state and snapshots would grow without bound.
 const LONG: Duration = Duration::from_secs(3600);
 /// The number of keys of a long load that are rotated, and of those that are written only once until they are used again.
@@ -61,6 +60,8 @@ pub struct Plan {
     subscribers: u64,
     once: f64,
     is_long: bool,
+    /// How many turns all clients have taken, where [`Plan::common_time`] counts them.
+    turns: Arc<AtomicU64>,
 }
 
 impl Plan {
@@ -91,6 +92,7 @@ impl Plan {
             },
             once: spec.once,
             is_long: spec.duration > LONG,
+            turns: Arc::default(),
         }
     }
 
@@ -107,6 +109,11 @@ impl Plan {
     /// Sets whether there are processes for status probes.
     pub fn with_status_probes(self, status_probes: bool) -> Self {
         Self { status_probes, ..self }
+    }
+
+    /// The style of transactions.
+    pub fn style(&self) -> Style {
+        self.spec.style
     }
 
     /// Number of clients.
@@ -171,7 +178,7 @@ impl Plan {
 
     pub fn stream(self: &Arc<Self>, client: u32) -> Stream {
         let group = client / self.burst;
-        let LoadSpec { kind, size, repeat, has_ids, .. } = self.spec;
+        let LoadSpec { kind, style, size, repeat, has_ids, .. } = self.spec;
         Stream {
             generator: (kind.generator)(&Settings {
                 seed: self.seed,
@@ -179,6 +186,7 @@ impl Plan {
                 size: size as usize,
                 repeat,
                 has_ids,
+                style,
             }),
             own: Rng::new(self.seed, &format!("client-{client}")),
             shared: Rng::new(self.seed, &format!("burst-{group}")),
@@ -246,6 +254,16 @@ impl Plan {
         }
     }
 
+    /// With `rate = 0`, the time of the next turn of any client, in a load whose keys last only a few turns. By their own counts,
+    /// fast and slow clients would soon use different keys, and never meet.
+    fn common_time(&self) -> Option<Duration> {
+        (self.rate == 0.0 && self.spec.kind.turns_per_key.is_some()).then(|| {
+            let turns = self.turns.fetch_add(1, Ordering::Relaxed);
+            let all_ns = turns.saturating_mul(UNSCHEDULED_PERIOD.as_nanos() as u64);
+            Duration::from_nanos(all_ns / u64::from(self.clients))
+        })
+    }
+
     /// Draws one of the keys in use, with a single random value.
     fn slot(&self, rng: &mut Rng) -> u64 {
         let Some((total, before)) = self.zipf_sums.split_last() else { return rng.below(self.keys) };
@@ -303,8 +321,8 @@ impl Stream {
 
     /// The next operation.
     pub fn next_planned(&mut self) -> Planned {
-        let (at, number) = (self.next_at(), self.number);
-        let Draws { mut weight, slot, move_by, once } = self.draw();
+        let (at, number) = (self.plan.common_time().unwrap_or_else(|| self.next_at()), self.number);
+        let Draws { mut weight, slot, more_slots, move_by, once } = self.draw();
         let plan = &self.plan;
         let drawn = plan.mix.iter().position(|(_, own)| {
             let here = weight < u64::from(*own);
@@ -318,6 +336,7 @@ impl Stream {
         let Invoke { op, key, input, elsewhere } = self.generator.next(Turn {
             op: drawn.map_or(plan.spec.kind.ops[0], |place| plan.mix[place].0),
             key,
+            more_keys: more_slots.into_iter().map(|slot| plan.key(plan.era(slot, at), slot)).collect(),
             own_key,
             is_burst,
             number: number * u64::from(plan.clients) + u64::from(self.client) + 1,
@@ -349,6 +368,9 @@ impl Stream {
         Draws {
             weight: self.own.below(self.weights),
             slot: self.plan.slot(&mut self.shared),
+            more_slots: (1..self.plan.spec.kind.keys_per_turn)
+                .map(|_| self.plan.slot(&mut self.own))
+                .collect(),
             move_by: self.shared.below(self.plan.nodes as u64),
             once: self.plan.once > 0.0 && self.once.unit() < self.plan.once,
         }
@@ -359,6 +381,7 @@ impl Stream {
 struct Draws {
     weight: u64,
     slot: u64,
+    more_slots: Vec<u64>,
     move_by: u64,
     once: bool,
 }
@@ -516,6 +539,18 @@ mod tests {
                 assert!(!may_write(&other), "{other}");
             }
         }
+    }
+
+    #[test]
+    fn transactions_without_a_rate_meet_however_far_one_client_is_ahead() {
+        let kind = loads::find("txn").unwrap();
+        let (mix, rotate) = (vec![("txn".into(), 1)], Some(Duration::from_millis(100)));
+        let plan = Arc::new(Plan::new(&LoadSpec { kind, mix, rotate, rate: 0.0, keys: 1, ..spec() }, 7, 3));
+        let (mut fast, mut slow) = (plan.stream(0), plan.stream(1));
+        let ahead = (0..1000).map(|_| fast.next_planned()).last().unwrap();
+        let behind = slow.next_planned();
+        assert_eq!((&*ahead.key, &*behind.key), ("k2", "k2"));
+        assert!(plan.keys_until(behind.at).contains(&behind.key));
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use document::{did_you_mean, list};
 use histories::history::{Number, Value};
-use loads::{OpSpec, Shape};
+use loads::{OpSpec, Shape, Step, Style};
 
 use crate::client::{Protocol, Transport};
 
@@ -12,6 +12,8 @@ use crate::client::{Protocol, Transport};
 const MAX_BYTES: usize = 1000;
 /// The largest input that is an integer. Sums of such numbers are exact in every language.
 const MAX_INTEGER: i64 = 1_000_000;
+/// The most steps of a transaction.
+const MAX_STEPS: usize = 100;
 
 /// An operation with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,17 +69,28 @@ impl SingleRequest {
                 number.map(Value::int).ok_or(format!("expected a `value` from 1 to {MAX_INTEGER}"))
             }
             Shape::Tuple(_) | Shape::Record(_) => compound(op, text, may_have_blanks),
+            Shape::Steps => steps(op, text, may_have_blanks),
             _ => single(op, text, may_have_blanks),
         };
         let value = value.map_err(RequestRefusal::Invalid)?;
-        match op.written(&value) {
-            Some(Value::Nil) => invalid("expected a value to write, not null".to_owned()),
-            Some(written) if is_of_the_load(op, &written) => Err(RequestRefusal::NotUnique(
-                written.plain(),
-                "is of the form that the load writes, unlike \"apple\"",
-            )),
-            _ => Ok(Self { op, key: key.into(), value }),
+        let request = Self { op, key: key.into(), value };
+        for (_, written) in request.writes() {
+            if written.is_nil() {
+                return invalid("expected a value to write, not null".to_owned());
+            }
+            if is_of_the_load(op, &written) {
+                let why = "is of the form that the load writes, unlike \"apple\"";
+                return Err(RequestRefusal::NotUnique(written.plain(), why));
+            }
         }
+        Ok(request)
+    }
+
+    /// The unique values that it writes, each with its key.
+    fn writes(&self) -> Vec<(Arc<str>, Value)> {
+        let whole = self.op.written(&self.value).map(|value| (Arc::clone(&self.key), value));
+        let steps = self.op.steps(&self.value).into_iter().filter(Step::writes);
+        steps.map(|step| (step.key, step.value)).chain(whole).collect()
     }
 
     /// How the input of `op` is written, unless any word will do.
@@ -89,19 +102,34 @@ impl SingleRequest {
             Shape::Token => Some("the token".to_owned()),
             Shape::Tuple(_) => Some(format!("[{}]", members(|name| name.to_uppercase()))),
             Shape::Record(_) => Some(format!("{{{}}}", members(|name| format!("{name:?}: …")))),
+            Shape::Steps => Some(r#"[["append" or "w", KEY, VALUE], ["r", KEY, null], …]"#.to_owned()),
             _ => None,
         }
     }
 
     /// # Errors
-    /// One of `earlier` writes the same.
-    pub fn must_be_new<'r>(&self, mut earlier: impl Iterator<Item = &'r Self>) -> Result<(), RequestRefusal> {
-        let Some(value) = self.op.written(&self.value) else { return Ok(()) };
-        match earlier
-            .any(|other| other.key == self.key && other.op.written(&other.value).as_ref() == Some(&value))
-        {
-            true => Err(RequestRefusal::NotUnique(value.plain(), "was written before")),
-            false => Ok(()),
+    /// It writes a value twice, or one of `earlier` writes the same.
+    pub fn must_be_new<'r>(&self, earlier: impl Iterator<Item = &'r Self>) -> Result<(), RequestRefusal> {
+        let mut written: Vec<_> = earlier.flat_map(Self::writes).collect();
+        for write in self.writes() {
+            if written.contains(&write) {
+                return Err(RequestRefusal::NotUnique(write.1.plain(), "was written before"));
+            }
+            written.push(write);
+        }
+        Ok(())
+    }
+
+    /// # Errors
+    /// It is a transaction that writes in another style than the load: no check could judge both.
+    pub fn must_have_style(&self, style: Style) -> Result<(), RequestRefusal> {
+        let own = style.change();
+        match self.op.steps(&self.value).iter().find(|step| step.writes() && step.action != own) {
+            Some(other) => Err(RequestRefusal::Invalid(format!(
+                "`load.style` is `{style}`: expected `{own}` as a step, not `{}`",
+                other.action
+            ))),
+            None => Ok(()),
         }
     }
 }
@@ -143,6 +171,31 @@ fn compound(op: &OpSpec, text: &str, may_have_blanks: bool) -> Result<Value, Str
         other => single(op, &other.plain(), may_have_blanks),
     };
     Ok(op.input.of(&members.iter().map(checked).collect::<Result<Vec<_>, _>>()?))
+}
+
+/// A list of steps in JSON, which write [`single`] values.
+fn steps(op: &OpSpec, text: &str, may_have_blanks: bool) -> Result<Value, String> {
+    let expected = || format!("expected a `value` in JSON: {}", SingleRequest::form(op).unwrap_or_default());
+    let given = Value::from_json(&serde_json::from_str(text).map_err(|_| expected())?);
+    let mut steps = Step::all(&given).ok_or_else(expected)?;
+    if !(1..=MAX_STEPS).contains(&steps.len()) {
+        return Err(format!("expected 1 to {MAX_STEPS} steps"));
+    }
+    for step in &mut steps {
+        // In an answer, any other key could be taken for a number.
+        let is_word = step.key.starts_with(char::is_alphabetic) && step.key.chars().all(is_name);
+        if !is_word || step.key.len() > MAX_BYTES {
+            return Err(
+                "expected keys of letters, digits, `-`, `_` and `.` that begin with a letter".to_owned()
+            );
+        }
+        match (step.writes(), step.value.is_nil()) {
+            (true, false) => step.value = single(op, &step.value.plain(), may_have_blanks)?,
+            (false, false) => return Err("expected null as the value of a read".to_owned()),
+            (_, true) => {}
+        }
+    }
+    Ok(Step::list(&steps))
 }
 
 /// Whether a load may write `value` by the operation `op`.

@@ -5,13 +5,18 @@ use std::time::Duration;
 
 use histories::history::Sessions;
 use loads::register::{READ, REGISTER, WRITE};
-use loads::{Load, OpSpec};
+use loads::{Load, OpSpec, Style};
+
+/// With `rate = 0` operations have no scheduled time; keys are rotated as if each client performed one per millisecond.
+pub const UNSCHEDULED_PERIOD: Duration = Duration::from_millis(1);
 
 /// `[load]` of a workload.
 #[derive(Clone, Debug)]
 pub struct LoadSpec {
     /// `kind`
     pub kind: &'static Load,
+    /// `style`: of transactions.
+    pub style: Style,
     /// `clients`: at least 1.
     pub clients: u32,
     /// `rate`: operations per second of all clients together; 0: unlimited.
@@ -65,6 +70,7 @@ impl LoadSpec {
     pub fn of_registers(clients: u32, rate: f64, duration: Duration) -> Self {
         LoadSpec {
             kind: &REGISTER,
+            style: Style::default(),
             clients,
             rate,
             duration,

@@ -11,9 +11,9 @@ use super::plan::Plan;
 use super::session::Session;
 use super::targets::Targets;
 use histories::history::Outcome;
-use loads::Invoke;
+use loads::{Invoke, Shape};
 
-/// The time between two attempts at an operation of the set-up.
+/// The time between two attempts at an operation of the set-up, or at a final transaction.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Performs the load's set-up, in order. An operation that fails is tried again at the next node, until `within` is over.
@@ -44,7 +44,8 @@ pub async fn set_up(plan: &Arc<Plan>, targets: &Arc<Targets>, within: Duration) 
 /// Performs the load's final operations on each of `keys` once. Ends after `within`, even if keys are left.
 ///
 /// If not all replicas can be read, as in stores that serve reads only at the leader, only this detects the loss of a
-/// write that was never read.
+/// write that was never read. A transaction is tried until it succeeds, at one node after the other: it may be aborted, and
+/// no settle phase has waited for a leader.
 pub async fn read_back(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: &[Arc<str>], within: Duration) {
     let until = Instant::now() + within;
     let nodes = targets.list.len();
@@ -55,10 +56,18 @@ pub async fn read_back(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: &[Arc<str
         readers.spawn(async move {
             let mut session = session(&plan, &targets, place);
             for invoke in plan.final_ops(&keys) {
-                if Instant::now() >= until || targets.recorder.is_full() {
-                    return;
+                for node in (0..nodes).cycle().skip(place) {
+                    if Instant::now() >= until || targets.recorder.is_full() {
+                        return;
+                    }
+                    let answer = session.perform(&plan.unscheduled(invoke.clone(), node), true).await;
+                    if invoke.op.input != Shape::Steps
+                        || answer.is_some_and(|answer| answer.outcome == Outcome::Ok)
+                    {
+                        break;
+                    }
+                    tokio::time::sleep(RETRY_INTERVAL).await;
                 }
-                session.perform(&plan.unscheduled(invoke, place), true).await;
             }
         });
     }

@@ -181,6 +181,8 @@ impl Columns {
             (_, Some(entries)) if op.value.is_nil() => {
                 self.value(&Value::Json(format!("{} entries", entries.len()).into()))
             }
+            // What a transaction has read is only in its output.
+            (_, Some(_)) if loads::spec(&op.f).output == loads::Shape::Steps => self.value(op.output()),
             _ => self.value(&op.value),
         }
         if let Some(found) = &op.version {

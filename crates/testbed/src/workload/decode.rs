@@ -242,7 +242,8 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
 
     let requests = match (top.field("request"), &nodes, protocol, duration) {
         (Some(field), Some(nodes), Some(protocol), Some(duration)) => {
-            super::request::decode(&field, nodes, protocol, duration)
+            let style = load.as_ref().map(|load| load.style);
+            super::request::decode(&field, nodes, (protocol, style), duration)
         }
         _ => Some(Vec::new()),
     };

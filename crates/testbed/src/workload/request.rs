@@ -11,6 +11,7 @@ use dataplane::client::Protocol;
 use dataplane::load::SingleRequest;
 use document::units::show_duration;
 use document::{Field, Key, Val, key, table_schema};
+use loads::Style;
 
 const KEYS: &[Key] = &[
     key("at", "when it is sent, from the start of the load", duration_schema),
@@ -25,11 +26,12 @@ pub(super) fn schema() -> Json {
     json!({ "type": "array", "items": table_schema(KEYS, &["at", "node", "f"]) })
 }
 
-/// Reads `request`, an array of tables; the result is in order of time. `load`: the duration of the load.
+/// Reads `request`, an array of tables; the result is in order of time. `load`: the duration of the load. `style`: that
+/// of the load, if it is known.
 pub(super) fn decode(
     field: &Field<'_>,
     nodes: &[String],
-    protocol: &Protocol,
+    (protocol, style): (&Protocol, Option<Style>),
     load: Duration,
 ) -> Option<Vec<ScheduledRequest>> {
     let Val::List(_) = field.node.val else {
@@ -38,7 +40,7 @@ pub(super) fn decode(
     let mut all: Vec<Option<ScheduledRequest>> = Vec::new();
     for item in field.items("tables")? {
         let earlier = all.iter().flatten().map(|earlier| &earlier.request);
-        all.push(one(&item, nodes, protocol, load, earlier));
+        all.push(one(&item, nodes, (protocol, style), load, earlier));
     }
     let mut all: Vec<ScheduledRequest> = all.into_iter().collect::<Option<_>>()?;
     all.sort_by_key(|scheduled| scheduled.at);
@@ -48,7 +50,7 @@ pub(super) fn decode(
 fn one<'r>(
     item: &Field<'_>,
     nodes: &[String],
-    protocol: &Protocol,
+    (protocol, style): (&Protocol, Option<Style>),
     load: Duration,
     earlier: impl Iterator<Item = &'r SingleRequest>,
 ) -> Option<ScheduledRequest> {
@@ -68,8 +70,11 @@ fn one<'r>(
     let f = section.required("f", "f = \"write\"").and_then(|field| field.text());
     let [key, value] =
         ["key", "value"].map(|name| section.field(name).map_or(Some(""), |field| field.text()));
-    let request = SingleRequest::new(protocol, f?, key?, value?);
-    match request.and_then(|request| request.must_be_new(earlier).map(|()| request)) {
+    let request = SingleRequest::new(protocol, f?, key?, value?).and_then(|request| {
+        style.map_or(Ok(()), |style| request.must_have_style(style))?;
+        request.must_be_new(earlier).map(|()| request)
+    });
+    match request {
         Ok(request) => Some(ScheduledRequest { at: at?, node: node?, request }),
         Err(why) => {
             section.fail("this [[request]] cannot be sent", why.to_string(), None);

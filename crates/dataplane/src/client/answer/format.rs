@@ -17,6 +17,7 @@ use histories::history::model::Held;
 use histories::history::refused::UNCOMMITTED;
 use histories::history::spelling::siblings;
 use histories::history::{Entry, Outcome, Value, Version};
+use loads::Step;
 
 /// The most entries of a log that are recorded although they are not committed.
 const MAX_PENDING: usize = 100;
@@ -157,6 +158,10 @@ impl AnswerFormat {
                     .unwrap_or_else(|reason| self.not_understood(purpose, asked, body, reason)),
                 Purpose::Map => match self.map(kind, body) {
                     Ok(map) => Answer::ok(map, None),
+                    Err(reason) => self.not_understood(purpose, asked, body, reason),
+                },
+                Purpose::Transact => match self.steps(kind, asked, body) {
+                    Ok(steps) => Answer::ok(steps, None),
                     Err(reason) => self.not_understood(purpose, asked, body, reason),
                 },
                 // The system has no tokens.
@@ -318,6 +323,25 @@ impl AnswerFormat {
         if named.is_empty() { Err("`entry` fits no line of the answer".into()) } else { Ok(map_of(named)) }
     }
 
+    /// The steps of the transaction `asked`, with what was read. They may be the whole body, or JSON within a text.
+    fn steps(&self, kind: ValueKind, asked: &Value, body: &Body<'_>) -> Result<Value, String> {
+        let is_whole = |place: &Place| matches!(place, Place::Pointer(pointer) if pointer.is_whole());
+        let steps = match body.find(&self.value).next() {
+            Some(found) => match found.as_str() {
+                Some(text) => {
+                    let inner = Body::new(text.as_bytes());
+                    inner.json.as_ref().map(|json| nested(json, kind))
+                }
+                None => Some(nested(&found, kind)),
+            },
+            None if self.value.iter().any(is_whole) => body.json.as_ref().map(|json| nested(json, kind)),
+            None => None,
+        };
+        let steps = Value::from_json(&steps.ok_or("the answer has no list of steps")?);
+        Step::must_answer(asked, &steps)?;
+        Ok(steps)
+    }
+
     /// An `ok` history of the entries of a log.
     fn log(&self, purpose: Purpose, kind: ValueKind, body: &Body<'_>) -> Result<Answer, String> {
         let json = body.json.as_ref().ok_or("the answer is not JSON")?;
@@ -378,6 +402,14 @@ impl AnswerFormat {
             && !entries.is_empty()
             && shown.entries.as_ref().is_some_and(|shown| shown.is_empty());
         Ok(Answer { raw: is_suspect.then(|| quote(body.bytes)), ..shown })
+    }
+}
+
+/// [`to_value`] for the items of lists within lists.
+fn nested(json: &Json<'_>, kind: ValueKind) -> serde_json::Value {
+    match json.as_array() {
+        Some(items) => items.iter().map(|item| nested(item, kind)).collect(),
+        None => to_value(json, kind).to_json(),
     }
 }
 

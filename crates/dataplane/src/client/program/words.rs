@@ -10,7 +10,7 @@ use crate::client::answer::{Answer, Purpose};
 use crate::client::protocol::Operation;
 use crate::client::request::Request;
 use histories::history::{Claim, Entry, Number, Outcome, Value, Version};
-use loads::Shape;
+use loads::{Shape, Step};
 
 /// The most characters of a line that a message quotes.
 const QUOTED_CHARS: usize = 200;
@@ -148,6 +148,12 @@ fn done(
             whole @ (Value::Nil | Value::Number(Number::Int(_))) => whole,
             _ => return Err("expected a signed integer of 64 bits as its `value`, or null".to_owned()),
         },
+        (Shape::Steps, _) => {
+            let steps = Value::from_json(&with_numbers(value));
+            Step::must_answer(request.value, &steps)
+                .map_err(|expected| format!("in its `value`, {expected}"))?;
+            steps
+        }
         // Null stands for a key without a value.
         _ if value.is_null() && operation.spec.is_some_and(|op| !op.has_key) => {
             return Err("expected a `value` other than null".to_owned());
@@ -310,6 +316,26 @@ mod tests {
         ] {
             assert!(output(kind, f, given).unwrap_err().contains("`value`"), "{kind}");
         }
+    }
+
+    #[test]
+    fn a_transaction_is_answered_with_its_own_steps() {
+        let load = loads::find("txn").unwrap();
+        let protocol = Protocol::of_program(load, load.ops, &[], false);
+        let operation = protocol.operation("txn").unwrap();
+        let meaning = |steps: Json, json: Json| {
+            let steps = Value::from_json(&steps);
+            let answer = interpret(&json, (operation, &Request::new("txn", "", &steps)), ("n1", &nodes()));
+            answer.map(|answer| operation.conclude(Ok(answer), &steps))
+        };
+        let asked = json!([["append", "k1", 17], ["r", "k1", null]]);
+        let ok = |value: Json| meaning(asked.clone(), json!({"type": "ok", "value": value}));
+        let answer = ok(json!([["append", "k1", "17"], ["r", "k1", ["16", 17]]])).unwrap();
+        assert_eq!(answer.value.to_json(), json!([["append", "k1", 17], ["r", "k1", [16, 17]]]));
+        assert!(ok(Json::Null).unwrap_err().contains("all steps"));
+        let unknown = |steps: Json| meaning(steps, json!({"type": "info"})).unwrap().outcome;
+        assert_eq!(unknown(asked.clone()), Outcome::Info);
+        assert_eq!(unknown(json!([["r", "k1", null]])), Outcome::Fail);
     }
 
     #[test]

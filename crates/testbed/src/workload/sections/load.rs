@@ -9,10 +9,10 @@ use serde_json::{Value as Json, json};
 use super::{or_default, size_schema, whole_schema};
 use crate::fault::kinds::duration_schema;
 use dataplane::client::Protocol;
-use dataplane::load::{LoadSpec, Route};
+use dataplane::load::{LoadSpec, Route, UNSCHEDULED_PERIOD};
 use document::{Field, Key, Section, Val, did_you_mean, key, list, nearest};
 use histories::history::Sessions;
-use loads::{Keys, LOADS, Load};
+use loads::{Keys, LOADS, Load, Style};
 
 static ABOUT_KIND: LazyLock<String> = LazyLock::new(|| {
     LOADS.iter().map(|load| format!("`{load}` {}", load.about)).collect::<Vec<_>>().join("; ")
@@ -37,6 +37,12 @@ static ABOUT_MIX: LazyLock<String> = LazyLock::new(|| {
 pub(in crate::workload) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     vec![
     key("kind", &ABOUT_KIND, || json!({ "enum": loads::names() })).or(LOADS[0].name),
+    key(
+        "style",
+        "what transactions do besides reading: `append` adds to lists, which shows the most; `register` overwrites single \
+         values (default append)",
+        || json!({ "enum": Style::NAMES }),
+    ),
     key(
         "clients",
         "the number of clients, spread evenly over the nodes; each has one operation open at a time",
@@ -65,7 +71,8 @@ pub(in crate::workload) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     key(
         "rotate",
         "how long a key is used before a fresh one takes its place. A retired key keeps its last write to the \
-         end, where a later write would hide that a replica missed it. Not for logs, nor for loads with a set-up (default 1s)",
+         end, where a later write would hide that a replica missed it. Not for logs, nor for loads with a set-up (default 1s; \
+         for transactions, the time in which a key gets about 20 writes)",
         || json!({ "anyOf": [{ "const": "never" }, duration_schema()] }),
     ),
     key(
@@ -143,6 +150,9 @@ const MAX_SUBSCRIBERS: u64 = 100;
 /// The largest message in bytes: it has to fit into a line.
 const MAX_SIZE_BYTES: u64 = 512 * 1024;
 
+const MIN_ROTATE: Duration = Duration::from_millis(10);
+const MAX_ROTATE: Duration = Duration::from_secs(7 * 86_400);
+
 /// Reads `duration`. Separate because faults are validated against it.
 pub(in crate::workload) fn duration(section: &Section<'_>) -> Option<Duration> {
     let range = Duration::from_millis(100)..=Duration::from_secs(7 * 86_400);
@@ -169,16 +179,16 @@ pub(in crate::workload) fn load(
     let has_one_log = has_topics && protocol.is_some_and(|protocol| !protocol.has_topics());
     let keys = if has_one_log { Some(1) } else { keys };
     let is_set_up = kind.is_some_and(|kind| !kind.setup_ops().is_empty());
-    let every_second = Some(Duration::from_secs(1)).filter(|_| !has_topics && !is_set_up);
+    let usual = Some(usual_rotate(kind, clients, rate, keys).unwrap_or(Duration::from_secs(1)))
+        .filter(|_| !has_topics && !is_set_up);
     if let (true, Some(field)) = (has_topics, section.field("rotate")) {
         field.fail("does not apply to a log, whose keys are its topics", "expected no `rotate`");
     }
-    let rotate = or_default(section.field("rotate").filter(|_| !has_topics), every_second, |field| {
-        match &field.node.val {
+    let rotate =
+        or_default(section.field("rotate").filter(|_| !has_topics), usual, |field| match &field.node.val {
             Val::Text(text) if text == "never" => Some(None),
-            _ => field.duration(Duration::from_millis(10)..=Duration::from_secs(7 * 86_400)).map(Some),
-        }
-    });
+            _ => field.duration(MIN_ROTATE..=MAX_ROTATE).map(Some),
+        });
     let burst = whole("burst", 1, 1..=MAX_BURST);
     if let (Some(clients), Some(burst), Some(field)) = (clients, burst, section.field("burst"))
         && burst > clients
@@ -208,6 +218,18 @@ pub(in crate::workload) fn load(
             format!("expected no `{name}`"),
         );
     }
+    let has_transactions = kind.map(Load::has_transactions);
+    if let (Some(true), Some(field)) = (has_transactions, section.field("once"))
+        && once.is_some_and(|share| share > 0.0)
+    {
+        field.fail("does not apply to transactions, which must meet on their keys", "expected no `once`");
+    }
+    if let (Some(false), Some(field)) = (has_transactions, section.field("style")) {
+        field.fail("applies only to transactions", "expected no `style`");
+    }
+    let style = or_default(section.field("style"), Style::default(), |field| {
+        field.word(&Style::NAMES).and_then(Style::from_name)
+    });
     let repeat = or_default(section.field("repeat"), 0.0, |field| field.number(0.0..=1.0));
     if let (Some(protocol), Some(field)) = (protocol, section.field("repeat"))
         && repeat.is_some_and(|share| share > 0.0)
@@ -227,6 +249,7 @@ pub(in crate::workload) fn load(
         repeat: repeat?,
         has_ids: protocol.is_some_and(Protocol::publishes_ids),
         kind: kind?,
+        style: style?,
         clients: clients?,
         rate: rate?,
         duration: duration?,
@@ -238,6 +261,19 @@ pub(in crate::workload) fn load(
         sessions: sessions?,
         routes: routes?,
     })
+}
+
+/// The time in which each key gets its turns, in whole milliseconds, if the load limits them.
+fn usual_rotate(
+    kind: Option<&Load>,
+    clients: Option<u32>,
+    rate: Option<f64>,
+    keys: Option<u32>,
+) -> Option<Duration> {
+    let turns = f64::from(kind?.turns_per_key?) * f64::from(keys?);
+    let unscheduled = f64::from(clients?) / UNSCHEDULED_PERIOD.as_secs_f64();
+    let rate = if rate? > 0.0 { rate? } else { unscheduled };
+    Some(Duration::from_millis((1000.0 * turns / rate) as u64).clamp(MIN_ROTATE, MAX_ROTATE))
 }
 
 /// The length of what loads of this `kind` write. `size` has no effect on values, so that a workload of registers that has it

@@ -1,0 +1,158 @@
+//! `txn`: transactions that read and change a few keys each (Kingsbury and Alvaro, "Elle: Inferring Isolation Anomalies from
+//! Experimental Observations", 2020).
+
+use std::sync::Arc;
+
+use histories::history::{Op, Value};
+use histories::seed::Rng;
+
+use crate::generator::{Generator, Invoke, Settings, Turn};
+use crate::listing::Listing;
+use crate::load::{Load, Replica};
+use crate::op::{Effect, OpSpec, Shape};
+use crate::steps::{Step, Style};
+
+/// The most steps of a transaction.
+const MAX_STEPS: u64 = 4;
+
+/// Returns its steps with the values that were read. It fails if the system aborts it.
+static TRANSACT: OpSpec = OpSpec {
+    has_key: false,
+    output: Shape::Steps,
+    may_fail: true,
+    ..OpSpec::changing("txn", Effect::Other, Shape::Steps)
+};
+
+pub static TXN: Load = Load {
+    name: "txn",
+    about: "performs transactions that read and change several keys",
+    ops: &[&TRANSACT],
+    default_mix: &[(&TRANSACT, 1)],
+    keys_per_turn: MAX_STEPS as usize,
+    // A key then gets about 20 writes. Each read of a list has all of them, so histories would grow quadratically without a limit.
+    turns_per_key: Some(16),
+    generator: |settings| Box::new(Client::new(settings)),
+    // Without them, nothing would show the order of the last writes to a key, or that they are lost.
+    final_ops: |key, _| vec![Invoke::new(&TRANSACT, key, Step::list(&[Step::read(key)]))],
+    replica: Replica::Nothing,
+    parts: |output| Step::all(output).unwrap_or_default().iter().flat_map(values).collect(),
+    checks: &[
+        "availability",
+        "recovery",
+        "strict-serializable",
+        "strong-session-serializable",
+        "serializable",
+        "snapshot-isolation",
+        "repeatable-read",
+        "read-atomic",
+        "read-committed",
+        "read-uncommitted",
+    ],
+    describe,
+    ..Load::DEFAULT
+};
+
+/// Draws transactions of one to [`MAX_STEPS`] steps, of which half are reads.
+#[derive(Debug)]
+struct Client {
+    rng: Rng,
+    style: Style,
+    size: usize,
+    has_begun: bool,
+}
+
+impl Client {
+    fn new(settings: &Settings) -> Self {
+        let rng = Rng::new(settings.seed, &format!("transactions-{}", settings.client));
+        Self { rng, style: settings.style, size: settings.size, has_begun: false }
+    }
+
+    /// The write that is the step with this place in the transaction of `turn`.
+    fn write(&self, turn: &Turn, place: u64, key: &Arc<str>) -> Step {
+        let own = Turn { number: turn.number * MAX_STEPS + place, ..turn.clone() };
+        Step { action: self.style.change(), key: Arc::clone(key), value: own.unique_value(self.size) }
+    }
+}
+
+impl Generator for Client {
+    fn next(&mut self, turn: Turn) -> Invoke {
+        let mut steps = Vec::new();
+        if std::mem::replace(&mut self.has_begun, true) {
+            let keys = std::iter::once(&turn.key).chain(&turn.more_keys);
+            for (place, key) in (0..self.rng.between(1, MAX_STEPS)).zip(keys) {
+                let is_read = self.rng.below(2) == 0;
+                steps.push(if is_read { Step::read(key) } else { self.write(&turn, place, key) });
+            }
+        } else {
+            // `harness try` performs only the first, so it has a write, and reads of a key without and with a value.
+            steps.extend([Step::read(&turn.key), self.write(&turn, 1, &turn.key), Step::read(&turn.key)]);
+        }
+        Invoke::new(&TRANSACT, &turn.key, Step::list(&steps))
+    }
+}
+
+/// The elements of a list that was read, or else the value of the step, if it has one.
+fn values(step: &Step) -> Vec<Value> {
+    match step.value.items() {
+        Some(elements) => elements.collect(),
+        None if step.value.is_nil() => Vec::new(),
+        None => vec![step.value.clone()],
+    }
+}
+
+/// `append k1 17, r k2 (2 elements: 15 16)`
+fn describe(op: &Op, beside: &[&Op]) -> Value {
+    const ELEMENTS: Listing = Listing { empty: "an empty list", one: "element", several: "elements" };
+    let Some(steps) = Step::all(if op.is_ok() { op.output() } else { op.input() }) else {
+        return op.value.clone();
+    };
+    let others = beside.iter().filter_map(|other| Step::all(other.output())).flatten();
+    let all: Vec<Step> = others.chain(steps.iter().cloned()).collect();
+    let show = |step: &Step| {
+        let Step { action, key, value } = step;
+        if value.items().is_some() {
+            let of_key = all.iter().filter(|other| other.key == *key && !other.writes());
+            let lists: Vec<Vec<Value>> = of_key.map(values).collect();
+            format!("{action} {key} ({})", ELEMENTS.show(&values(step), &lists).plain())
+        } else if step.writes() || op.is_ok() {
+            format!("{action} {key} {}", value.plain())
+        } else {
+            format!("{action} {key}")
+        }
+    };
+    Value::Text(steps.iter().map(show).collect::<Vec<_>>().join(", ").into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn drawn(style: Style) -> Vec<Vec<Step>> {
+        let mut client = (TXN.generator)(&Settings { style, ..Settings::default() });
+        let more_keys: Vec<Arc<str>> = vec!["k2".into(), "k3".into(), "k4".into()];
+        let turn =
+            |number| Turn { more_keys: more_keys.clone(), ..Turn::new(&TRANSACT, "k1".into(), number) };
+        (1..=200).map(|number| Step::all(&client.next(turn(number)).input).unwrap()).collect()
+    }
+
+    #[test]
+    fn no_value_is_written_twice_and_all_writes_are_of_the_style() {
+        for style in Style::ALL {
+            let all = drawn(style);
+            assert_eq!(all.iter().map(Vec::len).collect::<BTreeSet<_>>(), BTreeSet::from([1, 2, 3, 4]));
+            let (writes, reads): (Vec<&Step>, Vec<&Step>) =
+                all.iter().flatten().partition(|step| step.writes());
+            assert!(writes.iter().all(|step| step.action == style.change()));
+            assert!(reads.len() > 100 && reads.iter().all(|step| step.value.is_nil()));
+            assert_eq!(writes.iter().map(|step| &step.value).collect::<BTreeSet<_>>().len(), writes.len());
+        }
+    }
+
+    #[test]
+    fn the_first_transaction_reads_what_it_writes() {
+        let first = Step::list(&drawn(Style::Append)[0]);
+        assert_eq!(first.plain(), r#"[["r","k1",null],["append","k1",100005],["r","k1",null]]"#);
+    }
+}

@@ -88,6 +88,9 @@ struct QuorumArgs {
     /// The names of fields in answers: achievedQuorum (camel) or achieved_quorum (snake)
     #[arg(long, value_name = "SPELLING", default_value = "camel")]
     spelling: Spelling,
+    /// The isolation level of transactions (POST /txn)
+    #[arg(long, value_name = "LEVEL", default_value = "strict-serializable")]
+    isolation: quorum::Isolation,
     /// Give the node this bug
     #[arg(long, value_name = "NAME")]
     bug: Option<quorum::bug::Bug>,
@@ -233,6 +236,7 @@ fn run_quorum(args: QuorumArgs) -> Outcome {
         peers,
         data_dir: args.data_dir,
         spelling: args.spelling,
+        isolation: args.isolation,
         bug: args.bug,
     }))
 }

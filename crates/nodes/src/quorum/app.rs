@@ -10,14 +10,18 @@ use bytes::Bytes;
 use serde_json::Value as Json;
 use tokio::sync::Semaphore;
 
+use super::message::Version;
 use super::node::Node;
 use super::spelling::Spelling;
-use crate::answer::{self, MAX_DEPTH, is_deeper_than};
+use super::transactions::isolation::{Isolation, Shared};
+use crate::answer::{self, MAX_DEPTH, brief, is_deeper_than};
 
 /// The most concurrent requests of clients.
 pub(super) const MAX_REQUESTS: usize = 1024;
 /// The longest key, in bytes.
 const MAX_KEY_BYTES: usize = 1024;
+/// The header for a token that is not in the query.
+pub(super) const TOKEN_HEADER: &str = "x-session-token";
 
 /// The state of the handlers.
 pub struct App {
@@ -26,12 +30,35 @@ pub struct App {
     pub(super) room: Semaphore,
     /// By counter, what this node adds to its reads with [`Bug::KeepsUnconfirmed`](super::bug::Bug::KeepsUnconfirmed).
     pub(super) unconfirmed: Mutex<BTreeMap<String, i64>>,
+    pub(super) transactions: Shared,
+    /// Held while the keys of transactions are sealed.
+    pub(super) sealing: tokio::sync::Mutex<()>,
 }
 
 impl App {
     /// The state for `node`, with field names in `spelling`.
-    pub fn new(node: Arc<Node>, spelling: Spelling) -> Arc<Self> {
-        Arc::new(App { node, spelling, room: Semaphore::new(MAX_REQUESTS), unconfirmed: Mutex::default() })
+    pub fn new(node: Arc<Node>, spelling: Spelling, isolation: Isolation) -> Arc<Self> {
+        Arc::new(App {
+            transactions: Shared::new(isolation, node.bug),
+            node,
+            spelling,
+            room: Semaphore::new(MAX_REQUESTS),
+            unconfirmed: Mutex::default(),
+            sealing: tokio::sync::Mutex::new(()),
+        })
+    }
+
+    /// The newest version that the session with this `token` has seen; 0 if the token is empty.
+    pub(super) fn parse_token(&self, token: &str) -> Result<Version, Refusal> {
+        let version: Option<u64> = match token.trim() {
+            "" => Some(0),
+            token => token.parse().ok(),
+        };
+        version.map(Version).ok_or_else(|| {
+            let why =
+                format!("the token is {}, expected the \"token\" of an earlier answer", brief(&token.into()));
+            self.refuse(StatusCode::BAD_REQUEST, &why)
+        })
     }
 
     pub(super) fn check_key(&self, key: &str) -> Result<(), Refusal> {

@@ -81,6 +81,10 @@ pub enum Bug {
     Overdraws,
     /// Each new leader counts ids from 1 again
     IdsBeginAnew,
+    /// A commit checks only the keys that the transaction writes, whatever the isolation level
+    SkipsReadCheck,
+    /// One transaction in twenty that is aborted for a conflict keeps its writes
+    KeepsAborted,
 }
 
 /// Such a bug affects one operation in this number.

@@ -18,6 +18,7 @@
 //!   that was acknowledged, and every value that was read, before it began: strong operations are linearizable. With
 //!   R + W <= N they need not be, and this node does nothing to hide that: it asks R replicas, not more.
 //! - **Objects** (`objects`), such as queues and locks, are changed by the leader alone, as registers of Paxos.
+//! - **Transactions** (`transactions`) change one such object, which holds all their keys.
 //! - **Nodes only send what is on their disk** (`crate::kept`): terms, votes and versions survive a SIGKILL.
 //! - **Anti-entropy** (`sync`) eventually replicates every version to all replicas. It needs no leader and no term.
 //! - **Time** only affects liveness: elections, deadlines, and when an isolated leader steps down. An old leader that
@@ -36,6 +37,7 @@ mod server;
 pub mod spelling;
 mod state;
 mod sync;
+mod transactions;
 mod write;
 
 use std::path::PathBuf;
@@ -48,6 +50,7 @@ use self::bug::Bug;
 use self::node::{Node, Peer};
 use self::spelling::Spelling;
 use self::state::State;
+pub use self::transactions::isolation::Isolation;
 use super::http::Url;
 use super::kept::spawn_log_writer;
 use super::log::Log;
@@ -71,6 +74,8 @@ pub struct Options {
     pub data_dir: PathBuf,
     /// The names of fields in answers to clients.
     pub spelling: Spelling,
+    /// The level of its transactions.
+    pub isolation: Isolation,
     /// Its bug, if any.
     pub bug: Option<Bug>,
 }
@@ -84,7 +89,8 @@ pub fn run(options: Options) -> Result<(), NodeError> {
 }
 
 async fn run_here(options: Options) -> Result<(), NodeError> {
-    let Options { id, host, port, peers, write_quorum, read_quorum, data_dir, spelling, bug } = options;
+    let Options { id, host, port, peers, write_quorum, read_quorum, data_dir, spelling, isolation, bug } =
+        options;
     let (listener, address) = serve::listen(&host, port).await?;
     let path = data_dir.join(format!("quorum-{id}.log"));
     let (log, recovered) = Log::open(&path, bug.and_then(Bug::of_disk))?;
@@ -114,7 +120,7 @@ async fn run_here(options: Options) -> Result<(), NodeError> {
     task::spawn(leader::beat_while_leading(Arc::clone(&node)));
     task::spawn(election::stand_when_due(Arc::clone(&node)));
 
-    let app = server::router(App::new(Arc::clone(&node), spelling));
+    let app = server::router(App::new(Arc::clone(&node), spelling, isolation));
     serve::until_stopped(listener, app, broken_log).await?;
     node.kept.flush().await;
     say!("{id}: stopped");

@@ -13,19 +13,18 @@ use axum::routing::{any, get, post};
 use bytes::Bytes;
 use serde_json::{Map, Value as Json, json};
 
-use super::app::{App, MAX_REQUESTS, Refusal};
+use super::app::{App, MAX_REQUESTS, Refusal, TOKEN_HEADER};
 use super::internal;
 use super::message::Version;
 use super::objects;
 use super::read::{self, Found, Unreachable};
 use super::state::Standing;
+use super::transactions;
 use super::write::{self, NotBegun, Written};
 use crate::answer::{self, brief};
 
 /// The longest value, in bytes of JSON.
 const MAX_VALUE_BYTES: usize = 1 << 20;
-/// The header for a token that is not in the query.
-const TOKEN_HEADER: &str = "x-session-token";
 /// The consistency levels of reads.
 const LEVELS: [&str; 3] = ["strong", "eventual", "read_your_writes"];
 
@@ -38,6 +37,7 @@ pub fn router(app: Arc<App>) -> Router {
         .route("/key/{key}", get(read).put(put).delete(delete).fallback(any(wrong_method)))
         .route("/set/{key}", get(elements).post(add).fallback(any(wrong_method)))
         .route("/object/{kind}/{key}/{operation}", post(objects::serve).fallback(any(wrong_method)))
+        .route("/txn", post(transactions::serve).fallback(any(wrong_method)))
         .layer(DefaultBodyLimit::max(MAX_VALUE_BYTES))
         .layer(from_fn_with_state(Arc::clone(&app), make_room));
     Router::new()
@@ -267,21 +267,13 @@ impl Asked {
         };
         let header = headers.get(TOKEN_HEADER).map(|token| String::from_utf8_lossy(token.as_bytes()));
         let token = query.get("token").map(String::as_str).or(header.as_deref()).unwrap_or("");
-        let version = match token.trim() {
-            "" => Some(0),
-            token => token.parse().ok(),
-        };
-        let Some(version) = version else {
-            let token = brief(&token.into());
-            return Err(bad(&format!("the token is {token}, expected the \"token\" of an earlier answer")));
-        };
-        Ok(Asked { key, level, token: Version(version) })
+        Ok(Asked { key, level, token: app.parse_token(token)? })
     }
 }
 
 async fn unknown_endpoint(State(app): Shared, uri: Uri) -> Refusal {
     let why = format!(
-        "no endpoint {}; there are PUT, GET and DELETE /key/{{key}}, POST and GET /set/{{key}}, POST /object/{{kind}}/{{key}}/{{operation}}, GET /status, and POST /internal/… for peers",
+        "no endpoint {}; there are PUT, GET and DELETE /key/{{key}}, POST and GET /set/{{key}}, POST /object/{{kind}}/{{key}}/{{operation}}, POST /txn, GET /status, and POST /internal/… for peers",
         brief(&uri.path().into())
     );
     app.refuse(StatusCode::NOT_FOUND, &why)
@@ -290,6 +282,7 @@ async fn unknown_endpoint(State(app): Shared, uri: Uri) -> Refusal {
 async fn wrong_method(State(app): Shared, method: Method, uri: Uri) -> Refusal {
     let expected = match uri.path() {
         "/status" => "GET",
+        "/txn" => "POST",
         path if path.starts_with("/internal/") || path.starts_with("/object/") => "POST",
         path if path.starts_with("/set/") => "POST or GET",
         _ => "PUT, GET or DELETE",

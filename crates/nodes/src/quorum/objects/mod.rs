@@ -52,7 +52,7 @@ use crate::task;
 const RACE: Duration = Duration::from_millis(30);
 
 /// Why an operation is not acknowledged.
-enum Failure {
+pub(super) enum Failure {
     /// This node does not lead, or not enough replicas confirm that. There was no effect.
     NotLeader,
     /// The object's state does not allow it. There was no effect.
@@ -82,14 +82,21 @@ pub(super) async fn serve(
     {
         *unpoisoned(app.unconfirmed.lock()).entry(key).or_default() += i64::from(*by);
     }
-    let (status, why, leader) = match done {
-        Ok(value) => return Ok(answer::json(StatusCode::OK, &json!({"success": true, "value": value}))),
-        Err(Failure::NotLeader) => {
-            let leader = node.follow().borrow().leader.clone();
+    Ok(match done {
+        Ok(value) => answer::json(StatusCode::OK, &json!({"success": true, "value": value})),
+        Err(failure) => failed(&app, failure),
+    })
+}
+
+/// The answer to an operation that is not acknowledged.
+pub(super) fn failed(app: &App, failure: Failure) -> Response {
+    let (status, why, leader) = match failure {
+        Failure::NotLeader => {
+            let leader = app.node.follow().borrow().leader.clone();
             (StatusCode::SERVICE_UNAVAILABLE, "not the leader: nothing was written", leader)
         }
-        Err(Failure::Refused(why)) => (StatusCode::CONFLICT, why, None),
-        Err(Failure::Unknown) => (
+        Failure::Refused(why) => (StatusCode::CONFLICT, why, None),
+        Failure::Unknown => (
             StatusCode::INTERNAL_SERVER_ERROR,
             "not enough replicas answered in time: the outcome is unknown",
             None,
@@ -97,7 +104,7 @@ pub(super) async fn serve(
     };
     let fields =
         app.spelling.object([("success", false.into()), ("error", why.into()), ("leaderId", json!(leader))]);
-    Ok(answer::json(status, &fields.into()))
+    answer::json(status, &fields.into())
 }
 
 /// Answers a read from what is on this node's disk.
@@ -138,7 +145,7 @@ async fn perform(node: &Arc<Node>, key: &str, operation: &Operation) -> Result<J
 }
 
 /// Step 1, unless this leader has made a version of `key` in its term. Returns that term.
-async fn prepare(node: &Arc<Node>, key: &str, deadline: Instant) -> Option<u64> {
+pub(super) async fn prepare(node: &Arc<Node>, key: &str, deadline: Instant) -> Option<u64> {
     let (term, is_prepared) = node.change(|state, _| {
         let is_own = state.get(key).is_some_and(|entry| entry.item.version.term() == state.term());
         state.standing().ready.then_some((state.term(), is_own))

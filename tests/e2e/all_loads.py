@@ -17,6 +17,13 @@ def need(condition):
         raise RefusedError
 
 
+def step(action, key, value):
+    if action == "r":
+        return [action, key, state.get(key)]
+    state[key] = [*state.get(key, []), value] if action == "append" else value
+    return [action, key, value]
+
+
 def perform(f, key, value):
     held = state.get(key)
     match kind, f:
@@ -51,6 +58,8 @@ def perform(f, key, value):
             held[str(value["to"])] += value["amount"]
         case "unique-ids", "generate":
             return f"id-{next(numbers)}"
+        case "txn", "txn":
+            return [step(*each) for each in value]
         case _:
             sys.exit(f"no operation {f}")
     return None

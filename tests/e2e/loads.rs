@@ -1,6 +1,8 @@
 //! The loads against the objects of the bundled quorum store. `harness selftest` adds faults and bugs.
 
-use crate::support::{Ended, Lab, check, shipped};
+use serde_json::Value as Json;
+
+use crate::support::{Ended, Lab, cases, check, shipped};
 
 /// Patient, and without faults. Keys are never replaced, so that clients meet however slow the machine is.
 const SHORT: [&str; 8] = [
@@ -98,4 +100,55 @@ fn the_correct_store_issues_no_id_twice() {
 #[test]
 fn try_shows_the_operations_of_unique_ids() {
     is_tried("unique-ids", &["generate at n", "done: 1"]);
+}
+
+#[test]
+fn the_correct_store_serializes_transactions_and_is_read_in_the_end() {
+    let lab = Lab::new("quorum-txn");
+    // Keys are replaced, so that the store has to seal some.
+    let flags = [&SHORT[..], &["--set=load.rotate=10ms", "--set=load.keys=16"]].concat();
+    let results = lab.start_file(&shipped("quorum/txn.toml"), &flags).wait().expect_code(0).json();
+    assert_eq!(check(&results, "strict-serializable")["verdict"], "valid", "{results}");
+    let history = std::fs::read_to_string(lab.history()).unwrap();
+    let events = history.lines().map(|line| serde_json::from_str::<Json>(line).unwrap());
+    // The six clients begin as the processes 0 to 5, and the three that read in the end are the next ones.
+    let is_final = |event: &Json| event["process"].as_u64().is_some_and(|process| (6..9).contains(&process));
+    let finals = events.filter(|event| event["type"] == "ok" && event["f"] == "txn" && is_final(event));
+    assert!(finals.count() >= 16);
+}
+
+#[test]
+fn try_shows_the_steps_of_a_transaction() {
+    is_tried("txn", &["txn at n", "\"append\""]);
+}
+
+#[test]
+fn try_shows_transactions_of_registers() {
+    let ended = start("try", "txn", &["--set=load.style=register", "--set=cluster.elect-within=30s"]);
+    assert!(ended.expect_code(0).stdout.contains("\"w\""), "{}", ended.stdout);
+}
+
+/// Under the faults of its workload, the store at `level` keeps that level, and the check `stronger` finds each of `kinds`.
+fn shows(level: &str, stronger: &str, kinds: &[&str]) {
+    let checks = format!(r#"--set=checks={{ {level} = "required", {stronger} = "expected-to-fail" }}"#);
+    let ended = start("run", "txn", &["--json", "--seed=1", &format!("--var=isolation={level}"), &checks]);
+    let results = ended.expect_code(0).json();
+    let violations = check(&results, stronger)["violations"].as_array().unwrap();
+    for kind in kinds {
+        let is_it = |found: &Json| found["kind"].as_str().unwrap().starts_with(kind);
+        assert!(violations.iter().any(is_it), "no {kind} in {results:#}");
+    }
+}
+
+cases! {
+    #[ignore = "slow tier: an anomaly needs transactions that overlap, which is a matter of timing"]
+    a_level_shows_what_it_permits {
+        read_uncommitted => shows("read-uncommitted", "read-committed", &["G1a", "G1b"]),
+        read_committed => shows("read-committed", "read-atomic", &["internal"]),
+        read_atomic => shows("read-atomic", "snapshot-isolation", &["lost-update"]),
+        snapshot_isolation => shows("snapshot-isolation", "serializable", &["G2-item"]),
+        repeatable_read => shows("repeatable-read", "strict-serializable", &["G-single"]),
+        serializable => shows("serializable", "strong-session-serializable", &["G-single"]),
+        strong_session => shows("strong-session-serializable", "strict-serializable", &["G-single"]),
+    }
 }

@@ -282,6 +282,8 @@ cases!(#[ignore = "slow tier: needs python3"] a_load_is_served {
     lock => serves(&["load.kind=lock"], &["lock", "fencing"], "acquire release write"),
     bank => serves(&["load.kind=bank"], &["bank"], "open read transfer"),
     unique_ids => serves(&["load.kind=unique-ids"], &["unique-ids"], "generate"),
+    txn => serves(&["load.kind=txn"], &["strict-serializable"], "txn"),
+    txn_of_registers => serves(&["load.kind=txn", "load.style=register"], &["read-committed"], "txn"),
 });
 
 /// Follows the commands that `harness init client` prints. Its workload cuts n1 off from the clients.

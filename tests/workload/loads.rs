@@ -23,6 +23,20 @@ fn what_a_load_cannot_do_is_refused() {
         ("bank", "load.mix={ transfer = 1, open = 1 }", "has `open`, which is performed once"),
         ("counter", "load.value-size=1KiB", "which writes no values"),
         ("queue", "load.zipf=-1", "load.zipf"),
+        ("queue", "load.style=append", "`load.style` applies only to transactions"),
+        ("txn", "load.style=list", "expected append or register"),
+        ("txn", "load.once=0.1", "`load.once` does not apply to transactions"),
+        ("txn", "checks.linearizability=required", "is for loads of kind"),
+        (
+            "txn",
+            r#"request=[{ at = "1s", node = "leader", f = "txn", value = '[["w", "x", "apple"]]' }]"#,
+            "expected `append` as a step, not `w`",
+        ),
+        (
+            "txn",
+            r#"request=[{ at = "1s", node = "n1", f = "txn", value = '[["append", "x", "a"], ["append", "x", "a"]]' }]"#,
+            "was written before",
+        ),
     ] {
         let errors = load(name, &[set]).unwrap_err();
         assert!(errors.contains(expected), "{set}: {errors}");
@@ -35,6 +49,13 @@ fn the_size_of_messages_leaves_values_as_they_are() {
     let sized = load("cas", &["load.size=1KiB"]).unwrap();
     assert_eq!((sized.load.size, sized.warnings.len()), (0, 1));
     assert_eq!(load("cas", &["load.value-size=1KiB"]).unwrap().load.size, 1024);
+}
+
+#[test]
+fn the_keys_of_transactions_last_for_as_many_turns_at_any_rate() {
+    let rotate_ms = |set| load("txn", &[set]).unwrap().load.rotate.unwrap().as_millis();
+    let sets = ["load.rate=200", "load.rate=20", "load.keys=8", "load.rate=0", "load.rotate=3s"];
+    assert_eq!(sets.map(rotate_ms), [320, 3200, 640, 10, 3000]);
 }
 
 #[test]
@@ -57,6 +78,18 @@ fn single_requests_have_the_input_of_their_operation() {
         ("lock", "release", "", "nothing"),
         ("bank", "transfer", r#"{"from": 0, "to": 1, "amount": 5}"#, r#"{"amount":5,"from":0,"to":1}"#),
         ("bank", "transfer", "apple", r#"{"from": …, "to": …, "amount": …}"#),
+        (
+            "txn",
+            "txn",
+            r#"[["append", "x", "apple"], ["r", "y", null]]"#,
+            r#"[["append","x","apple"],["r","y",null]]"#,
+        ),
+        ("txn", "txn", r#"[["append", "x", 100017]]"#, "is of the form that the load writes"),
+        ("txn", "txn", r#"[["w", "x", null]]"#, "expected a value to write, not null"),
+        ("txn", "txn", r#"[["r", "x", "apple"]]"#, "expected null as the value of a read"),
+        ("txn", "txn", r#"[["r", "17", null]]"#, "that begin with a letter"),
+        ("txn", "txn", "[]", "expected 1 to 100 steps"),
+        ("txn", "txn", "apple", r#"["r", KEY, null]"#),
     ] {
         let protocol = harness::client::Protocol::load(&format!("quorum-{name}"), Path::new(".")).unwrap();
         let request = SingleRequest::new(&protocol, f, "k1", text);

@@ -91,7 +91,10 @@ fn those_of_the_quorum_store_start_it_as_the_course_does() {
             }],
         };
         let node = render_node(&workload, 1, &facts).unwrap();
-        assert_eq!(node.argv[1..], ["node", "quorum"], "{name}");
+        // The course has no transactions.
+        let arguments =
+            if workload.load.kind.has_transactions() { &node.argv[1..3] } else { &node.argv[1..] };
+        assert_eq!(arguments, ["node", "quorum"], "{name}");
         let id = workload.cluster.nodes[1].clone();
         let expected = [
             ("NODE_ID", id),

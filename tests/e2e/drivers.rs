@@ -26,6 +26,14 @@ fn is_caught(workload: &str, weaker: &str, name: &str, kind: &str) {
     assert!(violations.iter().any(|found| found["kind"] == kind), "no {kind} in {results:#}");
 }
 
+/// The run passes, and the check `name`, of a stronger level than the system has, finds an anomaly of this kind.
+fn shows(workload: &str, name: &str, kind: &str) {
+    let results = run(workload, &[]);
+    assert_eq!(results["exit_code"], 0, "{results:#}");
+    let violations = check(&results, name)["violations"].as_array().unwrap();
+    assert!(violations.iter().any(|found| found["kind"] == kind), "no {kind} in {results:#}");
+}
+
 /// With the variable `missing`, the first node does not start, and names the documented command that installs it.
 fn names_its_packages(workload: &str, missing: &str) {
     let results = run(workload, &["--var", missing]);
@@ -42,6 +50,9 @@ cases! {
         postgresql => passes("postgresql/outage"),
         postgresql_loses_what_it_acknowledges_too_early =>
             is_caught("postgresql/outage", "synchronous_commit=off", "durability", "lost-acknowledged"),
+        postgresql_serializable => passes("postgresql/serializable"),
+        postgresql_repeatable_read_has_write_skew => shows("postgresql/repeatable-read", "serializable", "G2-item"),
+        postgresql_read_committed_loses_updates => shows("postgresql/read-committed", "snapshot-isolation", "lost-update"),
         redis_sentinel => passes("redis/sentinel"),
         redis_sentinel_discards_what_the_old_primary_took => is_caught("redis/sentinel", "wait=0", "set", "lost"),
         etcd_cas => passes("etcd/cas"),
@@ -64,6 +75,7 @@ cases! {
         nats_loses_what_is_only_in_memory => is_caught("nats/outage", "storage=memory", "durability", "lost-acknowledged"),
         zookeeper => passes("zookeeper/outage"),
         zookeeper_may_read_what_is_old => is_caught("zookeeper/outage", "first=pass", "linearizability", "not-linearizable"),
+        mariadb_repeatable_read_loses_updates => shows("mariadb/repeatable-read", "snapshot-isolation", "lost-update"),
         galera => passes("galera/outage"),
         galera_may_read_what_is_old => is_caught("galera/outage", "sync_wait=0", "linearizability", "not-linearizable"),
     }
@@ -83,6 +95,8 @@ cases! {
         rabbitmq_stream => names_its_packages("rabbitmq/outage", "python=false"),
         nats => names_its_packages("nats/outage", "python=false"),
         zookeeper => names_its_packages("zookeeper/outage", "python=false"),
+        postgresql_serializable => names_its_packages("postgresql/serializable", "python=false"),
+        mariadb => names_its_packages("mariadb/repeatable-read", "python=false"),
         galera => names_its_packages("galera/outage", "python=false"),
     }
 }

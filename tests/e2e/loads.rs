@@ -119,7 +119,7 @@ fn the_correct_store_serializes_transactions_and_is_read_in_the_end() {
 
 #[test]
 fn try_shows_the_steps_of_a_transaction() {
-    is_tried("txn", &["txn at n", "\"append\""]);
+    is_tried("txn", &["POST /txn", "\"append\""]);
 }
 
 #[test]

@@ -1,8 +1,8 @@
-//! The checks of isolation levels on list-append histories: `cargo bench --bench isolation -- [--huge] [ADYA]`.
+//! The checks of isolation levels on list-append histories: `cargo bench --bench isolation -- [--huge | --processes] [ADYA]`.
 //!
 //! First `harness check` as a whole process; `ADYA` is the binary of `cargo install adya`, which takes turns with it on the
 //! same file. Then the library on histories that have been read, from 10,000 transactions to a million, or with `--huge` to
-//! ten million.
+//! ten million; `--processes` leaves that out.
 
 use std::fs::File;
 use std::io::BufWriter;
@@ -26,6 +26,9 @@ fn main() -> Result<(), Error> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     // First, because the peak memory of a process is at least that of its parent when it is started.
     processes(arguments.iter().find(|argument| !argument.starts_with("--")))?;
+    if arguments.iter().any(|argument| argument == "--processes") {
+        return Ok(());
+    }
     let largest = if arguments.iter().any(|argument| argument == "--huge") { 7 } else { 6 };
     for count in (4..=largest).map(|power| 10_usize.pow(power)) {
         library(

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::evidence::describe_check;
 use super::style::{Paint, Style};
-use checks::isolation::Level;
+use checks::isolation::{Level, is_cycle};
 use checks::models::Model;
 use checks::operations::{Judged, Levels, picture};
 use checks::plain::CheckOptions;
@@ -151,6 +151,9 @@ fn size(proof: &Violation) -> String {
     match (proof.ops.len(), proof.details.as_ref().is_some_and(|details| details.minimal)) {
         (1, true) => "This operation alone is proof.".to_owned(),
         (count, true) => format!("These {count} operations are proof; none of them can be spared."),
+        (count, false) if is_cycle(proof.kind) => {
+            format!("These {count} operations are proof: the cycle, and those that its arrows rest on.")
+        }
         (count, false) => format!("These {count} operations are proof; fewer may do."),
     }
 }

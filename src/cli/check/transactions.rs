@@ -104,8 +104,8 @@ fn head(
     let plural = if history.len() == 1 { "transaction" } else { "transactions" };
     let format = format.map_or("unknown format", Format::name);
     let mut text = format!("{}: {} {plural} ({format})\n", style.text(name), history.len());
-    if options.initial == Initial::Default {
-        let start = "lists begin empty and registers nil; --initial 0 or x=0,y=0 chooses other values";
+    if options.initial == Initial::Default && history.has_registers() {
+        let start = "registers begin as nil; --initial 0 or --initial x=0,y=0 chooses other values";
         let _ = writeln!(text, "{}", style.wrap(start, 2));
     }
     for note in history.notes() {

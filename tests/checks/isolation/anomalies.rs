@@ -112,6 +112,22 @@ fn appends_that_nobody_read_must_not_overlap_under_snapshot_isolation() {
     assert_eq!(kinds(&judged(&history, Level::SnapshotIsolation)), ["G-single"]);
 }
 
+#[test]
+fn a_long_fork_of_registers_is_not_given_the_name_of_a_worse_anomaly() {
+    let history = read(&edn("w x 0, w y 0 ; w x 1 | w y 1 | r x 1, r y 0 | r x 0, r y 1"));
+    let found = kinds(&judged(&history, Level::SnapshotIsolation));
+    assert!(found == ["G-nonadjacent"] || found == ["no-version-order"], "{found:?}");
+}
+
+#[test]
+fn a_transaction_that_writes_many_keys_is_seen_whole_or_not_at_all() {
+    let all: Vec<String> = (0..100).map(|key| format!("w k{key} 1")).collect();
+    for (found, expected) in [("1", Verdict::Valid), ("nil", Verdict::Invalid)] {
+        let history = read(&edn(&format!("{} ; r k3 1, r k70 {found}", all.join(", "))));
+        assert_eq!(judged(&history, Level::ReadAtomic).verdict, expected);
+    }
+}
+
 /// `UPDATE_DOCS=1` writes the pictures anew.
 #[test]
 fn the_documentation_has_the_picture_of_each_anomaly() {

@@ -6,6 +6,7 @@
 
 mod columns;
 mod curves;
+mod cycle;
 mod diagram;
 mod html;
 mod messages;
@@ -230,7 +231,7 @@ fn of_violation(
     // A cycle is the proof itself, so it comes before the picture of when its transactions ran.
     let cycle = violation.diagram.as_ref().filter(|_| checks::isolation::is_cycle(&violation.kind));
     if let Some(cycle) = cycle {
-        let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(cycle));
+        out.push_str(&cycle::draw(cycle));
     }
     if let Some(drawing) = diagram::draw(results, violation, files) {
         let arrows = if drawing.wide.contains("class=\"message") { ARROWS } else { "" };

@@ -34,6 +34,11 @@ impl Shape {
         self.begin(txn) + self.split
     }
 
+    /// Whether an edge is known to be an rw, which it shows only if a transaction is two vertices.
+    pub(super) fn is_miss(self, from: u32, to: u32) -> bool {
+        self.txn(from).is_some_and(|txn| from != self.commit(txn) && to != self.commit(txn))
+    }
+
     /// `None` for a junction.
     #[inline]
     pub(super) fn txn(self, vertex: u32) -> Option<u32> {

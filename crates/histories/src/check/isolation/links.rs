@@ -8,6 +8,7 @@ use super::observed::{INITIAL, Observed, STRAY};
 use super::versions::{Fact, Why};
 use crate::history::Outcome;
 use crate::history::hash::FastMap;
+use crate::sorted;
 
 /// The most transactions that one sentence lists.
 const MAX_LISTED: usize = 8;
@@ -72,18 +73,19 @@ impl<'a> Links<'a> {
             Rules::Time if has_ended => Some(Dependency::Realtime),
             _ => None,
         };
-        let pairs = steps.of(one).flat_map(|from| steps.of(other).map(move |to| [from, to]));
-        let of_data =
-            pairs.filter(|[from, to]| steps.get(*from).key == steps.get(*to).key).filter_map(|pair| {
-                self.of_steps(pair).map(|(dependency, fact)| Link {
-                    dependency,
-                    txns,
-                    steps: Some(pair),
-                    fact,
-                })
-            });
+        // Some transactions write or read all keys.
+        let by_key = &sorted(steps.of(other).map(|to| (steps.get(to).key, to)));
+        let pairs = steps.of(one).flat_map(|from| {
+            let key = steps.get(from).key;
+            let rest = &by_key[by_key.partition_point(|(known, _)| *known < key)..];
+            rest.iter().take_while(move |(known, _)| *known == key).map(move |(_, to)| [from, *to])
+        });
+        let of_data = pairs.filter_map(|pair| {
+            self.of_steps(pair).map(|(dependency, fact)| Link { dependency, txns, steps: Some(pair), fact })
+        });
         let of_time = of_time.map(|dependency| Link { dependency, txns, steps: None, fact: None });
-        let is_deduced = |link: &Link<'_>| link.fact.is_some_and(|fact| matches!(fact.why, Why::Forced(_)));
+        let is_deduced =
+            |link: &Link<'_>| link.fact.is_some_and(|fact| matches!(fact.why, Why::Forced { .. }));
         // A deduced ww would hide the plainer reason from which it was deduced.
         of_data
             .chain(of_time)
@@ -181,14 +183,35 @@ impl<'a> Links<'a> {
                 let (name, writer) = (self.name(*reader), who(history, fact.earlier));
                 (format!("{name} saw another write of {writer}, and read {later}"), vec![*reader])
             }
-            Why::Forced(txns) => {
+            Why::Forced { txns, .. } => self.plain_reason(fact, txns).unwrap_or_else(|| {
                 let mut names: Vec<String> =
                     txns.iter().take(MAX_LISTED).map(|txn| self.name(*txn)).collect();
                 names.extend((txns.len() > MAX_LISTED).then(|| format!("{} more", txns.len() - MAX_LISTED)));
                 (format!("the other order leads to a cycle among {}", names.join(", ")), txns.clone())
-            }
+            }),
         };
         (format!(" {later} is newer than {earlier}: {why}."), witnesses)
+    }
+
+    /// Why an order of versions is forced, if one dependency says it: the earlier writer comes before the later one, or
+    /// before one of `txns` that read the later version.
+    fn plain_reason(&self, fact: &Fact, txns: &[u32]) -> Option<(String, Vec<u32>)> {
+        let observed = self.observed;
+        let earlier = observed.txn(fact.earlier);
+        let reads = txns.iter().flat_map(|txn| observed.steps.of(*txn));
+        let reads = reads.filter(|read| observed.source[*read as usize] == fact.later);
+        std::iter::once(fact.later).chain(reads).find_map(|step| {
+            let link = self.between(earlier, observed.txn(step))?;
+            (link.dependency != Dependency::Rw && link.fact.is_none()).then(|| {
+                let (text, mut witnesses) = self.explain(&link, &link.txns);
+                witnesses.extend(link.txns);
+                let text = text.trim_end_matches('.');
+                match step == fact.later {
+                    true => (text.to_owned(), witnesses),
+                    false => (format!("{text}, and yet {}", told(observed.history, step)), witnesses),
+                }
+            })
+        })
     }
 
     pub(super) fn name(&self, txn: u32) -> String {

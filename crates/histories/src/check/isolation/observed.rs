@@ -362,12 +362,14 @@ impl<'a> Observed<'a> {
         let (history, steps) = (self.history, self.steps);
         let longest = self.longest[steps.get(read).key as usize];
         self.findings.add(history, Kind::Incompatible, &[read, longest], || {
-            let pairs = steps.list(read).iter().zip(steps.list(longest));
-            let place = pairs.take_while(|(one, other)| one == other).count() + 1;
+            let mut pairs = (1_u32..).zip(steps.list(read).iter().zip(steps.list(longest)));
+            let difference = pairs.find(|(_, (one, other))| one != other).map(|(place, (one, other))| {
+                let (one, other) = (steps.show_value(*one), steps.show_value(*other));
+                format!("Element {place} is {one} in the one and {other} in the other")
+            });
+            let difference = difference.unwrap_or_else(|| "These differ".to_owned());
             let (one, other) = (told(history, read), told(history, longest));
-            format!(
-                "{one} and {other}. These differ in element {place}, although a list only grows at its end"
-            )
+            format!("{one} and {other}. {difference}, although a list only grows at its end")
         });
         let mut seen = FastSet::default();
         for element in steps.list(read) {

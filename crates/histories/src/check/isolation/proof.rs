@@ -100,7 +100,8 @@ fn named(links: &Links<'_>, cycle: &[Link<'_>], keys: &[u32]) -> (&'static str, 
     let count = |dependency: Dependency| edges.iter().filter(|edge| **edge == dependency).count();
     let rests_on =
         |is: fn(&Why) -> bool| cycle.iter().any(|link| link.fact.is_some_and(|fact| is(&fact.why)));
-    let is_deduced = rests_on(|why| matches!(why, Why::Forced(_)));
+    let is_deduced = rests_on(|why| matches!(why, Why::Forced { .. }));
+    let may_be_milder = rests_on(|why| matches!(why, Why::Forced { is_mild: true, .. }));
     if rests_on(|why| matches!(why, Why::SeenBy(_))) {
         return (FRACTURED_READ, "A transaction saw some writes of another and missed the rest");
     }
@@ -123,7 +124,8 @@ fn named(links: &Links<'_>, cycle: &[Link<'_>], keys: &[u32]) -> (&'static str, 
         Rules::Time if is_deduced || count(Realtime) > 0 => 2,
         _ => 0,
     };
-    if is_deduced && row < if links.rules == Rules::Serial { 4 } else { 2 } {
+    let mildest = if links.rules == Rules::Serial { 4 } else { 2 + usize::from(may_be_milder) };
+    if is_deduced && row < mildest {
         return (NO_VERSION_ORDER, "Each order of the versions leads to a cycle, of which this is one");
     }
     let read_of = |link: &Link<'_>| match (link.dependency, link.steps) {

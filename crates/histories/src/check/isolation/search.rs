@@ -45,10 +45,13 @@ struct Grounds {
     /// Ids of choices, in order.
     guesses: Vec<u32>,
     txns: Vec<u32>,
+    /// Whether one of the cycles has several rw. Only the graph of snapshots shows that.
+    is_mild: bool,
 }
 
 impl Grounds {
     fn add(&mut self, other: &Grounds) {
+        self.is_mild |= other.is_mild;
         for (own, more) in [(&mut self.guesses, &other.guesses), (&mut self.txns, &other.txns)] {
             own.extend(more);
             own.sort();
@@ -64,8 +67,8 @@ impl Grounds {
 /// Why a pair cannot be in an order.
 struct Obstacle {
     grounds: Grounds,
-    /// Whether the cycle has an rw of that pair.
-    is_by_read: bool,
+    /// Whether the cycle has several rw, and whether it has one of that pair.
+    rank: (bool, bool),
 }
 
 struct Search<'a> {
@@ -233,13 +236,12 @@ impl Search<'_> {
         self.check_budget()?;
         match (self.obstacle(pair), self.obstacle(reversed)) {
             (None, None) if !may_guess => return Ok(false),
-            (None, None) => self.choose(pair, Grounds { guesses: vec![self.next_id], txns: Vec::new() }),
+            (None, None) => self.choose(pair, Grounds { guesses: vec![self.next_id], ..Grounds::default() }),
             (None, Some(obstacle)) => self.choose(pair, obstacle.grounds),
             (Some(obstacle), None) => self.choose(reversed, obstacle.grounds),
-            // A proof shows one of the two cycles and only mentions the other. One with a read tells more.
-            (Some(one), Some(other)) if other.is_by_read && !one.is_by_read => {
-                self.insist(reversed, one.grounds)?
-            }
+            // A proof shows one of the two cycles and only mentions the other. The milder one is what is certain, and
+            // one with a read tells more.
+            (Some(one), Some(other)) if other.rank > one.rank => self.insist(reversed, one.grounds)?,
             (Some(_), Some(other)) => self.insist(pair, other.grounds)?,
         }
         Ok(true)
@@ -261,7 +263,7 @@ impl Search<'_> {
                 let fact = |((earlier, later), grounds): (Pair, Grounds)| Fact {
                     earlier,
                     later,
-                    why: Why::Forced(grounds.txns),
+                    why: Why::Forced { txns: grounds.txns, is_mild: grounds.is_mild },
                 };
                 return Err(Failure::Refuted(certain.cloned().chain([(pair, grounds)]).map(fact).collect()));
             };
@@ -291,16 +293,18 @@ impl Search<'_> {
         let mut grounds = Grounds::default();
         let mut txns = vec![self.observed.txn(pair.0)];
         let mut vertex = edges[closing].0;
+        let mut misses = usize::from(closing > 0);
         while vertex != NONE {
             let (_, before, choice) = self.reached[vertex as usize];
+            misses += usize::from(before != NONE && self.graph.shape.is_miss(before, vertex));
             txns.extend(self.graph.shape.txn(vertex));
             if let Some((_, more)) = self.choices.get(&choice) {
                 grounds.add(more);
             }
             vertex = before;
         }
-        grounds.add(&Grounds { guesses: Vec::new(), txns });
-        Some(Obstacle { grounds, is_by_read: closing > 0 })
+        grounds.add(&Grounds { guesses: Vec::new(), txns, is_mild: misses > 1 });
+        Some(Obstacle { grounds, rank: (misses > 1, closing > 0) })
     }
 
     /// Whether there is a path. If `start` is before `goal` and there is none, all that it reaches before `goal` is marked.

@@ -26,7 +26,11 @@ pub(super) enum Why {
     /// This transaction saw the writer of the earlier one, and read the later one.
     SeenBy(u32),
     /// The other order leads to a cycle among these transactions, whatever the order of the other versions.
-    Forced(Vec<u32>),
+    Forced {
+        txns: Vec<u32>,
+        /// Whether that may be no worse than a G-nonadjacent.
+        is_mild: bool,
+    },
 }
 
 pub(super) struct Versions {
@@ -104,10 +108,16 @@ impl Versions {
 /// # Errors
 /// A writer, and a reader that saw it and certainly missed another of its writes.
 pub(super) fn of_atomic_reads(observed: &Observed<'_>) -> Result<Vec<Fact>, [u32; 2]> {
+    const MANY_STEPS: usize = 64;
     let steps = observed.steps;
     let (mut facts, mut writers) = (Vec::new(), Vec::new());
     // By key: the last read that has a source.
     let mut reads = vec![NONE; steps.keys.len()];
+    // A transaction that loads all keys is read by many, and each of these looks up only its own keys.
+    let is_large = |txn: u32| steps.of(txn).len() > MANY_STEPS;
+    let large = (0_u32..).zip(&steps.all).filter(|(at, step)| is_large(step.txn) && observed.is_version(*at));
+    let of_large: FastMap<(u32, u32), u32> = large.map(|(at, step)| ((step.txn, step.key), at)).collect();
+    let mut writes = Vec::new();
     for reader in 0..observed.committed.len() as u32 {
         writers.clear();
         for read in steps.of(reader).filter(|read| observed.source[*read as usize] != NONE) {
@@ -117,9 +127,16 @@ pub(super) fn of_atomic_reads(observed: &Observed<'_>) -> Result<Vec<Fact>, [u32
         }
         writers.sort_unstable();
         writers.dedup();
-        for write in
-            writers.iter().flat_map(|writer| steps.of(*writer)).filter(|step| observed.is_version(*step))
-        {
+        for &writer in &writers {
+            if is_large(writer) && steps.of(reader).len() < steps.of(writer).len() {
+                writes.extend(
+                    steps.of(reader).filter_map(|step| of_large.get(&(writer, steps.get(step).key)).copied()),
+                );
+            } else {
+                writes.extend(steps.of(writer).filter(|step| observed.is_version(*step)));
+            }
+        }
+        for write in writes.drain(..) {
             let read = reads[steps.get(write).key as usize];
             if !steps.of(reader).contains(&read) {
                 continue;

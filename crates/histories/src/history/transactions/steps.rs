@@ -104,6 +104,8 @@ impl Steps {
         let name = shortened(&self.values.get(name).plain());
         match self.scopes.get(scope as usize).filter(|scope| !scope.is_nil()) {
             Some(scope) => format!("{}/{name}", shortened(&scope.plain())),
+            // A bare number would look like a value: "appended 9 to 9".
+            None if name.starts_with(|first: char| first.is_ascii_digit()) => format!("key {name}"),
             None => name,
         }
     }

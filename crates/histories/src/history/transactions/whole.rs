@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use super::decode::Decoder;
-use super::steps::Steps;
+use super::steps::{Action, Step, Steps};
 use crate::history::calls::{Call, Calls, ValueId};
 use crate::history::{Outcome, Value};
 
@@ -64,6 +64,12 @@ impl Transactions {
 
     pub fn is_empty(&self) -> bool {
         self.calls.is_empty()
+    }
+
+    /// Whether some key is no list, so that it may have an initial value.
+    pub fn has_registers(&self) -> bool {
+        let is_value = |step: &Step| matches!(step.action, Action::Write(_) | Action::Value(_));
+        self.steps.all.iter().any(is_value)
     }
 
     /// Warnings from reading the history, as sentences.

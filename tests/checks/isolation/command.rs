@@ -65,6 +65,7 @@ fn bad_input_is_refused_with_its_line() {
     let good = edn("a x 1 ; r x [1]");
     for (text, expected) in [
         (edn("a x 1 ; a x 1"), ":3: 1 is appended to x twice"),
+        (edn("a x 2 ; a x 1 ; a x 3 ; a x 1"), ":7: 1 is appended to x twice"),
         (edn("w x 1 ; w x 1"), ":3: 1 is written to x twice"),
         (edn("w x 1 ; a x 2"), ":3: x is written and appended to"),
         (edn("a x 1 ; cas x 2"), ":3: expected a step of r, w or append, found \"cas\""),

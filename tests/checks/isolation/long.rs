@@ -30,10 +30,7 @@ fn a_store_has_its_level_and_no_stronger_one(size: Size) {
             let mut simulation = Simulation::new(store, size.pick(3_000, 20_000), seed);
             (simulation.registers, simulation.unknown) = (registers, 0.02);
             let history = simulated(&simulation);
-            // Without time to guide it, the search may give up on the levels in between.
-            for level in
-                Level::ALL.into_iter().filter(|level| own.implies(*level) && (!registers || *level == own))
-            {
+            for level in Level::ALL.into_iter().filter(|level| own.implies(*level)) {
                 let result = judged(&history, level);
                 assert_eq!(result.verdict, Verdict::Valid, "{level} of {simulation:?}: {result:#?}");
             }

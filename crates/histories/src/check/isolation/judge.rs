@@ -133,6 +133,15 @@ impl<'a> Judge<'a> {
         budget: Budget,
     ) -> (Vec<PlainViolation>, Option<String>) {
         let (own, weaker) = level.rules();
+        // Time guides the search for an order of a register's versions, and most systems do keep to it.
+        let is_register = |key: &u32| self.observed.steps.keys[*key as usize].is_register;
+        if may_search
+            && own != Rules::Time
+            && self.versions.contested(&self.observed, own).iter().any(is_register)
+            && matches!(self.decide(Rules::Time, true, budget.within(budget.left() / 4)), Decision::Holds)
+        {
+            return (Vec::new(), None);
+        }
         match self.decide(own, may_search, budget) {
             Decision::Holds => (Vec::new(), None),
             Decision::Unknown(why) => (Vec::new(), Some(why)),

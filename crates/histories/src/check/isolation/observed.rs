@@ -182,7 +182,7 @@ impl<'a> Observed<'a> {
     fn append_of(&mut self, read: u32, element: ValueId) -> Option<u32> {
         let (history, steps) = (self.history, self.steps);
         let key = steps.get(read).key;
-        let write = steps.writes.get(&(key, element)).copied().filter(|_| steps.keys[key as usize].is_list);
+        let write = steps.write_of(key, element).filter(|_| steps.keys[key as usize].is_list);
         if write.is_none() {
             self.findings.add(history, Kind::Garbage, &[read], || {
                 format!("{}, but no transaction appended {}", told(history, read), steps.show_value(element))
@@ -255,8 +255,13 @@ impl<'a> Observed<'a> {
                 let before = std::mem::replace(&mut own.read, at);
                 if before != NONE && self.source[before as usize] != source {
                     self.findings.add(history, Kind::Internal, &[at], || {
+                        let between = (own.write != NONE && own.write > before).then(|| steps.show(own.write));
+                        let between = between.map(|write| format!(", {write},")).unwrap_or_default();
                         let (before, after) = (told(history, before), steps.show(at));
-                        format!("{before} and then {after}, which its own steps do not explain")
+                        format!(
+                            "{before}{between} and then {after}. The read did not repeat: the two show different \
+                             writes of other transactions"
+                        )
                     });
                 }
             }
@@ -328,7 +333,7 @@ impl<'a> Observed<'a> {
         let (history, steps) = (self.history, self.steps);
         let Step { key, action, .. } = steps.get(read);
         let value = if let Action::Value(value) = action { value } else { ValueId::NIL };
-        let write = steps.writes.get(&(key, value)).copied().filter(|_| steps.keys[key as usize].is_register);
+        let write = steps.write_of(key, value).filter(|_| steps.keys[key as usize].is_register);
         if own.write != NONE && write != Some(own.write) {
             self.overlooked(read, own.write);
         }
@@ -403,7 +408,7 @@ fn initial_values(steps: &Steps, initial: &Initial) -> Result<Vec<Option<ValueId
                 "{name} is a list, which begins empty: expected initial values of registers only"
             ));
         }
-        if value.is_some_and(|value| steps.writes.contains_key(&(id, value))) {
+        if value.is_some_and(|value| steps.write_of(id, value).is_some()) {
             return Err(format!(
                 "the initial value {given} is also written to {name}: expected each value once for a key, so that a \
                  read shows who wrote it"

@@ -174,7 +174,7 @@ impl<'a, R: Read> Edn<'a, R> {
                 continue;
             }
             if field == Field::Value
-                && let Some(length) = pairing.scan(self.bytes.rest(), b"nil")
+                && let Some(length) = pairing.scan(self.bytes.rest(), Dialect::Edn)
             {
                 self.bytes.skip(length);
                 continue;

@@ -11,6 +11,7 @@ use crate::history::syntax::error::{ParseError, expected};
 use crate::history::syntax::json::{Cursor, Token};
 use crate::history::syntax::limits::{MAX_TEXT, Size, too_long};
 use crate::history::syntax::line::Line;
+use crate::history::syntax::strings::Dialect;
 use crate::history::syntax::wrapper::SECOND_LIST;
 
 const AN_EVENT: &str = "an event, `{\"process\":…,\"type\":…}`";
@@ -117,10 +118,12 @@ fn object<R: Read>(bytes: &mut Bytes<R>, pairing: &mut Pairing, place: Place) ->
         let (mut cursor, mut line) =
             (Cursor::new(text, began, Size::new(pairing.is_ours())), Line::default());
         let parsed = match place {
-            Place::Alone | Place::InList => line.read(&mut cursor).map(|()| false),
+            Place::Alone | Place::InList => {
+                line.read_with(&mut cursor, |text| pairing.scan(text, Dialect::Json)).map(|()| false)
+            }
             Place::First | Place::AfterList => {
                 let is_first = place == Place::First && cursor.eat(b"{");
-                line.read_members(&mut cursor, is_first, true)
+                line.read_members(&mut cursor, is_first, true, |_| None)
             }
         };
         let (length, ended) = (cursor.at, cursor.line);
@@ -158,7 +161,11 @@ fn add(line: &Line, source: &[u8], number: u64, pairing: &mut Pairing) -> Result
     // Nearly all events of long histories are like this one, and need none of the decisions of a draft.
     if let Line { index: Token::Int(index), time: Token::Int(time), details: None, .. } = *line
         && let (Token::Int(process), Token::Plain(kind), Token::Plain(f)) = (line.process, line.kind, line.f)
-        && let (Token::Plain(key), Token::Null | Token::Int(_)) = (line.key, line.value)
+        && let Token::Plain(_) | Token::Null = line.key
+        && let Some(value) = match line.value {
+            Token::Null | Token::Int(_) => Some(line.value),
+            _ => pairing.has_scanned().then_some(Token::Null),
+        }
         && let (Ok(process), Some(kind)) = (u32::try_from(process), EventType::from_name(kind))
         && !pairing.watched()
     {
@@ -167,8 +174,8 @@ fn add(line: &Line, source: &[u8], number: u64, pairing: &mut Pairing) -> Result
             actor: Actor::Numbered(process),
             kind,
             f: pairing.function(f),
-            key: Some(pairing.text_key(key)),
-            value: &line.value.to_json(),
+            key: if let Token::Plain(key) = line.key { Some(pairing.text_key(key)) } else { None },
+            value: &value.to_json(),
             time: Some(Time::of_whole(time)),
             index: u64::try_from(index).ok(),
             error: None,
@@ -196,9 +203,8 @@ fn add_draft(line: &Line, source: &[u8], number: u64, pairing: &mut Pairing) -> 
     set(&mut draft, Field::Type, line.kind, pairing);
     set(&mut draft, Field::F, line.f, pairing);
     set(&mut draft, Field::Key, line.key, pairing);
-    let is_scanned = matches!(line.value, Token::Other(text) if pairing.scan(text, b"null").is_some());
     // No check of operations uses the value of a snapshot, which is large.
-    if !is_scanned && !matches!(line.f, Token::Plain(b"snapshot")) {
+    if !pairing.has_scanned() && !matches!(line.f, Token::Plain(b"snapshot")) {
         set(&mut draft, Field::Value, line.value, pairing);
     }
     if let Some(details) = &line.details {

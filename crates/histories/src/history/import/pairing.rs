@@ -13,7 +13,7 @@ use crate::history::model::{returns_input, single_copy_name};
 use crate::history::open::{Invoked, OpenOps, Unpaired};
 use crate::history::syntax::error::{counted, printable};
 use crate::history::syntax::recent::Recent;
-use crate::history::syntax::strings::text;
+use crate::history::syntax::strings::{Dialect, text};
 use crate::history::transactions::decode::Decoder;
 use crate::history::{Level, Outcome, Value};
 
@@ -130,8 +130,8 @@ impl<'a> Pairing<'a> {
     /// Tries to take the value of the next event, with which `text` begins, as the steps of a transaction. Returns its
     /// length in bytes.
     #[inline]
-    pub(super) fn scan(&mut self, text: &[u8], nil: &[u8]) -> Option<usize> {
-        self.decoder.as_mut()?.scan(text, nil)
+    pub(super) fn scan(&mut self, text: &[u8], dialect: Dialect) -> Option<usize> {
+        self.decoder.as_mut()?.scan(text, dialect)
     }
 
     pub(super) fn has_scanned(&self) -> bool {

@@ -40,6 +40,17 @@ impl<'a> Line<'a> {
     /// Reads an event, whose `{` is at the cursor.
     #[inline]
     pub fn read(&mut self, cursor: &mut Cursor<'a>) -> Parsed<()> {
+        self.read_with(cursor, |_| None)
+    }
+
+    /// As [`Line::read`]. `scan` may take the member `value` from the start of a text: it has then checked its syntax,
+    /// and returns its length.
+    #[inline]
+    pub fn read_with(
+        &mut self,
+        cursor: &mut Cursor<'a>,
+        scan: impl FnMut(&[u8]) -> Option<usize>,
+    ) -> Parsed<()> {
         let mut rest = cursor.rest();
         // Expecting the members in the recorder's order is faster than looking up each name.
         macro_rules! usual {
@@ -55,12 +66,22 @@ impl<'a> Line<'a> {
         );
         let has_read_none = rest.len() == cursor.rest().len();
         cursor.advance_to(&rest[usize::from(has_read_none)..]);
-        if cursor.eat(b"}") { Ok(()) } else { self.read_members(cursor, has_read_none, false).map(drop) }
+        if cursor.eat(b"}") {
+            Ok(())
+        } else {
+            self.read_members(cursor, has_read_none, false, scan).map(drop)
+        }
     }
 
     /// Reads members up to the end of the object; the next one may be its `first`. With `may_wrap` the object may hold
     /// the list of all events: the cursor then stops at that list, and the result is true.
-    pub fn read_members(&mut self, cursor: &mut Cursor<'a>, mut first: bool, may_wrap: bool) -> Parsed<bool> {
+    pub fn read_members(
+        &mut self,
+        cursor: &mut Cursor<'a>,
+        mut first: bool,
+        may_wrap: bool,
+        mut scan: impl FnMut(&[u8]) -> Option<usize>,
+    ) -> Parsed<bool> {
         while let Some(name) = cursor.name(std::mem::take(&mut first))? {
             let name = name.name();
             if may_wrap
@@ -69,6 +90,14 @@ impl<'a> Line<'a> {
                 && is_list_of_events(&name, cursor.rest())
             {
                 return Ok(true);
+            }
+            if *name == *b"value"
+                && cursor.next_byte().is_some()
+                && let Some(length) = scan(cursor.rest())
+            {
+                self.value = Token::Other(&cursor.rest()[..length]);
+                cursor.at += length;
+                continue;
             }
             let value = cursor.value()?;
             if let Some(member) = self.member(&name) {

@@ -7,6 +7,7 @@ use super::steps::{Action, Key, Step, Steps};
 use crate::history::Value;
 use crate::history::calls::ValueId;
 use crate::history::hash::FastMap;
+use crate::history::syntax::strings::Dialect;
 
 /// Ids of transactions and steps must fit a [`ValueId::small`], and twice as many vertices must fit 32 bits.
 const MAX_STEPS: usize = 1 << 30;
@@ -30,10 +31,10 @@ pub(crate) struct Decoder {
 }
 
 impl Decoder {
-    /// Tries to take the steps of the current event from the text; `nil` is how the format spells that. Returns their
-    /// length in bytes.
-    pub(crate) fn scan(&mut self, text: &[u8], nil: &[u8]) -> Option<usize> {
-        let length = self.parser.scan(text, nil);
+    /// Tries to take the steps of the current event from the text. Returns their length in bytes.
+    #[inline]
+    pub(crate) fn scan(&mut self, text: &[u8], dialect: Dialect) -> Option<usize> {
+        let length = self.parser.scan(text, dialect);
         self.scanned = length.is_some();
         length
     }
@@ -84,7 +85,14 @@ impl Decoder {
     fn key(&mut self, scope: u32, name: ValueId) -> u32 {
         let keys = &mut self.steps.keys;
         *self.key_ids.entry((scope, name)).or_insert_with(|| {
-            keys.push(Key { scope, name, is_list: false, is_register: false, list: Vec::new() });
+            keys.push(Key {
+                scope,
+                name,
+                is_list: false,
+                is_register: false,
+                list: Vec::new(),
+                writes: Vec::new(),
+            });
             keys.len() as u32 - 1
         })
     }
@@ -95,7 +103,7 @@ impl Decoder {
         known.is_list |= verb == Verb::Append;
         known.is_register |= verb == Verb::Write;
         let (name, is_both) = (known.name, known.is_list && known.is_register);
-        let is_repeated = self.steps.writes.insert((key, value), self.steps.all.len() as u32).is_some();
+        let is_repeated = !self.steps.add_write(key, value);
         if !is_both && !is_repeated {
             return Ok(());
         }

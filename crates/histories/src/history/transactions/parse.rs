@@ -9,6 +9,10 @@ use super::steps::shortened;
 use crate::history::Value;
 use crate::history::calls::{ValueId, Values};
 use crate::history::hash::FastMap;
+use crate::history::syntax::strings::Dialect;
+
+/// Steps of up to so many bytes are within the limits on an event.
+const MAX_SCANNED: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verb {
@@ -53,66 +57,78 @@ pub(super) struct Parser {
 }
 
 impl Parser {
-    /// Takes the steps with which `text` begins, in EDN or in valid JSON; `nil` is how the format spells that. Returns
-    /// their length in bytes, or `None` if they are unusual, have a line break or do not end within the text.
-    pub(super) fn scan(&mut self, text: &[u8], nil: &[u8]) -> Option<usize> {
+    /// Takes the steps with which `text` begins, and checks their syntax. Returns their length in bytes, or `None` if
+    /// they are unusual, have a line break or do not end within the text.
+    #[inline]
+    pub(super) fn scan(&mut self, text: &[u8], dialect: Dialect) -> Option<usize> {
         self.steps.clear();
         self.elements.clear();
-        let mut rest = text.strip_prefix(b"[")?;
+        let text = &text[..text.len().min(MAX_SCANNED)];
+        let inside = text.strip_prefix(b"[")?;
+        let rest = match dialect {
+            Dialect::Json => self.scan_steps::<true>(inside),
+            _ => self.scan_steps::<false>(inside),
+        };
+        Some(text.len() - rest?.len())
+    }
+
+    fn scan_steps<'t, const JSON: bool>(&mut self, text: &'t [u8]) -> Option<&'t [u8]> {
+        let mut rest = spaced::<JSON>(text);
         loop {
-            match spaced(rest) {
-                [b']', after @ ..] => return Some(text.len() - after.len()),
-                [b'[', after @ ..] => rest = self.scan_step(after, nil)?,
+            match rest {
+                [b']', after @ ..] => return Some(after),
+                [b'[', after @ ..] => rest = next_item::<JSON>(self.scan_step::<JSON>(after)?)?,
                 _ => return None,
             }
         }
     }
 
-    #[inline]
-    fn scan_step<'t>(&mut self, text: &'t [u8], nil: &[u8]) -> Option<&'t [u8]> {
-        let (verb, rest) = name(spaced(text))?;
+    #[inline(always)]
+    fn scan_step<'t, const JSON: bool>(&mut self, text: &'t [u8]) -> Option<&'t [u8]> {
+        let (verb, rest) = name::<JSON>(spaced::<JSON>(text))?;
         let verb = Verb::named(verb)?;
-        let (key, rest) = self.scan_atom(spaced(rest), nil)?;
-        let (operand, rest) = match spaced(rest) {
+        let (key, rest) = self.scan_atom::<JSON>(next_item::<JSON>(rest)?)?;
+        let (operand, rest) = match next_item::<JSON>(rest)? {
             [b'[', inside @ ..] if verb == Verb::Read => {
                 let start = self.elements.len();
-                let mut rest = spaced(inside);
+                let mut rest = spaced::<JSON>(inside);
                 while *rest.first()? != b']' {
-                    let (element, after) = self.scan_atom(rest, nil)?;
+                    let (element, after) = self.scan_atom::<JSON>(rest)?;
                     self.elements.push(element);
-                    rest = spaced(after);
+                    rest = next_item::<JSON>(after)?;
                 }
                 (Operand::List(start, self.elements.len()), &rest[1..])
             }
-            other => self.scan_atom(other, nil).map(|(value, rest)| (Operand::One(value), rest))?,
+            other => self.scan_atom::<JSON>(other).map(|(value, rest)| (Operand::One(value), rest))?,
         };
         self.steps.push(Parsed { verb, key, operand });
-        spaced(rest).strip_prefix(b"]")
+        spaced::<JSON>(rest).strip_prefix(b"]")
     }
 
-    #[inline]
-    fn scan_atom<'t>(&mut self, text: &'t [u8], nil: &[u8]) -> Option<(ValueId, &'t [u8])> {
+    /// What follows the atom is for the caller to check.
+    #[inline(always)]
+    fn scan_atom<'t, const JSON: bool>(&mut self, text: &'t [u8]) -> Option<(ValueId, &'t [u8])> {
         const MAX_DIGITS: usize = 9;
-        let (value, rest) = match text {
+        match text {
             // In Clojure, further digits after a zero are octal.
-            [b'0', rest @ ..] => (ValueId::small(0)?, rest),
-            [b'1'..=b'9', ..] => {
-                let (mut number, mut digits) = (0_i64, 0_usize);
+            [b'0', rest @ ..] => Some((ValueId::small(0)?, rest)),
+            [first @ b'1'..=b'9', ..] => {
+                let (mut number, mut digits) = (u32::from(first - b'0'), 1);
                 while digits < MAX_DIGITS
-                    && let Some(digit @ b'0'..=b'9') = text.get(digits).copied()
+                    && let digit @ 0..=9 = text.get(digits)?.wrapping_sub(b'0')
                 {
-                    number = number * 10 + i64::from(digit - b'0');
+                    number = number * 10 + u32::from(digit);
                     digits += 1;
                 }
-                (ValueId::small(number)?, &text[digits..])
+                Some((ValueId::small(number.into())?, &text[digits..]))
             }
-            [b'n', ..] => (ValueId::NIL, text.strip_prefix(nil)?),
+            [b'n', b'u', b'l', b'l', rest @ ..] if JSON => Some((ValueId::NIL, rest)),
+            [b'n', b'i', b'l', rest @ ..] if !JSON => Some((ValueId::NIL, rest)),
             _ => {
-                let (name, rest) = name(text)?;
-                (self.id_of_name(name)?, rest)
+                let (name, rest) = name::<JSON>(text)?;
+                Some((self.id_of_name(name)?, rest))
             }
-        };
-        ends_atom(rest).then_some((value, rest))
+        }
     }
 
     fn id_of_name(&mut self, name: &[u8]) -> Option<ValueId> {
@@ -153,31 +169,40 @@ impl Parser {
     }
 }
 
-#[inline]
-fn spaced(mut text: &[u8]) -> &[u8] {
-    while let [b' ' | b',', rest @ ..] = text {
+#[inline(always)]
+fn spaced<const JSON: bool>(mut text: &[u8]) -> &[u8] {
+    while let [first, rest @ ..] = text
+        && (*first == b' ' || !JSON && *first == b',')
+    {
         text = rest;
     }
     text
 }
 
-#[inline]
-fn ends_atom(rest: &[u8]) -> bool {
-    matches!(rest.first(), Some(b' ' | b',' | b']'))
+/// Goes from the end of an item of a list to the next one, or to the `]`.
+#[inline(always)]
+fn next_item<const JSON: bool>(text: &[u8]) -> Option<&[u8]> {
+    if !JSON {
+        return matches!(text.first(), Some(b' ' | b',' | b']')).then(|| spaced::<JSON>(text));
+    }
+    match spaced::<JSON>(text) {
+        [b',', rest @ ..] => Some(spaced::<JSON>(rest)).filter(|rest| rest.first() != Some(&b']')),
+        end @ [b']', ..] => Some(end),
+        _ => None,
+    }
 }
 
 /// The content of a keyword or a string of plain letters, and what follows it.
-#[inline]
-fn name(text: &[u8]) -> Option<(&[u8], &[u8])> {
+#[inline(always)]
+fn name<const JSON: bool>(text: &[u8]) -> Option<(&[u8], &[u8])> {
     let (first, content) = text.split_first()?;
     let is_plain = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(**byte, b'-' | b'_');
     let (name, rest) = content.split_at(content.iter().take_while(is_plain).count());
-    let rest = match *first {
-        b'"' => rest.strip_prefix(b"\"")?,
-        b':' if !name.is_empty() => rest,
-        _ => return None,
-    };
-    ends_atom(rest).then_some((name, rest))
+    match *first {
+        b'"' => Some((name, rest.strip_prefix(b"\"")?)),
+        b':' if !JSON && !name.is_empty() => Some((name, rest)),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -192,12 +217,29 @@ mod tests {
         parser.take(&serde_json::from_str(json).unwrap()).unwrap();
         let expected = state(&parser);
         let edn = r#"[[:append :x 10] [:r :x [0 10]], [:r 7 nil] [:w :y "a-b"]]"#;
-        for (text, nil) in [(json, "null"), (edn, "nil")] {
-            assert_eq!(parser.scan(format!("{text}}}").as_bytes(), nil.as_bytes()), Some(text.len()));
+        for (text, dialect) in [(json, Dialect::Json), (edn, Dialect::Edn)] {
+            assert_eq!(parser.scan(format!("{text}}}").as_bytes(), dialect), Some(text.len()));
             assert_eq!(state(&parser), expected);
-            assert!(
-                (0..text.len()).all(|cut| parser.scan(&text.as_bytes()[..cut], nil.as_bytes()).is_none())
-            );
+            assert!((0..text.len()).all(|cut| parser.scan(&text.as_bytes()[..cut], dialect).is_none()));
+        }
+    }
+
+    #[test]
+    fn a_scan_takes_only_json_that_is_valid() {
+        let good = br#"[["r", 1, [2,30] ] ,["w","x",null]]"#;
+        assert_eq!(Parser::default().scan(good, Dialect::Json), Some(good.len()));
+        for at in 0..good.len() {
+            for piece in ["", " ", ",", "]", "[", ":", "0", "\"", ".", "e"] {
+                for resumed in [at, at + 1] {
+                    let text = [&good[..at], piece.as_bytes(), &good[resumed..]].concat();
+                    let Some(length) = Parser::default().scan(&text, Dialect::Json) else { continue };
+                    assert!(
+                        serde_json::from_slice::<Json>(&text[..length]).is_ok(),
+                        "{}",
+                        text.escape_ascii()
+                    );
+                }
+            }
         }
     }
 
@@ -206,7 +248,7 @@ mod tests {
         for value in ["1.5", "-1", "010", "1N", "1234567890", "nile", ":a/b", "\"a b\"", "1 2", "\n1", "[1]"]
         {
             let text = format!("[[:w :x {value}]]");
-            assert_eq!(Parser::default().scan(text.as_bytes(), b"nil"), None, "{value}");
+            assert_eq!(Parser::default().scan(text.as_bytes(), Dialect::Edn), None, "{value}");
         }
     }
 }

@@ -57,6 +57,9 @@ pub(crate) struct Key {
     pub(crate) is_register: bool,
     /// The longest list that was read.
     pub(crate) list: Vec<ValueId>,
+    /// The values that were greater than all before them, each with the step that wrote it. Most tests count upwards, and
+    /// one table for all keys would not fit the processor's caches.
+    pub(super) writes: Vec<(ValueId, u32)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -68,8 +71,8 @@ pub(crate) struct Steps {
     pub(crate) scopes: Vec<Value>,
     /// The lists that were read and are no prefix of the longest one. A correct store has none.
     pub(crate) strays: Vec<Vec<ValueId>>,
-    /// The step that wrote or appended a value to a key.
-    pub(crate) writes: FastMap<(u32, ValueId), u32>,
+    /// The writes that are not in [`Key::writes`].
+    pub(super) other_writes: FastMap<(u32, ValueId), u32>,
     pub(crate) values: Values,
 }
 
@@ -83,6 +86,27 @@ impl Steps {
     #[inline]
     pub(crate) fn get(&self, step: u32) -> Step {
         self.all[step as usize]
+    }
+
+    /// The step that wrote or appended a value to a key.
+    #[inline]
+    pub(crate) fn write_of(&self, key: u32, value: ValueId) -> Option<u32> {
+        let rising = &self.keys[key as usize].writes;
+        match rising.binary_search_by_key(&value, |(value, _)| *value) {
+            Ok(at) => Some(rising[at].1),
+            Err(_) => self.other_writes.get(&(key, value)).copied(),
+        }
+    }
+
+    /// Records that the next step writes a value. Returns false if an earlier one has.
+    #[inline]
+    pub(super) fn add_write(&mut self, key: u32, value: ValueId) -> bool {
+        let (step, rising) = (self.all.len() as u32, &mut self.keys[key as usize].writes);
+        if rising.last().is_none_or(|(last, _)| *last < value) {
+            rising.push((value, step));
+            return true;
+        }
+        self.write_of(key, value).is_none() && self.other_writes.insert((key, value), step).is_none()
     }
 
     /// The list that a step read; empty if it read none.
@@ -110,13 +134,18 @@ impl Steps {
         }
     }
 
+    /// A key that nobody wrote is of the same kind as the others.
+    fn shows_as_list(&self, key: u32) -> bool {
+        !self.keys[key as usize].is_register && self.keys.iter().any(|key| key.is_list)
+    }
+
     /// The key of a step with what was read or written: `x=[1 2]`. Of a long list the end is shown, which is the newest.
     pub(crate) fn show_pair(&self, step: u32) -> String {
         let Step { key, action, .. } = self.get(step);
         let value = match action {
             Action::Append(value) | Action::Write(value) | Action::Value(value) => self.show_value(value),
             Action::Unanswered => "?".to_owned(),
-            Action::Nothing if !self.keys[key as usize].is_list => "nil".to_owned(),
+            Action::Nothing if !self.shows_as_list(key) => "nil".to_owned(),
             Action::Nothing | Action::Prefix(_) | Action::Stray(_) => {
                 let list = self.list(step);
                 let hidden = list.len().saturating_sub(MAX_ELEMENTS);

@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 use super::decode::Decoder;
 use super::steps::{Action, Step, Steps};
 use crate::history::calls::{Call, Calls, ValueId};
+use crate::history::syntax::strings::Dialect;
 use crate::history::{Outcome, Value};
 
 /// Transactions over lists and registers, in the compact form that the checks of
@@ -29,7 +30,7 @@ impl Transactions {
     pub fn from_calls(calls: &Calls) -> Result<Self, String> {
         let mut decoder = Decoder::default();
         let unscanned = |decoder: &mut Decoder, id: ValueId| match calls.values.get(id) {
-            Value::Json(text) if decoder.scan(text.as_bytes(), b"null").is_some() => Json::Null,
+            Value::Json(text) if decoder.scan(text.as_bytes(), Dialect::Json).is_some() => Json::Null,
             other => other.to_json(),
         };
         for call in &calls.calls {

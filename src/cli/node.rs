@@ -9,6 +9,7 @@ use super::EXIT_USAGE;
 use crate::node::broadcast::{self, table::Table};
 use crate::node::http::Url;
 use crate::node::lww;
+use crate::node::maelstrom;
 use crate::node::pubsub;
 use crate::node::quorum::{self, spelling::Spelling};
 use crate::node::serve::NodeError;
@@ -26,6 +27,7 @@ enum BundledSystem {
     Quorum(QuorumArgs),
     Broadcast(BroadcastArgs),
     Pubsub(PubsubArgs),
+    Maelstrom(MaelstromArgs),
 }
 
 /// Run a replicated key-value store with Lamport clocks, where the last writer wins ("Lab 2")
@@ -150,6 +152,19 @@ struct PubsubArgs {
     bug: Option<pubsub::bug::Bug>,
 }
 
+/// Run a node for one of Maelstrom's workloads
+///
+/// One JSON message a line on stdin and stdout. Broadcasts, sets and counters are gossiped through the first node;
+/// registers, logs and transactions are ordered through the service lin-kv. Stops at the end of stdin.
+#[derive(Args, Debug)]
+struct MaelstromArgs {
+    /// The workload to serve
+    workload: maelstrom::workload::Workload,
+    /// Give the node this bug
+    #[arg(long, value_name = "NAME")]
+    bug: Option<maelstrom::bug::Bug>,
+}
+
 fn parse_id(text: &str) -> Result<String, String> {
     let good = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     if !text.is_empty() && text.len() <= 64 && text.chars().all(good) {
@@ -170,6 +185,10 @@ pub fn main(args: NodeArgs) -> ExitCode {
         BundledSystem::Quorum(args) => (args.id.clone(), run_quorum(args)),
         BundledSystem::Broadcast(args) => (args.id.clone(), run_broadcast(args)),
         BundledSystem::Pubsub(args) => (args.id.clone(), run_pubsub(args)),
+        // The only error is that nobody reads its output any more.
+        BundledSystem::Maelstrom(args) => {
+            return maelstrom::run(args.workload, args.bug).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS);
+        }
     };
     match outcome {
         Ok(Ok(())) => ExitCode::SUCCESS,

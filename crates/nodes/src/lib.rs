@@ -18,6 +18,7 @@ pub mod http;
 pub mod kept;
 pub mod log;
 pub mod lww;
+pub mod maelstrom;
 pub mod pool;
 pub mod pubsub;
 pub mod quorum;

@@ -10,7 +10,7 @@ use super::running::{RETRY_INTERVAL, Running};
 use super::writers;
 use crate::client::{Answer, Exchange, Request};
 use crate::history::{Outcome, Value};
-use crate::loads::{Effect, Invoke, Replica, Settings, Step, Turn};
+use crate::loads::{Effect, Inputs, Invoke, Replica, Settings, Step, Turn};
 use crate::workload::Workload;
 
 /// How long it may take until a node shows what was acknowledged.
@@ -31,8 +31,11 @@ pub(super) fn perform(
     mix.retain(|op| !load.setup_ops().contains(op));
     mix.sort_by_key(|op| (!op.mutates(), load.ops.iter().position(|own| own == op)));
     let finals = (load.final_ops)(&key, &mix);
-    let (size, style) = (workload.load.size as usize, workload.load.style);
-    let mut generator = (load.generator)(&Settings { size, style, ..Settings::default() });
+    let (size, style, inputs) = (workload.load.size as usize, workload.load.style, workload.load.inputs);
+    // Small values would go to other keys than this one, or let a compare-and-set guess.
+    let inputs =
+        if load.has_transactions() || load.replica == Replica::Values { Inputs::default() } else { inputs };
+    let mut generator = (load.generator)(&Settings { size, style, inputs, ..Settings::default() });
     let mut added = Vec::new();
     for (number, op) in (FIRST_VALUE as u64..).zip(mix) {
         let invoke = generator.next(Turn::new(op, Arc::clone(&key), number));

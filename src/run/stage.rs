@@ -15,7 +15,7 @@ use super::folder::Folder;
 use super::options::Options;
 use super::settle::{settle, written_keys};
 use super::time_limit::CpuAwareTimeout;
-use crate::check;
+use crate::check::{self, Need};
 use crate::fault::world::Message;
 use crate::history::Phase;
 use crate::history::model::Agreement;
@@ -110,7 +110,10 @@ impl Stage<'_> {
         self.traffic.borrow().abort();
         let protocol = shared.targets.protocol();
         let replica = self.workload.load.kind.replica;
-        if replica == Replica::Nothing || replica == Replica::Values && !protocol.shows_replicas() {
+        let catches_up = self.workload.checks.iter().any(|(name, _)| check::needs(name, Need::FinalReads));
+        if replica == Replica::Nothing && !catches_up
+            || replica == Replica::Values && !protocol.shows_replicas()
+        {
             self.read_back();
             return Ok(true);
         }
@@ -125,7 +128,9 @@ impl Stage<'_> {
             shared.recorder.nemesis(None, &Event::Converged { ms });
         }
         shared.recorder.nemesis(None, &Event::Settled(settled));
-        self.read_back();
+        if !catches_up {
+            self.read_back();
+        }
         Ok(true)
     }
 

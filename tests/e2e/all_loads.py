@@ -5,7 +5,7 @@ import json
 import sys
 
 kind = sys.argv[1]
-state, fences, numbers = {}, {}, itertools.count(1)
+state, fences, committed, numbers = {}, {}, {}, itertools.count(1)
 
 
 class RefusedError(Exception):
@@ -22,6 +22,17 @@ def step(action, key, value):
         return [action, key, state.get(key)]
     state[key] = [*state.get(key, []), value] if action == "append" else value
     return [action, key, value]
+
+
+def of_logs(f, key, value):
+    if f == "send":
+        state.setdefault(key, []).append(value)
+        return len(state[key]) - 1
+    if f == "poll":
+        return {log: list(enumerate(state.get(log, [])))[first:] for log, first in value.items()}
+    if f == "commit":
+        return committed.update(value)
+    return {log: committed.get(log) for log in value}
 
 
 def perform(f, key, value):
@@ -60,6 +71,10 @@ def perform(f, key, value):
             return f"id-{next(numbers)}"
         case "txn", "txn":
             return [step(*each) for each in value]
+        case "echo", "echo":
+            return value
+        case "kafka", _:
+            return of_logs(f, key, value)
         case _:
             sys.exit(f"no operation {f}")
     return None

@@ -284,6 +284,9 @@ cases!(#[ignore = "slow tier: needs python3"] a_load_is_served {
     unique_ids => serves(&["load.kind=unique-ids"], &["unique-ids"], "generate"),
     txn => serves(&["load.kind=txn"], &["strict-serializable"], "txn"),
     txn_of_registers => serves(&["load.kind=txn", "load.style=register"], &["read-committed"], "txn"),
+    txn_of_small_values => serves(&["load.kind=txn", "load.values=small"], &["serializable", "replication"], "txn"),
+    kafka => serves(&["load.kind=kafka"], &["kafka", "committed-offsets"], "commit list-committed poll send"),
+    echo => serves(&["load.kind=echo"], &["echo", "served"], "echo"),
 });
 
 /// Follows the commands that `harness init client` prints. Its workload cuts n1 off from the clients.

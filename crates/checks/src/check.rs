@@ -54,6 +54,8 @@ pub enum Need {
     EveryNode,
     /// What every node holds in the end: of one that does not show it, less is found than of an honest one.
     FinalStates,
+    /// Reads at every node after the load, until it has shown all that was acknowledged ([`loads::CatchUp`]).
+    FinalReads,
     /// Who leads. Only this can be judged if nobody ever led.
     Roles,
     /// What nodes answer when they are asked for their status during the run.
@@ -153,7 +155,8 @@ impl Check {
 
     /// Whether it has to know which node performed each operation of the clients.
     pub fn needs_nodes(&self) -> bool {
-        self.plain.is_none() && !self.is_of_any_load() && !self.needs.contains(&Need::Roles)
+        let compares_nodes = loads::judged_by(self.name).any(|load| load.replica != Replica::Nothing);
+        self.plain.is_none() && compares_nodes && !self.is_of_any_load() && !self.needs.contains(&Need::Roles)
     }
 
     /// Whether it is only for loads whose nodes show what they hold in this way.

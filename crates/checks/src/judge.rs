@@ -93,7 +93,9 @@ fn saw_the_end(history: &History, check: &Check, mut result: CheckResult) -> Che
         is_proved
     };
     let found = result.violations.len();
-    result.violations.retain(|violation| violation.kind != "lost" || is_proved(violation));
+    result
+        .violations
+        .retain(|violation| !["lost", "no-such-sum"].contains(&violation.kind) || is_proved(violation));
     match result.violations.len() {
         0 if found > 0 || doubt.is_some() => {
             let reason = doubt

@@ -23,6 +23,8 @@ pub static BROADCAST: Load = Load {
     checks: &[
         "leader",
         "availability",
+        "served",
+        "always-served",
         "recovery",
         "total-order",
         "same-order",

@@ -16,25 +16,38 @@ pub static COUNTER: Load = Load {
     ops: &[&ADD, &READ],
     default_mix: &[(&ADD, 3), (&READ, 1)],
     always: &[&READ],
-    generator: |settings| Box::new(Adder(Rng::new(settings.seed, &format!("amounts-{}", settings.client)))),
+    settings: &["amounts"],
+    generator: |settings| {
+        let rng = Rng::new(settings.seed, &format!("amounts-{}", settings.client));
+        Box::new(Adder { rng, amounts: settings.inputs.amounts })
+    },
     // A counter that does not exist yet is 0.
     parts: |sum| vec![if sum.is_nil() { Value::int(0) } else { sum.clone() }],
-    checks: &["availability", "recovery", "linearizability", "counter", "counter-visible"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "recovery",
+        "linearizability",
+        "counter",
+        "counter-visible",
+    ],
     ..Load::DEFAULT
 };
 
-/// Amounts differ, so that a lost addition and a doubled one seldom cancel out.
-const MAX_AMOUNT: u64 = 5;
-
 #[derive(Debug)]
-struct Adder(Rng);
+struct Adder {
+    rng: Rng,
+    amounts: (i64, i64),
+}
 
 impl Generator for Adder {
     fn next(&mut self, turn: Turn) -> Invoke {
         if !turn.op.mutates() {
             return Invoke::new(turn.op, &turn.key, Value::Nil);
         }
-        let amount = Value::int(self.0.between(1, MAX_AMOUNT) as i64);
+        let (least, most) = self.amounts;
+        let amount = Value::int(least + self.rng.between(0, most.abs_diff(least)) as i64);
         Invoke::new(turn.op, &turn.own_key.unwrap_or(turn.key), amount)
     }
 }

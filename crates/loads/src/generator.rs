@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use histories::history::{Outcome, Value};
 
+use crate::common::Common;
+use crate::inputs::Inputs;
 use crate::op::OpSpec;
 use crate::steps::Style;
 
@@ -79,7 +81,7 @@ impl Turn {
 }
 
 /// What a client's generator is made with.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Settings {
     /// The seed of the run.
     pub seed: u64,
@@ -93,6 +95,9 @@ pub struct Settings {
     pub has_ids: bool,
     /// `load.style`
     pub style: Style,
+    pub inputs: Inputs,
+    /// The same for all clients of a run.
+    pub common: Arc<Common>,
 }
 
 /// The operations of one client.
@@ -101,6 +106,23 @@ pub trait Generator: Debug + Send {
 
     /// Is told how the last invocation ended. `output` means something only if it was `ok`.
     fn completed(&mut self, _asked: &Invoke, _outcome: Outcome, _output: &Value) {}
+
+    /// What the client does at once after the last invocation, without waiting for its next turn.
+    fn follow_up(&mut self) -> Option<Invoke> {
+        None
+    }
+}
+
+/// Reads at one node, after the load, until that has shown all that was acknowledged.
+pub trait CatchUp: Debug + Send {
+    /// The reads of all that the node has not shown yet.
+    fn round(&self) -> Vec<Invoke>;
+
+    /// Is told the output of a read. If that was only a part, it returns the read of the next one.
+    fn answered(&mut self, asked: &Invoke, output: &Value) -> Option<Invoke>;
+
+    /// The number of keys of which something is missing.
+    fn missing(&self) -> u64;
 }
 
 /// Writes unique values. A read that follows a write reads the same key, where a client can tell what it must see.

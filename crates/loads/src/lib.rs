@@ -5,12 +5,17 @@
 
 mod bank;
 pub mod broadcast;
+mod common;
 mod counter;
+mod echo;
 mod generator;
+mod inputs;
+mod kafka;
 mod listing;
 mod load;
 mod lock;
 pub mod log;
+pub mod offsets;
 mod op;
 mod queue;
 pub mod register;
@@ -20,8 +25,10 @@ mod steps;
 mod txn;
 mod unique_ids;
 
-pub use generator::{Generator, Invoke, Settings, Turn};
+pub use common::{Common, LIVE_KEYS};
+pub use generator::{CatchUp, Generator, Invoke, Settings, Turn};
 pub use histories::history::Keys;
+pub use inputs::{Inputs, Values};
 pub use load::{Load, Replica};
 pub use op::{Effect, OpSpec, Shape};
 pub use registry::{IMPLIED, LOADS, find, judged_by, names, of, spec};

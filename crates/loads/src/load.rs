@@ -5,11 +5,14 @@ use std::sync::Arc;
 
 use histories::history::{Keys, Op, Value};
 
-use crate::generator::{Generator, Invoke, Settings, WritesAndReads};
+use crate::generator::{CatchUp, Generator, Invoke, Settings, WritesAndReads};
+use crate::inputs::Inputs;
 use crate::op::{OpSpec, Shape};
 
 /// Stands for every operation that is not of a load.
 pub(crate) static OTHER: OpSpec = OpSpec { output: Shape::Nothing, may_fail: true, ..OpSpec::reading("") };
+
+type MakeCatchUp = fn(&Settings) -> Box<dyn CatchUp>;
 
 /// A kind of load.
 pub struct Load {
@@ -29,12 +32,18 @@ pub struct Load {
     /// Unless `load.rotate` says otherwise, a key is replaced when it has been the first key of about this many turns. `None`:
     /// after a second.
     pub turns_per_key: Option<u32>,
+    /// The keys of `[load]` for those of its [`Inputs`] that it uses.
+    pub settings: &'static [&'static str],
+    /// Whether its generators draw their own keys, which are replaced after `load.writes-per-key` writes.
+    pub counts_writes: fn(&Inputs) -> bool,
     /// What is performed once before the clients begin, given their keys. If there is anything, keys are never replaced.
     pub setup: fn(&[Arc<str>]) -> Vec<Invoke>,
     pub generator: fn(&Settings) -> Box<dyn Generator>,
     /// What shows the state of a key in the end, given the operations of the mix. Settling, the lab and `harness try`
     /// perform these.
     pub final_ops: fn(&Arc<str>, &[&'static OpSpec]) -> Vec<Invoke>,
+    /// For checks that need to see all that was acknowledged at every node, if [`Load::replica`] does not show that.
+    pub catch_up: Option<MakeCatchUp>,
     pub replica: Replica,
     /// With [`Replica::Answers`]: the parts of the output of a final operation. Nodes agree if theirs are equal.
     pub parts: fn(&Value) -> Vec<Value>,
@@ -83,11 +92,14 @@ impl Load {
         keys: Keys::Rotating,
         keys_per_turn: 1,
         turns_per_key: None,
+        settings: &[],
+        counts_writes: |_| false,
         setup: |_| Vec::new(),
         generator: |settings| Box::new(WritesAndReads::new(settings)),
         final_ops: |key, mix| {
             mix.iter().filter(|op| !op.mutates()).map(|op| Invoke::new(op, key, Value::Nil)).collect()
         },
+        catch_up: None,
         replica: Replica::Answers,
         parts: |output| vec![output.clone()],
         checks: &[],

@@ -21,7 +21,7 @@ pub static LOG: Load = Load {
     generator: |settings| Box::new(Publisher::new(settings)),
     final_ops: |topic, _| vec![Invoke::new(&HISTORY, topic, Value::Nil)],
     replica: Replica::Logs,
-    checks: &["leader", "availability", "recovery", "log"],
+    checks: &["leader", "availability", "served", "always-served", "recovery", "log"],
     describe,
     ..Load::DEFAULT
 };
@@ -43,7 +43,7 @@ struct Publisher {
 impl Publisher {
     fn new(settings: &Settings) -> Self {
         let rng = Rng::new(settings.seed, &format!("repeat-{}", settings.client));
-        Self { settings: *settings, rng, unanswered: None, published: Vec::new() }
+        Self { settings: settings.clone(), rng, unanswered: None, published: Vec::new() }
     }
 
     /// The publication to repeat instead of a new one, if any.

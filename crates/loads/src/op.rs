@@ -2,6 +2,7 @@
 
 use histories::history::Value;
 
+use crate::offsets;
 use crate::steps::Step;
 
 /// An operation of a load.
@@ -33,7 +34,7 @@ pub enum Effect {
     Removes,
     /// It replaces the value of its key, under a condition, by the last member of its input, which is unique in the run.
     Swaps,
-    /// Its input, a positive number, is added to the value of its key.
+    /// Its input, an integer, is added to the value of its key.
     Increases,
     /// It takes away one of the values that were added, and returns it; null if there is none.
     Takes,
@@ -65,9 +66,34 @@ pub enum Shape {
     Log,
     /// The [`Step`]s of a transaction.
     Steps,
+    /// The integer at which a log has a message.
+    Offset,
+    /// An object with an offset for each key.
+    Offsets,
+    /// An object with a list of `[offset, message]` for each key.
+    Polled,
+    /// A list of keys.
+    Keys,
 }
 
 impl Shape {
+    /// Makes sure that `output`, the answer to `input`, has this form, if it is one of transactions or of offsets.
+    ///
+    /// # Errors
+    /// What was expected instead.
+    pub fn check(self, input: &Value, output: &Value) -> Result<(), String> {
+        let expected = match self {
+            Shape::Steps => return Step::must_answer(input, output),
+            Shape::Offset if offsets::offset(output).is_none() => "an integer as the offset",
+            Shape::Offsets if offsets::offsets(output).is_none() => "an object with an integer for each key",
+            Shape::Polled if offsets::polled(output).is_none() => {
+                "an object with a list of [offset, message] for each key"
+            }
+            _ => return Ok(()),
+        };
+        Err(format!("expected {expected}"))
+    }
+
     /// The names of its members, if it has fixed ones.
     pub fn members(self) -> &'static [&'static str] {
         match self {

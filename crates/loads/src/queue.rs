@@ -22,6 +22,8 @@ pub static QUEUE: Load = Load {
     replica: Replica::Drained,
     checks: &[
         "availability",
+        "served",
+        "always-served",
         "recovery",
         "linearizability",
         "queue",

@@ -4,8 +4,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use histories::history::{Outcome, Value};
+use histories::seed::Rng;
 
 use crate::generator::{Generator, Invoke, Turn, WritesAndReads};
+use crate::inputs::Values;
 use crate::load::{Load, Replica};
 use crate::op::{Effect, OpSpec, Shape};
 
@@ -32,7 +34,11 @@ pub static REGISTER: Load = Load {
     about: "reads and writes keys",
     ops: &[&READ, &WRITE, &DELETE, &STRONG_READ, &SESSION_READ, &EVENTUAL_READ, &CAS],
     default_mix: &[(&READ, 1), (&WRITE, 1)],
+    settings: &["values"],
     generator: |settings| {
+        if settings.inputs.values == Values::Small {
+            return Box::new(FewValues(Rng::new(settings.seed, &format!("values-{}", settings.client))));
+        }
         Box::new(Client {
             others: WritesAndReads::new(settings),
             size: settings.size,
@@ -58,6 +64,8 @@ pub static REGISTER: Load = Load {
         "leader",
         "staleness",
         "availability",
+        "served",
+        "always-served",
         "recovery",
         "linearizability",
         "sequential",
@@ -67,9 +75,31 @@ pub static REGISTER: Load = Load {
         "safe",
     ],
     // The others would take the value of a compare-and-set for one that nobody wrote.
-    only_for: &[(&CAS, &["linearizability", "sequential", "leader", "availability", "recovery"])],
+    only_for: &[(
+        &CAS,
+        &["linearizability", "sequential", "leader", "availability", "served", "always-served", "recovery"],
+    )],
     ..Load::DEFAULT
 };
+
+/// The number of small values. With so few, a compare-and-set that guesses wins often enough.
+const SMALL_VALUES: u64 = 5;
+
+/// Writes and expects values from 0 to 4.
+#[derive(Debug)]
+struct FewValues(Rng);
+
+impl Generator for FewValues {
+    fn next(&mut self, turn: Turn) -> Invoke {
+        let mut draw = || Value::int(self.0.below(SMALL_VALUES) as i64);
+        let input = match turn.op.effect {
+            Effect::Swaps => CAS.input.of(&[draw(), draw()]),
+            Effect::Replaces => draw(),
+            _ => Value::Nil,
+        };
+        Invoke::new(turn.op, &turn.key, input)
+    }
+}
 
 /// The most keys whose values a client remembers.
 const MAX_SEEN: usize = 4096;

@@ -18,6 +18,8 @@ pub static LOADS: &[&Load] = &[
     &crate::bank::BANK,
     &crate::unique_ids::UNIQUE_IDS,
     &crate::txn::TXN,
+    &crate::kafka::KAFKA,
+    &crate::echo::ECHO,
 ];
 
 /// The loads whose operations a protocol file may define without naming its `kind`. They share no name of an operation.

@@ -1,12 +1,15 @@
 //! `txn`: transactions that read and change a few keys each (Kingsbury and Alvaro, "Elle: Inferring Isolation Anomalies from
 //! Experimental Observations", 2020).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use histories::history::{Op, Value};
+use histories::history::{Op, Outcome, Value};
 use histories::seed::Rng;
 
-use crate::generator::{Generator, Invoke, Settings, Turn};
+use crate::common::Common;
+use crate::generator::{CatchUp, Generator, Invoke, Settings, Turn};
+use crate::inputs::{Inputs, Values};
 use crate::listing::Listing;
 use crate::load::{Load, Replica};
 use crate::op::{Effect, OpSpec, Shape};
@@ -31,13 +34,18 @@ pub static TXN: Load = Load {
     keys_per_turn: MAX_STEPS as usize,
     // A key then gets about 20 writes. Each read of a list has all of them, so histories would grow quadratically without a limit.
     turns_per_key: Some(16),
+    settings: &["values", "steps", "writes-per-key"],
+    counts_writes: |inputs| inputs.values == Values::Small,
     generator: |settings| Box::new(Client::new(settings)),
     // Without them, nothing would show the order of the last writes to a key, or that they are lost.
     final_ops: |key, _| vec![Invoke::new(&TRANSACT, key, Step::list(&[Step::read(key)]))],
+    catch_up: Some(|settings| Box::new(Reader::new(settings))),
     replica: Replica::Nothing,
     parts: |output| Step::all(output).unwrap_or_default().iter().flat_map(values).collect(),
     checks: &[
         "availability",
+        "served",
+        "always-served",
         "recovery",
         "strict-serializable",
         "strong-session-serializable",
@@ -47,6 +55,8 @@ pub static TXN: Load = Load {
         "read-atomic",
         "read-committed",
         "read-uncommitted",
+        "own-writes",
+        "replication",
     ],
     describe,
     ..Load::DEFAULT
@@ -58,13 +68,36 @@ struct Client {
     rng: Rng,
     style: Style,
     size: usize,
+    inputs: Inputs,
+    common: Arc<Common>,
     has_begun: bool,
+    /// The steps of its last transaction.
+    last: Vec<Step>,
 }
 
 impl Client {
     fn new(settings: &Settings) -> Self {
         let rng = Rng::new(settings.seed, &format!("transactions-{}", settings.client));
-        Self { rng, style: settings.style, size: settings.size, has_begun: false }
+        let Settings { style, size, inputs, .. } = *settings;
+        Self {
+            rng,
+            style,
+            size,
+            inputs,
+            common: Arc::clone(&settings.common),
+            has_begun: false,
+            last: Vec::new(),
+        }
+    }
+
+    /// A step on one of the keys that the clients have in common, whose values count up.
+    fn small_step(&mut self) -> Step {
+        let mut shared = self.common.lock();
+        if self.rng.below(2) == 0 {
+            return Step::read(&shared.key_to_read(&mut self.rng));
+        }
+        let (key, value) = shared.key_to_write(&mut self.rng, self.inputs.writes_per_key);
+        Step { action: self.style.change(), key, value }
     }
 
     /// The write that is the step with this place in the transaction of `turn`.
@@ -77,7 +110,10 @@ impl Client {
 impl Generator for Client {
     fn next(&mut self, turn: Turn) -> Invoke {
         let mut steps = Vec::new();
-        if std::mem::replace(&mut self.has_begun, true) {
+        if self.inputs.values == Values::Small {
+            let count = self.rng.between(1, self.inputs.steps.into());
+            steps.extend((0..count).map(|_| self.small_step()));
+        } else if std::mem::replace(&mut self.has_begun, true) {
             let keys = std::iter::once(&turn.key).chain(&turn.more_keys);
             for (place, key) in (0..self.rng.between(1, MAX_STEPS)).zip(keys) {
                 let is_read = self.rng.below(2) == 0;
@@ -87,7 +123,58 @@ impl Generator for Client {
             // `harness try` performs only the first, so it has a write, and reads of a key without and with a value.
             steps.extend([Step::read(&turn.key), self.write(&turn, 1, &turn.key), Step::read(&turn.key)]);
         }
-        Invoke::new(&TRANSACT, &turn.key, Step::list(&steps))
+        self.last = steps;
+        Invoke::new(&TRANSACT, &turn.key, Step::list(&self.last))
+    }
+
+    fn completed(&mut self, _: &Invoke, outcome: Outcome, _: &Value) {
+        let mut shared = self.common.lock();
+        for step in self.last.drain(..).filter(|step| outcome == Outcome::Ok && step.writes()) {
+            shared.acknowledged.entry(step.key).or_default().push(step.value);
+        }
+    }
+}
+
+/// Reads each list until it has all acknowledged elements, and each written register until it has some value.
+#[derive(Debug)]
+struct Reader {
+    style: Style,
+    steps: usize,
+    unseen: BTreeMap<Arc<str>, Vec<Value>>,
+}
+
+impl Reader {
+    fn new(settings: &Settings) -> Self {
+        let unseen = settings.common.lock().acknowledged.clone();
+        Self { style: settings.style, steps: settings.inputs.steps as usize, unseen }
+    }
+}
+
+impl CatchUp for Reader {
+    fn round(&self) -> Vec<Invoke> {
+        let reads: Vec<Step> = self.unseen.keys().map(Step::read).collect();
+        reads
+            .chunks(self.steps)
+            .map(|reads| Invoke::new(&TRANSACT, &reads[0].key, Step::list(reads)))
+            .collect()
+    }
+
+    fn answered(&mut self, _: &Invoke, output: &Value) -> Option<Invoke> {
+        for read in Step::all(output)? {
+            let shown = values(&read);
+            let is_whole = |written: &Vec<Value>| match self.style {
+                Style::Append => written.iter().all(|element| shown.contains(element)),
+                Style::Register => !shown.is_empty(),
+            };
+            if self.unseen.get(&read.key).is_some_and(is_whole) {
+                self.unseen.remove(&read.key);
+            }
+        }
+        None
+    }
+
+    fn missing(&self) -> u64 {
+        self.unseen.len() as u64
     }
 }
 

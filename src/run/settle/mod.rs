@@ -1,6 +1,7 @@
 //! The settle phase: waiting until the replicas agree or make no more progress. One file for each [`Replica`].
 
 mod answers;
+mod caught_up;
 mod deliveries;
 mod drained;
 mod logs;
@@ -29,7 +30,8 @@ pub async fn settle(
 ) -> Option<Settled> {
     let waiting = SettleWait { settle: workload.settle, nodes: &workload.cluster.nodes, shared, cut_short };
     match workload.load.kind.replica {
-        Replica::Answers | Replica::Nothing => {
+        Replica::Nothing => caught_up::settle(&waiting, plan).await,
+        Replica::Answers => {
             answers::settle(&waiting, workload.load.kind, &plan.final_ops(&written_keys(shared, plan))).await
         }
         Replica::Deliveries => waiting.until(POLL, async |_| delivered(workload, shared)).await,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::timer::{LONGEST_RETRY, Observation, Processes, SettleTimer};
 use crate::cluster::CpuWaits;
-use crate::history::model::Settled;
+use crate::history::model::{Agreement, Settled};
 use crate::load::Prober;
 use crate::report::{RunEvent, Unsettled};
 use crate::run::context::RunContext;
@@ -22,6 +22,8 @@ const LONGEST_POLL: Duration = Duration::from_secs(5);
 const MAX_RECORDED_RATE: f64 = 5e5;
 /// A pause is extended up to this to keep to that rate. If that is not enough, polls in between are not recorded.
 const LONGEST_RATE_PAUSE: Duration = Duration::from_secs(1);
+/// With `settle.after`: how often the nodes are read at most, while one does not answer.
+const FINAL_ATTEMPTS: u32 = 3;
 /// The most replicated writes that are remembered.
 const MAX_SEEN: usize = 1 << 20;
 
@@ -51,6 +53,13 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
         let damaged = self.shared.machines.damaged();
         let mut record_from = Duration::ZERO;
         self.shared.traffic.restart();
+        while let Some(left) = self.settle.after.and_then(|after| after.checked_sub(began.elapsed())) {
+            if (self.cut_short)() {
+                return None;
+            }
+            tokio::time::sleep(left.min(POLL)).await;
+        }
+        let mut looks = 0;
         loop {
             let (asked, recorded) = (began.elapsed(), self.shared.recorder.written().bytes);
             let is_recorded = asked >= record_from;
@@ -64,7 +73,14 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
             sent.sent(self.shared);
             seen.passed_on += sent.count;
             let now = began.elapsed();
-            if let Some(how) = settle_timer.judge(seen, now, &nodes) {
+            looks += 1;
+            let how = match self.settle.after {
+                None => settle_timer.judge(seen, now, &nodes),
+                Some(_) if seen.silent == 0 && seen.missing == 0 => Some(Agreement::Agreed),
+                Some(_) if (self.cut_short)() => None,
+                Some(_) => (seen.silent == 0 || looks >= FINAL_ATTEMPTS).then_some(Agreement::Stuck),
+            };
+            if let Some(how) = how {
                 if !is_recorded {
                     record_from = Duration::ZERO;
                     continue;

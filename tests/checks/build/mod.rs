@@ -4,15 +4,15 @@ use std::path::Path;
 
 use harness::check::{CHECKS, Check, CheckResult, Verdict, find};
 use harness::history::{History, reader};
+use harness::loads::register::REGISTER;
 
 use crate::events;
 
 /// The checks of replicated stores.
 pub fn of_stores() -> impl Iterator<Item = &'static Check> {
-    CHECKS
-        .iter()
-        .copied()
-        .filter(|check| check.plain.is_none() && !check.is_of_messages() && check.name != "recovery")
+    let of_runs = CHECKS.iter().copied().filter(|check| check.plain.is_none());
+    let others = ["recovery", "served", "always-served"];
+    of_runs.filter(move |check| REGISTER.checks.contains(&check.name) && !others.contains(&check.name))
 }
 
 pub mod quorum;

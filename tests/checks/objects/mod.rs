@@ -83,7 +83,11 @@ fn judged(name: &str, calls: &Calls) -> PlainResult {
         answer.verdict == Verdict::Valid || (answer.verdict == Verdict::Unknown) == answer.reason.is_some()
     );
     for proof in &answer.proofs {
-        assert!(proof.minimal || proof.story.contains("dequeues of unknown outcome"));
+        assert!(
+            proof.minimal
+                || proof.kind == "no-such-sum"
+                || proof.story.contains("dequeues of unknown outcome")
+        );
         assert!(!proof.ops.is_empty() && !proof.story.is_empty());
         assert!(proof.ops.windows(2).all(|pair| pair[0] < pair[1]), "in order, once each: {proof:?}");
     }

@@ -341,6 +341,7 @@ fn settling_counter(size: Size) {
                 expected.insert("too-high");
             } else {
                 stale += u64::from(sums(read, true).iter().all(|sum| value < *sum));
+                expected.extend((is_final(read) && !possible.contains(&value)).then_some("no-such-sum"));
                 within.push(read);
             }
         }

@@ -4,6 +4,8 @@
 mod availability;
 mod convergence;
 mod durability;
+mod echo;
+mod kafka;
 mod leader;
 mod log;
 mod lww;
@@ -12,8 +14,10 @@ mod monotonic_writes;
 mod quorum;
 mod read_your_writes;
 mod recovery;
+mod served;
 mod staleness;
 pub mod total_order;
+mod transactions;
 mod writes_follow_reads;
 
 pub use recovery::RECOVERY;
@@ -36,6 +40,8 @@ static OF_RUNS: &[&Check] = &[
     &leader::LEADER,
     &staleness::STALENESS,
     &availability::AVAILABILITY,
+    &served::SERVED,
+    &served::ALWAYS_SERVED,
     &recovery::RECOVERY,
     // For broadcasts and replicated logs.
     &total_order::TOTAL_ORDER,
@@ -43,6 +49,13 @@ static OF_RUNS: &[&Check] = &[
     &total_order::CAUSAL_ORDER,
     &total_order::FIFO_ORDER,
     &log::LOG,
+    &kafka::KAFKA,
+    &kafka::COMMITTED_OFFSETS,
+    &kafka::COMMITTED_VISIBLE,
+    // For other loads.
+    &transactions::OWN_WRITES,
+    &transactions::REPLICATION,
+    &echo::ECHO,
 ];
 
 /// The checks that need nothing but operations, and so judge histories of any origin.

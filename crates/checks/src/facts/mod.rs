@@ -40,6 +40,7 @@
 //!   them, so that a restart of one may take what another one had acknowledged.
 
 mod build;
+pub mod caught_up;
 pub mod choices;
 pub mod deletes;
 mod events;

@@ -3,6 +3,7 @@
 
 pub mod diagram;
 pub mod messages;
+pub mod proofs;
 pub mod session;
 pub mod text;
 

@@ -19,7 +19,10 @@ pub fn of_run(plain: &Registration, run: &Run) -> CheckResult {
         Err(why) => CheckResult::unknown(why),
     };
     // A run is meant to test the system, so it does not pass because nothing could have been found.
-    if result.verdict == Verdict::Valid && result.reason.is_some() {
+    // Whoever asks for `own-writes` tests what reads return, which registers show although they hide the order of writes.
+    let has_reads = run.history.asked.contains_key("own-writes");
+    let is_blind = |reason: &str| !(has_reads && reason == isolation::UNORDERED_WRITES);
+    if result.verdict == Verdict::Valid && result.reason.as_deref().is_some_and(is_blind) {
         result.verdict = Verdict::Unknown;
     }
     result

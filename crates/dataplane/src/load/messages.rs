@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use histories::history::{Entry, Number, Value};
+use histories::history::{Entry, Number, Outcome, Value};
 
 /// The published messages of a run by topic. Takes as much memory as the logs.
 #[derive(Debug, Default)]
@@ -24,7 +24,10 @@ struct Topic {
     /// Messages that must be in the log.
     expected: HashSet<Value>,
     /// The sum of the acknowledged increases.
-    sum: u64,
+    sum: i64,
+    /// The sums of the negative and of the positive ones whose outcome is unknown.
+    unsure: (i64, i64),
+    may_have_fallen: bool,
     /// The added values that clients have taken away.
     taken: HashSet<Value>,
     /// The number of attempts to take one whose outcome is unknown.
@@ -49,9 +52,17 @@ impl Messages {
         }
     }
 
-    /// Records that an increase of `key` was acknowledged.
-    pub fn increased(&self, key: &str, by: &Value) {
-        self.lock().topics.entry(key.into()).or_default().sum += whole(by);
+    /// Records how an increase of `key` ended, which may be negative.
+    pub fn increased(&self, key: &str, by: &Value, outcome: Outcome) {
+        let (mut state, by) = (self.lock(), whole(by));
+        let topic = state.topics.entry(key.into()).or_default();
+        topic.may_have_fallen |= by < 0;
+        match outcome {
+            Outcome::Ok => topic.sum += by,
+            Outcome::Info if by < 0 => topic.unsure.0 += by,
+            Outcome::Info => topic.unsure.1 += by,
+            Outcome::Fail => {}
+        }
     }
 
     /// Records that a client has taken `value` away; `None`: perhaps it has taken one.
@@ -88,9 +99,14 @@ impl Messages {
         let present: HashSet<&Value> = log.iter().collect();
         let state = self.lock();
         let Some(topic) = state.topics.get(topic) else { return (0, 0) };
+        let shown = log.first().map_or(0, whole);
+        if topic.may_have_fallen {
+            let nearest = shown.clamp(topic.sum + topic.unsure.0, topic.sum + topic.unsure.1);
+            return (0, u64::from(nearest != shown));
+        }
         if topic.sum > 0 {
-            let shown = log.first().map_or(0, whole).min(topic.sum);
-            return (shown, topic.sum - shown);
+            let shown = shown.clamp(0, topic.sum);
+            return (shown.unsigned_abs(), topic.sum.abs_diff(shown));
         }
         let found = topic.expected.iter().filter(|value| present.contains(value)).count() as u64;
         (found, topic.expected.len() as u64 - found)
@@ -108,10 +124,10 @@ impl Messages {
     }
 }
 
-/// 0 for anything but a positive integer.
-fn whole(value: &Value) -> u64 {
+/// 0 for anything but an integer.
+fn whole(value: &Value) -> i64 {
     match value {
-        Value::Number(Number::Int(int)) => u64::try_from(*int).unwrap_or_default(),
+        Value::Number(Number::Int(int)) => *int,
         _ => 0,
     }
 }
@@ -143,9 +159,12 @@ mod tests {
     #[test]
     fn acknowledged_increases_are_expected() {
         let messages = Messages::default();
-        [2, 3].into_iter().for_each(|by| messages.increased("k", &Value::int(by)));
+        [2, 3].into_iter().for_each(|by| messages.increased("k", &Value::int(by), Outcome::Ok));
         let counted = [-1, 2, 9].map(|shown| messages.count_expected("k", &[Value::int(shown)]));
         assert_eq!(counted, [(0, 5), (2, 3), (5, 0)]);
+        messages.increased("k", &Value::int(-4), Outcome::Info);
+        let missing = [0, 1, 5, 6].map(|shown| messages.count_expected("k", &[Value::int(shown)]).1);
+        assert_eq!(missing, [1, 0, 0, 1]);
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub use plan::{Plan, Planned, Stream};
 pub use probe::Prober;
 pub use session::run;
 pub use single::{RequestRefusal, SingleRequest};
-pub use spec::{LoadSpec, Route, UNSCHEDULED_PERIOD};
+pub use spec::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
 pub use status::StatusWatch;
 pub use subscriber::{Numbers, Subscribers};
 pub use targets::Targets;

@@ -1,8 +1,8 @@
 //! The schedule of operations: a pure function of seed, client and operation number, as far as the load does not
 //! react to results.
 //!
-//! Each client has a slot every `clients / rate` seconds; the slots of different clients are evenly interleaved. With
-//! `burst = n`, n successive clients, which use different nodes, share a slot and a key. Every operation draws the same
+//! Each client has a slot every `clients / rate` seconds; the slots of different clients are evenly interleaved, or at random
+//! gaps. With `burst = n`, n successive clients, which use different nodes, share a slot and a key. Every operation draws the same
 //! number of random values, so that skipping a slot does not change later operations.
 //!
 //! The choice of keys determines which bugs are visible. With `once`, a share of the operations is offered a key that is
@@ -14,11 +14,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::spec::{LoadSpec, Route, UNSCHEDULED_PERIOD};
+use super::spec::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
 use super::subscriber::Numbers;
 use histories::history::{Outcome, Value};
 use histories::seed::Rng;
-use loads::{Generator, Invoke, Keys, OpSpec, Settings, Style, Turn};
+use loads::{CatchUp, Common, Generator, Invoke, Keys, OpSpec, Settings, Style, Turn};
 
 /// A longer load reuses its keys: otherwise the nodes' state and snapshots would grow without bound.
 const LONG: Duration = Duration::from_secs(3600);
@@ -62,6 +62,7 @@ pub struct Plan {
     is_long: bool,
     /// How many turns all clients have taken, where [`Plan::common_time`] counts them.
     turns: Arc<AtomicU64>,
+    common: Arc<Common>,
 }
 
 impl Plan {
@@ -93,6 +94,7 @@ impl Plan {
             once: spec.once,
             is_long: spec.duration > LONG,
             turns: Arc::default(),
+            common: Arc::new(Common::new(spec.keys)),
         }
     }
 
@@ -176,18 +178,25 @@ impl Plan {
         }
     }
 
+    fn settings(&self, client: u32) -> Settings {
+        let LoadSpec { style, inputs, size, repeat, has_ids, .. } = self.spec;
+        let common = Arc::clone(&self.common);
+        Settings { seed: self.seed, client, size: size as usize, repeat, has_ids, style, inputs, common }
+    }
+
+    /// A reader of all that has been acknowledged until now, if the load has one.
+    pub fn catch_up(&self) -> Option<Box<dyn CatchUp>> {
+        self.spec.kind.catch_up.map(|make| make(&self.settings(0)))
+    }
+
     pub fn stream(self: &Arc<Self>, client: u32) -> Stream {
         let group = client / self.burst;
-        let LoadSpec { kind, style, size, repeat, has_ids, .. } = self.spec;
+        let is_random = self.spec.gaps == Gaps::Random && self.rate > 0.0;
+        let mut drift = is_random.then(|| Drift { rng: Rng::new(self.seed, "gaps"), gaps: 0.0 });
+        drift.iter_mut().for_each(|drift| drift.pass(group * self.burst));
         Stream {
-            generator: (kind.generator)(&Settings {
-                seed: self.seed,
-                client,
-                size: size as usize,
-                repeat,
-                has_ids,
-                style,
-            }),
+            generator: (self.spec.kind.generator)(&self.settings(client)),
+            drift,
             own: Rng::new(self.seed, &format!("client-{client}")),
             shared: Rng::new(self.seed, &format!("burst-{group}")),
             once: Rng::new(self.seed, &format!("once-{group}")),
@@ -203,6 +212,9 @@ impl Plan {
 
     /// Every key that an operation scheduled up to `until` may have used: rotated keys, then those written only once.
     pub fn keys_until(&self, until: Duration) -> Vec<Arc<str>> {
+        if let Some(keys) = self.common.keys() {
+            return keys;
+        }
         let slots = 0..self.keys;
         let last = slots.map(|slot| self.era(slot, until)).max().unwrap_or_default();
         let last = if self.is_long { last.min(self.long_eras() - 1) } else { last };
@@ -291,6 +303,20 @@ impl Plan {
     }
 }
 
+/// The random gaps between the slots of all clients. Each client draws the same ones, and so finds its own slots.
+#[derive(Debug)]
+struct Drift {
+    rng: Rng,
+    /// The time of the client's next slot, in mean gaps.
+    gaps: f64,
+}
+
+impl Drift {
+    fn pass(&mut self, slots: u32) {
+        self.gaps += (0..slots).map(|_| 2.0 * self.rng.unit()).sum::<f64>();
+    }
+}
+
 /// The endless sequence of a client's operations.
 #[derive(Debug)]
 pub struct Stream {
@@ -301,6 +327,7 @@ pub struct Stream {
     shared: Rng,
     once: Rng,
     weights: u64,
+    drift: Option<Drift>,
     period: Duration,
     offset: Duration,
     group: u32,
@@ -310,6 +337,9 @@ pub struct Stream {
 impl Stream {
     /// The scheduled time of the next operation since the start of the load.
     pub fn next_at(&self) -> Duration {
+        if let Some(drift) = &self.drift {
+            return Duration::try_from_secs_f64(drift.gaps / self.plan.rate).unwrap_or(Duration::MAX);
+        }
         let elapsed = self.period.as_nanos().saturating_mul(u128::from(self.number));
         self.offset.saturating_add(Duration::from_nanos(u64::try_from(elapsed).unwrap_or(u64::MAX)))
     }
@@ -363,8 +393,15 @@ impl Stream {
         self.generator.completed(&Invoke { op, key, input: value, elsewhere: false }, outcome, output);
     }
 
+    /// What the generator wants done at once after the operation that it was last told of.
+    pub fn follow_up(&mut self) -> Option<Planned> {
+        let invoke = self.generator.follow_up()?;
+        Some(self.plan.unscheduled(invoke, self.client as usize % self.plan.nodes))
+    }
+
     fn draw(&mut self) -> Draws {
         self.number += 1;
+        self.drift.iter_mut().for_each(|drift| drift.pass(self.plan.clients));
         Draws {
             weight: self.own.below(self.weights),
             slot: self.plan.slot(&mut self.shared),
@@ -490,6 +527,25 @@ mod tests {
             let gap_us = (pair[1] - pair[0]).as_micros();
             assert!((4999..=5001).contains(&gap_us), "{gap_us} µs between slots, 5000 expected");
         }
+    }
+
+    #[test]
+    fn random_gaps_are_uniform_over_all_clients() {
+        let planned = operations(&LoadSpec { gaps: Gaps::Random, ..spec() }, 1, 1000);
+        let mut at: Vec<_> = planned.iter().map(|(_, planned)| planned.at).collect();
+        at.sort();
+        let mut fifths = [0_u32; 5];
+        at.windows(2).for_each(|pair| fifths[(pair[1] - pair[0]).as_micros() as usize / 2000] += 1);
+        assert!(fifths.iter().all(|count| (1080..1320).contains(count)), "{fifths:?}");
+    }
+
+    #[test]
+    fn small_elements_count_up_over_all_clients() {
+        let inputs = loads::Inputs { values: loads::Values::Small, ..loads::Inputs::default() };
+        let spec =
+            LoadSpec { kind: loads::find("set").unwrap(), mix: vec![("add".into(), 1)], inputs, ..spec() };
+        let elements = operations(&spec, 1, 5).into_iter().map(|(_, planned)| planned.value);
+        assert!(elements.eq((0..30).map(Value::int)));
     }
 
     #[test]

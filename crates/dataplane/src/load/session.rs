@@ -115,9 +115,11 @@ impl Session {
                 // would look concurrent.
                 tokio::task::yield_now().await;
             }
-            let planned = self.stream.next_planned();
-            if let Some(answer) = self.perform(&planned, paced).await {
+            let mut next = Some(self.stream.next_planned());
+            while let Some(planned) = next {
+                let Some(answer) = self.perform(&planned, paced).await else { break };
                 self.stream.completed(planned, answer.outcome, &answer.value);
+                next = self.stream.follow_up();
             }
         }
         self.targets.recorder.flush();

@@ -70,6 +70,7 @@ impl SingleRequest {
             }
             Shape::Tuple(_) | Shape::Record(_) => compound(op, text, may_have_blanks),
             Shape::Steps => steps(op, text, may_have_blanks),
+            Shape::Offsets | Shape::Keys => of_logs(op, text),
             _ => single(op, text, may_have_blanks),
         };
         let value = value.map_err(RequestRefusal::Invalid)?;
@@ -103,6 +104,8 @@ impl SingleRequest {
             Shape::Tuple(_) => Some(format!("[{}]", members(|name| name.to_uppercase()))),
             Shape::Record(_) => Some(format!("{{{}}}", members(|name| format!("{name:?}: …")))),
             Shape::Steps => Some(r#"[["append" or "w", KEY, VALUE], ["r", KEY, null], …]"#.to_owned()),
+            Shape::Offsets => Some("{KEY: OFFSET, …}".to_owned()),
+            Shape::Keys => Some("[KEY, …]".to_owned()),
             _ => None,
         }
     }
@@ -196,6 +199,17 @@ fn steps(op: &OpSpec, text: &str, may_have_blanks: bool) -> Result<Value, String
         }
     }
     Ok(Step::list(&steps))
+}
+
+/// Offsets by key, or a list of keys, in JSON.
+fn of_logs(op: &OpSpec, text: &str) -> Result<Value, String> {
+    let given = serde_json::from_str(text).map(|json| Value::from_json(&json)).unwrap_or_default();
+    let fits = match op.input {
+        Shape::Keys => given.items().is_some_and(|mut keys| keys.all(|key| matches!(key, Value::Text(_)))),
+        _ => !given.is_nil() && loads::offsets::offsets(&given).is_some(),
+    };
+    let expected = || format!("expected a `value` in JSON: {}", SingleRequest::form(op).unwrap_or_default());
+    fits.then_some(given).ok_or_else(expected)
 }
 
 /// Whether a load may write `value` by the operation `op`.

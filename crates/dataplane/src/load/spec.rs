@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use histories::history::Sessions;
 use loads::register::{READ, REGISTER, WRITE};
-use loads::{Load, OpSpec, Style};
+use loads::{Inputs, Load, OpSpec, Style};
 
 /// With `rate = 0` operations have no scheduled time; keys are rotated as if each client performed one per millisecond.
 pub const UNSCHEDULED_PERIOD: Duration = Duration::from_millis(1);
@@ -17,10 +17,14 @@ pub struct LoadSpec {
     pub kind: &'static Load,
     /// `style`: of transactions.
     pub style: Style,
+    /// `values`, `amounts`, `steps` and `writes-per-key`.
+    pub inputs: Inputs,
     /// `clients`: at least 1.
     pub clients: u32,
     /// `rate`: operations per second of all clients together; 0: unlimited.
     pub rate: f64,
+    /// `gaps`
+    pub gaps: Gaps,
     /// `duration`
     pub duration: Duration,
     /// `keys`: the number of keys in use at a time.
@@ -50,6 +54,18 @@ pub struct LoadSpec {
     pub has_ids: bool,
 }
 
+/// The time from one operation to the next, of whichever client.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Gaps {
+    /// `even`: 1 / rate.
+    #[default]
+    Even,
+    /// `random`: uniform between 0 and 2 / rate.
+    Random,
+}
+
+histories::named!(Gaps { Even = "even", Random = "random" });
+
 /// How the node for an operation is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
@@ -71,8 +87,10 @@ impl LoadSpec {
         LoadSpec {
             kind: &REGISTER,
             style: Style::default(),
+            inputs: Inputs::default(),
             clients,
             rate,
+            gaps: Gaps::Even,
             duration,
             keys: 8,
             zipf: 0.0,

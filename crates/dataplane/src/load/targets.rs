@@ -156,7 +156,7 @@ impl Targets {
         self.shown(op, key, answer);
         match (op.effect, answer.outcome) {
             (Effect::Adds, outcome) => self.sent(key, value, outcome),
-            (Effect::Increases, Outcome::Ok) => self.messages.increased(key, value),
+            (Effect::Increases, outcome) => self.messages.increased(key, value, outcome),
             (Effect::Takes, Outcome::Ok) => self.messages.taken(key, Some(&answer.value)),
             (Effect::Takes, Outcome::Info) => self.messages.taken(key, None),
             _ => {}

@@ -172,6 +172,8 @@ pub struct Settle {
     pub at_most: Duration,
     /// Whether the system promises to converge within `within`.
     pub promised: bool,
+    /// If given, the replicas are left alone for this long, and what they show then is final.
+    pub after: Option<Duration>,
 }
 
 /// `[cluster]`

@@ -46,7 +46,7 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
     }
     client.probe.iter().for_each(|period| put("client", "probe", show_duration(*period).into()));
     put("load", "keys", integer(load.keys));
-    if load.kind.keys != Keys::Topics {
+    if load.kind.keys != Keys::Topics && !(load.kind.counts_writes)(&load.inputs) {
         put("load", "rotate", load.rotate.map_or("never".to_owned(), show_duration).into());
     }
     put(

@@ -10,7 +10,7 @@ use crate::client::answer::{Answer, Purpose};
 use crate::client::protocol::Operation;
 use crate::client::request::Request;
 use histories::history::{Claim, Entry, Number, Outcome, Value, Version};
-use loads::{Shape, Step};
+use loads::Shape;
 
 /// The most characters of a line that a message quotes.
 const QUOTED_CHARS: usize = 200;
@@ -148,11 +148,10 @@ fn done(
             whole @ (Value::Nil | Value::Number(Number::Int(_))) => whole,
             _ => return Err("expected a signed integer of 64 bits as its `value`, or null".to_owned()),
         },
-        (Shape::Steps, _) => {
-            let steps = Value::from_json(&with_numbers(value));
-            Step::must_answer(request.value, &steps)
-                .map_err(|expected| format!("in its `value`, {expected}"))?;
-            steps
+        (shape @ (Shape::Steps | Shape::Offset | Shape::Offsets | Shape::Polled), _) => {
+            let output = Value::from_json(&with_numbers(value));
+            shape.check(request.value, &output).map_err(|expected| format!("in its `value`, {expected}"))?;
+            output
         }
         // Null stands for a key without a value.
         _ if value.is_null() && operation.spec.is_some_and(|op| !op.has_key) => {

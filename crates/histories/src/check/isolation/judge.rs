@@ -17,6 +17,9 @@ use crate::check::{MAX_VIOLATIONS, Verdict, counts};
 use crate::history::hash::FastMap;
 use crate::history::transactions::Transactions;
 
+/// The caveat of `read-uncommitted` on registers.
+pub const UNORDERED_WRITES: &str =
+    "registers do not show the order of writes, so G0 could not have been found; `append` shows it";
 const UNPROVEN: &str = "a cycle was found, but not its proof; this is a bug of the harness";
 
 /// Decides whether some execution at `level` could have given the history.
@@ -117,9 +120,7 @@ impl<'a> Judge<'a> {
         if self.observed.source.iter().all(|source| *source >= INITIAL) {
             Some("no transaction read what another wrote, so few anomalies could have been found")
         } else if level == Level::ReadUncommitted && !has_lists && self.options.assumptions.is_empty() {
-            Some(
-                "registers do not show the order of writes, so G0 could not have been found; `append` shows it",
-            )
+            Some(UNORDERED_WRITES)
         } else {
             None
         }

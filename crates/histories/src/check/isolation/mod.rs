@@ -52,7 +52,7 @@ pub use checks::{
     READ_ATOMIC, READ_COMMITTED, READ_UNCOMMITTED, REPEATABLE_READ, SERIALIZABLE, SNAPSHOT_ISOLATION,
     STRICT_SERIALIZABLE, STRONG_SESSION_SERIALIZABLE,
 };
-pub use judge::judge;
+pub use judge::{UNORDERED_WRITES, judge};
 pub use ladder::ladder;
 pub use level::Level;
 pub use options::{Assumption, Options};

@@ -9,19 +9,20 @@
 //!
 //! A read outside its bounds is **too-low** or **too-high**. In a history that [ends with final
 //! reads](Calls::expect_final_reads), as a run does, replicas may lag until then. Additions are then certain only for final
-//! reads, and one that is too low shows that some are **lost**. Other reads that lack additions are counted as `stale`.
+//! reads, and one that lacks some of them shows that these are **lost**. Other reads that lack additions are counted as `stale`.
 //! For `counter-visible` they are too low there as well.
 //!
 //! Additions of unknown outcome leave room between the bounds. Final reads within them have **diverged** if they differ,
 //! and the lower one began after some read had shown more, so that a late addition does not explain it. This is judged
-//! only for counters that never decrease.
+//! only for counters that never decrease. A final read is **no-such-sum** if no subset of these additions yields it, as in
+//! Maelstrom's `pn-counter` checker. Its proof is all additions, so it names only the read.
 //!
 //! **Sound** for every counter whose reads include what was acknowledged before they began, and with final reads for
 //! every one that had settled by then. Additions of unknown outcome remain possible forever; failed additions and
 //! unanswered reads are ignored.
 //!
-//! **Not detected**: values within the bounds that no subset of additions yields (reading 3 when only fives were
-//! added), and other reads that contradict each other although each is within its bounds. Use `linearizability --model
+//! **Not detected**: other reads within the bounds that no subset of additions yields (reading 3 when only fives were
+//! added), and reads that contradict each other although each is within its bounds. Use `linearizability --model
 //! counter` for these.
 //!
 //! The proof is the read and the fewest additions that keep it out of bounds when all others are ignored. Largest
@@ -78,6 +79,7 @@ fn judge(calls: &Calls, options: &CheckOptions, may_lag: bool) -> Result<PlainRe
         stale += bounds.stale;
         bounds.report(calls, order, &model, key, &mut violations);
         bounds.report_diverged(calls, key, &mut violations);
+        bounds.report_no_such_sum(calls, order, &model, key, &mut violations);
         Ok(())
     })?;
     if reads == 0 {
@@ -108,6 +110,8 @@ struct Bounds {
     high: Vec<OutOfBounds>,
     /// The value and the call of each read within its bounds, if there are final reads and no negative additions.
     within: Vec<(i128, u32)>,
+    /// The same for the final reads of a run, whatever was added.
+    finals: Vec<(i128, u32)>,
 }
 
 impl Bounds {
@@ -187,7 +191,9 @@ impl Bounds {
         let (low, high) = if binds { fresh } else { bounds((0, 0)) };
         let outside = OutOfBounds { call, value, low, high, binds };
         self.reads += 1;
-        if value < low && is_final && calls.expects_final_reads() {
+        let is_last = is_final && calls.expects_final_reads();
+        // Too much is a loss if it takes no more than missing decrements.
+        if is_last && (value < low || value > high && value <= bounds((0, 0)).1) {
             self.lost.push(outside);
         } else if value < low {
             self.low.push(outside);
@@ -196,6 +202,7 @@ impl Bounds {
         } else {
             self.stale += u64::from(value < fresh.0 || value > fresh.1);
             self.within.extend((!calls.final_reads.is_empty()).then_some((value, call)));
+            self.finals.extend(is_last.then_some((value, call)));
         }
     }
 
@@ -219,6 +226,40 @@ impl Bounds {
         violations.add(behind.count() as u64, proof);
     }
 
+    fn report_no_such_sum(
+        &self,
+        calls: &Calls,
+        order: &[u32],
+        model: &Model,
+        key: &Value,
+        violations: &mut Violations,
+    ) {
+        let mut lookup = Lookup::new(calls);
+        let mut wrong = self.finals.iter().filter_map(|&(value, index)| {
+            let (read, mut certain, mut unsure) = (&calls.calls[index as usize], self.initial, Vec::new());
+            for call in order.iter().map(|index| &calls.calls[*index as usize]) {
+                match model.decode(lookup.raw(call)) {
+                    Ok(Meaning::Must(CounterOp::Add(distance))) if call.ret < read.invoke => {
+                        certain += distance
+                    }
+                    Ok(Meaning::Must(CounterOp::Add(distance)) | Meaning::May(CounterOp::Add(distance))) => {
+                        unsure.extend((call.invoke < read.ret).then_some(distance));
+                    }
+                    _ => {}
+                }
+            }
+            (!may_add_up(&unsure, value - certain)).then_some((value, index, certain, unsure.len()))
+        });
+        let Some((value, read, certain, unsure)) = wrong.next() else { return };
+        let story = format!(
+            "p{}'s final read shows {value}, but the acknowledged additions make it {certain}, and no choice among the {unsure} of \
+             unknown outcome makes up the difference",
+            calls.calls[read as usize].process
+        );
+        let proof = PlainViolation { minimal: false, ..proof(calls, "no-such-sum", key, vec![read], story) };
+        violations.add(1 + wrong.count() as u64, proof);
+    }
+
     fn report(&self, calls: &Calls, order: &[u32], model: &Model, key: &Value, violations: &mut Violations) {
         for (kind, all) in [("lost", &self.lost), ("too-low", &self.low), ("too-high", &self.high)] {
             // Prefer the first of equals; `max_by_key` returns the last.
@@ -228,6 +269,28 @@ impl Bounds {
             }
         }
     }
+}
+
+/// Whether some of `distances` add up to `wanted`. True as well if there are too many sums to tell.
+fn may_add_up(distances: &[i128], wanted: i128) -> bool {
+    const MAX_RANGES: usize = 4096;
+    // The sums so far, as ascending ranges with both ends.
+    let mut sums = vec![(0_i128, 0_i128)];
+    for distance in distances {
+        sums.extend(sums.clone().into_iter().map(|(low, high)| (low + distance, high + distance)));
+        sums.sort_unstable();
+        sums.dedup_by(|next, range| {
+            let touches = next.0 <= range.1 + 1;
+            if touches {
+                range.1 = range.1.max(next.1);
+            }
+            touches
+        });
+        if sums.len() > MAX_RANGES {
+            return true;
+        }
+    }
+    sums.iter().any(|(low, high)| (*low..=*high).contains(&wanted))
 }
 
 fn add(sums: &mut (i128, i128), distance: i128) {
@@ -244,7 +307,7 @@ fn explain(
     outside: &OutOfBounds,
     initial: i128,
 ) -> PlainViolation {
-    let too_low = kind != "too-high";
+    let too_low = outside.value < outside.low;
     let read = &calls.calls[outside.call as usize];
     let binds = outside.binds;
     let mut lookup = Lookup::new(calls);
@@ -284,7 +347,12 @@ fn explain(
     }
     let (process, value) = (read.process, outside.value);
     let low = outside.low;
-    let story = if kind == "lost" {
+    let story = if kind == "lost" && !too_low {
+        let high = outside.high;
+        format!(
+            "p{process}'s final read shows {value}, but the acknowledged additions make it {high} at the most"
+        )
+    } else if kind == "lost" {
         format!(
             "p{process}'s final read shows {value}, but the acknowledged additions make it {low} at the least"
         )
@@ -301,4 +369,26 @@ fn explain(
         )
     };
     proof(calls, kind, key, ops, story)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::seed::Rng;
+
+    #[test]
+    fn the_sums_are_those_of_all_subsets() {
+        let mut rng = Rng::new(1, "sums");
+        for _ in 0..200 {
+            let distances: Vec<i128> = (0..rng.below(6)).map(|_| i128::from(rng.below(14)) - 7).collect();
+            let sum = |subset: u32| {
+                (0..).zip(&distances).filter(|(at, _)| subset >> at & 1 == 1).map(|(_, by)| by).sum()
+            };
+            let sums: Vec<i128> = (0..1 << distances.len()).map(sum).collect();
+            assert!(
+                (-40..40).all(|wanted| may_add_up(&distances, wanted) == sums.contains(&wanted)),
+                "{distances:?}"
+            );
+        }
+    }
 }

@@ -171,14 +171,15 @@ fn judge(calls: &Calls, options: &CheckOptions, forbids_stale: bool) -> Result<P
     Ok(violations.into_result(evidence, stats))
 }
 
-/// Quantiles of `count` lags, of which those that are not listed are zero.
+/// Quantiles of `count` lags, of which those that are not listed are zero. Each is the lag at the index ⌊count × q⌋, as in
+/// Jepsen's `stable-latencies`.
 fn quantiles_ms(mut lags_ns: Vec<i64>, count: u64) -> Json {
     lags_ns.sort_unstable_by_key(|lag_ns| std::cmp::Reverse(*lag_ns));
     let ms = |percent: u64| {
-        let above = (count * (100 - percent) / 100) as usize;
+        let above = (count - 1).saturating_sub(count * percent / 100) as usize;
         lags_ns.get(above).map_or(0.0, |lag_ns| (lag_ns / 1000) as f64 / 1000.0)
     };
-    json!({"p50": ms(50), "p95": ms(95), "p99": ms(99), "max": ms(100)})
+    json!({"min": ms(0), "p50": ms(50), "p95": ms(95), "p99": ms(99), "max": ms(100)})
 }
 
 /// Why losses may have gone undetected.

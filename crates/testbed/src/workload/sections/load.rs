@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::{or_default, size_schema, whole_schema};
+use super::{inputs, or_default, size_schema, whole_schema};
 use crate::fault::kinds::duration_schema;
 use dataplane::client::Protocol;
-use dataplane::load::{LoadSpec, Route, UNSCHEDULED_PERIOD};
+use dataplane::load::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
 use document::{Field, Key, Section, Val, did_you_mean, key, list, nearest};
 use histories::history::Sessions;
-use loads::{Keys, LOADS, Load, Style};
+use loads::{Keys, LIVE_KEYS, LOADS, Load, Style};
 
 static ABOUT_KIND: LazyLock<String> = LazyLock::new(|| {
     LOADS.iter().map(|load| format!("`{load}` {}", load.about)).collect::<Vec<_>>().join("; ")
@@ -35,7 +35,7 @@ static ABOUT_MIX: LazyLock<String> = LazyLock::new(|| {
 });
 
 pub(in crate::workload) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
-    vec![
+    let general = vec![
     key("kind", &ABOUT_KIND, || json!({ "enum": loads::names() })).or(LOADS[0].name),
     key(
         "style",
@@ -55,11 +55,16 @@ pub(in crate::workload) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
         || json!({ "type": "number", "minimum": 0, "maximum": MAX_RATE }),
     )
     .or("200"),
+    key(
+        "gaps",
+        "the time from one operation to the next: `even`, or `random`, which is uniform up to twice that (default even)",
+        || json!({ "enum": Gaps::NAMES }),
+    ),
     key("duration", "the duration of the load", duration_schema).or("10s"),
     key(
         "keys",
         "the number of keys in use at a time, or of topics in a log; fewer keys cause more conflicts (default \
-         8; in a log 2)",
+         8; in a log 2; with `writes-per-key` 10)",
         || whole_schema(1, MAX_KEYS),
     ),
     key(
@@ -137,7 +142,8 @@ pub(in crate::workload) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
                 ] })
         },
     ),
-]
+];
+    general.into_iter().chain(inputs::KEYS.iter().cloned()).collect()
 });
 
 const MAX_CLIENTS: u64 = 10_000;
@@ -175,7 +181,19 @@ pub(in crate::workload) fn load(
     let clients = whole("clients", 6, 1..=MAX_CLIENTS);
     let rate = section.field("rate")?.number(0.0..=MAX_RATE);
     let has_topics = kind.is_some_and(|kind| kind.keys == Keys::Topics);
-    let keys = whole("keys", if has_topics { 2 } else { 8 }, 1..=MAX_KEYS);
+    let inputs = kind.and_then(|kind| inputs::inputs(section, kind));
+    let counts_writes = kind.zip(inputs).is_some_and(|(kind, inputs)| (kind.counts_writes)(&inputs));
+    let usual_keys = if counts_writes {
+        LIVE_KEYS.into()
+    } else if has_topics {
+        2
+    } else {
+        8
+    };
+    let keys = whole("keys", usual_keys, 1..=MAX_KEYS);
+    let gaps = or_default(section.field("gaps"), Gaps::default(), |field| {
+        field.word(&Gaps::NAMES).and_then(Gaps::from_name)
+    });
     let has_one_log = has_topics && protocol.is_some_and(|protocol| !protocol.has_topics());
     let keys = if has_one_log { Some(1) } else { keys };
     let is_set_up = kind.is_some_and(|kind| !kind.setup_ops().is_empty());
@@ -250,6 +268,8 @@ pub(in crate::workload) fn load(
         has_ids: protocol.is_some_and(Protocol::publishes_ids),
         kind: kind?,
         style: style?,
+        inputs: inputs?,
+        gaps: gaps?,
         clients: clients?,
         rate: rate?,
         duration: duration?,

@@ -9,9 +9,11 @@ use super::{CheckMode, Settle};
 use crate::fault::kinds::duration_schema;
 use dataplane::load::LoadSpec;
 use document::{Field, Key, Section, key, list};
+use loads::{Replica, Values};
 
 pub(super) mod client;
 pub(super) mod cluster;
+mod inputs;
 pub(super) mod load;
 pub(super) mod matrix;
 pub(super) mod program;
@@ -81,6 +83,12 @@ pub(super) const SETTLE: &[Key] = &[
     key("at-most", "the longest time to wait while the replicas still change", duration_schema).or("10m"),
     key("promised", "whether `within` is a deadline, so that agreeing later is a violation", truth_schema)
         .or("false"),
+    key(
+        "after",
+        "in place of `within`: nothing is asked for this long after the heal, and then each node is read once. What it lacks \
+         then is lost",
+        duration_schema,
+    ),
 ];
 
 pub(super) fn settle(section: &Section<'_>) -> Option<Settle> {
@@ -89,13 +97,24 @@ pub(super) fn settle(section: &Section<'_>) -> Option<Settle> {
     // Some programs need minutes to work through their retry queues.
     let at_most = duration("at-most", Duration::ZERO, Duration::from_secs(24 * 3600));
     let promised = section.field("promised")?.truth();
-    Some(Settle { within: within?, at_most: at_most?.max(within?), promised: promised? })
+    let after = or_default(section.field("after"), None, |field| {
+        field.duration(Duration::ZERO..=Duration::from_secs(3600)).map(Some)
+    });
+    Some(Settle { within: within?, at_most: at_most?.max(within?), promised: promised?, after: after? })
 }
 
 pub(super) static CHECKS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     let modes = || json!({ "enum": CheckMode::NAMES });
     checks::CHECKS.iter().map(|check| key(check.name, check.about, modes)).collect()
 });
+
+/// The checks that need not tell from a value which write it is of.
+const JUDGE_REPEATED_VALUES: [&str; 6] =
+    ["linearizability", "leader", "availability", "served", "always-served", "recovery"];
+
+fn repeats_values(load: &LoadSpec) -> bool {
+    load.inputs.values == Values::Small && load.kind.replica == Replica::Values
+}
 
 /// Reads `[checks]`, which must be able to judge `load`.
 pub(super) fn checks(section: &Section<'_>, load: Option<&LoadSpec>) -> Option<Vec<(String, CheckMode)>> {
@@ -114,6 +133,11 @@ pub(super) fn checks(section: &Section<'_>, load: Option<&LoadSpec>) -> Option<V
             );
             is_valid = false;
         } else if let Some(load) = load.filter(|load| load.kind.checks.contains(&entry.key.as_str())) {
+            if repeats_values(load) && !JUDGE_REPEATED_VALUES.contains(&entry.key.as_str()) {
+                let label = format!("checks for these values are {}", list(&JUDGE_REPEATED_VALUES, "and"));
+                field.fail("needs unique values, but `load.values` is \"small\"", label);
+                is_valid = false;
+            }
             let is_mixed = |op| load.ops().any(|(mixed, weight)| mixed == op && weight > 0);
             let mut unfit =
                 load.kind.only_for.iter().filter(|(_, checks)| !checks.contains(&entry.key.as_str()));

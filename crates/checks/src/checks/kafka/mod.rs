@@ -1,0 +1,7 @@
+//! The checks of logs that are polled by offset: their messages, and the offsets that consumers have committed.
+
+mod commits;
+mod messages;
+
+pub use commits::{COMMITTED_OFFSETS, COMMITTED_VISIBLE};
+pub use messages::KAFKA;

@@ -1,0 +1,171 @@
+//! `served` and `always-served`: a system cannot keep its promises by serving nobody.
+//!
+//! **Definition.** `served` asks for the least: each kind of operation of the main phase succeeds once, as Jepsen's `stats`
+//! checker demands, and no node falls silent for good. `always-served` is total availability (Gilbert and Lynch, *Brewer's
+//! Conjecture and the Feasibility of Consistent, Available, Partition-Tolerant Web Services*, 2002): each request of the
+//! main phase to a running node succeeds.
+//!
+//! **Soundness.** A kind of operation has never been served only if one of them met no fault, and was not refused as such
+//! operations may rightly be. A node has stopped only if it let requests wait until the end, long after the last fault and
+//! while all nodes ran.
+//!
+//! **Complexity.** O(n × faults).
+
+use std::collections::BTreeMap;
+
+use crate::facts::outages::{Outages, main_phase};
+use crate::findings::proofs::{Proofs, node};
+use crate::findings::text::{at, duration};
+use crate::service::follows;
+use crate::{Check, CheckResult, Run, counts};
+use histories::history::{History, Impact, Op, Outcome, Phase};
+
+/// A system may need this long after a fault to serve again, ns.
+const RECOVERS_NS: u64 = 5_000_000_000;
+/// An operation that failed after this long was left waiting, not refused, ns.
+const WAITED_NS: u64 = 900_000_000;
+/// A node that leaves all requests waiting for this long has stopped, ns.
+const STOPPED_NS: u64 = 9_000_000_000;
+
+pub static SERVED: Check = Check {
+    name: "served",
+    about: "Each kind of operation succeeds at least once, and no node stops answering.",
+    default_mode: |_| None,
+    of_whole_run: true,
+    counted: &[("succeeded", "succeeded", "succeeded")],
+    check: served,
+    ..Check::DEFAULT
+};
+
+pub static ALWAYS_SERVED: Check = Check {
+    name: "always-served",
+    about: "Each request to a running node succeeds, whatever happens to the network.",
+    of_whole_run: false,
+    check: always_served,
+    ..SERVED
+};
+
+fn served(run: &Run) -> CheckResult {
+    let (history, mut proofs) = (run.history, Proofs::new(run.history));
+    let (load, kind, outages) = (load_of(history), loads::of(history), Outages::of(history));
+    let is_calm = |op: &Op| {
+        let (from_ns, to_ns) =
+            (op.invoked_ns.saturating_sub(RECOVERS_NS), op.returned_ns.unwrap_or(op.invoked_ns));
+        op.returned_ns.is_some()
+            && outages.most_during(from_ns, to_ns) == 0
+            && !history.faults.iter().any(|fault| fault.overlaps(from_ns, to_ns))
+    };
+    for (f, ops) in grouped(load.iter().copied(), |op| &op.f) {
+        if ops.iter().any(|op| op.is_ok()) {
+            continue;
+        }
+        let is_refusal = |op: &Op| kind.spec(f).may_fail && op.outcome == Outcome::Fail && !has_waited(op);
+        let none = match ops.len() {
+            1 => format!("the only `{f}` did not succeed"),
+            count => format!("none of {count} operations `{f}` succeeded"),
+        };
+        match ops.iter().find(|op| is_calm(op) && !is_refusal(op)) {
+            Some(op) => proofs.add(("never-served", Some(f)), &[op], &[], || {
+                format!(
+                    "At {}, {none}. {}",
+                    histories::sorted(ops.iter().map(|op| node(op))).join(", "),
+                    failure(op)
+                )
+            }),
+            None => proofs.doubt(format!("{none}; with a longer `duration` in `[load]` one may")),
+        }
+    }
+    let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
+    for (node, ops) in grouped(history.ops.iter().filter(|op| op.is_load() && op.returned_ns.is_some()), node)
+    {
+        let waiting = ops.iter().rev().take_while(|op| !op.is_ok() && has_waited(op) && is_calm(op)).count();
+        if let [first, .., last] = ops[ops.len() - waiting..]
+            && let Some(silent_ns) = last.returned_ns.map(|ns| ns.saturating_sub(first.invoked_ns))
+            && silent_ns >= STOPPED_NS
+        {
+            proofs.add(("stopped-serving", Some(node)), &[first, last], &[], || {
+                let (since, lasted) = (at(first.invoked_ns), duration(silent_ns));
+                format!(
+                    "From {since} to the end, for {lasted}, {node} left all its {waiting} requests waiting, although it ran and no \
+                     fault was in force. {}",
+                    failure(first)
+                )
+            });
+        }
+        if let Some(last) = ops.last().filter(|last| last.invoked_ns >= settle_ns && !last.is_ok())
+            && !follows(history, node)
+        {
+            proofs.doubt(format!("{node} did not serve its final `{}` ({})", last.f, error(last)));
+        }
+    }
+    let mut result = conclude(proofs, &load);
+    // They only kept the findings apart.
+    result.violations.iter_mut().for_each(|violation| violation.key = None);
+    result
+}
+
+fn always_served(run: &Run) -> CheckResult {
+    let (history, mut proofs) = (run.history, Proofs::new(run.history));
+    let load = load_of(history);
+    let failed = load.iter().copied().filter(|op| !op.is_ok() && op.returned_ns.is_some());
+    let (excused, failed): (Vec<&Op>, Vec<&Op>) = failed.partition(|op| was_taken_out(history, op));
+    if let Some(first) = failed.first() {
+        proofs.add(("unserved", None), &[first], &[], || {
+            format!("{} of {} requests did not succeed. {}", failed.len(), load.len(), failure(first))
+        });
+    }
+    CheckResult {
+        violations_total: failed.len() as u64,
+        excused: excused.len() as u64,
+        ..conclude(proofs, &load)
+    }
+}
+
+/// Whether a fault had ended or paused the process of the operation's node, and that did not answer again yet.
+fn was_taken_out(history: &History, op: &Op) -> bool {
+    let (from_ns, to_ns) = (op.invoked_ns, op.returned_ns.unwrap_or(u64::MAX));
+    let faults =
+        history.faults.iter().filter(|fault| fault.does(&[Impact::EndsProcess, Impact::PausesProcess]));
+    faults.filter(|fault| op.node.as_ref().is_none_or(|node| fault.target.contains(node))).any(|fault| {
+        let lives = op.node.as_ref().and_then(|node| history.lives.get(node)).into_iter().flatten();
+        let ready_ns = lives.filter_map(|life| life.ready_ns).find(|ns| *ns > fault.began_ns);
+        let is_starting = fault.does(&[Impact::EndsProcess]) && ready_ns.is_none_or(|ns| from_ns <= ns);
+        fault.overlaps(from_ns, to_ns) || fault.began_ns <= to_ns && is_starting
+    })
+}
+
+fn load_of(history: &History) -> Vec<&Op> {
+    let main = main_phase(history);
+    history.ops.iter().filter(|op| op.is_load() && main.contains(&op.invoked_ns)).collect()
+}
+
+fn grouped<'h>(ops: impl Iterator<Item = &'h Op>, by: fn(&Op) -> &str) -> BTreeMap<&'h str, Vec<&'h Op>> {
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    ops.for_each(|op| groups.entry(by(op)).or_default().push(op));
+    groups
+}
+
+fn has_waited(op: &Op) -> bool {
+    op.returned_ns.is_some_and(|ns| ns.saturating_sub(op.invoked_ns) >= WAITED_NS)
+}
+
+fn error(op: &Op) -> &str {
+    op.error.as_deref().unwrap_or("no answer")
+}
+
+fn failure(op: &Op) -> String {
+    format!("The `{}` to {} at {} ended with: {}", op.f, node(op), at(op.invoked_ns), error(op))
+}
+
+fn conclude(mut proofs: Proofs<'_>, load: &[&Op]) -> CheckResult {
+    let succeeded = load.iter().filter(|op| op.is_ok()).count();
+    if succeeded == 0 {
+        proofs.doubt("no request of the main phase succeeded; `duration` and `rate` in `[load]` say how many there are");
+    }
+    let mut result =
+        proofs.conclude(counts([("requests", load.len() as u64), ("succeeded", succeeded as u64)]));
+    if !load.is_empty() {
+        result.stats.insert("ok_share".into(), (succeeded as f64 / load.len() as f64).into());
+    }
+    result
+}

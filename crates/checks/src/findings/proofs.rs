@@ -1,0 +1,84 @@
+//! Collects the violations of checks that compare operations directly, without the [`Facts`](crate::facts::Facts) of a store.
+
+use serde_json::{Map, Value as Json};
+
+use crate::{Cause, CheckResult, MAX_VIOLATIONS, Verdict, Violation};
+use histories::history::hash::{FastMap, FastSet};
+use histories::history::{History, Op};
+
+/// Of each kind, so many keys are shown. The others would tell the same.
+const KEYS_PER_KIND: usize = 3;
+
+pub struct Proofs<'h> {
+    history: &'h History,
+    /// The keys that are affected, by kind.
+    found: FastMap<&'static str, FastSet<Option<String>>>,
+    /// Each with the number of those of its kind before it.
+    shown: Vec<(usize, Violation)>,
+    unknown: Option<String>,
+}
+
+impl<'h> Proofs<'h> {
+    pub fn new(history: &'h History) -> Self {
+        Self { history, found: FastMap::default(), shown: Vec::new(), unknown: None }
+    }
+
+    /// Adds a violation, unless one of its kind and key is known. `blamed` are the operations whose answers are wrong, and
+    /// `witnesses` those that show it.
+    pub fn add(
+        &mut self,
+        (kind, key): (&'static str, Option<&str>),
+        blamed: &[&Op],
+        witnesses: &[&Op],
+        story: impl FnOnce() -> String,
+    ) {
+        let (keys, key) = (self.found.entry(kind).or_default(), key.map(str::to_owned));
+        if !keys.insert(key.clone()) || keys.len() > KEYS_PER_KIND {
+            return;
+        }
+        let all = || blamed.iter().chain(witnesses);
+        let from_ns = all().map(|op| op.invoked_ns).min().unwrap_or(0);
+        let to_ns = all().filter_map(|op| op.returned_ns).max().unwrap_or(from_ns);
+        let violation = Violation {
+            kind,
+            key,
+            nodes: histories::sorted(blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned)),
+            story: story(),
+            cause: Cause::none(),
+            ops: histories::sorted(all().map(|op| op.index)),
+            faults: self.history.faults_during(from_ns, to_ns),
+            diagram: None,
+            details: None,
+        };
+        self.shown.push((keys.len(), violation));
+    }
+
+    /// Without a violation, the verdict is `unknown` for the first such reason.
+    pub fn doubt(&mut self, reason: impl Into<String>) {
+        self.unknown.get_or_insert_with(|| reason.into());
+    }
+
+    pub fn conclude(mut self, evidence: Map<String, Json>) -> CheckResult {
+        self.shown.sort_by_key(|(place, _)| *place);
+        let affected: FastSet<&Option<String>> = self.found.values().flatten().collect();
+        let verdict = match (affected.len(), &self.unknown) {
+            (1.., _) => Verdict::Invalid,
+            (0, Some(_)) => Verdict::Unknown,
+            (0, None) => Verdict::Valid,
+        };
+        CheckResult {
+            verdict,
+            reason: self.unknown.filter(|_| verdict == Verdict::Unknown),
+            evidence,
+            violations: self.shown.into_iter().map(|(_, violation)| violation).take(MAX_VIOLATIONS).collect(),
+            violations_total: affected.len() as u64,
+            excused: 0,
+            stats: Map::new(),
+        }
+    }
+}
+
+/// The node of an operation, for a story.
+pub fn node(op: &Op) -> &str {
+    op.node.as_deref().filter(|node| !node.is_empty()).unwrap_or("a node")
+}

@@ -1,0 +1,43 @@
+//! `echo`: clients send texts, which must come back as they are.
+
+use histories::history::{Keys, Op, Value};
+
+use crate::generator::{Generator, Invoke, Turn};
+use crate::load::{Load, Replica};
+use crate::op::{OpSpec, Shape};
+
+static REPEAT: OpSpec = OpSpec { has_key: false, input: Shape::Value, ..OpSpec::reading("echo") };
+
+pub static ECHO: Load = Load {
+    name: "echo",
+    about: "sends texts that must come back",
+    ops: &[&REPEAT],
+    default_mix: &[(&REPEAT, 1)],
+    keys: Keys::Absent,
+    generator: |settings| Box::new(Caller { size: settings.size }),
+    final_ops: |_, _| Vec::new(),
+    replica: Replica::Nothing,
+    checks: &["availability", "served", "always-served", "recovery", "echo"],
+    describe,
+    ..Load::DEFAULT
+};
+
+#[derive(Debug)]
+struct Caller {
+    size: usize,
+}
+
+impl Generator for Caller {
+    fn next(&mut self, turn: Turn) -> Invoke {
+        // No two are equal, so that an answer to another request is noticed.
+        let text = format!("{:.<1$}", format!("Hello {}", turn.number), self.size);
+        Invoke::new(&REPEAT, &turn.key, Value::Text(text.into()))
+    }
+}
+
+fn describe(op: &Op, _: &[&Op]) -> Value {
+    match op.is_ok() {
+        true => Value::Text(format!("{} → {}", op.input(), op.output()).into()),
+        false => op.input().clone(),
+    }
+}

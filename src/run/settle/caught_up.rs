@@ -1,0 +1,61 @@
+//! Settling of loads that know what was acknowledged, and read at each node until it has shown all of that.
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+
+use super::timer::Observation;
+use super::wait::SettleWait;
+use crate::history::Outcome;
+use crate::history::model::Settled;
+use crate::load::{Plan, Prober};
+use crate::loads::CatchUp;
+
+/// The shortest pause between two rounds, each of which asks for all that is missing.
+const POLL: Duration = Duration::from_millis(250);
+
+struct NodeReader {
+    prober: Prober,
+    reads: Box<dyn CatchUp>,
+    /// The number of answers that showed a further part of something.
+    parts: u64,
+}
+
+pub(super) async fn settle(waiting: &SettleWait<'_, impl Fn() -> bool>, plan: &Plan) -> Option<Settled> {
+    let probers = waiting.probers().into_iter().take(waiting.shared.targets.separate_nodes());
+    let mut readers: Vec<NodeReader> =
+        probers.filter_map(|prober| Some(NodeReader { prober, reads: plan.catch_up()?, parts: 0 })).collect();
+    // A broken node may never come to the end of a log.
+    let until = Instant::now() + waiting.settle.after.unwrap_or_default() + waiting.settle.at_most;
+    let is_over = || (waiting.cut_short)() || Instant::now() >= until;
+    waiting
+        // What a node has shown is not asked for again, so all answers are recorded.
+        .until(POLL, async |_| {
+            let answered = join_all(readers.iter_mut().map(|reader| reader.round(&is_over))).await;
+            Observation {
+                silent: answered.iter().filter(|answered| !**answered).count() as u64,
+                missing: readers.iter().map(|reader| reader.reads.missing()).sum(),
+                passed_on: readers.iter().map(|reader| reader.parts).sum(),
+            }
+        })
+        .await
+}
+
+impl NodeReader {
+    /// Returns whether the node answered. One that does not would cost a timeout for each further read.
+    async fn round(&mut self, is_over: &impl Fn() -> bool) -> bool {
+        for first in self.reads.round() {
+            let mut next = Some(first);
+            while let Some(read) = next.take().filter(|_| !is_over()) {
+                let answer = self.prober.perform(&read).await;
+                if answer.outcome == Outcome::Ok {
+                    next = self.reads.answered(&read, &answer.value);
+                    self.parts += u64::from(next.is_some());
+                } else if !answer.answered {
+                    return false;
+                }
+            }
+        }
+        true
+    }
+}

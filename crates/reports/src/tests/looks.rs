@@ -374,7 +374,8 @@ fn broken(name: &str, kinds: &[&'static str], count: u64) -> Checked {
 /// However many problems there are, the verdict and the first steps must fit on one screen.
 #[test]
 fn every_failing_run_fits_on_a_screen() {
-    let names: Vec<&str> = checks::CHECKS.iter().map(|check| check.name).collect();
+    // A run has only the checks of its load.
+    let names = loads::LOADS.iter().map(|load| load.checks).max_by_key(|names| names.len()).unwrap();
     let kinds = ["diverged", "lost-update", "lamport", "phantom-value", "relabelled", "reordered"];
     let mut seen = std::collections::BTreeSet::new();
     for (checks, ways, count) in [(1, 1, 1), (1, 6, 90), (4, 2, 28), (11, 3, 5304), (names.len(), 6, 9)] {

@@ -115,6 +115,10 @@ fn the_correct_store_serializes_transactions_and_is_read_in_the_end() {
     let is_final = |event: &Json| event["process"].as_u64().is_some_and(|process| (6..9).contains(&process));
     let finals = events.filter(|event| event["type"] == "ok" && event["f"] == "txn" && is_final(event));
     assert!(finals.count() >= 16);
+    // Each client begins with a read and an append.
+    let traced = lab.command().arg("trace").arg(lab.folder()).arg("100005").output().unwrap();
+    let table = String::from_utf8(traced.stdout).unwrap();
+    assert!(table.contains("p0") && table.contains("append"), "{table}");
 }
 
 #[test]

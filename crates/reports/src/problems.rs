@@ -8,7 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use super::results::{CheckRow, ViolationRow};
+use super::results::{CheckRow, ProofRow, ViolationRow};
 use super::style::one_line;
 use checks::{CheckMode, Verdict};
 use histories::history::hash::FastMap;
@@ -160,6 +160,8 @@ impl<'r> Problem<'r> {
         let keys: BTreeSet<&str> = self.found.iter().filter_map(|(_, found)| found.key.as_deref()).collect();
         let hidden = self.checks().iter().any(|check| check.violations_total > check.violations.len() as u64);
         let what = match (keys.len(), &first.key) {
+            // The nodes that happened to serve the transactions of a cycle are not to blame for it.
+            (_, None) if first.proof.iter().any(ProofRow::is_transaction) => String::new(),
             (0, _) | (_, None) => first.nodes.join(", "),
             // Only one is proved in detail.
             (1, Some(key)) if hidden => format!("{} and others", one_line(key, KEY_WIDTH)),
@@ -208,7 +210,6 @@ impl CheckRow {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::results::ProofRow;
 
     /// A violation of `kind` under `key` by `node`, proved by `ops`.
     fn found(kind: &str, key: &str, node: &str, ops: &[u64], cause: &str) -> ViolationRow {
@@ -262,9 +263,8 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_long_proof_is_shown_by_its_ends() {
-        let add = |op: u64| ProofRow {
+    fn add(op: u64) -> ProofRow {
+        ProofRow {
             op,
             process: Some(op),
             node: Some("A".to_owned()),
@@ -276,7 +276,23 @@ mod tests {
             invoked_ms: 0.0,
             returned_ms: None,
             error: None,
-        };
+        }
+    }
+
+    #[test]
+    fn a_transaction_has_its_name_and_its_steps_once() {
+        let steps = "r k4 nothing, append k4 100005, append k7 100006, r k4 (1 element: 100005)";
+        let proof = vec![ProofRow { f: "txn".to_owned(), value: steps.into(), ..add(27) }];
+        let plain = ViolationRow { proof, ..found("G2-item", "", "A", &[27], "") };
+        let head = "p27 A  T27  ok  from 0.000 s";
+        assert_eq!(crate::violations::proof(&plain), format!("{head}\n  {steps}"));
+        let drawn = ViolationRow { diagram: Some(steps.to_owned()), ..plain };
+        assert_eq!(crate::violations::proof(&drawn), head);
+        assert_eq!(group(&[check("serializable", vec![drawn])])[0].title(), "G2-item");
+    }
+
+    #[test]
+    fn a_long_proof_is_shown_by_its_ends() {
         let ops: Vec<u64> = (0..500).collect();
         let long = ViolationRow {
             proof: ops.iter().copied().map(add).collect(),

@@ -35,6 +35,12 @@ pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
     }
 }
 
+impl ProofRow {
+    pub(crate) fn is_transaction(&self) -> bool {
+        self.key.is_none() && loads::spec(&self.f).input == loads::Shape::Steps
+    }
+}
+
 /// The value written or returned by an operation, as its load describes it `beside` others.
 fn answered(load: &Load, op: &Op, beside: &[&Op]) -> Json {
     match &op.claim {

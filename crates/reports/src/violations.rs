@@ -22,6 +22,8 @@ const SHOWN_FAULTS: usize = 3;
 const FEW_LINES: usize = 4;
 /// Maximum length of a value, in characters.
 const VALUE_WIDTH: usize = 40;
+/// Maximum length of the steps of a transaction, in characters.
+const STEPS_WIDTH: usize = 300;
 /// Maximum length of a key, in characters.
 const KEY_WIDTH: usize = 24;
 
@@ -168,17 +170,26 @@ fn under(faults: &[String]) -> String {
     lines.join("\n")
 }
 
-/// One line per operation, in aligned columns: `p3 B  write k1=17  ok  1.874–1.875 s  ts 9 of B`.
+/// One line per operation, in aligned columns: `p3 B  write k1=17  ok  1.874–1.875 s  ts 9 of B`. A transaction has the name
+/// that the story gives it, and its steps on a line of their own.
 pub fn proof(violation: &ViolationRow) -> String {
     /// How many operations are shown at each end of a long proof. That of a counter may have all its additions.
     const END: usize = 12;
     let all = &violation.proof;
     let hidden = if all.len() > 3 * END { all.len() - 2 * END } else { 0 };
-    let lines: Vec<[String; 5]> =
-        all.iter().take(END).chain(all.iter().skip(END + hidden)).map(parts).collect();
-    let mut out = histories::in_columns(&lines);
-    if let Some((at, _)) = out.match_indices('\n').nth(END - 1).filter(|_| hidden > 0) {
-        out.insert_str(at, &format!("\n… {hidden} more, which are in results.json …"));
+    let shown: Vec<&ProofRow> = all.iter().take(END).chain(all.iter().skip(END + hidden)).collect();
+    let columns = histories::in_columns(&shown.iter().copied().map(parts).collect::<Vec<_>>());
+    let mut out = String::new();
+    for (number, (op, line)) in (1..).zip(shown.iter().zip(columns.lines())) {
+        let _ = writeln!(out, "{line}");
+        // The picture of a cycle has the steps already.
+        if op.is_transaction() && violation.diagram.is_none() {
+            let steps = op.value.as_str().map_or_else(|| op.value.to_string(), str::to_owned);
+            let _ = writeln!(out, "  {}", one_line(&steps, STEPS_WIDTH));
+        }
+        if number == END && hidden > 0 {
+            let _ = writeln!(out, "… {hidden} more, which are in results.json …");
+        }
     }
     let missing = violation.ops.len().saturating_sub(all.len());
     if missing > 0 {
@@ -196,7 +207,7 @@ fn parts(op: &ProofRow) -> [String; 5] {
     let saw = loads::spec(&op.f).has_input() || op.outcome == "ok";
     let sign = if op.key.is_some() { "=" } else { "" };
     let value = if saw { format!("{sign}{}", value(&op.value)) } else { String::new() };
-    let what = format!("{} {key}{value}", op.f);
+    let what = if op.is_transaction() { format!("T{}", op.op) } else { format!("{} {key}{value}", op.f) };
     let tail = match (&op.version, &op.error) {
         (Some(json), _) => version(json),
         (None, Some(error)) => one_line(error, VALUE_WIDTH),

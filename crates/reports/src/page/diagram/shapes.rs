@@ -94,6 +94,13 @@ pub(super) fn op_class(op: &ProofRow, story: &Story) -> String {
 }
 
 pub(super) fn op_label(op: &ProofRow) -> String {
+    if op.is_transaction() {
+        return format!(
+            "T{}{}",
+            op.op,
+            if op.outcome == "ok" { String::new() } else { format!(" ({})", op.outcome) }
+        );
+    }
     let shown = match (loads::spec(&op.f).effect, &*op.outcome) {
         (Effect::Removes, "ok") => String::new(),
         (Effect::Replaces | Effect::Adds, _) | (_, "ok") => format!(" {}", value(&op.value)),

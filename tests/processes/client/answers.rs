@@ -372,3 +372,26 @@ async fn a_read_may_return_all_keys() {
         assert_eq!((answer.outcome, &answer.value), (outcome, &value), "{body}: {answer:?}");
     }
 }
+
+#[tokio::test]
+async fn the_steps_of_a_transaction_are_found_wherever_the_protocol_says() {
+    let steps = r#"[["append","k1",17],["r","k1",[16,17]]]"#;
+    let asked = Value::Json(r#"[["append","k1",17],["r","k1",null]]"#.into());
+    let cases = [
+        ("", steps.to_owned(), Outcome::Ok),
+        ("/steps", format!(r#"{{"steps":{steps}}}"#), Outcome::Ok),
+        ("/steps", format!(r#"{{"steps":{steps:?}}}"#), Outcome::Ok),
+        // It may have committed, but what it has read is not known.
+        ("/steps", r#"{"steps":[["r","k1",[16,17]]]}"#.to_owned(), Outcome::Info),
+        ("/steps", "{}".to_owned(), Outcome::Info),
+    ];
+    for (place, body, outcome) in cases {
+        let text =
+            format!("kind = 'txn'\n[txn]\npath = '/txn'\nbody = '{{{{ value }}}}'\nvalue = '{place}'\n");
+        let protocol = Arc::new(Protocol::parse(&text, Path::new("txn.toml"), "txn").unwrap());
+        let mut client = connect(protocol, answering(http(200, &body)), PATIENT);
+        let answer = client.perform(&Request::new("txn", "", &asked)).await;
+        assert_eq!(answer.outcome, outcome, "{body}: {answer:?}");
+        assert_eq!(answer.value.plain() == steps, outcome == Outcome::Ok, "{body}: {answer:?}");
+    }
+}

@@ -52,7 +52,7 @@ cases! {
             is_caught("postgresql/outage", "synchronous_commit=off", "durability", "lost-acknowledged"),
         postgresql_serializable => passes("postgresql/serializable"),
         postgresql_repeatable_read_has_write_skew => shows("postgresql/repeatable-read", "serializable", "G2-item"),
-        postgresql_read_committed_loses_updates => shows("postgresql/read-committed", "snapshot-isolation", "lost-update"),
+        postgresql_read_committed_loses_updates => shows("postgresql/read-committed", "repeatable-read", "lost-update"),
         redis_sentinel => passes("redis/sentinel"),
         redis_sentinel_discards_what_the_old_primary_took => is_caught("redis/sentinel", "wait=0", "set", "lost"),
         etcd_cas => passes("etcd/cas"),

@@ -52,7 +52,8 @@ def perform(request: Json) -> Json:
         if isinstance(error, psycopg2.errors.SerializationFailure):
             outcome = "fail"
         roll_back(name)
-        return {"type": outcome, "error": str(error)}
+        # The further lines name processes and rows, so the report could not count errors of one kind together.
+        return {"type": outcome, "error": str(error).partition("\n")[0]}
     return {"type": "ok", "value": steps}
 
 

@@ -110,7 +110,10 @@ fn pictures(history: &History, checked: &[Checked], style: &Style) -> String {
     let mut found =
         checked.iter().filter(|(name, _, result)| is_plain(name) && !result.violations.is_empty());
     let mut out = String::new();
-    let Some(first) = found.next() else { return out };
+    // The proofs of transactions have pictures of their own.
+    let Some(first) = found.next().filter(|_| !crate::loads::of(history).has_transactions()) else {
+        return out;
+    };
     let Some(calls) = Calls::from_history(history) else { return out };
     let question = CheckOptions { model: Model::infer(&calls).ok(), ..CheckOptions::default() };
     for (name, _, result) in std::iter::once(first).chain(found) {

@@ -97,7 +97,7 @@ pub static AVAILABILITY: Check = Check {
 };
 
 /// For each fault and node: ms from the end of the fault to the first ok answer to a later operation; `null` if there
-/// is none. Without later operations at the node there is no row.
+/// is none. A node that had nothing to serve has no row.
 fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
     let mut answers: FastMap<&str, Vec<(u64, u64)>> = FastMap::default();
     // A line can be written to a process that does not read yet, so the answers of a chat are what it delivers.
@@ -126,9 +126,7 @@ fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
         for node in nodes {
             let answers = answers.get(&**node).map_or(&[][..], |answers| answers);
             let next = answers.partition_point(|(invoked_ns, _)| *invoked_ns < ended_ns);
-            let asked =
-                |op: &&Op| op.is_load() && op.node.as_ref() == Some(node) && op.invoked_ns >= ended_ns;
-            if answers.get(next).is_none() && !history.ops.iter().any(|op| asked(&op)) {
+            if answers.get(next).is_none() && !had_to_serve(history, node, ended_ns) {
                 continue;
             }
             let ms = answers.get(next).map(|(_, returned_ns)| (returned_ns - ended_ns) as f64 / 1e6);
@@ -136,6 +134,16 @@ fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
         }
     }
     rows
+}
+
+/// Whether clients sent `node` anything from `from_ns` on that it should serve. One that then says that it follows may refuse
+/// all changes: clients try it while they look for the leader.
+fn had_to_serve(history: &History, node: &str, from_ns: u64) -> bool {
+    let later =
+        || history.ops.iter().filter(|op| op.node.as_deref() == Some(node) && op.invoked_ns >= from_ns);
+    let said = later().filter_map(|op| op.claim.as_ref()).rfind(|claim| claim.role.is_some());
+    let follows = said.is_some_and(|claim| !claim.leads());
+    later().any(|op| op.is_load() && !(follows && loads::spec(&op.f).mutates()))
 }
 
 struct OutcomeCounts {
@@ -189,7 +197,7 @@ impl OutcomeCounts {
 mod tests {
     use super::*;
     use histories::history::nemesis::Evidence;
-    use histories::history::{Delivery, Entry, Life, Value};
+    use histories::history::{Claim, Delivery, Entry, Life, Value};
 
     fn op(f: &str, invoked_ns: u64, returned_ns: u64, outcome: Outcome) -> Op {
         Op {
@@ -220,6 +228,17 @@ mod tests {
             expected: true,
             ..Life::default()
         }
+    }
+
+    #[test]
+    fn a_follower_has_to_serve_only_reads() {
+        let had_to = |role: &str, f: &str| {
+            let claim = Some(Box::new(Claim { role: Some(role.into()), ..Claim::default() }));
+            let ops = vec![Op { claim, ..op("status", 5, 6, Outcome::Ok) }, op(f, 7, 8, Outcome::Fail)];
+            had_to_serve(&History { ops, ..History::default() }, "A", 4)
+        };
+        assert!(!had_to("follower", "txn"));
+        assert!(had_to("follower", "read") && had_to("leader", "txn"));
     }
 
     #[test]

@@ -285,7 +285,7 @@ mod tests {
         let proof = vec![ProofRow { f: "txn".to_owned(), value: steps.into(), ..add(27) }];
         let plain = ViolationRow { proof, ..found("G2-item", "", "A", &[27], "") };
         let head = "p27 A  T27  ok  from 0.000 s";
-        assert_eq!(crate::violations::proof(&plain), format!("{head}\n  {steps}"));
+        assert_eq!(crate::violations::proof(&plain), format!("{head}\nT27: {steps}"));
         let drawn = ViolationRow { diagram: Some(steps.to_owned()), ..plain };
         assert_eq!(crate::violations::proof(&drawn), head);
         assert_eq!(group(&[check("serializable", vec![drawn])])[0].title(), "G2-item");

@@ -185,7 +185,7 @@ pub fn proof(violation: &ViolationRow) -> String {
         // The picture of a cycle has the steps already.
         if op.is_transaction() && violation.diagram.is_none() {
             let steps = op.value.as_str().map_or_else(|| op.value.to_string(), str::to_owned);
-            let _ = writeln!(out, "  {}", one_line(&steps, STEPS_WIDTH));
+            let _ = writeln!(out, "T{}: {}", op.op, one_line(&steps, STEPS_WIDTH));
         }
         if number == END && hidden > 0 {
             let _ = writeln!(out, "… {hidden} more, which are in results.json …");

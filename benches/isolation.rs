@@ -65,7 +65,7 @@ fn simulated(simulation: &Simulation) -> Result<Transactions, Error> {
 fn library(name: &str, simulation: &Simulation, level: Level, expected: Verdict) -> Result<(), Error> {
     let history = simulated(simulation)?;
     let mut seconds = Vec::new();
-    for _ in 0..ROUNDS {
+    for _ in 0..if history.len() > 1_000_000 { 1 } else { ROUNDS } {
         let began = Instant::now();
         let result = judge(&history, level, &Options::default())?;
         seconds.push(began.elapsed().as_secs_f64());

@@ -53,7 +53,7 @@ pub fn ladder(ladder: &Levels, calls: &Calls, model: Option<Model>, style: &Styl
                 format!("{other} is less, and is violated")
             }
             (Some(other), _) => format!("follows from {other}"),
-            // Each isolation level forbids other anomalies, and only those of the strongest are drawn.
+            // Each isolation level forbids other anomalies, and only those of one are drawn.
             (None, Some(own))
                 if rung.verdict == Verdict::Invalid && Level::from_name(rung.name).is_some() =>
             {

@@ -31,6 +31,12 @@ fn without_a_level_the_ladder_shows_the_strongest() {
 }
 
 #[test]
+fn the_ladder_proves_the_violation_of_the_weakest_level() {
+    let said = checked(&edn("a x 1, a y 1 | r x [], r y [1]"), &[]).out;
+    assert!(said.contains("holds: read-committed.") && said.contains("#1 fractured-read"), "{said}");
+}
+
+#[test]
 fn an_assumption_is_named_in_the_verdict() {
     let history = edn("w x 1 ; w x 2 ; r x 1");
     assert_eq!(checked(&history, &["--level", "serializable"]).code, 0);

@@ -4,12 +4,15 @@ use harness::check::Verdict;
 use harness::check::isolation::generate::{Simulation, Store};
 use harness::check::isolation::{Assumption, Level, Options, judge};
 use harness::history::transactions::Transactions;
+use harness::seed::Rng;
+use serde_json::{Value as Json, json};
 
 use super::{judged, kinds, read};
 use crate::tiers::{Size, in_both_tiers};
 
 in_both_tiers!(
     a_store_has_its_level_and_no_stronger_one,
+    an_order_of_versions_is_found_without_the_help_of_time,
     true_assumptions_raise_no_alarm,
     one_anomaly_among_many_transactions_is_proven_by_its_own
 );
@@ -37,6 +40,29 @@ fn a_store_has_its_level_and_no_stronger_one(size: Size) {
             if let Some((level, kind)) = stronger.filter(|_| !registers) {
                 assert!(kinds(&judged(&history, level)).contains(&kind), "{level} of {simulation:?}");
             }
+        }
+    }
+}
+
+/// The transactions are shuffled, so that the search has to guess, and to take guesses back.
+fn an_order_of_versions_is_found_without_the_help_of_time(size: Size) {
+    for (store, level) in [(Store::Serial, Level::Serializable), (Store::Snapshot, Level::SnapshotIsolation)]
+    {
+        for seed in 0..size.pick(10, 300) {
+            let (mut simulation, mut text) = (Simulation::new(store, size.pick(40, 80), seed), Vec::new());
+            (simulation.registers, simulation.keys) = (true, 5);
+            simulation.write(&mut text).unwrap();
+            let events = serde_json::Deserializer::from_slice(&text).into_iter::<Json>().map(Result::unwrap);
+            let mut committed: Vec<Json> = events.filter(|event| event["type"] == "ok").collect();
+            Rng::new(seed, "order").shuffle(&mut committed);
+            let both = |event: &Json| {
+                ["invoke", "ok"].map(|kind| {
+                    json!({"process": 0, "type": kind, "f": "txn", "value": event["value"]}).to_string()
+                })
+            };
+            let result =
+                judged(&read(&committed.iter().flat_map(both).collect::<Vec<_>>().join("\n")), level);
+            assert_eq!(result.verdict, Verdict::Valid, "{simulation:?}: {result:#?}");
         }
     }
 }

@@ -30,7 +30,7 @@ pub struct Levels {
     pub not_for_model: Vec<&'static str>,
     /// The levels that hold while no stronger one does.
     pub strongest: Vec<&'static str>,
-    /// The check that proves the violation of the strongest violated level.
+    /// The check whose proofs are shown. They prove the violation of the strongest violated level.
     pub failure: Option<Judged>,
     /// Why some levels are `unknown` although their checks decided.
     pub note: Option<&'static str>,

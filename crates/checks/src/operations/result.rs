@@ -117,6 +117,10 @@ pub fn picture(calls: &Calls, options: &CheckOptions, violation: &Violation, wid
         }
         return linearizability::picture(calls, options, &details.proof, width);
     }
+    // The report of a run has drawn the cycle already.
+    if isolation::is_cycle(violation.kind) {
+        return None;
+    }
     let call = |index: &u64| {
         let position = u32::try_from(*index).ok()?;
         calls.calls.binary_search_by_key(&position, |call| call.invoke).ok().map(|at| at as u32)

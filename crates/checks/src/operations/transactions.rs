@@ -29,15 +29,22 @@ pub fn levels(history: &Transactions, options: &Options) -> Result<Levels, Strin
         rungs.push(Rung { name: rung.name, verdict: rung.verdict, implied_by: rung.implied_by, judged });
     }
     let is_strongest = |rung: &&Rung| rung.verdict == Verdict::Valid && rung.implied_by.is_none();
-    let mut own = rungs.iter().filter_map(|rung| rung.judged.as_ref());
     Ok(Levels {
         verdict: rungs.first().map_or(Verdict::Unknown, |rung| rung.verdict),
         strongest: rungs.iter().filter(is_strongest).map(|rung| rung.name).collect(),
-        failure: own.find(|judged| judged.result.verdict == Verdict::Invalid).cloned(),
+        failure: to_show(&rungs).cloned(),
         not_for_model: Vec::new(),
         note: None,
         rungs,
     })
+}
+
+/// The strongest violated level whose proofs also show why the weakest one is violated.
+fn to_show(rungs: &[Rung]) -> Option<&Judged> {
+    let own = rungs.iter().filter_map(|rung| rung.judged.as_ref());
+    let mut violated = own.filter(|judged| judged.result.verdict == Verdict::Invalid);
+    let worst = violated.clone().next_back()?.result.violations.first()?.kind;
+    violated.find(|judged| judged.result.violations.iter().any(|violation| violation.kind == worst))
 }
 
 fn judged(history: &Transactions, name: &str, answer: PlainResult, options: &Options) -> Option<Judged> {

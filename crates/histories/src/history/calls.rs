@@ -26,6 +26,7 @@ impl ValueId {
     pub const NIL: ValueId = ValueId(0);
 
     /// The id of an integer in `0..2^31`, the same in every table.
+    #[inline]
     pub fn small(int: i64) -> Option<ValueId> {
         u32::try_from(int).ok().filter(|small| *small < SMALL).map(|small| ValueId(small | SMALL))
     }

@@ -2,8 +2,6 @@
 
 use std::io::{self, Write};
 
-use serde_json::{Value as Json, json};
-
 use crate::seed::Rng;
 
 /// After so many writes a key is replaced by a new one, so that lists stay short.
@@ -174,17 +172,26 @@ struct Log<W> {
 
 impl<W: Write> Log<W> {
     fn event(&mut self, process: usize, kind: &str, steps: &[Step]) -> io::Result<()> {
-        let step = |step: &Step| match (step.written, step.read.as_ref().filter(|_| kind == "ok")) {
-            (Some(value), _) => json!([if self.registers { "w" } else { "append" }, step.key, value]),
-            (None, Some(list)) if self.registers => json!(["r", step.key, list.last()]),
-            (None, list) => json!(["r", step.key, list]),
-        };
-        let (index, value) = (self.index, steps.iter().map(step).collect::<Json>());
-        self.index += 1;
-        writeln!(
-            self.out,
-            r#"{{"index":{index},"time":{index},"process":{process},"type":"{kind}","f":"txn","value":{value}}}"#
-        )
+        let Log { out, index, registers } = self;
+        write!(
+            out,
+            r#"{{"index":{index},"time":{index},"process":{process},"type":"{kind}","f":"txn","value":["#
+        )?;
+        *index += 1;
+        for (at, step) in steps.iter().enumerate() {
+            out.write_all(if at > 0 { b"," } else { b"" })?;
+            let (key, read) = (step.key, step.read.as_ref().filter(|_| kind == "ok"));
+            match (step.written, read) {
+                (Some(value), _) => {
+                    serde_json::to_writer(&mut *out, &(if *registers { "w" } else { "append" }, key, value))
+                }
+                (None, Some(list)) if *registers => {
+                    serde_json::to_writer(&mut *out, &("r", key, list.last()))
+                }
+                (None, list) => serde_json::to_writer(&mut *out, &("r", key, list)),
+            }?;
+        }
+        out.write_all(b"]}\n")
     }
 
     /// Two concurrent transactions on two new keys, by `process` and the next one.

@@ -190,7 +190,8 @@ impl<'a> Links<'a> {
                 (format!("the other order leads to a cycle among {}", names.join(", ")), txns.clone())
             }),
         };
-        (format!(" {later} is newer than {earlier}: {why}."), witnesses)
+        let writer = who(history, fact.earlier);
+        (format!(" The version {later} is newer than {writer}'s {earlier}: {why}."), witnesses)
     }
 
     /// Why an order of versions is forced, if one dependency says it: the earlier writer comes before the later one, or

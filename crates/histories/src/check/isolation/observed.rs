@@ -274,7 +274,7 @@ impl<'a> Observed<'a> {
         if other != NONE {
             self.findings.add(history, Kind::LostUpdate, &[other, read], || {
                 let (one, another) = (who(history, other), told(history, read));
-                format!("{one} and {another}, and then both changed it and committed. Neither saw the other's update")
+                format!("{one} and {another}, and then both changed it and committed. So one of them acted on a version that the other had replaced")
             });
             return;
         }

@@ -177,17 +177,22 @@ impl Decoder {
     }
 }
 
-/// Makes the longest read of each key its list, also where an earlier read contradicts it.
+/// Makes the longest read of each key its list, also where an earlier read contradicts it. Of several it
+/// takes the one that was invoked first, so that the order in which they were decoded does not matter.
 fn prefer_longest(steps: &mut Steps) {
     let Steps { all, keys, strays, .. } = steps;
     let mut replaced: FastMap<u32, Vec<ValueId>> = FastMap::default();
+    let mut is_read_whole = vec![false; keys.len()];
     for step in all.iter() {
-        let list = &mut keys[step.key as usize].list;
-        if let Action::Stray(stray) = step.action
-            && strays[stray as usize].len() > list.len()
-        {
-            let first = std::mem::replace(list, strays[stray as usize].clone());
-            replaced.entry(step.key).or_insert(first);
+        let (list, is_read) = (&mut keys[step.key as usize].list, &mut is_read_whole[step.key as usize]);
+        match step.action {
+            Action::Prefix(length) => *is_read |= length as usize == list.len(),
+            Action::Stray(stray) if strays[stray as usize].len() >= list.len() + usize::from(*is_read) => {
+                let first = std::mem::replace(list, strays[stray as usize].clone());
+                replaced.entry(step.key).or_insert(first);
+                *is_read = true;
+            }
+            _ => {}
         }
     }
     for step in all.iter_mut() {

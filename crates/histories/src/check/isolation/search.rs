@@ -22,9 +22,11 @@ use crate::history::hash::{FastMap, FastSet};
 
 /// Up to so many pairs of versions, all that are forced are found before any guess, which gives plainer proofs.
 const FEW_PAIRS: usize = 2_000;
-/// Up to so many, that is done once [`MANY_REVERSALS`] guesses have been wrong.
+/// Up to so many, that is done once [`MANY_REVERSALS`] guesses have been wrong, and one more for each
+/// [`PAIRS_PER_REVERSAL`]: a long history has some wrong guesses even if it is easy.
 const MAX_PAIRS: usize = 2_000_000;
-const MANY_REVERSALS: u64 = 200;
+const MANY_REVERSALS: usize = 200;
+const PAIRS_PER_REVERSAL: usize = 100;
 /// The memory of a choice without its grounds, roughly.
 const CHOICE_BYTES: usize = 256;
 
@@ -90,7 +92,7 @@ struct Search<'a> {
     reached: Vec<(u64, u32, u32)>,
     walks: u64,
     queue: Vec<u32>,
-    reversals: u64,
+    reversals: usize,
     bytes: usize,
 }
 
@@ -172,7 +174,9 @@ impl Search<'_> {
                 return Ok(());
             }
             self.check_budget()?;
-            if may_saturate && (pairs <= FEW_PAIRS || self.reversals > MANY_REVERSALS) {
+            if may_saturate
+                && (pairs <= FEW_PAIRS || self.reversals > MANY_REVERSALS + pairs / PAIRS_PER_REVERSAL)
+            {
                 may_saturate = false;
                 self.saturate()?;
                 continue;

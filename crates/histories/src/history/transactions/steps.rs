@@ -92,6 +92,11 @@ impl Steps {
     #[inline]
     pub(crate) fn write_of(&self, key: u32, value: ValueId) -> Option<u32> {
         let rising = &self.keys[key as usize].writes;
+        // Where the values of a key count up by one, a value shows its place.
+        let guess = value.raw().wrapping_sub(rising.first()?.0.raw());
+        if let Some((_, step)) = rising.get(guess as usize).filter(|(found, _)| *found == value) {
+            return Some(*step);
+        }
         match rising.binary_search_by_key(&value, |(value, _)| *value) {
             Ok(at) => Some(rising[at].1),
             Err(_) => self.other_writes.get(&(key, value)).copied(),

@@ -6,6 +6,7 @@ mod loopback;
 mod nodes;
 mod pace;
 mod programs;
+mod router;
 mod support;
 mod traffic;
 

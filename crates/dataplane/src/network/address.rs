@@ -18,7 +18,7 @@ use histories::seed::Rng;
 pub struct Endpoint {
     /// The node's id.
     pub id: String,
-    /// Its real ports. Each gets links. None: it stands for the clients, whose traffic is neither listed nor searched.
+    /// Its real ports. Each gets links. None, unless there is a router: it stands for the clients, whose traffic is neither listed nor searched.
     pub ports: Vec<u16>,
 }
 

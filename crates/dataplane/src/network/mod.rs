@@ -19,6 +19,8 @@
 //! - a cut silently loses them, including those in transit: only the sender could send them again;
 //! - a delay counts from the receipt of each, and jitter can reorder them; a rate has a queue that overflows;
 //! - they can also be lost, duplicated, held back and corrupted ([`DatagramFaults`]), as drawn from the seed.
+//!
+//! Nodes without sockets send theirs through the [`router`].
 
 mod address;
 mod buffer;
@@ -30,6 +32,7 @@ mod link;
 mod lock;
 mod port;
 mod rebind;
+pub mod router;
 mod sockets;
 mod state;
 mod tcp;
@@ -57,6 +60,7 @@ use self::clock::Clock;
 use self::link::{DirectedLink, NodePair};
 use self::lock::lock;
 use self::port::Port;
+use self::router::{Latency, Router};
 use self::sockets::Sockets;
 use self::state::{Core, Entrance, Link, LinkedNode, Upstream};
 use self::tcp::queue::Queue;
@@ -76,6 +80,8 @@ pub struct Options {
     pub workers: usize,
     /// Maximum bytes a cut holds, per direction of a connection, before the sender has to wait.
     pub hold_limit: usize,
+    /// If nodes have no ports and send their messages through a [`Router`]: how long these take.
+    pub routed: Option<Latency>,
 }
 
 impl Default for Options {
@@ -86,6 +92,7 @@ impl Default for Options {
             addressing: Addressing::default(),
             workers: 2,
             hold_limit: 1024 * 1024,
+            routed: None,
         }
     }
 }
@@ -95,6 +102,7 @@ impl Default for Options {
 /// Methods can be called from any thread, and none of them waits for a node.
 pub struct Network {
     core: Arc<Core>,
+    router: Option<Arc<Router>>,
     runtime: Option<Runtime>,
     /// Dropped to stop the watch thread.
     watch: Option<(Sender<()>, JoinHandle<()>)>,
@@ -202,7 +210,13 @@ impl Network {
             .name("links watch".into())
             .spawn(move || watching.watch(&stopped))
             .map_err(NetworkError::Start)?;
-        Ok(Self { core, runtime: Some(runtime), watch: Some((stop, watch)) })
+        let router = options.routed.map(|latency| Router::start(&core, latency));
+        Ok(Self { core, router, runtime: Some(runtime), watch: Some((stop, watch)) })
+    }
+
+    /// What carries the messages of nodes that have no ports.
+    pub fn router(&self) -> Option<&Arc<Router>> {
+        self.router.as_ref()
     }
 
     /// The node's machine, if any; its links are then the only way to reach it.
@@ -236,6 +250,7 @@ impl Network {
             return Ok(());
         }
         pair.policy_changed();
+        self.router.iter().for_each(|router| router.policy_changed(from, to));
         if before.cut != policy.cut {
             for link in self.core.links_between(from, to) {
                 self.core.reconcile(link);
@@ -371,6 +386,7 @@ impl Network {
     pub fn node_down(&self, node: &str) -> Result<(), NetworkError> {
         let node = self.node(node)?;
         self.core.nodes[node].down.store(true, Ordering::Release);
+        self.router.iter().for_each(|router| router.detach(node));
         self.core.check_ports(node);
         Ok(())
     }
@@ -399,7 +415,7 @@ impl Network {
 
     /// The directed links, without those of clients.
     fn between_nodes(&self) -> impl Iterator<Item = &Arc<DirectedLink>> {
-        let is_node = |place: usize| !self.core.nodes[place].ports.is_empty();
+        let is_node = |place: usize| self.router.is_some() || !self.core.nodes[place].ports.is_empty();
         let all = self.core.directed_links.iter().map(|(directed, _)| directed);
         all.filter(move |directed| is_node(directed.from) && is_node(directed.to))
     }

@@ -1,9 +1,11 @@
 //! State of a directed link, shared by all connections and forwarders that use it.
 
 pub(super) mod counters;
+mod draws;
 pub(super) mod policy;
 pub(super) mod tap;
 pub(super) mod transfers;
+pub(super) mod transit;
 
 use std::collections::HashMap;
 use std::pin::Pin;

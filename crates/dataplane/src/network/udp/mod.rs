@@ -6,7 +6,6 @@
 //! The UDP proxy of a declared port is at the link's address, the one that peers are given; other sockets get a
 //! UDP proxy of their own while they are active ([`self::undeclared`]).
 
-mod draws;
 pub(super) mod forwarder;
 pub(super) mod undeclared;
 

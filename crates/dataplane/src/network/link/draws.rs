@@ -1,8 +1,6 @@
 //! Draws what happens to each datagram from the run's seed.
 
-use std::cmp::Ordering;
-use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::network::link::policy::LinkPolicy;
 use histories::seed::Rng;
@@ -72,41 +70,6 @@ impl Flips {
         for at in (0..count).map(|turn| (first + turn * step) % bits) {
             bytes[(at / 8) as usize] ^= 1 << (at % 8);
         }
-    }
-}
-
-/// A datagram in transit.
-pub(in crate::network) struct Waiting {
-    pub due: Instant,
-    /// Sequence number in order of receipt.
-    pub number: u64,
-    pub received: Instant,
-    /// When the rate lets it leave; the delay is added to this.
-    pub leaves: Instant,
-    pub jitter: Duration,
-    pub from: SocketAddr,
-    pub overtaken_by: u8,
-    pub bytes: Box<[u8]>,
-}
-
-impl PartialEq for Waiting {
-    fn eq(&self, other: &Self) -> bool {
-        self.cmp(other) == Ordering::Equal
-    }
-}
-
-impl Eq for Waiting {}
-
-impl PartialOrd for Waiting {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Waiting {
-    /// Reversed, as `BinaryHeap` is a max-heap: the first to arrive comes first.
-    fn cmp(&self, other: &Self) -> Ordering {
-        (other.due, other.number).cmp(&(self.due, self.number))
     }
 }
 

@@ -2,8 +2,6 @@
 
 use std::process::ExitCode;
 
-use clap::Parser;
-
 fn main() -> ExitCode {
-    harness::cli::main(harness::cli::Cli::parse())
+    harness::cli::start(std::env::args_os().collect())
 }

@@ -22,7 +22,9 @@ pub(super) fn perform(
     system: &Running,
     attempt: &mut TryOutcome,
 ) -> Result<(), Obstacle> {
-    let (load, key) = (workload.load.kind, Arc::from("try"));
+    // Maelstrom's keys are numbers.
+    let key = if workload.client.maelstrom.is_some() { "k1" } else { "try" };
+    let (load, key) = (workload.load.kind, Arc::from(key));
     let mut trial = Trial { workload, system, rows: &mut attempt.rows };
     for invoke in (load.setup)(&[Arc::clone(&key)]) {
         trial.at_any_node(&invoke)?;

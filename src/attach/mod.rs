@@ -15,6 +15,7 @@ mod files;
 mod interface;
 mod limit;
 mod logs;
+mod maelstrom;
 mod messages;
 mod out_of_time;
 mod outcome;
@@ -82,12 +83,15 @@ pub fn attempt(
     system.begin();
     // Starts recording the traffic between nodes.
     system.shared.network.tap(|_, _, _| {});
-    match started {
-        Err(obstacle) => attempt.obstacle = Some(obstacle),
-        Ok(()) if workload.client.program.is_some() => {
+    match (started, &system.shared.routing) {
+        (Err(obstacle), _) => attempt.obstacle = Some(obstacle),
+        (Ok(()), Some(routing)) => {
+            attempt.obstacle = maelstrom::perform(workload, &system, routing, &mut attempt).err()
+        }
+        (Ok(()), None) if workload.client.program.is_some() => {
             attempt.obstacle = program::perform(workload, &system, options, &mut attempt).err();
         }
-        Ok(()) => match workload.load.kind.replica {
+        (Ok(()), None) => match workload.load.kind.replica {
             Replica::Answers | Replica::Drained | Replica::Nothing => {
                 attempt.obstacle = each_once::perform(workload, &system, &mut attempt).err()
             }
@@ -96,7 +100,7 @@ pub fn attempt(
             Replica::Logs => attempt.obstacle = messages::log(workload, &system, &mut attempt).err(),
         },
     }
-    if let Some(obstacle) = &mut attempt.obstacle {
+    if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| system.shared.routing.is_none()) {
         let is_open = obstacle.sets.is_empty() && workload.load.kind.replica != Replica::Deliveries;
         if let Some(unlinked) = is_open.then(|| start::unlinked(workload, &system)).flatten() {
             *obstacle = unlinked;

@@ -7,6 +7,7 @@ mod grade;
 mod init;
 mod lab;
 mod list;
+mod maelstrom;
 mod manual;
 mod names;
 mod node;
@@ -20,6 +21,8 @@ mod try_out;
 mod validate;
 mod warden;
 
+use std::ffi::OsString;
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
@@ -48,6 +51,8 @@ enum Command {
     /// Write a history in another format: EDN for Jepsen, Knossos and Elle, or JSON lines
     Convert(convert::Args),
     Grade(grade::GradeArgs),
+    Maelstrom(maelstrom::MaelstromArgs),
+    Glomers(maelstrom::glomers::GlomersArgs),
     Report(report::ReportArgs),
     Trace(trace::TraceArgs),
     Validate(validate::ValidateArgs),
@@ -62,6 +67,31 @@ enum Command {
     Warden,
 }
 
+/// Parses and runs the command line `words`, of which the first is the name of the program.
+pub fn start(mut words: Vec<OsString>) -> ExitCode {
+    let is_linked = words.first().is_some_and(|program| Path::new(program).ends_with(maelstrom::NAME));
+    // The harness starts itself under whatever name it has, and names itself in the commands that it suggests.
+    if is_linked && words.get(1).is_none_or(|first| Cli::command().find_subcommand(first).is_none()) {
+        words.insert(1, maelstrom::NAME.into());
+    }
+    let subcommand = words.get(1).and_then(|word| word.to_str()).unwrap_or_default();
+    let usage = if subcommand == maelstrom::NAME { maelstrom::EXIT_USAGE } else { EXIT_USAGE };
+    if let Some(why) =
+        maelstrom::wrong_dash(&words).filter(|_| [maelstrom::NAME, "glomers"].contains(&subcommand))
+    {
+        eprintln!("error: {why}");
+        return ExitCode::from(usage);
+    }
+    match Cli::try_parse_from(words) {
+        Ok(cli) => main(cli),
+        Err(error) => {
+            // The reader may have closed the pipe.
+            let _ = error.print();
+            ExitCode::from(if error.use_stderr() { usage } else { EXIT_VALID })
+        }
+    }
+}
+
 /// Runs the command line and returns the exit code.
 pub fn main(cli: Cli) -> ExitCode {
     match cli.command {
@@ -73,6 +103,8 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Check(args) => check::main(&args),
         Command::Convert(args) => convert::main(&args),
         Command::Grade(args) => grade::main(&args),
+        Command::Maelstrom(args) => maelstrom::main(&args),
+        Command::Glomers(args) => maelstrom::glomers::main(&args),
         Command::Report(args) => report::main(&args),
         Command::Trace(args) => trace::main(&args),
         Command::Validate(args) => validate::main(args),

@@ -48,7 +48,7 @@ impl EarlyExit {
         if left_behind > 0 || exit.code == Some(0) {
             what.push_str("; a node has to stay in the foreground");
         }
-        Failure { what, node: Some(id), log: exit.log, limit: None }
+        Failure { what, node: Some(id), log: exit.log, ..Failure::default() }
     }
 }
 
@@ -231,5 +231,10 @@ fn never_ready(workload: &Workload, shared: &RunContext, id: &str, why: &str) ->
         "node {id} did not become ready within {within}, by the protocol {protocol}: {why}; if it only starts slowly, \
          increase the timeout: {longer}; otherwise run `harness try` to find out more"
     );
-    Failure { what, node: Some(id.to_owned()), log: shared.cluster.log_tail(id, LOG_LINES), limit: None }
+    Failure {
+        what,
+        node: Some(id.to_owned()),
+        log: shared.cluster.log_tail(id, LOG_LINES),
+        ..Failure::default()
+    }
 }

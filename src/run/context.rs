@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use super::jail::Hosts;
 use super::machines::NodeMachines;
 use super::outages::Outages;
+use super::routed::Routing;
 use crate::client::program::Programs;
 use crate::cluster::{Cluster, CpuWaits};
 use crate::fault::world::Exit;
@@ -107,6 +108,8 @@ pub struct RunContext {
     pub hosts: Hosts,
     /// The processes of the client program, if there is one.
     pub programs: Option<Arc<Programs>>,
+    /// Set if the nodes speak Maelstrom's protocol.
+    pub routing: Option<Routing>,
     /// The links.
     pub network: Network,
     /// The history being written.
@@ -137,9 +140,10 @@ impl RunContext {
         SearchScope { network: &self.network, written: self.targets.written(), epoch: self.recorder.clock() }
     }
 
-    /// Whether the client program has made a mistake, which ends the run.
+    /// Whether the client program has made a mistake, or a node behind the router a slip, which ends the run.
     pub fn is_program_broken(&self) -> bool {
         self.programs.as_ref().is_some_and(|programs| programs.mistake().is_some())
+            || self.routing.as_ref().is_some_and(Routing::has_slipped)
     }
 
     /// Records and displays the start of a phase.
@@ -156,6 +160,9 @@ impl RunContext {
 
     /// Whether `node` is reachable: at its client port or, for a console node, by its peers.
     pub fn is_listening(&self, node: &str) -> bool {
+        if self.routing.is_some() {
+            return self.cluster.is_started(node);
+        }
         let has_console =
             self.targets.place_of(node).is_some_and(|place| self.targets.console(place).is_some());
         match has_console {
@@ -169,7 +176,10 @@ impl RunContext {
     pub fn start(self: &Arc<Self>, node: &str) -> Result<u32, String> {
         // First the links, as the node may be contacted as soon as it runs.
         self.network.node_up(node).map_err(|error| error.to_string())?;
-        let pid = self.cluster.start(node).map_err(|error| error.to_string())?;
+        let pid = match &self.routing {
+            Some(routing) => routing.start(&self.cluster, node)?,
+            None => self.cluster.start(node).map_err(|error| error.to_string())?,
+        };
         self.readiness.started(node, pid);
         self.recorder.nemesis(Some(node), &Event::Start { pid: u64::from(pid) });
         self.progress.event(&RunEvent::NodeStarted { node: node.to_owned(), pid: u64::from(pid) });
@@ -186,6 +196,7 @@ impl RunContext {
         if let Err(error) = self.network.node_down(node) {
             self.progress.event(&RunEvent::Warning(error.to_string()));
         }
+        self.routing.iter().filter(|_| !expected).for_each(|routing| routing.crashed(node, exit));
         let log = if expected { Vec::new() } else { exit.log.clone() };
         self.recorder.nemesis(Some(node), &Event::Exit { exit: exit.how(), expected, log });
         let how = match (exit.signal, exit.code) {

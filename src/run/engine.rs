@@ -96,7 +96,7 @@ pub fn run_controlled(
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
     // No check applies to a system that never started. Without a leader, only leadership checks do.
-    // None applies to the answers of a client program that cannot be trusted.
+    // None applies to the answers of a client program that cannot be trusted, or to a run that a slip has ended.
     let is_trusted = !outcome.is_program_broken;
     let leaderless = outcome.leaderless.take().filter(|_| is_trusted);
     let promised = |name: &str| match leaderless {
@@ -146,7 +146,7 @@ pub(super) struct Outcome {
     leaderless: Option<String>,
     /// Nodes that exceeded a limit.
     exceeded: Vec<Failure>,
-    /// Whether the client program has made a mistake.
+    /// Whether the client program has made a mistake, or a node behind the router a slip.
     is_program_broken: bool,
 }
 
@@ -337,6 +337,14 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         }
         outcome.failures.splice(..0, mistake);
         all.shut_down().unwrap_or_else(|error| outcome.fail(error));
+    }
+    if let Some(routing) = &shared.routing {
+        let slip = routing.conclude(&shared.cluster);
+        outcome.is_program_broken = slip.is_some();
+        // Why the clients were slow needs no other explanation.
+        outcome.load.iter_mut().filter(|_| slip.is_some()).for_each(|load| load.asked_rate = 0.0);
+        outcome.failures.splice(..0, slip);
+        outcome.notes.extend(routing.end(&shared.traffic));
     }
     shared.bypasses.stop();
     for (from, to, seen) in shared.bypasses.all() {

@@ -81,6 +81,11 @@ impl Folder {
         self.root.join(sent::MESSAGES_FILE_NAME)
     }
 
+    /// `messages.log`
+    pub fn journal(&self) -> PathBuf {
+        self.root.join("messages.log")
+    }
+
     /// `sent.jsonl`
     pub fn sent(&self) -> PathBuf {
         self.root.join(sent::FILE_NAME)

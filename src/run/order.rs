@@ -113,7 +113,9 @@ impl<'a> StartOrder<'a> {
     /// Whether to restart `node`, which has exited and printed `log` last.
     pub fn again(&self, node: &str, log: &[String]) -> RestartPolicy {
         let nodes = &self.workload.cluster.nodes;
-        let Some(start) = self.starts.get(node) else { return RestartPolicy::Never };
+        // A node behind the router has had no message that could depend on another.
+        let start = self.starts.get(node).filter(|_| self.shared.routing.is_none());
+        let Some(start) = start else { return RestartPolicy::Never };
         let listening = listening(self.shared, nodes);
         if let Some(new) = listening.difference(&start.listening).next() {
             return RestartPolicy::Now(format!("once {new} was listening"));

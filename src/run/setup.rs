@@ -18,6 +18,7 @@ use super::machines::NodeMachines;
 use super::messages::MessageLog;
 use super::options::Options;
 use super::outages::Outages;
+use super::routed::Routing;
 use super::system::{Events, WARDEN_LOST, exit_of, note_error};
 pub use super::system::{SetupError, System};
 use super::{programs, provision, starved, steps};
@@ -25,7 +26,7 @@ use crate::client::program::Programs;
 use crate::client::{Address, Console, NodeRoute, Protocol, Transport};
 use crate::cluster::console::Console as Listen;
 use crate::cluster::ports::{self, PortBlock};
-use crate::cluster::{Cluster, Launch, NodeEvent, NodeSpec, files};
+use crate::cluster::{Cluster, Launch, NodeEvent, NodeSpec, UNBUFFERED, files};
 use crate::fault::CLIENTS;
 use crate::fault::world::Message;
 use crate::history::nemesis::{Event, Run};
@@ -86,7 +87,11 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
                 }
                 let mistake =
                     system.shared.programs.as_ref().and_then(|all| all.conclude()).map(programs::failure);
-                let error = mistake.map_or(error, SetupError::System);
+                // The failure of a node that has ended has its log already. One that does not answer may only be slow.
+                let slip = system.shared.routing.as_ref().and_then(|it| it.conclude(&system.shared.cluster));
+                let slip =
+                    slip.filter(|slip| slip.node.is_some()).map(|slip| Failure { slip: false, ..slip });
+                let error = mistake.or(slip).map_or(error, SetupError::System);
                 return Err(system.limits.and_then(LimitWatch::first).map_or(error, SetupError::System));
             }
         };
@@ -169,13 +174,14 @@ fn assemble(
         .enable_all()
         .build()
         .map_err(SetupError::harness)?;
+    let routed = workload.client.maelstrom.as_ref().map(|maelstrom| maelstrom.latency);
     let endpoint = |(id, port): (&String, u16)| Endpoint { id: id.clone(), ports: all_ports(workload, port) };
     let mut endpoints: Vec<_> = ids.iter().zip(ports.ports()).map(endpoint).collect();
     endpoints.extend(
         workload.client.program.iter().map(|_| Endpoint { id: CLIENTS.to_owned(), ports: Vec::new() }),
     );
     let network_options =
-        network::Options { seed: workload.seed, machines, addressing, ..network::Options::default() };
+        network::Options { seed: workload.seed, machines, addressing, routed, ..network::Options::default() };
     let network = Network::start(&endpoints, &network_options).map_err(SetupError::harness)?;
     let plan = Plan::new(&workload.load, workload.seed, ids.len());
     let plan = Arc::new(plan.with_status_probes(workload.client.probe.is_some()));
@@ -189,7 +195,8 @@ fn assemble(
         epoch: recorder.clock(),
     };
     let programs = programs::prepare(workload, &around)?;
-    let targets = targets(workload, &ports, (&network, programs.as_ref()), recorder)?;
+    let routing = Routing::new(workload, &network, folder, recorder.clock()).map_err(SetupError::Folder)?;
+    let targets = targets(workload, &ports, (&network, programs.as_ref(), routing.as_ref()), recorder)?;
     let main = workload.load.duration;
     let progress = Progress::new(options.progress, counters(targets.live()), main, recorder.clock());
     progress.event(&RunEvent::Phase(Phase::Setup));
@@ -204,6 +211,7 @@ fn assemble(
         machines: node_machines,
         hosts,
         programs,
+        routing,
         network,
         recorder: Arc::clone(recorder),
         readiness: Readiness::default(),
@@ -248,8 +256,9 @@ fn check_open_files_limit(workload: &Workload) -> Result<(), SetupError> {
     const PROCESS: u64 = 64;
     let spec = &workload.cluster;
     let (nodes, ports) = (spec.nodes.len() as u64, 1 + spec.ports.len() as u64);
-    let pairs = nodes * nodes.saturating_sub(1);
-    let clients = u64::from(workload.load.clients) * nodes;
+    let has_sockets = u64::from(workload.client.maelstrom.is_none());
+    let pairs = has_sockets * nodes * nodes.saturating_sub(1);
+    let clients = has_sockets * u64::from(workload.load.clients) * nodes;
     // A client program: two sockets in a link for each connection, and its processes.
     let processes = u64::from(workload.load.clients) + 2 * nodes;
     let clients =
@@ -323,13 +332,16 @@ fn counters(live: &Arc<Live>) -> crate::report::progress::Counters {
 fn targets(
     workload: &Workload,
     ports: &PortBlock,
-    (network, programs): (&Network, Option<&Arc<Programs>>),
+    (network, programs, routing): (&Network, Option<&Arc<Programs>>, Option<&Routing>),
     recorder: &Arc<Recorder>,
 ) -> Result<Arc<Targets>, SetupError> {
     let protocol = protocol(workload)?;
     let way = |(place, (id, port)): (usize, (&String, u16))| {
         if let Some(programs) = programs.cloned() {
             return (id.clone(), NodeRoute::Program { programs, place, port });
+        }
+        if let Some(routing) = routing {
+            return (id.clone(), NodeRoute::Routed(Arc::clone(&routing.nodes), place));
         }
         let way = match protocol.transport() {
             Transport::Stdio => {
@@ -345,6 +357,9 @@ fn targets(
     let list: Vec<_> = workload.cluster.nodes.iter().zip(ports.ports()).enumerate().map(way).collect();
     let ClientSpec { timeout, max_in_flight, .. } = workload.client;
     let targets = Targets::new(protocol, Arc::clone(recorder), &list, timeout, max_in_flight);
+    if workload.client.maelstrom.as_ref().is_some_and(|maelstrom| maelstrom.dialect.has_one_object()) {
+        targets.written().omit_keys();
+    }
     let leader = workload.cluster.leader.as_ref();
     if let Some(place) = leader.and_then(|leader| workload.cluster.nodes.iter().position(|id| id == leader)) {
         targets.leaders().fix(place);
@@ -352,8 +367,11 @@ fn targets(
     Ok(targets)
 }
 
-/// The first port of a node, and its additional ones.
+/// The first port of a node, and its additional ones. A node behind the router has none.
 fn all_ports(workload: &Workload, first: u16) -> Vec<u16> {
+    if workload.client.maelstrom.is_some() {
+        return Vec::new();
+    }
     let further = workload.cluster.ports.iter().map(|(_, offset)| first + offset);
     [first].into_iter().chain(further).collect()
 }
@@ -385,7 +403,10 @@ fn specs(
         let dir = parent.join(id);
         let (mut peers, mut links) = (Vec::new(), Vec::new());
         for (peer, peer_port) in ids.iter().zip(ports.ports()).filter(|(peer, _)| *peer != id) {
-            let address = |port| network.address(id, peer, port).map_err(SetupError::harness);
+            let address = |port| match network.router() {
+                Some(_) => Ok(SocketAddr::from((SHARED_HOST, 0))),
+                None => network.address(id, peer, port).map_err(SetupError::harness),
+            };
             for port in all_ports(workload, peer_port) {
                 links.push(address(port)?);
             }
@@ -415,6 +436,10 @@ fn specs(
         provision::write(&dir, &rendered.files).map_err(SetupError::harness)?;
         let cwd = workload.cluster.cwd.clone().unwrap_or(dir.clone());
         let mut env = rendered.env;
+        if network.router().is_some() {
+            // As under Maelstrom: unbuffered, Python would hide a missing flush, and mix up the lines of its threads.
+            env.entry(UNBUFFERED.to_owned()).or_default();
+        }
         let isolated = NodeToIsolate { place, dir: &dir, cwd: &cwd, argv: &rendered.argv };
         let mut jail = isolated.jail(workload, options, folder, &mut env).map_err(SetupError::Folder)?;
         if let Some(machine) = machine {

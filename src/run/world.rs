@@ -9,6 +9,7 @@ use nix::sys::signal::Signal;
 use tracer::{Counts, Disk, Skew, Tracer};
 
 pub use super::context::{Readiness, RunContext};
+use super::introduce::introduce;
 use super::time_limit::{CpuAwareTimeout, Idleness};
 use crate::cluster::NodeState;
 use crate::fault::files::Damage;
@@ -27,6 +28,9 @@ impl RunContext {
         let Some(mut prober) = Prober::new(&self.targets, self.clients, place) else {
             return Err(format!("there is no node number {place}"));
         };
+        if let Some(routing) = &self.routing {
+            introduce(&self, routing, place, pid).await;
+        }
         let mut last = String::from("nothing came");
         let nodes = [node.clone()];
         let time_limit = CpuAwareTimeout::new(self.ready_within, &self, &nodes);

@@ -34,6 +34,7 @@ mod leader;
 mod loads;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod machines;
+mod maelstrom;
 mod matrix;
 mod misread;
 mod node_data;

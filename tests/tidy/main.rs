@@ -18,13 +18,13 @@ const LAYERED: [&str; 3] = ["src/", "crates/testbed/src/", "crates/dataplane/src
 const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("machine", &[]),
     ("log", &[]),
-    ("client", &["document", "machine"]),
+    ("client", &["document", "machine", "network"]),
     ("network", &["machine"]),
     ("load", &["client", "document"]),
     ("traffic", &["load", "network"]),
     ("sandbox", &["machine"]),
     ("fault", &["document", "network"]),
-    ("workload", &["client", "document", "fault", "load", "sandbox"]),
+    ("workload", &["client", "document", "fault", "load", "network", "sandbox"]),
     ("cluster", &["log", "machine", "sandbox"]),
 ];
 /// Modules of the harness itself: each may import those before it.

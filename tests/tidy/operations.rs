@@ -9,8 +9,11 @@ use regex::Regex;
 use crate::{root, sources};
 
 /// Where operations may be spelled: the loads, the checks with their facts, causes and hints, the library of formats and
-/// checks, and the systems under test.
-const MAY_SPELL: [&str; 8] = [
+/// checks, the systems under test, and what speaks Maelstrom's protocol.
+const MAY_SPELL: [&str; 11] = [
+    "crates/dataplane/src/client/maelstrom/",
+    "crates/dataplane/src/network/router/",
+    "src/cli/maelstrom/",
     "crates/loads/",
     "crates/checks/src/checks/",
     "crates/checks/src/facts/",

@@ -3,7 +3,7 @@
 
 use std::cell::LazyCell;
 
-use crate::causes::unsynced;
+use crate::causes::{unsent, unsynced};
 use crate::facts::{failover, final_answers};
 use crate::plain::{self, PlainCheck};
 use crate::{Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic, levels};
@@ -37,7 +37,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
             }
             (Some(check), None) => catch_panic(name, || {
                 let result = session_view.confirm(check, understood.judge(check));
-                with_unsynced(run, saw_faults(history, check, saw_the_end(history, check, result)))
+                with_observed_causes(run, saw_faults(history, check, saw_the_end(history, check, result)))
             })
             .unwrap_or_else(CheckResult::unknown),
             (None, _) => CheckResult::unknown("this version of the harness has no such check"),
@@ -47,10 +47,12 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
     asked.into_iter().map(made).collect()
 }
 
-/// What a power loss took was observed, so it replaces a cause that was inferred.
-fn with_unsynced(run: &Run, mut result: CheckResult) -> CheckResult {
+/// What a power loss took was observed, so it replaces a cause that was inferred. Lost messages explain what has no other.
+fn with_observed_causes(run: &Run, mut result: CheckResult) -> CheckResult {
     for violation in &mut result.violations {
-        violation.cause = unsynced::explain(run, violation).or(|| std::mem::take(&mut violation.cause));
+        violation.cause = unsynced::explain(run, violation)
+            .or(|| std::mem::take(&mut violation.cause))
+            .or(|| unsent::explain(run.history, violation));
     }
     result
 }

@@ -29,6 +29,7 @@ pub use checks::{CHECKS, OF_OPERATIONS, RECOVERY, find, find_of_operations, name
 pub use decoded::DecodedHistory;
 pub use downtime::downtime;
 pub use facts::failover::hides_nodes;
+pub use facts::routed::operations as routed_operations;
 pub use findings::diagram::{DiagramEvent, space_time};
 pub use findings::text::{at, list};
 pub use histories::check::{

@@ -27,6 +27,10 @@ const GRACE_NS: u64 = 2_000_000_000;
 
 /// One sentence per kind of operation that some nodes mostly refused without an apparent reason.
 pub fn unserved(history: &History) -> Vec<String> {
+    // A workload that names this check says by it how much service it demands.
+    if history.asked.contains_key("served") {
+        return Vec::new();
+    }
     let main = main_phase(history);
     let elect_ns = history.contract.elect_within_ms.map_or(0, |ms| ms.saturating_mul(1_000_000));
     let grace_ns = elect_ns.max(GRACE_NS);

@@ -27,6 +27,8 @@ pub static COUNTER: Load = Load {
         "availability",
         "served",
         "always-served",
+        "replies",
+        "goals",
         "recovery",
         "linearizability",
         "counter",

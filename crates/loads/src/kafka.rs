@@ -50,6 +50,8 @@ pub static KAFKA: Load = Load {
         "availability",
         "served",
         "always-served",
+        "replies",
+        "goals",
         "recovery",
         "kafka",
         "committed-offsets",

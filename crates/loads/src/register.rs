@@ -66,6 +66,8 @@ pub static REGISTER: Load = Load {
         "availability",
         "served",
         "always-served",
+        "replies",
+        "goals",
         "recovery",
         "linearizability",
         "sequential",
@@ -77,7 +79,17 @@ pub static REGISTER: Load = Load {
     // The others would take the value of a compare-and-set for one that nobody wrote.
     only_for: &[(
         &CAS,
-        &["linearizability", "sequential", "leader", "availability", "served", "always-served", "recovery"],
+        &[
+            "linearizability",
+            "sequential",
+            "leader",
+            "availability",
+            "served",
+            "always-served",
+            "replies",
+            "goals",
+            "recovery",
+        ],
     )],
     ..Load::DEFAULT
 };

@@ -28,7 +28,17 @@ pub static SET: Load = Load {
     },
     final_ops: |key, _| vec![Invoke::new(&READ, key, Value::Nil)],
     parts: in_order,
-    checks: &["availability", "served", "always-served", "recovery", "linearizability", "set", "set-visible"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "replies",
+        "goals",
+        "recovery",
+        "linearizability",
+        "set",
+        "set-visible",
+    ],
     describe,
     ..Load::DEFAULT
 };

@@ -46,6 +46,8 @@ pub static TXN: Load = Load {
         "availability",
         "served",
         "always-served",
+        "replies",
+        "goals",
         "recovery",
         "strict-serializable",
         "strong-session-serializable",

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::results::{BypassRow, CheckRow, ExitRow, FaultRow, NodeRow, PhaseRow, Results, SCHEMA, SettleRow};
+use super::results::{
+    BypassRow, CheckRow, ExitRow, FaultRow, MessagesRow, NodeRow, PhaseRow, Results, SCHEMA, SettleRow,
+};
 pub use super::run_facts::RunFacts;
 use super::verdict::conclude;
 use super::{load, machines, power, violation_row};
@@ -64,6 +66,12 @@ impl Results {
             faults,
             nodes,
             load,
+            messages: history.sent.as_ref().and_then(|sent| sent.routed()).map(|routed| MessagesRow {
+                of_servers: routed.of_servers,
+                of_clients: routed.of_clients,
+                operations: checks::routed_operations(history),
+                late_p99_ms: routed.late_p99_us as f64 / 1e3,
+            }),
             settle: SettleRow {
                 within_ms: history.contract.settle_within_ms,
                 promised: history.contract.settle_promised,
@@ -108,11 +116,12 @@ fn client_ops(history: &History) -> impl Iterator<Item = &Op> {
 /// The node that waited longest for a CPU (`None`: the harness), and for how many percent of the time.
 fn starved(history: &History) -> Option<(Option<&str>, u64)> {
     let mut waited: BTreeMap<Option<&str>, (u64, u64)> = BTreeMap::new();
-    for starved in &history.starved {
+    let began_ns = history.phase_began_ns(Phase::Main)?;
+    // Nodes that start at the same time always wait for each other.
+    for starved in history.starved.iter().filter(|starved| starved.watched_ns.0 >= began_ns) {
         let sum = waited.entry(starved.node.as_deref()).or_default();
         *sum = (sum.0 + starved.waited_ns, sum.1.max(starved.watched_ns.1));
     }
-    let began_ns = history.phase_began_ns(Phase::Main)?;
     let share =
         |(waited_ns, until_ns): (u64, u64)| 100 * waited_ns / until_ns.saturating_sub(began_ns).max(1);
     waited.into_iter().map(|(node, sum)| (node, share(sum))).max_by_key(|(_, share)| *share)

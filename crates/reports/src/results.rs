@@ -76,6 +76,9 @@ pub struct Results {
     pub nodes: Vec<NodeRow>,
     /// Summary of the clients' operations.
     pub load: LoadRow,
+    /// What the router counted; absent unless the nodes speak Maelstrom's protocol.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub messages: Option<MessagesRow>,
     /// How the replicas converged.
     #[serde(default)]
     pub settle: SettleRow,
@@ -368,6 +371,19 @@ pub struct LoadRow {
     pub duration_ms: u64,
 }
 
+/// The messages of nodes that speak Maelstrom's protocol, counted as it counts them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct MessagesRow {
+    /// Messages with no client at either end, lost ones and those of services included.
+    pub of_servers: u64,
+    /// All other messages.
+    pub of_clients: u64,
+    /// The operations by which these are divided: those of the load and the final reads.
+    pub operations: u64,
+    /// The 99th percentile of the time from when a message was due until it was delivered, ms.
+    pub late_p99_ms: f64,
+}
+
 /// A reason why operations failed or have an unknown outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureReason {
@@ -455,6 +471,9 @@ pub struct Failure {
     /// The limit of `[cluster.limits]` that the node exceeded: `memory 512 MiB exceeded (631 MiB)`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<String>,
+    /// Whether that node broke Maelstrom's protocol during the load, which counts as a violation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub slip: bool,
     /// The last lines of that node's log.
     #[serde(default)]
     pub log: Vec<String>,

@@ -135,6 +135,15 @@ fn head(results: &Results, style: &Style) -> ReportPart {
     if let Some(slow) = too_slow(load) {
         line(&style.paint(Paint::Doubt, &style.wrap(&slow, 2)));
     }
+    if let Some(row) = results.messages.filter(|row| row.of_servers > 0 && row.operations > 0) {
+        let each = row.of_servers as f64 / row.operations as f64;
+        line(
+            &style.wrap(
+                &format!("{} messages between servers: {each:.2} for each operation", row.of_servers),
+                2,
+            ),
+        );
+    }
     if let Some(settled) = settled(results) {
         line(&style.wrap(&settled, 2));
     }

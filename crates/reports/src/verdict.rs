@@ -5,7 +5,7 @@
 //! | | verdict | exit code |
 //! |---|---|---|
 //! | a node was stopped because of a limit of `[cluster.limits]` | unknown | 4 |
-//! | a required check proved a violation | invalid | 1 |
+//! | a required check proved a violation, or a node broke Maelstrom's protocol during the load | invalid | 1 |
 //! | a fault did not take effect, a link was bypassed, or the harness failed otherwise | unknown | 4 |
 //! | a fault on the leader or its followers found no target | unknown | 3 |
 //! | a check that was expected to fail is valid | invalid | 1 |
@@ -93,7 +93,8 @@ pub fn conclude(
     bypasses: &[BypassRow],
     failures: &[Failure],
 ) -> Conclusion {
-    let violated = violated(checks);
+    let slips = failures.iter().filter(|failure| failure.slip).map(|failure| failure.what.clone());
+    let violated: Vec<String> = slips.chain(violated(checks)).collect();
     let broken = breakages(faults, bypasses, failures);
     let aimless = aimless(faults);
     let absent: Vec<String> =
@@ -193,7 +194,8 @@ fn without_effect(fault: &FaultRow) -> String {
 
 /// Bypasses matter only if there was a fault on links.
 fn breakages(faults: &[FaultRow], bypasses: &[BypassRow], failures: &[Failure]) -> Vec<String> {
-    let mut broken: Vec<String> = failures.iter().map(|failure| failure.what.clone()).collect();
+    let others = failures.iter().filter(|failure| !failure.slip);
+    let mut broken: Vec<String> = others.map(|failure| failure.what.clone()).collect();
     broken.extend(faults.iter().filter(|fault| !fault.took_effect && !is_aimless(fault)).map(without_effect));
     if let Some(fault) = faults.iter().find(|fault| is_link_fault(fault)) {
         broken.extend(bypasses.iter().map(|bypass| {

@@ -18,6 +18,7 @@ pub mod sent;
 pub mod shown;
 pub mod terms;
 pub mod ties;
+pub mod unsent;
 pub mod unsynced;
 
 use std::fmt;

@@ -5,6 +5,7 @@ mod availability;
 mod convergence;
 mod durability;
 mod echo;
+mod goals;
 mod kafka;
 mod leader;
 mod log;
@@ -14,6 +15,7 @@ mod monotonic_writes;
 mod quorum;
 mod read_your_writes;
 mod recovery;
+mod replies;
 mod served;
 mod staleness;
 pub mod total_order;
@@ -56,6 +58,9 @@ static OF_RUNS: &[&Check] = &[
     &transactions::OWN_WRITES,
     &transactions::REPLICATION,
     &echo::ECHO,
+    // For nodes that speak Maelstrom's protocol.
+    &replies::REPLIES,
+    &goals::GOALS,
 ];
 
 /// The checks that need nothing but operations, and so judge histories of any origin.

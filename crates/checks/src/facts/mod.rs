@@ -58,6 +58,7 @@ pub mod phantom;
 pub mod quorums;
 pub mod reach;
 pub mod refusals;
+pub mod routed;
 pub mod silence;
 pub mod stamp;
 pub mod swaps;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::console::Console;
 use super::http::Address;
 use super::interface::Client;
+use super::maelstrom::{MaelstromClient, RoutedNodes};
 use super::over_http::HttpClient;
 use super::over_lines::{ConsoleClient, LineClient};
 use super::program::{ProgramClient, Programs};
@@ -27,6 +28,8 @@ pub enum NodeRoute {
         /// Its first port.
         port: u16,
     },
+    /// Through the router, to the node with this index.
+    Routed(Arc<RoutedNodes>, usize),
 }
 
 impl From<SocketAddr> for NodeRoute {
@@ -41,6 +44,9 @@ pub fn connect(protocol: Arc<Protocol>, way: impl Into<NodeRoute>, timeout: Dura
         (NodeRoute::Console(console), _) => Box::new(ConsoleClient { protocol, console, timeout }),
         (NodeRoute::Program { programs, place, .. }, _) => {
             Box::new(ProgramClient { protocol, programs, place, timeout })
+        }
+        (NodeRoute::Routed(nodes, place), _) => {
+            Box::new(MaelstromClient::new(protocol, nodes, place, timeout))
         }
         (NodeRoute::Net(address), Transport::Http) => Box::new(HttpClient::new(protocol, address, timeout)),
         // `Stdio` without a console can only use the address.

@@ -169,6 +169,7 @@ fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<
         name: text("name").unwrap_or(name).to_owned(),
         kind,
         is_program: false,
+        is_routed: false,
         fails_over: false,
         transport: transport.unwrap_or_default(),
         deliver: top.field("deliver").and_then(|field| message_pattern(&field)),

@@ -22,6 +22,7 @@ mod http;
 mod interface;
 mod line;
 mod lines;
+pub mod maelstrom;
 mod metadata;
 mod over_http;
 mod over_lines;

@@ -52,7 +52,7 @@ pub enum Transport {
 
 histories::named!(Transport { Http = "http", Line = "line", Stdio = "stdio" });
 
-/// A decoded protocol file, or the abilities of a client program.
+/// A decoded protocol file, or the abilities of a client program or of nodes that speak Maelstrom's protocol.
 #[derive(Clone, Debug)]
 pub struct Protocol {
     pub(super) name: String,
@@ -60,6 +60,8 @@ pub struct Protocol {
     pub(super) kind: Option<&'static Load>,
     /// Whether it describes a client program.
     pub(super) is_program: bool,
+    /// Whether it is Maelstrom's.
+    pub(super) is_routed: bool,
     /// Whether that program's driver chooses the node by itself.
     pub(super) fails_over: bool,
     pub(super) transport: Transport,
@@ -270,7 +272,7 @@ impl Protocol {
     pub fn local_read(&self) -> Option<&'static str> {
         register::LOCAL_READS
             .into_iter()
-            .find(|read| !self.fails_over && self.specs().any(|op| op == *read))
+            .find(|read| !self.fails_over && !self.is_routed && self.specs().any(|op| op == *read))
             .map(|read| read.name)
     }
 

@@ -229,7 +229,7 @@ impl Targets {
         match &self.list.get(place)?.way {
             NodeRoute::Net(address) => Some(address.port()),
             NodeRoute::Program { port, .. } => Some(*port),
-            NodeRoute::Console(_) => None,
+            NodeRoute::Console(_) | NodeRoute::Routed(..) => None,
         }
     }
 
@@ -237,7 +237,7 @@ impl Targets {
     pub fn console(&self, place: usize) -> Option<&Arc<Console>> {
         match &self.list.get(place)?.way {
             NodeRoute::Console(console) => Some(console),
-            NodeRoute::Net(_) | NodeRoute::Program { .. } => None,
+            NodeRoute::Net(_) | NodeRoute::Program { .. } | NodeRoute::Routed(..) => None,
         }
     }
 

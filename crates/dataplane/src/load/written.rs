@@ -32,6 +32,8 @@ struct WordHashes {
     written_keys: HashSet<u64, FixedState>,
     value_filter: WordFilter,
     key_filter: WordFilter,
+    /// See [`WrittenValues::omit_keys`].
+    omits_keys: bool,
 }
 
 /// A bit for the length and the first letter of each word that was added. It excludes most other words without a hash.
@@ -71,6 +73,12 @@ pub struct BinaryWrite {
 pub struct WrittenValues(Mutex<WordHashes>);
 
 impl WrittenValues {
+    /// Nodes are not told keys, and their messages are JSON. A number is then recognised by the name of the member that it is in,
+    /// as it could also be an id or a version.
+    pub fn omit_keys(&self) {
+        self.lock().omits_keys = true;
+    }
+
     pub fn note(&self, key: Option<&str>, value: &Value) {
         let mut digits = itoa::Buffer::new();
         let text = match value {
@@ -82,7 +90,7 @@ impl WrittenValues {
         if known.values.len() < MAX_WRITES {
             known.written_keys.extend(key.map(hash));
             // A number alone is ambiguous, as it could be a port or a timestamp: it must occur together with its key.
-            let key = key.filter(|_| matches!(value, Value::Number(_)));
+            let key = key.filter(|_| matches!(value, Value::Number(_)) && !known.omits_keys);
             known.values.insert(hash(word), key.map(hash));
             known.value_filter.add(word);
             if let Some(key) = key {
@@ -119,7 +127,11 @@ impl WrittenValues {
     pub fn find_in(&self, text: &[u8], question: &[u8]) -> Vec<(u64, Range<usize>)> {
         let known = self.lock();
         let (mut values, mut keys) = (Vec::new(), Vec::<u64>::new());
+        let mut member = Member::Unknown;
         for (at, word) in words(text) {
+            if known.omits_keys && member.next(text, at, word) != Member::Values {
+                continue;
+            }
             if known.value_filter.may_have(word)
                 && let Some((hash, key)) = known.values.get_key_value(&hash(word))
             {
@@ -182,8 +194,15 @@ impl WrittenValues {
     }
 
     /// Whether a key or message occurs only joined to other letters or digits, as after a length without a separator
-    /// (`0015k7`) or in an encoded text (`%22k7%22`). [`Self::find_in`] does not recognise such writes.
+    /// (`0015k7`) or in an encoded text (`%22k7%22`), or a value in a member whose name says nothing.
+    /// [`Self::find_in`] does not recognise such writes.
     pub fn has_joined_words(&self, text: &[u8]) -> bool {
+        if let Some(known) = Some(self.lock()).filter(|known| known.omits_keys) {
+            let mut member = Member::Unknown;
+            let mut unclear =
+                words(text).filter(|(at, word)| member.next(text, *at, word) == Member::Unknown);
+            return unclear.any(|(_, word)| known.values.contains_key(&hash(word)));
+        }
         let is_name = |name: &[u8]| {
             let (name, known) = (hash(name), self.lock());
             known.keys.contains(&name) || known.values.get(&name).is_some_and(Option::is_none)
@@ -198,6 +217,39 @@ impl WrittenValues {
 
     fn lock(&self) -> MutexGuard<'_, WordHashes> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// What the numbers in a member of a JSON object are, by its name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Member {
+    Values,
+    Ids,
+    Unknown,
+}
+
+impl Member {
+    /// Is given each word of `text` in order, and returns what it is.
+    fn next(&mut self, text: &[u8], at: usize, word: &[u8]) -> Member {
+        const OF_VALUES: [&str; 9] = ["mess", "msg", "elem", "val", "item", "seen", "set", "batch", "gossip"];
+        const OF_OTHERS: [&str; 8] = ["id", "ids", "count", "len", "seq", "index", "version", "offset"];
+        if word[0].is_ascii_digit() {
+            return *self;
+        }
+        if text[at + word.len()..]
+            .strip_prefix(b"\"")
+            .is_some_and(|rest| rest.trim_ascii_start().starts_with(b":"))
+        {
+            let name = String::from_utf8_lossy(word).to_lowercase();
+            *self = match name.as_str() {
+                "msg_id" | "in_reply_to" => Member::Ids,
+                _ if OF_OTHERS.iter().any(|end| name.ends_with(end)) => Member::Unknown,
+                _ if OF_VALUES.iter().any(|part| name.contains(part)) => Member::Values,
+                _ => Member::Unknown,
+            };
+        }
+        // A text is never a number by chance.
+        Member::Values
     }
 }
 

@@ -24,6 +24,7 @@ use crate::load::{WrittenValues, is_binary};
 use crate::network::{Network, Piece};
 use histories::history::Value;
 use histories::history::hash::FastMap;
+use histories::history::routed::Routed;
 use histories::history::sent::{
     ANSWERED_WITHIN_NS, MAX_ANSWERS, MAX_REPEATS, SentEnd, SentWrite, SentWrites, word_of,
 };
@@ -193,6 +194,13 @@ impl TrafficLog {
         seen.rows.write(&end);
         std::mem::replace(&mut seen.rows.result, Ok(()))?;
         seen.rows.out.flush()
+    }
+
+    /// Records what the router has counted. `has_others`: writes may have passed a service, where they are not searched.
+    pub fn routed(&self, routed: &Routed, has_others: bool) {
+        let mut seen = self.lock();
+        seen.rows.write(routed);
+        seen.has_unread |= has_others;
     }
 
     /// Whether nodes sent each other compressed, encrypted or binary data, in which no write is recognised.

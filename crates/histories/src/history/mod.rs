@@ -20,6 +20,7 @@ pub mod oversized;
 pub mod reader;
 pub mod recorder;
 pub mod refused;
+pub mod routed;
 pub mod sent;
 pub mod spelling;
 pub mod starved;

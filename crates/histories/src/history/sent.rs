@@ -13,6 +13,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Value;
+use super::routed::Routed;
 use crate::history::hash::{FastMap, FastSet};
 
 /// The name of the file.
@@ -137,6 +138,7 @@ pub struct SentWrites {
     pieces: FastMap<(String, String), Vec<Piece>>,
     /// Whether `pieces` has everything that the links carried.
     has_every_piece: bool,
+    routed: Option<Routed>,
 }
 
 /// When a link took a piece of data, and when it passed it on, ns.
@@ -184,6 +186,11 @@ impl SentWrites {
         }
         self.pieces.values_mut().for_each(|pieces| pieces.sort_unstable());
         Ok(self)
+    }
+
+    /// What the router counted, if the nodes' messages passed one.
+    pub fn routed(&self) -> Option<&Routed> {
+        self.routed.as_ref()
     }
 
     /// Everything that `from` sent `to`, whatever was in it, in order of time; `None` if that is not known.
@@ -263,19 +270,21 @@ impl SentWrites {
 
     fn read_to_end(mut file: impl BufRead) -> io::Result<(Self, Option<SentEnd>)> {
         let (mut sent, mut end, mut is_readable) = (Vec::new(), None, true);
-        let mut line = Vec::new();
+        let (mut line, mut routed) = (Vec::new(), None);
         while file.read_until(b'\n', &mut line)? > 0 {
             if let Ok(one) = serde_json::from_slice(&line) {
                 sent.push(one);
             } else if let Ok(last) = serde_json::from_slice::<SentEnd>(&line) {
                 end = Some(last);
+            } else if let Ok(counts) = serde_json::from_slice(&line) {
+                routed = Some(counts);
             } else {
                 is_readable = false;
             }
             line.clear();
         }
         let is_complete = is_readable && end.is_some_and(|end: SentEnd| end.is_complete);
-        Ok((Self::new(sent, is_complete), end))
+        Ok((Self { routed, ..Self::new(sent, is_complete) }, end))
     }
 
     /// When and how `value` was sent, in order of time.

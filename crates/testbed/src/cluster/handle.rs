@@ -23,7 +23,7 @@ use super::process::{self, NODE_VARIABLE, Pid, RUN_VARIABLE};
 use super::wire::{Inbox, Report, Request};
 use super::{
     ExitStatus, Launch, LogStats, NodeEvent, NodeSpec, NodeState, Signal, SignalEvidence, StopEvidence,
-    files, life, sleepers, stray, terminal, warden, watch,
+    UNBUFFERED, files, life, sleepers, stray, terminal, warden, watch,
 };
 use dataplane::log::Log;
 
@@ -326,6 +326,16 @@ impl Cluster {
             && self.longest_sleep(node, within).is_none()
     }
 
+    /// Those of `nodes` of which a thread is running, runnable or waiting for a disk. Reads the process table once.
+    pub fn busy(&self, nodes: &[String]) -> Vec<String> {
+        let table = process::table();
+        let is_busy = |node: &&String| {
+            let own = process::descendants(&table, self.pid(node).map(u32::cast_signed));
+            table.iter().filter(|process| own.contains(&process.pid)).any(process::is_busy)
+        };
+        nodes.iter().filter(is_busy).cloned().collect()
+    }
+
     /// Waits until the node is in `state` or the deadline has passed; returns whether it is. Confirms the
     /// effect of a signal, which is delayed.
     pub fn wait_state(&self, node: &str, state: NodeState, deadline: Instant) -> bool {
@@ -577,7 +587,6 @@ fn unique_mark(run_id: &str) -> String {
 
 fn environment(spec: &NodeSpec, mark: &str, has_terminal: bool) -> Vec<(String, String)> {
     let mut env = spec.env.clone();
-    const UNBUFFERED: &str = "PYTHONUNBUFFERED";
     // At a terminal Python writes whole lines. Unbuffered, it would write each argument of `print` by itself, and the lines
     // of several threads would run together. Empty means unset.
     if has_terminal {

@@ -54,6 +54,9 @@ pub use stray::list_descendants;
 /// Number of last log lines in [`NodeEvent::Exited`].
 pub const EXIT_LOG_LINES: usize = 20;
 
+/// The environment variable that makes Python write its output at once, unless it is empty.
+pub const UNBUFFERED: &str = "PYTHONUNBUFFERED";
+
 /// Settings of a run's processes.
 #[derive(Clone, Debug)]
 pub struct Launch {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use super::render::{bases, check_command, example_facts, harness_word, render_with};
-use super::sections::{client, cluster, load, program};
+use super::sections::{client, cluster, load, maelstrom, program};
 use super::{ClusterSpec, Overrides, Workload, WorkloadErrors, resolved, sections, vars};
 use crate::fault::roles::Role;
 use crate::fault::{chaos, schedule};
@@ -50,6 +50,11 @@ pub(super) const KEYS: &[Key] = &[
         sections::setup::schema,
     ),
     key("client", "how clients communicate with nodes", client::schema),
+    key(
+        "maelstrom",
+        "with `protocol = \"maelstrom\"`: the nodes' network, and the figures that they must reach",
+        || table_schema(maelstrom::KEYS, &[]),
+    ),
     key("load", "what clients do", || table_schema(&load::KEYS, &[])).or("{}"),
     key(
         "request",
@@ -118,10 +123,16 @@ pub(super) fn decode_changed(
     sections::matrix::choose(&mut root, overrides);
     vars::override_vars(&mut root, overrides, &mut problems);
     root.fill(KEYS);
+    let protocol = root.table("client").and_then(|client| client.get("protocol"));
+    if protocol.is_some_and(|entry| client::is_maelstrom(&entry.node.val)) {
+        root.fill(&[key("maelstrom", "", sections::text_schema).or("{}")]);
+        root.table_mut("client").into_iter().for_each(|client| client.fill(maelstrom::CLIENT_DEFAULTS));
+    }
     for (table, keys) in [
         ("cluster", cluster::KEYS),
         ("client", client::KEYS),
         ("load", &load::KEYS[..]),
+        ("maelstrom", maelstrom::KEYS),
         ("chaos", chaos::KEYS),
         ("settle", sections::SETTLE),
     ] {
@@ -218,7 +229,22 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     let mut protocol = protocol.flatten();
     let load_section = section(&top, "load", &load::KEYS, "");
     let duration = load_section.as_ref().and_then(load::duration);
-    let mut load = load_section.and_then(|section| load::load(&section, duration, protocol.as_deref()));
+    let mut load =
+        load_section.as_ref().and_then(|section| load::load(section, duration, protocol.as_deref()));
+    if let Some((field, client)) = top.field("maelstrom").zip(client.as_mut()) {
+        if client.protocol != dataplane::client::maelstrom::NAME {
+            field.fail(
+                "is for nodes that speak Maelstrom's protocol",
+                "expected protocol = \"maelstrom\" in [client]",
+            );
+        } else if let Some((of_load, load)) = load_section.as_ref().zip(load.as_ref()) {
+            let section = field.section("[maelstrom]", maelstrom::KEYS);
+            client.maelstrom = section.and_then(|section| maelstrom::maelstrom(&section, (of_load, load)));
+            protocol = client.program_protocol(load);
+            let ids = cluster_section.as_ref().and_then(|section| section.field("nodes")).zip(nodes.as_ref());
+            ids.into_iter().for_each(|(field, nodes)| maelstrom::check_ids(&field, nodes));
+        }
+    }
     let command = client_section.as_ref().and_then(|section| section.field("command"));
     if let (Some(command), Some(client), Some(cluster), Some(load)) = (&command, &mut client, &cluster, &load)
     {

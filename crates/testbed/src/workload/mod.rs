@@ -9,9 +9,12 @@ use crate::fault::{ScheduledFault, Traced};
 use crate::sandbox::Limits;
 pub use checks::CheckMode;
 use dataplane::client::Protocol;
+use dataplane::client::maelstrom::{Dialect, Topology};
 use dataplane::load::{LoadSpec, SingleRequest};
+use dataplane::network::router::{Latency, Moment};
 use document::Problems;
 use document::units::show_duration;
+use histories::history::routed::Goals;
 use histories::history::{Durability, Tie};
 
 mod bounded;
@@ -294,6 +297,8 @@ pub struct ClientSpec {
     pub protocol: String,
     /// `command`
     pub program: Option<ClientProgram>,
+    /// `[maelstrom]`, if that is the protocol.
+    pub maelstrom: Option<MaelstromSpec>,
     /// `timeout`: of one operation.
     pub timeout: Duration,
     /// `max-in-flight`: the most concurrent operations per node; `None`: no limit.
@@ -305,14 +310,30 @@ pub struct ClientSpec {
 }
 
 impl ClientSpec {
-    /// What the client program is asked under this load; `None`: there is no program.
+    /// What the client program, or nodes that speak Maelstrom's protocol, are asked under this load. `None`: a protocol file says it.
     pub fn program_protocol(&self, load: &LoadSpec) -> Option<Arc<Protocol>> {
+        if let Some(maelstrom) = &self.maelstrom {
+            return Some(Arc::new(Protocol::of_maelstrom(load.kind, maelstrom.dialect)));
+        }
         let program = self.program.as_ref()?;
         let mix: Vec<_> = load.ops().map(|(op, _)| op).collect();
         let probes = [self.probe.map(|_| "status"), program.ready.then_some("ready")];
         let probes: Vec<&str> = probes.into_iter().flatten().collect();
         Some(Arc::new(Protocol::of_program(load.kind, &mix, &probes, program.failover)))
     }
+}
+
+/// `[maelstrom]`
+#[derive(Clone, Debug, PartialEq)]
+pub struct MaelstromSpec {
+    /// `workload`
+    pub dialect: Dialect,
+    pub topology: Topology,
+    /// `latency` and `latency-dist`
+    pub latency: Latency,
+    /// `log`: when messages are written to the run's folder.
+    pub log: Vec<Moment>,
+    pub goals: Goals,
 }
 
 /// The client program of `[client]`.

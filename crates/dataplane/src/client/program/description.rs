@@ -3,10 +3,18 @@
 use crate::client::answer::{Purpose, ValueKind};
 use crate::client::decode::default_ready;
 use crate::client::lines::LineCleaner;
+use crate::client::maelstrom::{self, Dialect};
 use crate::client::protocol::{Operation, PROBES, Protocol, Transport};
 use loads::{Load, OpSpec};
 
 impl Protocol {
+    /// The same as [`Protocol::of_program`] for the operations of `load` that `dialect` has.
+    pub fn of_maelstrom(load: &'static Load, dialect: Dialect) -> Self {
+        let mut protocol = Self::of_program(load, load.ops, &["ready"], false);
+        protocol.operations.retain(|operation| operation.spec.is_none() || dialect.has(operation.name));
+        Self { name: maelstrom::NAME.to_owned(), is_program: false, is_routed: true, ..protocol }
+    }
+
     /// What a client program has to answer: the changes of `load`, those of its reads that `mix` or its final operations
     /// need, and the `probes` that are named. `fails_over`: its driver chooses the node by itself.
     pub fn of_program(
@@ -25,6 +33,7 @@ impl Protocol {
             name: "of the client program".to_owned(),
             kind: Some(load),
             is_program: true,
+            is_routed: false,
             fails_over,
             operations: all
                 .map(|(name, purpose, spec)| Operation { name, spec, purpose, ..default_ready() })

@@ -35,7 +35,7 @@ pub struct Ended {
 
 impl Ended {
     /// How it ended, with the line of its log that is most likely to say why.
-    pub(super) fn summary(&self) -> String {
+    pub fn summary(&self) -> String {
         // Python names the error last, JavaScript and Java before the stack.
         let lines = || self.log.iter().rev().map(|line| line.trim()).filter(|line| !line.is_empty());
         let is_error = |line: &&str| {

@@ -10,13 +10,13 @@ use serde_json::{Value as Json, json};
 use super::{program, text_schema, truth_schema, whole_schema};
 use crate::fault::kinds::duration_schema;
 use crate::workload::ClientSpec;
-use dataplane::client::{Protocol, protocol::BUILT_IN};
-use document::{Field, Key, Section, built_in, key, nearest, table_schema};
+use dataplane::client::{Protocol, maelstrom, protocol::BUILT_IN};
+use document::{Field, Key, Section, Val, built_in, key, nearest, table_schema};
 
 pub(in crate::workload) const KEYS: &[Key] = &[
     key(
         "protocol",
-        "a built-in protocol or the path of a protocol file, relative to the workload file; either this or `command` is required",
+        "a built-in protocol, `maelstrom`, or the path of a protocol file, relative to the workload file; either this or `command` is required",
         text_schema,
     ),
     key(
@@ -66,7 +66,8 @@ pub(in crate::workload) fn schema() -> Json {
     table
 }
 
-/// Reads `[client]` and loads its protocol. A client program has none yet, as that depends on the load.
+/// Reads `[client]` and loads its protocol. A client program has none yet, and neither have Maelstrom's nodes, as that depends on
+/// the load.
 pub(in crate::workload) fn client(
     section: &Section<'_>,
     vars: Option<&BTreeMap<String, String>>,
@@ -78,7 +79,8 @@ pub(in crate::workload) fn client(
             field.fail("is for a client program", "expected `command` instead of `protocol`");
         }
         let example = "protocol = \"lab2\", or a client program: command = \"python3 client.py\"";
-        protocol(&section.required("protocol", example)?, workload_dir)
+        let field = section.required("protocol", example)?;
+        (field.text()? != maelstrom::NAME).then(|| protocol(&field, workload_dir))?
     });
     let range = Duration::from_millis(1)..=Duration::from_secs(3600);
     let timeout = section.field("timeout").and_then(|field| field.duration(range));
@@ -90,6 +92,7 @@ pub(in crate::workload) fn client(
     let spec = ClientSpec {
         protocol: String::new(),
         program: None,
+        maelstrom: None,
         timeout: timeout.unwrap_or_default(),
         max_in_flight: max_in_flight.and_then(|limit| u32::try_from(limit).ok()),
         version,
@@ -98,6 +101,12 @@ pub(in crate::workload) fn client(
     if let Some(command) = command {
         let program = program::program(section, &command, vars, workload_dir)?;
         return Some((ClientSpec { program: Some(program), ..spec }, None));
+    }
+    if section.field("protocol").is_some_and(|field| is_maelstrom(&field.node.val)) {
+        for field in ["probe", "version"].into_iter().filter_map(|key| section.field(key)) {
+            field.fail("has no meaning in Maelstrom's protocol", "expected another `protocol`");
+        }
+        return Some((ClientSpec { protocol: maelstrom::NAME.to_owned(), ..spec }, None));
     }
     let (name, protocol) = named.flatten()?;
     if let (Some(field), false) = (section.field("probe"), protocol.has("status")) {
@@ -115,6 +124,11 @@ pub(in crate::workload) fn client(
         return None;
     }
     Some((ClientSpec { protocol: name, ..spec }, Some(protocol)))
+}
+
+/// Whether this value of `protocol` is Maelstrom's.
+pub(in crate::workload) fn is_maelstrom(protocol: &Val) -> bool {
+    matches!(protocol, Val::Text(name) if name == maelstrom::NAME)
 }
 
 /// The default period of status probes.
@@ -148,7 +162,7 @@ fn protocol(field: &Field<'_>, workload_dir: &Path) -> Option<(String, Arc<Proto
         field.fail(title, "expected a protocol file, relative to the workload");
         return None;
     }
-    let names: Vec<&str> = BUILT_IN.iter().map(|(name, _)| *name).collect();
+    let names: Vec<&str> = BUILT_IN.iter().map(|(name, _)| *name).chain([maelstrom::NAME]).collect();
     if !is_path && !names.contains(&name) {
         let title = format!("names an unknown protocol: {name:?}");
         let fallback = format!("expected {} or the path of a protocol file", names.join(", "));

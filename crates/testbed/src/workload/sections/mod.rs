@@ -15,6 +15,7 @@ pub(super) mod client;
 pub(super) mod cluster;
 mod inputs;
 pub(super) mod load;
+pub(super) mod maelstrom;
 pub(super) mod matrix;
 pub(super) mod program;
 mod provision;
@@ -109,8 +110,8 @@ pub(super) static CHECKS: LazyLock<Vec<Key>> = LazyLock::new(|| {
 });
 
 /// The checks that need not tell from a value which write it is of.
-const JUDGE_REPEATED_VALUES: [&str; 6] =
-    ["linearizability", "leader", "availability", "served", "always-served", "recovery"];
+const JUDGE_REPEATED_VALUES: [&str; 8] =
+    ["linearizability", "leader", "availability", "served", "always-served", "replies", "goals", "recovery"];
 
 fn repeats_values(load: &LoadSpec) -> bool {
     load.inputs.values == Values::Small && load.kind.replica == Replica::Values

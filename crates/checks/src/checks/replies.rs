@@ -1,0 +1,43 @@
+//! `replies`: a reply answers the request that it names.
+//!
+//! **Definition.** Its type is that of the request or an error, and a transaction comes back with the steps that were asked for.
+//! The client compares these, and says so in the operation's error.
+//!
+//! **Soundness.** By definition.
+
+use crate::findings::proofs::{Proofs, node};
+use crate::findings::text::at;
+use crate::{Check, CheckResult, Run, counts};
+use histories::history::routed::MISMATCH;
+
+pub static REPLIES: Check = Check {
+    name: "replies",
+    about: "Each reply answers the request that it names.",
+    default_mode: |_| None,
+    timeless: true,
+    counted: &[("replies", "reply", "replies")],
+    check,
+    ..Check::DEFAULT
+};
+
+fn check(run: &Run) -> CheckResult {
+    let (mut proofs, mut replies) = (Proofs::new(run.history), 0);
+    for op in run.history.ops.iter().filter(|op| op.is_load()) {
+        let mismatch = op.error.as_deref().and_then(|error| error.strip_prefix(MISMATCH));
+        replies += u64::from(op.is_ok() || mismatch.is_some());
+        if let Some(why) = mismatch {
+            proofs.add(("mismatched-reply", None), &[op], &[], || {
+                format!(
+                    "{}'s reply to the `{}` at {} does not match it: {why}.",
+                    node(op),
+                    op.f,
+                    at(op.invoked_ns)
+                )
+            });
+        }
+    }
+    if replies == 0 {
+        proofs.doubt("no operation succeeded");
+    }
+    proofs.conclude(counts([("replies", replies)]))
+}

@@ -1,0 +1,8 @@
+//! Figures of nodes whose messages the harness routes.
+
+use histories::history::History;
+
+/// The operations as Maelstrom counts them: final reads are among them, and a commit is a part of the poll before it.
+pub fn operations(history: &History) -> u64 {
+    history.ops.iter().filter(|op| op.is_load() && &*op.f != "commit").count() as u64
+}

@@ -1,0 +1,118 @@
+//! `harness maelstrom`: Maelstrom's command line, as a translation to a workload. `docs/maelstrom.md` describes it.
+
+mod flags;
+pub(super) mod glomers;
+mod nemesis;
+mod perform;
+mod store;
+mod translate;
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+
+pub(super) use self::flags::wrong_dash;
+use self::flags::{Ignored, Program, Settings};
+use self::perform::{Ending, Tester};
+use self::store::STORE;
+use super::EXIT_INTERRUPTED;
+use super::run::{command, print};
+use crate::check::Verdict;
+
+/// The name of the subcommand, and of a link through which the binary is that subcommand.
+pub(super) const NAME: &str = "maelstrom";
+/// Maelstrom's exit code for bad usage.
+pub(super) const EXIT_USAGE: u8 = 254;
+
+/// Test a program that was written for Maelstrom, with Maelstrom's own flags
+#[derive(Args, Clone, Debug)]
+pub struct MaelstromArgs {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum Command {
+    Test(Box<TestArgs>),
+    /// Say where the last report is; it needs no server
+    Serve {
+        #[arg(long, short = 'b', hide = true)]
+        host: Option<String>,
+        #[arg(long, short, hide = true)]
+        port: Option<String>,
+    },
+    /// Say how to run the bundled node through all workloads
+    Demo {
+        #[arg(hide = true, allow_hyphen_values = true)]
+        flags: Vec<String>,
+    },
+    /// Say where the protocol is described
+    Doc,
+}
+
+/// Run a workload; its files are then in store/latest
+///
+/// Exit codes: 0 valid, 1 invalid, 2 unknown, 254 bad usage, 255 a node did not start or has crashed.
+#[derive(Args, Clone, Debug)]
+#[command(args_override_self = true)]
+struct TestArgs {
+    #[command(flatten)]
+    program: Program,
+    #[command(flatten)]
+    settings: Settings,
+    /// How often to run the test, with consecutive seeds, as long as it is valid
+    #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..))]
+    test_count: u32,
+    #[command(flatten)]
+    _ignored: Ignored,
+}
+
+pub fn main(args: &MaelstromArgs) -> ExitCode {
+    let own = |words: &[&str]| command(words.iter().map(|word| (*word).to_owned()).collect());
+    let page = Path::new(STORE).join("latest/report.html");
+    let ending = match &args.command {
+        Command::Test(args) => test(args).unwrap_or_else(|ending| ending),
+        Command::Serve { .. } => match page.canonicalize() {
+            Ok(page) => say(&format!(
+                "No server is needed. Open the last report in a browser:\n  file://{}",
+                page.display()
+            )),
+            Err(_) => refuse(&format!(
+                "there is no {} here; `test` writes it, and a browser opens it without a server",
+                page.display()
+            )),
+        },
+        Command::Demo { .. } => refuse(&format!(
+            "there are no demos; `{}` runs the bundled node through all ten workloads",
+            own(&["run", NAME])
+        )),
+        Command::Doc => say(
+            "The protocol, the workloads and the services are described in docs/maelstrom.md of the harness.",
+        ),
+    };
+    ExitCode::from(match ending {
+        Ending::Judged(Verdict::Valid) => 0,
+        Ending::Judged(Verdict::Invalid) => 1,
+        Ending::Judged(Verdict::Unknown) => 2,
+        Ending::Refused => EXIT_USAGE,
+        Ending::Crashed => 255,
+        Ending::Interrupted => EXIT_INTERRUPTED,
+    })
+}
+
+fn say(text: &str) -> Ending {
+    print(text);
+    Ending::Judged(Verdict::Valid)
+}
+
+fn refuse(why: &str) -> Ending {
+    eprintln!("error: {why}");
+    Ending::Refused
+}
+
+fn test(args: &TestArgs) -> Result<Ending, Ending> {
+    let (mut tester, valid) = (Tester::new(&args.program)?, Ending::Judged(Verdict::Valid));
+    let mut endings = (0..args.test_count).map(|_| tester.test(&args.settings, &[]));
+    Ok(endings.find(|ending| *ending != valid).unwrap_or(valid))
+}

@@ -1,0 +1,177 @@
+//! One test: its workload is run and reported as `harness run` does it, and stored as Maelstrom does it.
+
+use std::fs::File;
+use std::hash::{BuildHasher as _, Hasher as _, RandomState};
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+
+use super::flags::{Program, Settings};
+use super::store::{self, STORE};
+use super::translate::{self, Translated};
+use crate::check::{CheckMode, Verdict};
+use crate::cli::run::{command, print};
+use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED};
+use crate::machine;
+use crate::report::problems;
+use crate::report::progress::ProgressMode;
+use crate::report::results::Results;
+use crate::report::style::{Paint, Style};
+use crate::report::table;
+use crate::run::engine::{self, Finished, Options};
+use crate::run::interrupt::Interrupt;
+use crate::workload::{Overrides, Workload};
+
+/// How a test ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    Judged(Verdict),
+    /// The flags are wrong.
+    Refused,
+    /// A node did not start or has crashed, or the harness has failed.
+    Crashed,
+    Interrupted,
+}
+
+/// Performs tests one after the other.
+pub struct Tester<'a> {
+    program: &'a Program,
+    interrupt: Interrupt,
+    /// That of the next test.
+    seed: u64,
+}
+
+impl<'a> Tester<'a> {
+    /// Must be called before there is a second thread.
+    pub fn new(program: &'a Program) -> Result<Self, Ending> {
+        // If private networks are not permitted, the run reports that.
+        let _ = machine::prepare();
+        let interrupt = Interrupt::install().map_err(|error| {
+            eprintln!("error: cannot listen for signals: {error}");
+            Ending::Crashed
+        })?;
+        let seed = program.seed.unwrap_or_else(|| RandomState::new().build_hasher().finish() % 1_000_000_000);
+        Ok(Self { program, interrupt, seed })
+    }
+
+    /// `goals`: keys and values of `maelstrom.goals`.
+    pub fn test(&mut self, settings: &Settings, goals: &[(&str, toml::Value)]) -> Ending {
+        let workload = match self.workload(settings, goals) {
+            Ok(workload) => workload,
+            Err(why) => {
+                eprintln!("error: {why}");
+                return Ending::Refused;
+            }
+        };
+        self.seed = self.seed.wrapping_add(1) & i64::MAX as u64;
+        let options = Options {
+            results: STORE.into(),
+            progress: ProgressMode::choose(false),
+            interrupt: self.interrupt.clone(),
+            rerun: String::new(),
+            cell: Vec::new(),
+            isolation: None,
+            hidden: Vec::new(),
+        };
+        match engine::run(&workload, &options).and_then(|finished| self.report(finished)) {
+            Ok(ending) => ending,
+            Err(error) => {
+                eprintln!("error: {error}");
+                Ending::Crashed
+            }
+        }
+    }
+
+    fn workload(&self, settings: &Settings, goals: &[(&str, toml::Value)]) -> Result<Workload, String> {
+        let Translated { text, notes } = translate::workload(settings, self.program, goals, self.seed)?;
+        notes.iter().for_each(|note| eprintln!("note: {note}"));
+        // Nobody has written the file, so its lines would help nobody.
+        Workload::parse(&text, Path::new("workload.toml"), &Overrides::default()).map_err(|errors| {
+            let each = errors.list.iter().map(|problem| format!("{} ({})", problem.title, problem.label));
+            format!("these flags make no workload: {}", each.collect::<Vec<_>>().join("; "))
+        })
+    }
+
+    fn report(&self, Finished { folder, mut results, interrupted }: Finished) -> std::io::Result<Ending> {
+        let saved = Path::new(results.folder.as_deref().unwrap_or_default())
+            .join("workload.toml")
+            .display()
+            .to_string();
+        (results.rerun, results.file) = (command(vec!["run".to_owned(), saved.clone()]), saved);
+        results.write(&folder.results())?;
+        if self.program.log_stderr {
+            results
+                .nodes
+                .iter()
+                .for_each(|node| show(&folder.nodes().join(format!("{}.log", node.id)), &node.id));
+        }
+        show(&folder.journal(), "net");
+        let ending = ending(&results, interrupted);
+        let text = |style: &Style| {
+            let report = table::render(&results, style, self.program.verbose);
+            format!("{report}{}{}", warnings(&results, style), closing_line(ending))
+        };
+        let verdict = if let Ending::Judged(verdict) = ending { verdict } else { Verdict::Unknown };
+        let stored =
+            store::complete(&folder, &results, verdict, &text(&Style::decide(false, None, |_| None)));
+        print(&text(&Style::stdout()));
+        stored
+            .map(|()| ending)
+            .map_err(|error| std::io::Error::other(format!("{}: {error}", folder.root().display())))
+    }
+}
+
+impl Ending {
+    /// The exit code that `harness run` has for it.
+    pub fn exit_code(self) -> u8 {
+        match self {
+            Ending::Judged(Verdict::Valid) => crate::cli::EXIT_VALID,
+            Ending::Judged(Verdict::Invalid) => crate::cli::EXIT_INVALID,
+            Ending::Judged(Verdict::Unknown) => crate::cli::EXIT_UNKNOWN,
+            Ending::Refused => crate::cli::EXIT_USAGE,
+            Ending::Crashed => EXIT_BROKEN,
+            Ending::Interrupted => EXIT_INTERRUPTED,
+        }
+    }
+}
+
+fn ending(results: &Results, interrupted: bool) -> Ending {
+    match results.verdict {
+        Verdict::Invalid => Ending::Judged(Verdict::Invalid),
+        _ if interrupted => Ending::Interrupted,
+        _ if !results.failures.is_empty() => Ending::Crashed,
+        verdict => Ending::Judged(verdict),
+    }
+}
+
+/// The words for which scripts search.
+fn closing_line(ending: Ending) -> &'static str {
+    match ending {
+        Ending::Judged(Verdict::Valid) => "\nEverything looks good!\n",
+        Ending::Judged(Verdict::Invalid) => "\nAnalysis invalid!\n",
+        Ending::Judged(Verdict::Unknown) => "\nErrors occurred during analysis, but no anomalies found.\n",
+        Ending::Refused | Ending::Crashed | Ending::Interrupted => "",
+    }
+}
+
+/// What the checks have found that do not decide the verdict.
+fn warnings(results: &Results, style: &Style) -> String {
+    let warn = |problem: &problems::Problem<'_>| {
+        let text = format!(
+            "warning: {}. The model that was asked for permits this; --strict does not.",
+            problem.title()
+        );
+        format!("\n{}\n", style.paint(Paint::Doubt, &style.wrap(&text, 2)))
+    };
+    problems::group(&results.checks)
+        .iter()
+        .filter(|problem| problem.mode == CheckMode::Reported)
+        .map(warn)
+        .collect()
+}
+
+/// Prints the lines of a log, if there is one.
+fn show(log: &Path, name: &str) {
+    let lines =
+        File::open(log).into_iter().flat_map(|file| BufReader::new(file).lines().map_while(Result::ok));
+    lines.for_each(|line| eprintln!("{name} {line}"));
+}

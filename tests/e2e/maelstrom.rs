@@ -1,0 +1,155 @@
+//! `harness maelstrom` and `protocol = "maelstrom"`, with the bundled node and with nodes in the shell that make slips.
+
+use std::fs;
+
+use crate::common::harness;
+use crate::support::{Ended, Lab, check};
+
+/// Short, and patient enough for a busy machine.
+const SHORT: [&str; 4] =
+    ["--set=load.duration=1s", "--set=client.timeout=60s", "--set=cluster.ready-within=60s", "--json"];
+
+fn maelstrom(lab: &Lab, program: &str, words: &[&str]) -> Ended {
+    let mut command = lab.command_for(program);
+    command.args(words);
+    lab.start_command(command).wait()
+}
+
+/// Tests a script for `echo`, in which `$line` is `init`.
+fn script(text: &str) -> Ended {
+    let lab = Lab::new("echo");
+    fs::write(lab.dir.path().join("node.sh"), format!("read -r line\n{text}\n")).unwrap();
+    let flags = "maelstrom test -w echo --node-count 1 --time-limit 1 --rate 20 --bin sh node.sh";
+    let ended = maelstrom(&lab, harness(), &flags.split(' ').collect::<Vec<_>>());
+    lab.nothing_left();
+    ended
+}
+
+const INIT_OK: &str = r#"echo '{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}'"#;
+
+/// The report as one line.
+fn said(ended: &Ended) -> String {
+    format!("{} {}", ended.stdout, ended.stderr).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn expect(ended: &Ended, code: i32, sentence: &str) {
+    assert!(said(ended.expect_code(code)).contains(sentence), "{}", said(ended));
+}
+
+#[test]
+fn through_a_link_it_is_maelstrom_and_leaves_the_files_that_scripts_read() {
+    let lab = Lab::new("lin-kv");
+    let link = lab.dir.path().join("maelstrom");
+    std::os::unix::fs::symlink(harness(), &link).unwrap();
+    let flags = "test --node-count 2 --time-limit 1 --rate 100 --concurrency 2n --log-net-send --no-ssh node maelstrom lin-kv --bin";
+    let words: Vec<&str> = flags.split(' ').chain([harness()]).collect();
+    let ended = maelstrom(&lab, link.to_str().unwrap(), &words);
+    expect(&ended, 0, "Everything looks good!");
+    assert!(ended.stderr.contains(r#""dest":"lin-kv""#));
+    let read = |name: &str| fs::read_to_string(lab.dir.path().join("store/latest").join(name)).unwrap();
+    let results = read("results.edn");
+    assert!(results.ends_with("\n :valid? true}\n") && results.contains(":msgs-per-op "), "{results}");
+    clojure_reader::edn::read_string(&results).unwrap();
+    assert!(
+        read("history.edn").contains(":type :ok, :f :write") && read("node-logs/n1.log").contains("starting")
+    );
+    maelstrom(&lab, harness(), &["validate", "store/latest/workload.toml"]).expect_code(0);
+    lab.nothing_left();
+}
+
+#[test]
+fn a_restarted_node_is_introduced_again_and_messages_are_traced() {
+    let lab = Lab::new("maelstrom-broadcast");
+    let faults =
+        r#"--set=fault=[{at="0s",for="300ms",partition="halves"},{at="500ms",for="100ms",kill="n3"}]"#;
+    let flags =
+        [&SHORT[..], &[faults, "--set=maelstrom.log=['recv']", "--set=cluster.durability=memory"]].concat();
+    let results = lab.start_file("maelstrom/broadcast".as_ref(), &flags).wait().json();
+    assert_ne!(check(&results, "set")["verdict"], "invalid", "{results}");
+    assert!(
+        results["faults"].as_array().unwrap().iter().all(|fault| fault["took_effect"] == true),
+        "{results}"
+    );
+    let log = fs::read_to_string(lab.folder().join("messages.log")).unwrap();
+    for kind in ["init", "topology"] {
+        assert_eq!(log.matches(&format!(r#""dest":"n3","body":{{"type":"{kind}""#)).count(), 2, "{kind}");
+    }
+    assert!(fs::read_to_string(lab.folder().join("sent.jsonl")).unwrap().contains(r#""write":"0""#));
+    lab.nothing_left();
+}
+
+#[test]
+fn a_debug_line_gets_a_sentence() {
+    expect(
+        &script("echo got it; sleep 600"),
+        255,
+        "n0 printed `got it` on standard output, which is no JSON object",
+    );
+}
+
+#[test]
+fn an_unknown_destination_gets_a_sentence() {
+    let text =
+        format!(r#"{INIT_OK}; read -r line; echo '{{"src":"n0","dest":"n1","body":{{}}}}'; sleep 600"#);
+    expect(
+        &script(&text),
+        1,
+        "n0 sent `{}` to `n1`, which is no node, client or service: the only node is n0",
+    );
+}
+
+#[test]
+fn a_crash_gets_a_sentence_with_the_last_lines() {
+    let ended = script(&format!("{INIT_OK}; read -r line; echo 'KeyError: 7' >&2; exit 3"));
+    expect(&ended, 255, "n0 crashed (exit code 3: KeyError: 7)");
+}
+
+#[test]
+fn wrong_flags_have_maelstroms_exit_code() {
+    let lab = Lab::new("echo");
+    for (flags, sentence) in [
+        ("--bin sh –-nemesis partition", "type `--nemesis` with hyphens"),
+        ("--bin sh -w brodcast", "broadcast"),
+        ("-w echo", "--bin"),
+        ("--bin ./none", "there is no file ./none"),
+        ("--bin sh -w txn-rw-register --consistency-models read-comitted", "did you mean `read-committed`?"),
+    ] {
+        let words: Vec<&str> = ["maelstrom", "test"].into_iter().chain(flags.split(' ')).collect();
+        expect(&maelstrom(&lab, harness(), &words), 254, sentence);
+    }
+}
+
+#[test]
+#[ignore = "slow tier: waits for a timeout"]
+fn a_reply_without_in_reply_to_gets_a_sentence() {
+    let text = format!(
+        r#"{INIT_OK}; read -r line; echo '{{"src":"n0","dest":"c1","body":{{"type":"echo_ok"}}}}'; sleep 600"#
+    );
+    expect(&script(&text), 1, "which has no `in_reply_to`");
+}
+
+#[test]
+#[ignore = "slow tier: waits for a timeout"]
+fn no_init_ok_gets_a_sentence() {
+    expect(&script("sleep 600"), 255, "n0 did not answer `init` with `init_ok` within 10s: nothing came");
+}
+
+#[test]
+#[ignore = "slow tier: waits for a timeout"]
+fn output_that_is_not_flushed_gets_a_sentence() {
+    expect(
+        &script(&format!("cat >/dev/null; {INIT_OK}")),
+        255,
+        "only when its input was closed: it must flush",
+    );
+}
+
+#[test]
+#[ignore = "slow tier: takes a minute"]
+fn the_bundled_node_reaches_the_goals_of_3d() {
+    let lab = Lab::new("broadcast");
+    let ended =
+        maelstrom(&lab, harness(), &["glomers", "3d", "--bin", harness(), "node", "maelstrom", "broadcast"]);
+    expect(&ended, 0, "Challenge 3d is passed.");
+    assert!(said(&ended).contains("below 400 ms"));
+}

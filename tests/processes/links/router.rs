@@ -1,11 +1,13 @@
 //! The router, with the test at the other ends of the nodes' pipes.
 
 use std::io::{BufRead as _, BufReader, PipeReader, PipeWriter, Write as _};
+use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use harness::network::router::{Latency, Router};
 use harness::network::{Endpoint, Impairment, LinkPolicy, Network, Options};
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use serde_json::{Value as Json, json};
 
 use super::support::wait_until;
@@ -106,8 +108,14 @@ fn a_delay_is_added_to_the_latency_and_only_it_counts_as_a_fault() {
 
 #[test]
 fn a_restarted_node_gets_nothing_from_before_and_its_init_first() {
-    let (network, router, [mut n0, _n1]) = pair(Duration::ZERO, 1);
+    let (network, router, [mut n0, old]) = pair(Duration::ZERO, 1);
     network.node_down("n1").unwrap();
+    let mut end = [PollFd::new(old.input.get_ref().as_fd(), PollFlags::POLLIN)];
+    assert_eq!(
+        poll(&mut end, PollTimeout::ZERO),
+        Ok(0),
+        "at the end of its input it would exit before it is killed"
+    );
     n0.send(["n0", "n1"], &json!({"n": 1}));
     wait_until("the loss", || network.counters("n0", "n1").unwrap().discarded_datagrams == 1);
     let mut n1 = Node::attach(&router, 1);

@@ -386,7 +386,7 @@ impl Network {
     pub fn node_down(&self, node: &str) -> Result<(), NetworkError> {
         let node = self.node(node)?;
         self.core.nodes[node].down.store(true, Ordering::Release);
-        self.router.iter().for_each(|router| router.detach(node));
+        self.router.iter().for_each(|router| router.node_down(node));
         self.core.check_ports(node);
         Ok(())
     }

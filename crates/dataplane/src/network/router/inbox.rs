@@ -9,6 +9,8 @@ use tokio::net::unix::pipe;
 pub(super) struct Inbox {
     /// `None`: it is closed.
     pipe: Option<pipe::Sender>,
+    /// The pipe of a process that is being killed. Closed any earlier, it would make the process end by itself.
+    _kept: Option<pipe::Sender>,
     /// Lines for the pipe, of which `written` bytes are in it already.
     pub lines: Vec<u8>,
     written: usize,
@@ -18,11 +20,18 @@ pub(super) struct Inbox {
 
 impl Inbox {
     pub fn new(pipe: pipe::Sender) -> Self {
-        Self { pipe: Some(pipe), lines: Vec::new(), written: 0, held: Some(Vec::new()) }
+        Self { pipe: Some(pipe), _kept: None, lines: Vec::new(), written: 0, held: Some(Vec::new()) }
     }
 
     pub fn closed() -> Self {
-        Self { pipe: None, lines: Vec::new(), written: 0, held: None }
+        Self { pipe: None, _kept: None, lines: Vec::new(), written: 0, held: None }
+    }
+
+    /// Takes no more lines, without the process noticing.
+    pub fn abandon(&mut self) {
+        if let Some(pipe) = self.pipe.take() {
+            *self = Self { _kept: Some(pipe), ..Self::closed() };
+        }
     }
 
     pub fn is_open(&self) -> bool {

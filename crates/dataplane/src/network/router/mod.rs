@@ -119,7 +119,12 @@ impl Router {
         Ok(())
     }
 
-    /// Closes a node's input. Messages to it are lost from now on; what it has printed is still routed.
+    /// Messages to the node are lost from now on; what it has printed is still routed.
+    pub(super) fn node_down(&self, node: usize) {
+        lock(&self.switch).processes[node].inbox.abandon();
+    }
+
+    /// The same, and its input is closed.
     pub fn detach(&self, node: usize) {
         lock(&self.switch).processes[node].inbox = Inbox::closed();
     }
@@ -167,7 +172,7 @@ impl Router {
         lock(&self.switch).blame(node, what);
     }
 
-    /// Notes something that Maelstrom would not tolerate. `what`: words that follow the name of the node.
+    /// Notes something that is tolerated although the protocol does not allow it. `what`: words that follow the name of the node.
     pub fn remark(&self, node: usize, what: &str) {
         lock(&self.switch).remark(node, what);
     }
@@ -215,7 +220,9 @@ impl Router {
                     keep(&mut switch.processes[node], lines, rest);
                 }
                 printed.messages.iter().for_each(|message| switch.printed(node, message));
-                printed.remark.iter().for_each(|what| switch.remark(node, what));
+                printed.remark.iter().for_each(|what| {
+                    switch.remark(node, &format!("{what}, which Maelstrom does not understand"))
+                });
                 let too_long =
                     || format!("printed a line of more than {} MiB: {}", MAX_LINE_BYTES >> 20, quoted(rest));
                 let slip = printed.slip.or_else(|| is_too_long.then(too_long));

@@ -49,7 +49,7 @@ pub struct Totals {
     pub forged: u64,
     /// The 99th percentile of the time from when a message was due until it was delivered, µs.
     pub late_p99_us: u64,
-    /// What was tolerated although Maelstrom does not: at most one sentence of each kind.
+    /// What was tolerated although the protocol does not allow it: at most one sentence of each kind.
     pub remarks: Vec<String>,
 }
 

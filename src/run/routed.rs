@@ -52,10 +52,16 @@ impl Routing {
         }
         let harms = || workload.faults.iter().filter_map(|fault| Harm::of(fault.f));
         Ok(Some(Self {
-            nodes: RoutedNodes::new(router, &workload.cluster.nodes, spec.dialect, spec.topology),
+            nodes: RoutedNodes::new(
+                router,
+                &workload.cluster.nodes,
+                spec.dialect,
+                spec.topology,
+                spec.zero_is_null,
+            ),
             all_up: OnceCell::new(),
             goals: spec.goals,
-            may_end: harms().any(|harm| harm != Harm::MovesClock),
+            may_end: workload.traced.disk || harms().any(|harm| harm != Harm::MovesClock),
             cuts_links: !workload.faults.is_empty(),
             crash: OnceLock::new(),
         }))
@@ -143,8 +149,6 @@ impl Routing {
                 totals.forged
             )
         });
-        let remarks =
-            totals.remarks.into_iter().map(|remark| format!("{remark}; Maelstrom takes that for an error"));
-        remarks.chain(forged).collect()
+        totals.remarks.into_iter().chain(forged).collect()
     }
 }

@@ -126,6 +126,9 @@ pub fn workload(
         file.set("load.keys", settings.key_count);
         file.set("load.writes-per-key", settings.max_writes_per_key);
     }
+    if dialect == Dialect::TxnRwRegister {
+        file.set("maelstrom.zero-is-null", !program.strict);
+    }
     if has_transactions {
         file.set("load.steps", settings.max_txn_length);
         let levels = settings.consistency_models.iter().map(|model| level(model.trim(), &mut notes));

@@ -334,6 +334,7 @@ pub struct MaelstromSpec {
     /// `log`: when messages are written to the run's folder.
     pub log: Vec<Moment>,
     pub goals: Goals,
+    pub zero_is_null: bool,
 }
 
 /// The client program of `[client]`.

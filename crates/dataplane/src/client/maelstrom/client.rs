@@ -12,8 +12,9 @@ use crate::client::answer::{self, Answer};
 use crate::client::interface::{Client, Exchange};
 use crate::client::protocol::Protocol;
 use crate::client::request::Request;
-use histories::history::Outcome;
 use histories::history::routed::MISMATCH;
+use histories::history::{Outcome, Value};
+use loads::{Shape, Step};
 
 #[derive(Debug)]
 pub(in crate::client) struct MaelstromClient {
@@ -78,6 +79,9 @@ impl Client for MaelstromClient {
                 ..Answer::broken(open, value, error)
             };
             let answer = match nodes.dialect.reply(&question, (op, value), &body) {
+                Reply::Ok(Some(steps)) if nodes.zero_is_null && op.output == Shape::Steps => {
+                    Answer::ok(without_zeros(steps, nodes, place), None)
+                }
                 Reply::Ok(output) => Answer::ok(output.unwrap_or_else(|| value.clone()), None),
                 Reply::Error { text, is_definite } => {
                     Answer::broken(if is_definite { Outcome::Fail } else { open }, value, text)
@@ -104,6 +108,18 @@ impl Client for MaelstromClient {
     fn disconnect(&mut self) {
         self.caller.take().into_iter().for_each(|caller| self.nodes.retire(self.place, caller));
     }
+}
+
+/// The steps of a transaction with null for each 0 that it has read. Go's maps return that for a key without a value.
+fn without_zeros(output: Value, nodes: &RoutedNodes, place: usize) -> Value {
+    let mut steps = Step::all(&output).unwrap_or_default();
+    let zeros = steps.iter_mut().filter(|step| !step.writes() && step.value == Value::int(0));
+    if zeros.map(|step| step.value = Value::Nil).count() == 0 {
+        return output;
+    }
+    let what = "read 0 from a key, which nobody writes. It was taken for null, the value of a key that was not written; with --strict it is a violation";
+    nodes.router.remark(place, what);
+    Step::list(&steps)
 }
 
 impl Drop for MaelstromClient {

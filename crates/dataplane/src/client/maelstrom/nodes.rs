@@ -19,6 +19,8 @@ pub struct RoutedNodes {
     pub ids: Vec<String>,
     pub(super) dialect: Dialect,
     topology: Topology,
+    /// Whether a transaction that reads 0 has read a key without a value.
+    pub(super) zero_is_null: bool,
     /// For each node: clients that have ended, and whose ids the next ones take.
     ended: Mutex<Vec<Vec<Caller>>>,
 }
@@ -41,9 +43,22 @@ pub(super) enum Silence {
 }
 
 impl RoutedNodes {
-    pub fn new(router: &Arc<Router>, ids: &[String], dialect: Dialect, topology: Topology) -> Arc<Self> {
+    pub fn new(
+        router: &Arc<Router>,
+        ids: &[String],
+        dialect: Dialect,
+        topology: Topology,
+        zero_is_null: bool,
+    ) -> Arc<Self> {
         let ended = Mutex::new(vec![Vec::new(); ids.len()]);
-        Arc::new(Self { router: Arc::clone(router), ids: ids.to_vec(), dialect, topology, ended })
+        Arc::new(Self {
+            router: Arc::clone(router),
+            ids: ids.to_vec(),
+            dialect,
+            topology,
+            zero_is_null,
+            ended,
+        })
     }
 
     fn ended(&self) -> MutexGuard<'_, Vec<Vec<Caller>>> {
@@ -136,9 +151,10 @@ impl RoutedNodes {
             match question.output_of(&reply) {
                 Ok(_) | Err(Reply::Ok(_)) => {}
                 Err(Reply::Malformed(_)) if asked == "init" => {}
-                Err(Reply::Malformed(why)) => {
-                    self.router.remark(node, &format!("answered with {shown}, although {why}"))
-                }
+                Err(Reply::Malformed(why)) => self.router.remark(
+                    node,
+                    &format!("answered with {shown}, although {why}; Maelstrom ends a test for that"),
+                ),
                 Err(Reply::Error { .. } | Reply::Mismatched(_)) => {
                     return self.router.blame(
                         node,

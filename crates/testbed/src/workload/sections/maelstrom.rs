@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::or_default;
+use super::{or_default, truth_schema};
 use crate::fault::kinds::duration_schema;
 use crate::workload::MaelstromSpec;
 use dataplane::client::maelstrom::{Dialect, Topology};
@@ -41,6 +41,11 @@ pub(in crate::workload) const KEYS: &[Key] = &[
         "log",
         "when each message is written to `messages.log` in the run's folder (default: never)",
         || json!({ "type": "array", "items": { "enum": Moment::NAMES } }),
+    ),
+    key(
+        "zero-is-null",
+        "whether a transaction that reads 0 from a register has read one that was not written (default false)",
+        truth_schema,
     ),
     key("goals", "figures that the check `goals` holds the run against", || table_schema(GOALS, &[])),
 ];
@@ -85,8 +90,16 @@ pub(in crate::workload) fn maelstrom(
             .collect()
     });
     let goals = or_default(section.field("goals"), Goals::default(), |field| goals(field, dialect));
+    let zero_is_null = or_default(section.field("zero-is-null"), false, |field| field.truth());
     let latency = Latency { mean: mean?, distribution: distribution? };
-    Some(MaelstromSpec { dialect: dialect?, topology: topology?, latency, log: log?, goals: goals? })
+    Some(MaelstromSpec {
+        dialect: dialect?,
+        topology: topology?,
+        latency,
+        log: log?,
+        goals: goals?,
+        zero_is_null: zero_is_null?,
+    })
 }
 
 fn dialect(section: &Section<'_>, (of_load, load): (&Section<'_>, &LoadSpec)) -> Option<Dialect> {

@@ -47,3 +47,14 @@ fn the_chat_has_no_total_order() {
 fn the_log_is_not_replicated() {
     starter_fails("pubsub", "pubsub/steady", "--set load.duration=2s", "log");
 }
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn the_node_for_maelstrom_echoes_and_serves_nothing_else() {
+    starter_fails("maelstrom", "maelstrom/unique-ids", "--unset fault --set load.duration=1s", "served");
+    let folder = tempfile::tempdir().unwrap();
+    for words in ["init maelstrom", "maelstrom test -w echo --bin ./node.py --node-count 1 --time-limit 2"] {
+        let ended = Command::new(harness()).args(words.split(' ')).current_dir(&folder).output().unwrap();
+        assert!(ended.status.success(), "{ended:?}");
+    }
+}

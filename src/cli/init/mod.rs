@@ -4,6 +4,7 @@ mod client;
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -59,6 +60,9 @@ enum System {
     Broadcast,
     /// A replicated publish/subscribe log
     Pubsub,
+    /// A node for Maelstrom's workloads and the Gossip Glomers challenges
+    #[value(alias = "glomers")]
+    Maelstrom,
 }
 
 impl System {
@@ -69,6 +73,7 @@ impl System {
             System::Quorum => ("quorum/lab", "quorum", include_str!("quorum.py")),
             System::Broadcast => ("broadcast", "broadcast", include_str!("broadcast.py")),
             System::Pubsub => ("pubsub", "pubsub", include_str!("pubsub.py")),
+            System::Maelstrom => ("maelstrom", "maelstrom", include_str!("maelstrom.py")),
         }
     }
 }
@@ -94,15 +99,15 @@ pub fn main(args: &InitArgs) -> ExitCode {
     // A relative path of the program, or `cargo run`, would not work in another folder.
     let is_on_path =
         std::env::args_os().next().is_some_and(|called| !called.as_encoded_bytes().contains(&b'/'));
-    let next = |verb: &str| match std::env::current_exe() {
+    let next = |words: &Vec<&str>| match std::env::current_exe() {
         Ok(program) if !is_here && !is_on_path => {
-            shell_words::join([&program.to_string_lossy(), verb, start.workload])
+            shell_words::join([&*program.to_string_lossy()].iter().chain(words))
         }
-        _ => command(vec![verb.to_owned(), start.workload.to_owned()]),
+        _ => command(words.iter().map(|word| (*word).to_owned()).collect()),
     };
     let enter = (!is_here).then(|| format!("cd {}", shell_words::quote(&folder.to_string_lossy())));
     let commands: Vec<String> =
-        enter.into_iter().chain(start.build.map(str::to_owned)).chain([next("try"), next("run")]).collect();
+        enter.into_iter().chain(start.build.map(str::to_owned)).chain(start.next.iter().map(next)).collect();
     print(&format!(
         "\n{} These commands try it, and then test it:\n\n    {}",
         start.about,
@@ -118,8 +123,8 @@ struct Start {
     about: &'static str,
     /// The command that builds it.
     build: Option<&'static str>,
-    /// The argument of `harness run`.
-    workload: &'static str,
+    /// The arguments of the commands that try it and test it.
+    next: [Vec<&'static str>; 2],
 }
 
 impl Start {
@@ -130,12 +135,21 @@ impl Start {
             let name = format!("{prefix}{name}");
             (built_in::path(&name), for_starter(&name, text, bundled))
         });
+        let files = [(PathBuf::from(NODE), starter.to_owned())].into_iter().chain(workloads).collect();
+        if matches!(system, System::Maelstrom) {
+            return Self {
+                files,
+                about: "The starter passes the first challenge of Gossip Glomers.\nIts comments say how to go on.",
+                build: None,
+                next: [vec!["try", "maelstrom/echo"], vec!["glomers", "1", "--bin", "./node.py"]],
+            };
+        }
         Self {
-            files: [(PathBuf::from(NODE), starter.to_owned())].into_iter().chain(workloads).collect(),
+            files,
             about: "The starter has the right interface and lacks the algorithm, so it fails at first.\n\
                     Its comments say what to add.",
             build: None,
-            workload: set,
+            next: [vec!["try", set], vec!["run", set]],
         }
     }
 
@@ -144,7 +158,7 @@ impl Start {
             files: language.files().into_iter().map(|(path, text)| (path.into(), text)).collect(),
             about: "The program asks the bundled store, so it works as it is.\nIts comments say where your driver goes.",
             build: language.build(),
-            workload: client::WORKLOAD,
+            next: [vec!["try", client::WORKLOAD], vec!["run", client::WORKLOAD]],
         }
     }
 }
@@ -155,6 +169,10 @@ fn for_starter(name: &str, text: &str, bundled: &str) -> String {
     let lines = text.lines().map(|line| match line.starts_with("vars") && line.contains(&bundled) {
         true => {
             let vars = line.split('#').next().unwrap_or(line).trim_end();
+            // The bundled node may have arguments that the starter does not take.
+            let after = vars.split_once(&bundled).map_or("", |(_, after)| after);
+            let arguments = after.split(['"', '\'']).next().filter(|_| name.starts_with("maelstrom/"));
+            let bundled = format!("{bundled}{}", arguments.unwrap_or_default());
             let vars = vars.replace(&bundled, &format!("python3 {NODE}"));
             format!("{vars}   # --node '{bundled}' runs a correct node\n")
         }
@@ -170,7 +188,9 @@ fn for_starter(name: &str, text: &str, bundled: &str) -> String {
 /// Creates a file, and returns false if something of that name exists.
 fn write_new(path: &Path, text: &str) -> io::Result<bool> {
     path.parent().map(fs::create_dir_all).transpose()?;
-    let mut file = match File::create_new(path) {
+    // A script is started by its path.
+    let mode = if text.starts_with("#!") { 0o777 } else { 0o666 };
+    let mut file = match File::options().write(true).create_new(true).mode(mode).open(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(false),
         created => created?,
     };

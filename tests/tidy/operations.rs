@@ -25,8 +25,9 @@ const MAY_SPELL: [&str; 11] = [
 ];
 
 /// Places where such a word means something else.
-const OTHER_MEANINGS: [(&str, &str, &str); 8] = [
+const OTHER_MEANINGS: [(&str, &str, &str); 9] = [
     ("src/cli/selftest/", "broadcast", "a bundled system"),
+    ("src/cli/selftest/", "echo", "a check"),
     ("src/cli/init/", "broadcast", "a bundled system"),
     ("src/lab/tour/", "broadcast", "a bundled system"),
     ("src/lab/openapi.rs", "delete", "a method of HTTP"),

@@ -20,13 +20,21 @@ pub struct Case {
 }
 
 /// The bundled nodes.
-const SYSTEMS: [&str; 4] = ["lww", "quorum", "pubsub", "broadcast"];
+const SYSTEMS: [&str; 5] = ["lww", "quorum", "pubsub", "broadcast", "maelstrom"];
 
 impl Case {
     /// One of [`SYSTEMS`]: the workload's folder, or else the first.
     pub fn system(&self) -> &'static str {
         let folder = self.workload.split('/').next();
         SYSTEMS.into_iter().find(|system| folder == Some(*system)).unwrap_or(SYSTEMS[0])
+    }
+
+    /// The words after `harness node` that start the correct node. Maelstrom's must be told its workload.
+    pub fn node(&self) -> String {
+        match self.workload.strip_prefix("maelstrom/") {
+            Some(file) => format!("maelstrom {}", file.trim_end_matches(".toml")),
+            None => self.system().to_owned(),
+        }
     }
 
     /// A cause must contain one of these; empty: none is expected.
@@ -127,6 +135,16 @@ pub const SHIPPED: &[&str] = &[
     "broadcast/five-peers.toml",
     "broadcast/ten-peers.toml",
     "broadcast/chaos.toml",
+    "maelstrom/echo.toml",
+    "maelstrom/unique-ids.toml",
+    "maelstrom/broadcast.toml",
+    "maelstrom/g-set.toml",
+    "maelstrom/g-counter.toml",
+    "maelstrom/pn-counter.toml",
+    "maelstrom/lin-kv.toml",
+    "maelstrom/kafka.toml",
+    "maelstrom/txn-list-append.toml",
+    "maelstrom/txn-rw-register.toml",
 ];
 
 /// Replicas with different final states.
@@ -322,4 +340,19 @@ const BUGS: &[Case] = &[
     finds("no-retransmit", "broadcast/deaf-peer.toml", &[("total-order", &["missing", "gap"])]),
     finds("not-fifo", "broadcast/concurrent.toml", &[("total-order", &["not-fifo"])]),
     finds("not-causal", "broadcast/slow-link.toml", &[("total-order", &["not-causal", "order"])]),
+    finds("cuts-echo", "maelstrom/echo.toml", &[("echo", &["wrong-echo"])]),
+    finds("ids-without-node", "maelstrom/unique-ids.toml", &[("unique-ids", &["duplicated"])]),
+    finds("no-retry", "maelstrom/broadcast.toml", &[("set", &["lost"])]),
+    finds("lists-twice", "maelstrom/g-set.toml", &[("set", &["duplicated"])]),
+    finds("merges-equal-adds", "maelstrom/g-counter.toml", &[("counter", &["lost"])]),
+    finds("drops-decrements", "maelstrom/pn-counter.toml", &[("counter", &["lost"])]),
+    finds("local-reads", "maelstrom/lin-kv.toml", &[NOT_LINEARIZABLE]),
+    finds("poll-skips", "maelstrom/kafka.toml", &[("kafka", &["skipped"])]),
+    finds("local-commits", "maelstrom/kafka.toml", &[("committed-offsets", &["lost-commit"])]),
+    finds(
+        "never-replicates",
+        "maelstrom/txn-list-append.toml",
+        &[("strict-serializable", &["incompatible-order"])],
+    ),
+    finds("hides-own-writes", "maelstrom/txn-rw-register.toml", &[("strict-serializable", &["internal"])]),
 ];

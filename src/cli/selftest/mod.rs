@@ -14,7 +14,7 @@ use clap::Args;
 pub use cases::{CASES, Case, PROMISES_TOO_MUCH, Proof, SHIPPED};
 
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
-use crate::check::{CheckMode, Verdict};
+use crate::check::Verdict;
 use crate::document::built_in;
 use crate::document::did_you_mean;
 use crate::report::progress::ProgressMode;
@@ -198,7 +198,7 @@ fn run_one(
     command
         .arg("run")
         .arg(workloads.join(case.workload))
-        .args(["--node", &format!("{quoted} node {}{bug}", case.system())])
+        .args(["--node", &format!("{quoted} node {}{bug}", case.node())])
         // The lab's workloads use fixed ports, which would conflict between parallel runs.
         .args(["--set", "cluster.port=0"])
         .args(["--seed", &seed.to_string(), "--json", "--quiet", "--results"])
@@ -255,7 +255,7 @@ fn enter(row: &mut SelftestRow, case: &Case, seed: u64, results: &Result<Results
 }
 
 fn is_violated(check: &&CheckRow) -> bool {
-    check.mode == CheckMode::Required && check.verdict == Verdict::Invalid
+    check.mode.forbids_violations() && check.verdict == Verdict::Invalid
 }
 
 /// Whether a cause names the bug's mechanism, or none is expected to.

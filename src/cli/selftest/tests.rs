@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use clap::{Parser, ValueEnum};
 
 use super::*;
-use crate::node::{broadcast, lww, pubsub, quorum};
+use crate::node::{broadcast, lww, maelstrom, pubsub, quorum};
 
 #[derive(Parser)]
 struct Line {
@@ -61,6 +61,7 @@ fn every_bug_has_a_workload_and_every_name_is_known() {
     assert_eq!(named("quorum"), names::<quorum::bug::Bug>());
     assert_eq!(named("broadcast"), names::<broadcast::bug::Bug>());
     assert_eq!(named("pubsub"), names::<pubsub::bug::Bug>());
+    assert_eq!(named("maelstrom"), names::<maelstrom::bug::Bug>());
     for case in CASES.iter() {
         assert!(SHIPPED.contains(&case.workload), "{}", case.workload);
         assert_eq!(case.bug.is_some(), !case.proofs.is_empty(), "{}", bug_name(case));
@@ -81,7 +82,7 @@ fn every_bug_has_a_workload_and_every_name_is_known() {
 #[test]
 fn every_shipped_workload_is_there() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads");
-    for prefix in ["", "lab2/", "quorum/", "quorum/lab/"] {
+    for prefix in ["", "lab2/", "quorum/", "quorum/lab/", "maelstrom/"] {
         for entry in std::fs::read_dir(folder.join(prefix)).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
             let known = SHIPPED.iter().any(|shipped| *shipped == format!("{prefix}{name}"));

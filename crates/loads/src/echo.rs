@@ -37,7 +37,7 @@ impl Generator for Caller {
 
 fn describe(op: &Op, _: &[&Op]) -> Value {
     match op.is_ok() {
-        true => Value::Text(format!("{} → {}", op.input(), op.output()).into()),
+        true => Value::Text(format!("{} → {}", op.input().plain(), op.output().plain()).into()),
         false => op.input().clone(),
     }
 }

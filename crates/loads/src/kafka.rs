@@ -223,16 +223,31 @@ impl CatchUp for Consumer {
     }
 }
 
-/// `9 → offset 3`, `{"k1":3} → {"k1":[[3,9]]}`
+/// `9 at offset 3`, `k1 from 3: offsets 3 4 7; k2 from 0: none`, `k1 at 3; k2 at none`
 fn describe(op: &Op, _: &[&Op]) -> Value {
-    let text = if !op.is_ok() || *op.f == *COMMIT.name {
+    let parts: Vec<String> = if !op.is_ok() || *op.f == *COMMIT.name {
         return op.input().clone();
     } else if *op.f == *SEND.name {
-        format!("{} → offset {}", op.input(), op.output())
+        vec![format!("{} at offset {}", op.input().plain(), op.output())]
+    } else if *op.f == *POLL.name {
+        let logs = offsets::polled(op.output()).unwrap_or_default();
+        let shown = |key: &Arc<str>| logs.get(key).filter(|messages| !messages.is_empty());
+        let mut asked: Vec<_> = offsets::offsets(op.input()).unwrap_or_default().into_iter().collect();
+        // The end may be cut off.
+        asked.sort_by_key(|(key, _)| shown(key).is_none());
+        let part = |(key, from): &(Arc<str>, i64)| {
+            let offsets: String =
+                shown(key).into_iter().flatten().map(|(offset, _)| format!(" {offset}")).collect();
+            format!("{key} from {from}: {}{offsets}", if offsets.is_empty() { "none" } else { "offsets" })
+        };
+        asked.iter().map(part).collect()
     } else {
-        format!("{} → {}", op.input(), op.output())
+        let listed = offsets::offsets(op.output()).unwrap_or_default();
+        let part =
+            |key: String| format!("{key} at {}", listed.get(&*key).map_or("none".to_owned(), i64::to_string));
+        op.input().items().into_iter().flatten().map(|key| part(key.plain())).collect()
     };
-    Value::Text(text.into())
+    Value::Text(parts.join("; ").into())
 }
 
 #[cfg(test)]

@@ -159,12 +159,14 @@ impl<'r> Problem<'r> {
         let first = self.first();
         let keys: BTreeSet<&str> = self.found.iter().filter_map(|(_, found)| found.key.as_deref()).collect();
         let hidden = self.checks().iter().any(|check| check.violations_total > check.violations.len() as u64);
+        let has_one_key =
+            self.checks().iter().all(|check| check.evidence.get("keys").is_some_and(|keys| keys == 1));
         let what = match (keys.len(), &first.key) {
             // The nodes that happened to serve the transactions of a cycle are not to blame for it.
             (_, None) if first.proof.iter().any(ProofRow::is_transaction) => String::new(),
             (0, _) | (_, None) => first.nodes.join(", "),
             // Only one is proved in detail.
-            (1, Some(key)) if hidden => format!("{} and others", one_line(key, KEY_WIDTH)),
+            (1, Some(key)) if hidden && !has_one_key => format!("{} and others", one_line(key, KEY_WIDTH)),
             (1, Some(key)) => one_line(key, KEY_WIDTH),
             (count, _) => {
                 let unit =

@@ -67,7 +67,10 @@ pub(super) fn settled(results: &Results) -> Option<String> {
                         }
                         (_, None) => "The replicas never agreed",
                     };
-                    format!("{what}: no progress for {} s (settle.within)", seconds(end.unchanged_ms))
+                    match end.unchanged_ms {
+                        0 => format!("{what}, {} s after the heal (settle.after)", seconds(end.took_ms)),
+                        ms => format!("{what}: no progress for {} s (settle.within)", seconds(ms)),
+                    }
                 }
             }
         }

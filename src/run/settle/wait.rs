@@ -10,6 +10,7 @@ use crate::history::model::{Agreement, Settled};
 use crate::load::Prober;
 use crate::report::{RunEvent, Unsettled};
 use crate::run::context::RunContext;
+use crate::run::time_limit;
 use crate::workload::Settle;
 
 /// The shortest pause between two reads of the replicas' state.
@@ -78,6 +79,16 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
                 None => settle_timer.judge(seen, now, &nodes),
                 Some(_) if seen.silent == 0 && seen.missing == 0 => Some(Agreement::Agreed),
                 Some(_) if (self.cut_short)() => None,
+                // Nodes that had to wait for a CPU get that time as well, unless it was only a little.
+                Some(after)
+                    if !time_limit::is_over(
+                        after * 9 / 10,
+                        now,
+                        nodes.cpu_waits().longest_since(&waits_before),
+                    ) =>
+                {
+                    None
+                }
                 Some(_) => (seen.silent == 0 || looks >= FINAL_ATTEMPTS).then_some(Agreement::Stuck),
             };
             if let Some(how) = how {
@@ -90,7 +101,12 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
                     how,
                     missing: seen.missing,
                     took_ms: ms(now),
-                    unchanged_ms: ms(settle_timer.unchanged(now)),
+                    // With `after`, nobody has watched for changes.
+                    unchanged_ms: if self.settle.after.is_some() {
+                        0
+                    } else {
+                        ms(settle_timer.unchanged(now))
+                    },
                     starved_ms: ms(nodes.cpu_waits().longest_since(&waits_before)),
                     look_ms: ms(now - asked),
                     asks_others: false,

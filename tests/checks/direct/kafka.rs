@@ -40,14 +40,20 @@ fn each_node_must_show_each_acknowledged_message_in_the_end() {
 #[test]
 fn a_listed_offset_was_committed_or_stands_for_none() {
     let listed = |offset| {
-        let ops = [commit(10, 5), commit(20, 3), commit(30, 8).ends("info"), commit(40, 9).ends("fail")];
+        let ops = [
+            commit(2, 2),
+            commit(10, 5),
+            commit(20, 3),
+            commit(30, 8).ends("info"),
+            commit(40, 9).ends("fail"),
+        ];
         let ops = [&ops[..], &[list(50, "B", offset), commit(60, 7), list(1010, "B", Some(3))]].concat();
-        (judged("committed-offsets", &ops), judged("committed-visible", &ops[..5]))
+        (judged("committed-offsets", &ops), judged("committed-visible", &ops[..6]))
     };
-    for offset in [None, Some(-1), Some(0), Some(3)] {
-        assert_eq!(listed(offset), ("valid".into(), "commit-went-back".into()), "{offset:?}");
+    for offset in [None, Some(-1), Some(0), Some(2)] {
+        assert_eq!(listed(offset), ("valid".into(), "stale-commit".into()), "{offset:?}");
     }
-    for offset in [5, 8] {
+    for offset in [3, 5, 8] {
         assert_eq!(listed(Some(offset)), ("valid".into(), "valid".into()), "{offset}");
     }
     for offset in [6, 7, 9] {

@@ -1,5 +1,6 @@
 //! `served` and `always-served`.
 
+use harness::check::logged::nearby_error;
 use serde_json::{Value as Json, json};
 
 use super::{Asked, found, judged, ok, run, with};
@@ -48,5 +49,27 @@ fn total_availability_excuses_a_killed_node_but_no_partition() {
     let excused = with(killed("B"), &ops).judge("always-served");
     assert_eq!((found(&excused), excused.excused), ("valid".to_owned(), 2));
     assert_eq!(found(&with(killed("C"), &ops).judge("always-served")), "unserved");
-    assert_eq!(run(&ops).judge("served").stats["ok_share"], 0.5);
+    assert_eq!(run(&ops).judge("served").evidence["succeeded"], 2);
+}
+
+#[test]
+fn timeouts_on_a_busy_machine_prove_nothing() {
+    let ops = [write(10, "B"), waits(write(100, "B"), 5100), waits(write(5200, "B"), 10_200)];
+    for node in [Some("C"), None] {
+        let busy = history("disk").event(10_200, "starved", node, r#"{"waited_ms":9000,"watched_ms":10100}"#);
+        let busy = with(busy, &ops);
+        assert_eq!([found(&busy.judge("served")), found(&busy.judge("always-served"))], ["unknown"; 2]);
+    }
+    assert_eq!(judged("always-served", &ops), "unserved");
+}
+
+#[test]
+fn the_error_after_which_a_node_never_served_is_shown() {
+    let ops = [write(10, "B"), waits(write(900, "B"), 5900), waits(write(6000, "B"), 11_000)];
+    let shown = |ms: u64| {
+        let error = format!(r#"{{"at_ms":{ms},"text":"KeyError","place":null}}"#);
+        let build = with(history("disk").event(ms, "logged", Some("B"), &error), &ops);
+        nearby_error(&build.parse(), &build.judge("served").violations[0])
+    };
+    assert_eq!([shown(5), shown(50)], [None, Some("B's log says at 0.050 s: KeyError".to_owned())]);
 }

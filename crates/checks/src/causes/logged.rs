@@ -27,13 +27,22 @@ pub fn nearby_error(history: &History, violation: &Violation) -> Option<String> 
     let delivered: Vec<&Delivery> = delivered.collect();
     let missing = missing_message(history, violation);
     let error = match delivered.is_empty() {
-        true => during_operations(history, violation),
+        true => before_silence(history, violation).or_else(|| during_operations(history, violation)),
         false => before_deliveries(history, violation, &delivered, missing),
     };
     let error = error.filter(|error| !was_spread_since(history, violation, error));
     error
         .filter(|error| !missing.is_some_and(|op| has_sent_since(history, op, error)))
         .map(|error| describe(history, error))
+}
+
+/// The first error of a node that has not served since, if the violation is that it does not serve.
+fn before_silence<'h>(history: &'h History, violation: &Violation) -> Option<&'h Logged> {
+    let node =
+        violation.nodes.first().filter(|_| matches!(violation.kind, "never-served" | "stopped-serving"))?;
+    let served = history.ops.iter().rfind(|op| op.is_ok() && op.node.as_deref() == Some(node));
+    let until_ns = history.op(*violation.ops.first()?)?.returned_ns?;
+    first(history, |name| name == node, served.map_or(0, |op| op.invoked_ns), until_ns)
 }
 
 /// Whether another node showed the lost write after the error, which rules out the error as the cause.

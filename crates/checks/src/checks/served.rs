@@ -7,17 +7,19 @@
 //!
 //! **Soundness.** A kind of operation has never been served only if one of them met no fault, and was not refused as such
 //! operations may rightly be. A node has stopped only if it let requests wait until the end, long after the last fault and
-//! while all nodes ran.
+//! while all nodes ran. Time in which the nodes or the harness waited for a CPU does not count.
 //!
 //! **Complexity.** O(n × faults).
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::facts::outages::{Outages, main_phase};
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::{at, duration};
 use crate::service::follows;
 use crate::{Check, CheckResult, Run, counts};
+use histories::history::starved::counted;
 use histories::history::{History, Impact, Op, Outcome, Phase};
 
 /// A system may need this long after a fault to serve again, ns.
@@ -26,6 +28,9 @@ const RECOVERS_NS: u64 = 5_000_000_000;
 const WAITED_NS: u64 = 900_000_000;
 /// A node that leaves all requests waiting for this long has stopped, ns.
 const STOPPED_NS: u64 = 9_000_000_000;
+
+const BUSY: &str =
+    "but the machine was too busy to blame the nodes for that; run it again when less else runs";
 
 pub static SERVED: Check = Check {
     name: "served",
@@ -64,7 +69,7 @@ fn served(run: &Run) -> CheckResult {
             1 => format!("the only `{f}` did not succeed"),
             count => format!("none of {count} operations `{f}` succeeded"),
         };
-        match ops.iter().find(|op| is_calm(op) && !is_refusal(op)) {
+        match ops.iter().find(|op| is_calm(op) && !is_refusal(op) && !was_starved(history, op)) {
             Some(op) => proofs.add(("never-served", Some(f)), &[op], &[], || {
                 format!(
                     "At {}, {none}. {}",
@@ -83,6 +88,10 @@ fn served(run: &Run) -> CheckResult {
             && let Some(silent_ns) = last.returned_ns.map(|ns| ns.saturating_sub(first.invoked_ns))
             && silent_ns >= STOPPED_NS
         {
+            if running_ns(history, first.invoked_ns, first.invoked_ns + silent_ns) < STOPPED_NS {
+                proofs.doubt(format!("{node} left its last {waiting} requests waiting, {BUSY}"));
+                continue;
+            }
             proofs.add(("stopped-serving", Some(node)), &[first, last], &[], || {
                 let (since, lasted) = (at(first.invoked_ns), duration(silent_ns));
                 format!(
@@ -109,6 +118,10 @@ fn always_served(run: &Run) -> CheckResult {
     let load = load_of(history);
     let failed = load.iter().copied().filter(|op| !op.is_ok() && op.returned_ns.is_some());
     let (excused, failed): (Vec<&Op>, Vec<&Op>) = failed.partition(|op| was_taken_out(history, op));
+    let (starved, failed): (Vec<&Op>, Vec<&Op>) = failed.into_iter().partition(|op| was_starved(history, op));
+    if !starved.is_empty() {
+        proofs.doubt(format!("{} of {} requests timed out, {BUSY}", starved.len(), load.len()));
+    }
     if let Some(first) = failed.first() {
         proofs.add(("unserved", None), &[first], &[], || {
             format!("{} of {} requests did not succeed. {}", failed.len(), load.len(), failure(first))
@@ -149,6 +162,20 @@ fn has_waited(op: &Op) -> bool {
     op.returned_ns.is_some_and(|ns| ns.saturating_sub(op.invoked_ns) >= WAITED_NS)
 }
 
+/// How much of the time between two moments counts for a timeout, ns. A node may wait for any other one.
+fn running_ns(history: &History, from_ns: u64, to_ns: u64) -> u64 {
+    let of_nodes = history.contract.nodes.iter().map(|node| history.waited_ns(node, from_ns, to_ns)).max();
+    let [elapsed, starved] = [to_ns.saturating_sub(from_ns), of_nodes.unwrap_or(0)].map(Duration::from_nanos);
+    let of_harness = elapsed.saturating_sub(Duration::from_nanos(history.harness_waited_ns(from_ns, to_ns)));
+    counted(elapsed, starved).min(of_harness).as_nanos() as u64
+}
+
+/// Whether it was left waiting while the machine was busy for most of that time.
+fn was_starved(history: &History, op: &Op) -> bool {
+    let to_ns = op.returned_ns.unwrap_or(op.invoked_ns);
+    has_waited(op) && 2 * running_ns(history, op.invoked_ns, to_ns) < to_ns - op.invoked_ns
+}
+
 fn error(op: &Op) -> &str {
     op.error.as_deref().unwrap_or("no answer")
 }
@@ -162,10 +189,5 @@ fn conclude(mut proofs: Proofs<'_>, load: &[&Op]) -> CheckResult {
     if succeeded == 0 {
         proofs.doubt("no request of the main phase succeeded; `duration` and `rate` in `[load]` say how many there are");
     }
-    let mut result =
-        proofs.conclude(counts([("requests", load.len() as u64), ("succeeded", succeeded as u64)]));
-    if !load.is_empty() {
-        result.stats.insert("ok_share".into(), (succeeded as f64 / load.len() as f64).into());
-    }
-    result
+    proofs.conclude(counts([("requests", load.len() as u64), ("succeeded", succeeded as u64)]))
 }

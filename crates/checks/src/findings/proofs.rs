@@ -6,9 +6,6 @@ use crate::{Cause, CheckResult, MAX_VIOLATIONS, Verdict, Violation};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op};
 
-/// Of each kind, so many keys are shown. The others would tell the same.
-const KEYS_PER_KIND: usize = 3;
-
 pub struct Proofs<'h> {
     history: &'h History,
     /// The keys that are affected, by kind.
@@ -33,7 +30,7 @@ impl<'h> Proofs<'h> {
         story: impl FnOnce() -> String,
     ) {
         let (keys, key) = (self.found.entry(kind).or_default(), key.map(str::to_owned));
-        if !keys.insert(key.clone()) || keys.len() > KEYS_PER_KIND {
+        if !keys.insert(key.clone()) || keys.len() > MAX_VIOLATIONS {
             return;
         }
         let all = || blamed.iter().chain(witnesses);

@@ -1,11 +1,11 @@
 //! `committed-offsets` and `committed-visible`: the offsets that nodes list are those that consumers have committed.
 //!
 //! **Definition.** `committed-offsets`: a listed offset is one that a client had tried to commit for that key, and in the end
-//! every node lists one for each key with an acknowledged commit. `committed-visible`: each list has at least the highest
-//! offset whose commit was acknowledged before it began.
+//! every node lists one for each key with an acknowledged commit. `committed-visible`: a list has no lower offset than a
+//! commit that was acknowledged before it began, unless the lower one may have been committed after that.
 //!
-//! **Soundness.** The first lets lists lag, and lets a commit replace a higher one. Programs list 0 or -1 for a key without a
-//! commit, and leave out a 0, so all these mean the same here.
+//! **Soundness.** The first lets lists lag. Both let a node keep the highest commit or, as Kafka does, the last. Programs list 0
+//! or -1 for a key without a commit, and leave out a 0, so all these mean the same here.
 //!
 //! **Complexity.** O(n log n) in the keys of all commits and lists.
 
@@ -30,7 +30,7 @@ pub static COMMITTED_OFFSETS: Check = Check {
 
 pub static COMMITTED_VISIBLE: Check = Check {
     name: "committed-visible",
-    about: "Each list of committed offsets has at least the highest that was acknowledged before it began.",
+    about: "Each list of committed offsets reflects the commits that were acknowledged before it began.",
     timeless: true,
     check: |run| judge(run, committed_visible),
     ..COMMITTED_OFFSETS
@@ -122,8 +122,15 @@ fn committed_visible(_: &History, commits: &Commits<'_>, lists: &Lists<'_>, proo
         for (key, shown) in listed {
             let own = || commits.get(key).into_iter().flatten().copied();
             let is_before = |commit: &Op| commit.is_ok() && commit.end_index < Some(list.index);
-            if let Some(higher) = own().find(|(offset, commit)| offset > shown && is_before(commit)) {
-                proofs.add(("commit-went-back", Some(key)), &[list], &[higher.1], || {
+            let Some(higher) = own().rfind(|(offset, commit)| offset > shown && is_before(commit)) else {
+                continue;
+            };
+            let may_replace = |commit: &Op| {
+                Some(commit.index) < list.end_index
+                    && (!commit.is_ok() || commit.end_index > Some(higher.1.index))
+            };
+            if !own().any(|(offset, commit)| offset == *shown && may_replace(commit)) {
+                proofs.add(("stale-commit", Some(key)), &[list], &[higher.1], || {
                     format!("{}, so a consumer would process messages again.", story(key, higher, list))
                 });
             }

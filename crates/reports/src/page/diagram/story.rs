@@ -134,14 +134,16 @@ fn never_sent(files: &RunFiles<'_>, writes: &[&Op], held: &[HeldRow]) -> Vec<(St
 
 /// The writes of the values that the proof shows or that nodes held in the end.
 fn disputed<'h>(history: &'h History, violation: &ViolationRow) -> Vec<&'h Op> {
-    let shown =
-        violation.proof.iter().map(|op| &op.value).chain(violation.now.iter().map(|held| &held.value));
+    let load = loads::of(history);
+    // A list is shown as a summary, which begins with its length.
+    let single = violation.proof.iter().filter(|op| load.spec(&op.f).output != loads::Shape::List);
+    let held = violation.now.iter().filter(|_| load.replica != loads::Replica::Answers);
+    let shown = single.map(|op| &op.value).chain(held.map(|held| &held.value));
     let values: Vec<Value> = shown.map(Value::from_json).filter(|value| !value.is_nil()).collect();
     // Long texts are shortened in proofs, but begin with the word that identifies them.
     let words: Vec<String> =
         values.iter().map(|value| word_of(value.plain().as_bytes()).to_owned()).collect();
     let mut writes: Vec<(usize, &Op)> = Vec::new();
-    let load = loads::of(history);
     for op in history.ops.iter().filter(|op| load.spec(&op.f).writes()) {
         let text = op.value.plain();
         let place = words.iter().position(|word| word == word_of(text.as_bytes()));
@@ -151,6 +153,11 @@ fn disputed<'h>(history: &'h History, violation: &ViolationRow) -> Vec<&'h Op> {
             writes.push((place, op));
         }
     }
+    // A small number that was written again does not tell which of its writes a node has.
+    writes.retain(|(_, write)| {
+        let is_again = |op: &Op| op.index != write.index && op.f == write.f && op.value == write.value;
+        !matches!(write.value, Value::Number(_)) || !history.ops.iter().any(is_again)
+    });
     writes.sort_by_key(|(place, _)| *place);
     writes.truncate(MAX_WRITES);
     writes.into_iter().map(|(_, op)| op).collect()

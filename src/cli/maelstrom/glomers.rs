@@ -137,7 +137,7 @@ mod tests {
             #[command(flatten)]
             program: Program,
         }
-        let Own { program } = Own::parse_from(["", "--bin", "/bin/sh", "{{ x }}", "--strict"]);
+        let Own { program } = Own::parse_from(["", "--bin", "/bin/echo", "{{ x }}", "--strict"]);
         for (flags, goals) in CHALLENGES.iter().flat_map(Challenge::tests) {
             for seed in 0..4 {
                 let text = translate::workload(

@@ -35,19 +35,19 @@ pub struct MaelstromArgs {
 #[derive(Subcommand, Clone, Debug)]
 enum Command {
     Test(Box<TestArgs>),
-    /// Say where the last report is; it needs no server
+    /// Show where the last report is; it needs no server
     Serve {
         #[arg(long, short = 'b', hide = true)]
         host: Option<String>,
         #[arg(long, short, hide = true)]
         port: Option<String>,
     },
-    /// Say how to run the bundled node through all workloads
+    /// Show how to run the bundled node through all workloads
     Demo {
         #[arg(hide = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
-    /// Say where the protocol is described
+    /// Show where the protocol is described
     Doc,
 }
 

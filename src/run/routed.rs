@@ -8,7 +8,7 @@ use tokio::sync::OnceCell;
 use super::folder::Folder;
 use crate::client::maelstrom::RoutedNodes;
 use crate::client::program::Ended;
-use crate::cluster::{Cluster, ExitStatus};
+use crate::cluster::{Cluster, ExitStatus, LoggedError};
 use crate::fault::world::Exit;
 use crate::history::Harm;
 use crate::history::routed::{Goals, Routed};
@@ -20,6 +20,8 @@ use crate::workload::Workload;
 
 /// How many of a node's last log lines a slip shows.
 const LOG_LINES: usize = 5;
+/// How many are searched for the place of a crash in the program's own source.
+const TRACE_LINES: usize = 100;
 /// How long a node may take to write out its buffer once its input is closed.
 const FLUSHED_WITHIN: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(10);
@@ -106,7 +108,9 @@ impl Routing {
         let (what, log) = (format!("{id} {what}"), cluster.log_tail(id, LOG_LINES));
         // The report shows a crash with its log anyway.
         Some(if is_crash {
-            Failure { what, ..Failure::default() }
+            let error = LoggedError::last_in(&cluster.log_tail(id, TRACE_LINES));
+            let place = error.and_then(|error| error.place).map(|place| format!(" at {place}"));
+            Failure { what: what + &place.unwrap_or_default(), ..Failure::default() }
         } else {
             Failure { what, node: Some(id.clone()), log, limit: None, slip: !is_of_limit }
         })

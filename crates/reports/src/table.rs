@@ -420,7 +420,11 @@ fn not_understood(results: &Results, style: &Style, raw_lines: usize) -> String 
             );
         }
     }
-    let _ = writeln!(out, "`harness try` with the same file and flags shows requests and answers.");
+    // `harness maelstrom` is given no file, and has other flags.
+    let _ = match results.messages {
+        Some(_) => writeln!(out, "`harness try {}` shows requests and answers.", results.file),
+        None => writeln!(out, "`harness try` with the same file and flags shows requests and answers."),
+    };
     let hidden = results.not_understood.len().saturating_sub(shown);
     if hidden > 0 {
         let _ = writeln!(out, "and {hidden} more kinds in results.json");

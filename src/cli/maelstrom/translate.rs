@@ -1,5 +1,7 @@
 //! Turns the flags of `maelstrom test` into a workload: the built-in one of that name, with their settings.
 
+use std::fs::File;
+use std::io::Read;
 use std::path::Path;
 
 use toml::{Table, Value};
@@ -181,20 +183,46 @@ fn nodes(settings: &Settings) -> Result<Vec<String>, String> {
     Ok(if named.is_empty() { (1..=5).map(|number| format!("n{number}")).collect() } else { named })
 }
 
+/// How much of a script's first line the kernel reads.
+const FIRST_LINE_BYTES: u64 = 256;
+
 /// `--bin` is a file, as for Maelstrom, or else a program in PATH, such as an interpreter.
 fn command(Program { bin, arguments, .. }: &Program) -> Result<String, String> {
     let word = if Path::new(bin).is_file() && !bin.contains('/') { format!("./{bin}") } else { bin.clone() };
     let found =
         find_command(&word, &[Path::new(".")], std::env::var_os("PATH").as_deref()).map_err(|error| {
-            format!(
-                "--bin: {}{}",
-                error.message,
-                error.hint.map(|hint| format!("; {hint}")).unwrap_or_default()
-            )
+            let unquoted = || format!("leave out the quotes: --bin {bin}");
+            let hint = if bin.contains(' ') { Some(unquoted()) } else { error.hint };
+            format!("--bin: {}{}", error.message, hint.map(|hint| format!("; {hint}")).unwrap_or_default())
         })?;
+    let mut start = Vec::new();
+    let is_read =
+        File::open(&found).and_then(|file| file.take(FIRST_LINE_BYTES).read_to_end(&mut start)).is_ok();
+    if let Some(flaw) = flaw_of_script(bin, &String::from_utf8_lossy(&start)).filter(|_| is_read) {
+        return Err(format!("--bin: {flaw}"));
+    }
     let found = std::path::absolute(&found).map_err(|error| format!("--bin: {error}"))?;
     let program = if word.contains('/') { found.display().to_string() } else { word };
     Ok(shell_words::join([&program].into_iter().chain(arguments)))
+}
+
+/// Why the kernel cannot run the file `name` that begins with `start`. The shell's own words for these mislead.
+fn flaw_of_script(name: &str, start: &str) -> Option<String> {
+    let first = start.split('\n').next().unwrap_or_default();
+    if first.starts_with("#!") {
+        // `env -S` takes a carriage return for a space.
+        return (first.ends_with('\r') && !first.contains(" -S"))
+            .then(|| format!("{name} has Windows line ends; remove them with `sed -i 's/\\r$//' {name}`"));
+    }
+    let interpreter = match Path::new(name).extension()?.to_str()? {
+        "py" => "python3",
+        "js" | "mjs" => "node",
+        "rb" => "ruby",
+        _ => return None,
+    };
+    Some(format!(
+        "{name} does not begin with `#!/usr/bin/env {interpreter}`; add that line, or use --bin {interpreter} {name}"
+    ))
 }
 
 /// The check for a consistency model.
@@ -210,4 +238,18 @@ fn level(model: &str, notes: &mut Vec<String>) -> Result<&'static str, String> {
     let names = LEVELS.map(|(level, ..)| level);
     let expected = did_you_mean(model, names, &format!("expected {}", list(&names, "or")));
     Err(format!("--consistency-models: there is no model {model:?}; {expected}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_that_cannot_be_run_is_told_why() {
+        let flaw = |name, start| flaw_of_script(name, start).unwrap_or_default();
+        assert!(flaw("n.py", "#!/usr/bin/env python3\r\nimport sys").contains("Windows line ends"));
+        assert!(flaw("n.py", "import sys\n").ends_with("--bin python3 n.py"));
+        assert_eq!(flaw("n.py", "#!/usr/bin/env python3\nimport sys\r\n"), "");
+        assert_eq!(flaw("n.sh", "exec ./node\n"), "");
+    }
 }

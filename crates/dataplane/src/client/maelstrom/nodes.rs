@@ -2,7 +2,7 @@
 
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 
@@ -114,6 +114,7 @@ impl RoutedNodes {
     /// Sends `init` to a node that was just started and, as soon as that is answered, `topology`. Then it is ready. If that has
     /// not happened by `end`, which is `within` from now, it has made a slip.
     pub async fn introduce(&self, node: usize, within: Duration, end: impl Future<Output = ()>) {
+        let began = Instant::now();
         let init = json!({"node_id": self.ids[node], "node_ids": self.ids});
         let mut questions = vec![Question { r#type: "init", members: init, output: None }];
         if self.dialect == Dialect::Broadcast {
@@ -137,13 +138,15 @@ impl RoutedNodes {
                 Ok(reply) => reply,
                 Err(Silence::NotSent | Silence::Ended) => return,
                 Err(Silence::TimedOut(_)) => {
-                    let (within, why) = (
-                        humantime::format_duration(within),
-                        silence(self.router.conduct(node), before.as_deref()),
-                    );
+                    let why = silence(self.router.conduct(node), before.as_deref(), asked);
+                    let more = match began.elapsed().saturating_sub(within).as_secs() {
+                        0 => String::new(),
+                        seconds => format!(" (and {seconds}s more, for a busy machine)"),
+                    };
+                    let within = humantime::format_duration(within);
                     return self.router.blame(
                         node,
-                        format!("did not answer `{asked}` with `{asked}_ok` within {within}: {why}"),
+                        format!("did not answer `{asked}` with `{asked}_ok` within {within}{more}: {why}"),
                     );
                 }
             };
@@ -168,10 +171,13 @@ impl RoutedNodes {
 }
 
 /// What a node has printed instead of a reply. `before`: its last line when it was asked.
-fn silence(conduct: Conduct, before: Option<&str>) -> String {
+fn silence(conduct: Conduct, before: Option<&str>, asked: &str) -> String {
     match (conduct.unfinished, conduct.last_line.filter(|line| Some(line.as_str()) != before)) {
         (Some(text), _) => format!("it printed {text} without a line end, which every message needs"),
         (None, Some(line)) => format!("the last line that it printed is {line}"),
+        (None, None) if asked != "init" => {
+            format!("it answered `init` and has printed nothing since; does it handle the type `{asked}`?")
+        }
         (None, None) => {
             "nothing came from its standard output, which must be flushed after each message".to_owned()
         }

@@ -47,6 +47,12 @@ impl World for OneProcess {
     fn writes_under_way(&self, _: &str) -> u64 {
         0
     }
+    fn standings(&self) -> Vec<harness::fault::world::Standing> {
+        Vec::new()
+    }
+    fn passages(&self) -> Vec<harness::traffic::Passage> {
+        Vec::new()
+    }
     fn record(&mut self, _: &str, _: FaultChange) {}
     fn exited(&mut self, _: &str, _: &Exit, _: bool) {}
 }

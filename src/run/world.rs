@@ -13,13 +13,14 @@ use super::introduce::introduce;
 use super::time_limit::{CpuAwareTimeout, Idleness};
 use crate::cluster::NodeState;
 use crate::fault::files::Damage;
-use crate::fault::world::{Exit, LeaderStatus, Machines, Message, NodeSignal, World};
+use crate::fault::world::{Exit, LeaderStatus, Machines, Message, NodeSignal, Standing, World};
 use crate::fault::{AtSync, CLIENTS, HowDown, Impairment};
 use crate::history::machine::{MachineEvidence, Seen};
 use crate::history::nemesis::{DatagramTotals, Edge, Event, FaultChange, LinkTotals};
 use crate::load::Prober;
 use crate::network::LinkPolicy;
 use crate::report::progress::RunEvent;
+use crate::traffic::Passage;
 
 impl RunContext {
     /// Polls `node` until it answers, its process ends or the time is up; records when it is ready.
@@ -202,6 +203,21 @@ impl World for RealWorld {
     fn writes_under_way(&self, node: &str) -> u64 {
         let place = self.nodes.iter().position(|id| id == node);
         place.map_or(0, |place| self.shared.targets.live().writing(place))
+    }
+
+    fn standings(&self) -> Vec<Standing> {
+        let targets = &self.shared.targets;
+        let claims = targets.leaders().claims().into_iter().enumerate();
+        let standings = claims.map(|(place, (role, term))| Standing {
+            is_candidate: role.as_deref() == Some("candidate"),
+            term,
+            acknowledged: targets.live().acknowledged(place),
+        });
+        standings.collect()
+    }
+
+    fn passages(&self) -> Vec<Passage> {
+        self.shared.traffic.latest(&self.shared.search_scope())
     }
 
     fn record(&mut self, f: &str, change: FaultChange) {

@@ -23,7 +23,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("load", &["client", "document"]),
     ("traffic", &["load", "network"]),
     ("sandbox", &["machine"]),
-    ("fault", &["document", "network"]),
+    ("fault", &["document", "network", "traffic"]),
     ("workload", &["client", "document", "fault", "load", "network", "sandbox"]),
     ("cluster", &["log", "machine", "sandbox"]),
 ];

@@ -60,6 +60,7 @@ struct NodeLive {
     info: AtomicU64,
     in_flight: AtomicU64,
     writing: AtomicU64,
+    acknowledged: AtomicU64,
     not_understood: AtomicU64,
     samples: Mutex<Vec<Sample>>,
 }
@@ -156,6 +157,11 @@ impl Live {
         self.nodes.get(node).map_or(0, |node| node.writing.load(Ordering::Relaxed))
     }
 
+    /// Operations that modify data and that a node has answered with `ok`.
+    pub fn acknowledged(&self, node: usize) -> u64 {
+        self.nodes.get(node).map_or(0, |node| node.acknowledged.load(Ordering::Relaxed))
+    }
+
     /// What each client does; those that have not sent anything yet are missing.
     pub fn sessions(&self) -> Vec<SessionState> {
         let packed = self.sessions.get().into_iter().flatten().map(|packed| packed.load(Ordering::Relaxed));
@@ -208,6 +214,7 @@ impl Live {
         let Some(node) = self.nodes.get(node) else { return };
         node.in_flight.fetch_sub(1, Ordering::Relaxed);
         node.writing.fetch_sub(u64::from(mutates), Ordering::Relaxed);
+        node.acknowledged.fetch_add(u64::from(mutates && answer.outcome == Outcome::Ok), Ordering::Relaxed);
         let counter = match answer.outcome {
             Outcome::Ok => &node.ok,
             Outcome::Fail => &node.fail,

@@ -9,6 +9,7 @@ mod followed;
 mod framing;
 mod stream;
 
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -42,6 +43,19 @@ const MAX_FRAMING: usize = 8;
 /// The most messages recorded.
 const MAX_ROWS: usize = 200_000;
 
+/// How many of the latest passages are kept.
+const MAX_LATEST: usize = 128;
+
+/// The first message with a write that a node has sent into a link, whether it arrives or not.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Passage {
+    /// The hash of the write.
+    pub write: u64,
+    pub from: Arc<str>,
+    pub to: Arc<str>,
+    pub at: Instant,
+}
+
 /// What is searched, and for what.
 pub struct SearchScope<'a> {
     /// The links.
@@ -66,6 +80,8 @@ struct SearchState {
     exchanges: FastMap<(usize, u64), Exchange>,
     /// Data that may have been copied before older data of another link, with the index of its link.
     recent: Vec<(usize, Piece)>,
+    /// See [`TrafficLog::latest`].
+    latest: VecDeque<Passage>,
     rows: Rows,
     /// By the hash of the write or key.
     followed: FastMap<u64, Followed>,
@@ -103,6 +119,7 @@ impl TrafficLog {
             indices: FastMap::default(),
             exchanges: FastMap::default(),
             recent: Vec::new(),
+            latest: VecDeque::new(),
             rows,
             followed: FastMap::default(),
             has_gaps: false,
@@ -138,6 +155,22 @@ impl TrafficLog {
             seen.skip();
         }
         bytes
+    }
+
+    /// The latest passages up to now, in order of time, of the writes of which all passages are still known.
+    pub fn latest(&self, scope: &SearchScope<'_>) -> Vec<Passage> {
+        // The caller has other things to do on time, so it does not wait for a search that has much to catch up with.
+        if self.seen.try_lock().is_err() {
+            return Vec::new();
+        }
+        self.search(scope, |_, _, _| {});
+        let seen = self.lock();
+        let mut known: FastMap<u64, usize> = FastMap::default();
+        seen.latest.iter().for_each(|passage| *known.entry(passage.write).or_default() += 1);
+        known.retain(|write, count| {
+            *count == seen.links.iter().filter(|link| link.recorded.contains_key(write)).count()
+        });
+        seen.latest.iter().filter(|passage| known.contains_key(&passage.write)).cloned().collect()
     }
 
     /// Notes the messages that carry `value` from now on. See [`Self::passages`].
@@ -289,6 +322,13 @@ impl SearchState {
         }
         let mut done = Vec::new();
         for one in &mut found {
+            if !recorded.contains_key(&one.hash) {
+                let (from, to) = (Arc::clone(from), Arc::clone(to));
+                self.latest.push_back(Passage { write: one.hash, from, to, at: piece.at });
+                if self.latest.len() > MAX_LATEST {
+                    self.latest.pop_front();
+                }
+            }
             let times = &mut recorded.entry(one.hash).or_default()[usize::from(one.asked.is_some())];
             if usize::from(*times) < if one.asked.is_some() { MAX_ANSWERS } else { MAX_REPEATS } {
                 *times += 1;

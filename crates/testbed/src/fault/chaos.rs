@@ -75,7 +75,14 @@ pub fn decode(field: &Field<'_>, nodes: Option<&[String]>, load: Option<Duration
     let every = section.field("every")?.duration(Duration::from_millis(10)..=long);
     let lasting = decode_lasting(&section.field("for")?, long);
     let targets = section.field("targets")?;
-    let targets = nodes.and_then(|nodes| decode_targets(&targets, nodes));
+    let targets = nodes.and_then(|nodes| decode_targets(&targets, nodes)).filter(|decoded| {
+        let needs_moment = |target: &Target| matches!(target, Target::Role(role) if role.moment().is_some());
+        let is_wrong = decoded.iter().any(needs_moment);
+        if is_wrong {
+            targets.fail("names a role that needs `when`", "expected it in a [[fault]]");
+        }
+        !is_wrong
+    });
     let quiet = section.field("quiet")?.duration(Duration::ZERO..=long);
     let (shortest, longest) = lasting?;
     let (load, nodes) = (load?, nodes?);
@@ -234,7 +241,8 @@ impl Chaos {
                 several => draw.rng.pick(several)?.clone(),
             };
             let fault: Arc<dyn Fault> = (kind.draw)(draw, target).into();
-            let occurrence = Occurrence { kind, at, until: Some(until), when: When::Due, drawn: true };
+            let occurrence =
+                Occurrence { kind, at, until: Some(until), when: When::Due, follows: false, drawn: true };
             let fault = occurrence.expand(&fault, draw);
             if self.asked_for_a_majority() || leaves_a_majority(&fault, schedule, draw.nodes.len()) {
                 return Some(fault);

@@ -1,6 +1,6 @@
 //! What the targets of a fault are drawn from.
 
-use super::roles::{ResolvedRole, Roles};
+use super::roles::{ResolvedRole, Role, Roles};
 use histories::seed::Rng;
 
 /// Context for drawing targets. Each occurrence of a fault has its own random number stream.
@@ -12,6 +12,8 @@ pub struct Draw<'a> {
     pub rng: Rng,
     /// The nodes' current roles; `None`: not known yet, so role names are used in place of nodes.
     pub roles: Option<&'a Roles>,
+    /// The nodes that have a role in the moment for which the fault has waited.
+    pub in_moment: &'a [(Role, String)],
     /// The roles resolved so far, in order.
     pub resolved: Vec<ResolvedRole>,
     /// The state of the stream before a draw whose result a workload cannot name, such as the order of a ring.
@@ -21,7 +23,7 @@ pub struct Draw<'a> {
 impl<'a> Draw<'a> {
     /// Draws from `rng` among `nodes`, with unknown roles.
     pub fn new(nodes: &'a [String], rng: Rng) -> Self {
-        Draw { nodes, rng, roles: None, resolved: Vec::new(), unnamed_from: None }
+        Draw { nodes, rng, roles: None, in_moment: &[], resolved: Vec::new(), unnamed_from: None }
     }
 
     /// Draws a seed for what is chosen only when the fault is carried out.

@@ -36,7 +36,7 @@ impl Links {
         };
         let links = Links { from: target("from")?, to: target("to")? };
         let alone = |target: &Target| match target {
-            Target::Role(role @ (Role::Leader | Role::Follower)) => Some(role.name().to_owned()),
+            Target::Role(role) if *role != Role::Followers => Some(role.name().to_owned()),
             _ => target
                 .fixed(nodes)
                 .and_then(|names| <[String; 1]>::try_from(names.to_vec()).ok())

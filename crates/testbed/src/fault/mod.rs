@@ -19,6 +19,7 @@ pub mod roles;
 pub mod schedule;
 mod shapes;
 pub mod target;
+pub mod when;
 pub mod world;
 
 use std::time::Duration;

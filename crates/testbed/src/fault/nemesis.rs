@@ -6,7 +6,7 @@
 //! an effect: effects are checked later ([`Task::LookAgain`]) and recorded as evidence of the fault.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
@@ -14,6 +14,7 @@ use histories::history::nemesis::{Edge, Evidence, FaultChange, Link, LinkTotals,
 
 use evidence::{DatagramEvidence, link_failure};
 use progress::{MachineFault, Stalled};
+use watch::Watch;
 
 use super::fold::{Desired, NodeDesire, fold};
 use super::roles::RESOLVE_WITHIN;
@@ -24,6 +25,7 @@ mod evidence;
 mod machines;
 mod progress;
 mod resolving;
+mod watch;
 
 /// How much longer than requested a pause may last, until a process is seen to have stopped.
 const STOPPED_WITHIN: Duration = Duration::from_secs(2);
@@ -111,8 +113,11 @@ struct WaitingFault {
     since: Duration,
     /// Since when it has had a target.
     resolved: Option<Duration>,
-    /// Why it has no target.
+    /// Why it has no target, or its moment has not come.
     why: String,
+    /// Whether it is the moment that is missing.
+    lacks_moment: bool,
+    watch: Option<Watch>,
 }
 
 pub struct Nemesis<W> {
@@ -126,6 +131,8 @@ pub struct Nemesis<W> {
     links_set: BTreeMap<(String, String), Vec<Impairment>>,
     /// Faults that are due but still wait for a target or a write.
     waiting: BTreeMap<usize, WaitingFault>,
+    /// Faults that follow another one, and are not due yet.
+    following: BTreeSet<usize>,
     /// Power losses that have their targets, but have not begun.
     stalled: BTreeMap<usize, Stalled>,
     ineffective: Vec<Ineffective>,
@@ -155,12 +162,18 @@ impl<W: World> Nemesis<W> {
             in_force: BTreeMap::new(),
             links_set: BTreeMap::new(),
             waiting: BTreeMap::new(),
+            following: BTreeSet::new(),
             ineffective: Vec::new(),
             healed: false,
             healing: None,
             resolve_within: RESOLVE_WITHIN,
         };
-        schedule.into_iter().for_each(|fault| nemesis.add(fault));
+        for (place, fault) in schedule.into_iter().enumerate() {
+            if place > 0 && fault.pending.as_ref().is_some_and(|pending| pending.follows) {
+                nemesis.following.insert(place);
+            }
+            nemesis.add(fault);
+        }
         nemesis
     }
 
@@ -171,7 +184,9 @@ impl<W: World> Nemesis<W> {
 
     fn add(&mut self, fault: ScheduledFault) {
         let at = self.schedule.len();
-        self.tasks.push(Reverse((fault.at, Task::Begin(at))));
+        if !self.following.contains(&at) {
+            self.tasks.push(Reverse((fault.at, Task::Begin(at))));
+        }
         if let Some(until) = fault.until.filter(|_| !may_begin_late(&fault)) {
             self.tasks.push(Reverse((until.max(fault.at), Task::End(at))));
         }
@@ -254,6 +269,7 @@ impl<W: World> Nemesis<W> {
     }
 
     fn begin(&mut self, fault: usize, now: Duration) {
+        self.following.remove(&fault);
         let Some(evidence) = self.resolve_fault(fault, now) else { return };
         match cuts_power(&self.schedule[fault]) {
             true => self.stall(fault, evidence, now),
@@ -265,6 +281,10 @@ impl<W: World> Nemesis<W> {
         let scheduled = &self.schedule[fault];
         if let Some(until) = scheduled.until.filter(|_| may_begin_late(scheduled)) {
             self.tasks.push(Reverse((now + until.saturating_sub(scheduled.at), Task::End(fault))));
+        }
+        if self.following.contains(&(fault + 1)) {
+            let distance = self.schedule[fault + 1].at.saturating_sub(scheduled.at);
+            self.tasks.push(Reverse((now + distance, Task::Begin(fault + 1))));
         }
         let machines = self.count_from_now(fault, machines);
         let mut links_before = BTreeMap::new();
@@ -455,6 +475,9 @@ impl<W: World> Nemesis<W> {
         }
         for fault in self.waiting.keys().copied().collect::<Vec<_>>() {
             self.give_up(fault, now);
+        }
+        for fault in std::mem::take(&mut self.following) {
+            self.record_as_aimless(fault, "the fault that it follows began too late, or never".to_owned());
         }
         for node in &mut self.nodes {
             node.crashed = false;

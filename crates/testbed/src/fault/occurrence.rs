@@ -13,6 +13,7 @@ pub(super) struct Occurrence {
     pub at: Duration,
     pub until: Option<Duration>,
     pub when: When,
+    pub follows: bool,
     pub drawn: bool,
 }
 
@@ -24,16 +25,15 @@ impl Occurrence {
         draw.unnamed_from = None;
         let effect = fault.expand(draw);
         let draws = if draw.resolved.is_empty() { draw.unnamed_from } else { Some(rng.state()) };
-        let pending = (self.when != When::Due || !draw.resolved.is_empty()).then(|| Pending {
+        let may_wait = self.when != When::Due || self.follows || !draw.resolved.is_empty();
+        let pending = may_wait.then(|| Pending {
             fault: Arc::clone(fault),
             nodes: draw.nodes.into(),
             rng,
             when: self.when,
+            follows: self.follows,
         });
-        let label = match self.when {
-            When::Due => effect.label,
-            When::Writing => format!("{} while it writes", effect.label),
-        };
+        let label = effect.label + self.when.phrase();
         ScheduledFault {
             id: 0,
             f: self.kind.name,

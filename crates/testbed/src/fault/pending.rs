@@ -1,25 +1,16 @@
 //! Faults whose target is resolved only when they begin, such as "the leader".
 //!
 //! Everything else about a schedule is fixed before the run. Such a fault stores itself and its random number
-//! stream ([`Pending`]). When it begins and the nodes' [`Role`](super::roles::Role)s are known, it is expanded a second time, by
+//! stream ([`Pending`]). When it begins and the nodes' [`Role`]s are known, it is expanded a second time, by
 //! the same code and with the same random numbers. Until then the role's name is used in place of a node.
 
 use std::sync::Arc;
 
 use super::draw::Draw;
 use super::kinds::{Effect, Fault};
-use super::roles::{NoSuchRole, ResolvedRole, Roles};
+use super::roles::{NoSuchRole, ResolvedRole, Role, Roles};
+pub use super::when::When;
 use histories::seed::Rng;
-
-/// Condition, besides its time, for a fault to begin.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum When {
-    /// None.
-    #[default]
-    Due,
-    /// A write is in progress at its target; waits at most [`WRITE_WITHIN`](super::roles::WRITE_WITHIN).
-    Writing,
-}
 
 /// The part of a fault that is resolved only when it begins.
 #[derive(Clone, Debug)]
@@ -30,6 +21,8 @@ pub struct Pending {
     pub(super) rng: Rng,
     /// Condition, besides its time, for the fault to begin.
     pub when: When,
+    /// Whether it is as much later as the fault before it began late.
+    pub follows: bool,
 }
 
 impl PartialEq for Pending {
@@ -45,7 +38,17 @@ impl Pending {
     /// # Errors
     /// No node has a role at which the fault is aimed.
     pub fn resolve(&self, words: &str, roles: Option<&Roles>) -> Result<Effect, NoSuchRole> {
-        let mut draw = Draw { roles, ..Draw::new(&self.nodes, self.rng.clone()) };
+        self.resolve_in_moment(words, roles, &[])
+    }
+
+    /// [`Pending::resolve`], with the nodes that have a role in the moment for which the fault has waited.
+    pub(super) fn resolve_in_moment(
+        &self,
+        words: &str,
+        roles: Option<&Roles>,
+        in_moment: &[(Role, String)],
+    ) -> Result<Effect, NoSuchRole> {
+        let mut draw = Draw { roles, in_moment, ..Draw::new(&self.nodes, self.rng.clone()) };
         let effect = self.fault.expand(&mut draw);
         if draw.has_unresolved_roles() {
             return Err(NoSuchRole);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-pub use super::pending::{Pending, When};
+pub use super::pending::Pending;
+pub use super::when::When;
 
 /// How long a fault waits for a target. Elections of students' stores take up to 12 s; a system without a
 /// leader for longer than this has none to kill.
@@ -19,9 +20,33 @@ pub enum Role {
     Follower,
     /// All other nodes that are up.
     Followers,
+    /// The node that stands for election.
+    Candidate,
+    /// The node that has sent a write over only one link.
+    Sender,
+    /// The other end of that link.
+    Receiver,
 }
 
-histories::named!(Role { Leader = "leader", Follower = "follower", Followers = "followers" });
+histories::named!(Role {
+    Leader = "leader",
+    Follower = "follower",
+    Followers = "followers",
+    Candidate = "candidate",
+    Sender = "sender",
+    Receiver = "receiver",
+});
+
+impl Role {
+    /// The moment in which a node has this role; `None`: at any time.
+    pub fn moment(self) -> Option<When> {
+        match self {
+            Role::Leader | Role::Follower | Role::Followers => None,
+            Role::Candidate => Some(When::Electing),
+            Role::Sender | Role::Receiver => Some(When::Carried),
+        }
+    }
+}
 
 /// The role of each node at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,7 +8,8 @@ use serde_json::{Value as Json, json};
 
 use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema};
 use super::occurrence::Occurrence;
-use super::pending::When;
+use super::roles::Role;
+use super::when::When;
 use super::{Demand, ScheduledFault};
 use document::units::show_duration;
 use document::{Field, Key, Section, key, list};
@@ -27,16 +28,13 @@ pub struct PlannedFault {
     lasting: Option<Duration>,
     every: Option<Duration>,
     when: When,
+    follows: bool,
     optional: bool,
     draws: Option<u128>,
 }
 
 /// The latest beginning, and the longest duration and period, of a fault.
 pub(crate) const LONGEST: Duration = Duration::from_secs(7 * 86_400);
-
-/// The value of `when` for [`When::Writing`].
-pub(crate) const WRITING: &str = "writing";
-const WHENS: &[&str] = &[WRITING];
 
 /// The keys of a `[[fault]]` that go with every kind.
 const COMMON: &[Key] = &[
@@ -49,8 +47,15 @@ const COMMON: &[Key] = &[
     ),
     key(
         "when",
-        "writing: it begins as soon as a write is under way at its target, or 1s later",
-        || json!({ "enum": WHENS }),
+        "the moment for which it waits from `at` on. writing: a write is under way at its target, or 1s has passed; \
+         acknowledged: its target has acknowledged a write; carried: a write has passed exactly one link; electing: a \
+         node stands for election; elected: a node has begun to lead",
+        || json!({ "enum": When::WORDS }),
+    ),
+    key(
+        "follows",
+        "whether it keeps its distance from the fault before it, however late that one begins (default: false)",
+        || json!({ "type": "boolean" }),
     ),
     key(
         "optional",
@@ -125,9 +130,14 @@ fn decode_one(
         None => Some(None),
     };
     let when = match section.field("when") {
-        Some(field) => field.word(WHENS).map(|_| When::Writing),
+        Some(field) => field.word(When::WORDS).and_then(When::from_word),
         None => Some(When::Due),
     };
+    let when = when.filter(|when| match (&kind, &fault, nodes) {
+        (Some((_, field)), Some(fault), Some(nodes)) => has_its_roles(&**fault, *when, field, nodes),
+        _ => true,
+    });
+    let follows = section.field("follows").map_or(Some(false), |field| field.truth());
     let optional = section.field("optional").map_or(Some(false), |field| field.truth());
     let draws = section.field("draws").map_or(Some(None), |field| draws(&field, &section).map(Some));
     Some(PlannedFault {
@@ -137,9 +147,22 @@ fn decode_one(
         lasting: lasting?,
         every: every?,
         when: when?,
+        follows: follows?,
         optional: optional?,
         draws: draws?,
     })
+}
+
+/// Whether the roles at which `fault` aims exist in the moment `when`; reports an error if not.
+fn has_its_roles(fault: &dyn Fault, when: When, field: &Field<'_>, nodes: &[String]) -> bool {
+    let mut draw = Draw::new(nodes, Rng::new(0, "roles"));
+    fault.expand(&mut draw);
+    let mut needed =
+        draw.resolved.iter().filter_map(|role| Some((role.word, Role::from_name(role.word)?.moment()?)));
+    let Some((role, moment)) = needed.find(|(_, moment)| *moment != when) else { return true };
+    let expected = format!("expected when = {:?} beside it", moment.word().unwrap_or_default());
+    field.fail(format!("aims at the {role}, which only one moment has"), expected);
+    false
 }
 
 /// Says where a setting of `kind` belongs that stands beside it, as in `power-loss = "all"` and `torn = true`.
@@ -278,7 +301,8 @@ pub fn expand(planned: &[PlannedFault], nodes: &[String], load: Duration, seed: 
             let label = format!("fault/{}/{}/{twin}/{repeat}", plan.kind.name, plan.at.as_nanos());
             let mut draw = Draw::new(nodes, plan.draws.map_or_else(|| Rng::new(seed, &label), Rng::resume));
             let until = plan.lasting.map(|lasting| at + lasting).filter(|until| *until < load);
-            let occurrence = Occurrence { kind: plan.kind, at, until, when: plan.when, drawn: plan.optional };
+            let PlannedFault { kind, when, follows, optional: drawn, .. } = *plan;
+            let occurrence = Occurrence { kind, at, until, when, follows, drawn };
             schedule.push(occurrence.expand(&plan.fault, &mut draw));
             let Some(every) = plan.every else { break };
             at += every;

@@ -52,7 +52,10 @@ impl Target {
                     field.fail(format!("= {text:?}: of one node, none follows"), "expected another target");
                     None
                 }
-                word if Role::from_name(word).is_some() => Role::from_name(word).map(Target::Role),
+                // The roles of moments are not reserved, so a node may have such a name.
+                word if Role::from_name(word).is_some() && nodes.iter().all(|node| node != word) => {
+                    Role::from_name(word).map(Target::Role)
+                }
                 _ => node(field, nodes).map(|name| Target::Names(vec![name])),
             },
             Val::List(_) => names(field, nodes).map(Target::Names),
@@ -118,7 +121,7 @@ impl Target {
     pub fn schema() -> Json {
         json!({
             "description": "a node, a list of nodes, or one of the words one, random, minority, majority, all; leader, \
-                            follower, followers: whoever is when the fault begins",
+                            follower, followers: whoever is when the fault begins; with `when` also candidate, sender, receiver",
             "anyOf": [{ "type": "string", "minLength": 1 }, Target::names_schema()]
         })
     }
@@ -132,6 +135,9 @@ impl Target {
 /// The nodes with the role `role`, or the role's name if they are unknown.
 fn nodes_with_role(role: Role, draw: &mut Draw<'_>) -> Vec<String> {
     let nodes = match (role, draw.roles) {
+        (Role::Candidate | Role::Sender | Role::Receiver, _) => {
+            draw.in_moment.iter().filter(|(has, _)| *has == role).map(|(_, node)| node.clone()).collect()
+        }
         (_, None) => Vec::new(),
         (Role::Leader, Some(roles)) => vec![roles.leader.clone()],
         (Role::Follower, Some(roles)) => draw.rng.pick(&roles.followers).cloned().into_iter().collect(),

@@ -2,6 +2,7 @@
 
 use std::sync::mpsc::Sender;
 
+use dataplane::traffic::Passage;
 use histories::history::nemesis::{self, FaultChange, LinkTotals};
 
 use histories::history::machine::{MachineEvidence, Seen};
@@ -30,6 +31,15 @@ pub enum LeaderStatus {
     NotReported,
 }
 
+/// What a node last said of itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Standing {
+    pub is_candidate: bool,
+    pub term: Option<u64>,
+    /// How many writes it has acknowledged since the start of the run.
+    pub acknowledged: u64,
+}
+
 /// The nemesis's access to the system.
 pub trait World {
     /// Signals each node's whole process group, before doing anything else. Returns for each the pid, or
@@ -47,6 +57,10 @@ pub trait World {
     fn leader(&self) -> LeaderStatus;
     /// Number of client writes in progress at `node`.
     fn writes_under_way(&self, node: &str) -> u64;
+    /// Of each node, in the workload's order.
+    fn standings(&self) -> Vec<Standing>;
+    /// The latest new writes on the links, in order of time.
+    fn passages(&self) -> Vec<Passage>;
     fn record(&mut self, f: &str, change: FaultChange);
     /// Records that a node's process ended, and updates the display.
     fn exited(&mut self, node: &str, exit: &Exit, expected: bool);

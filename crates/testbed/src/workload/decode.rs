@@ -10,6 +10,7 @@ use super::render::{bases, check_command, example_facts, harness_word, render_wi
 use super::sections::{client, cluster, load, maelstrom, program};
 use super::{ClusterSpec, Overrides, Workload, WorkloadErrors, resolved, sections, vars};
 use crate::fault::roles::Role;
+use crate::fault::when::When;
 use crate::fault::{chaos, schedule};
 use checks::{CHECKS, CheckMode, Need};
 use dataplane::load::{LoadSpec, Route};
@@ -250,7 +251,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     {
         // A program is asked only for what the workload needs.
         if cluster.leader.is_none() && needs_status(root, load) {
-            client.probe.get_or_insert(client::DEFAULT_PROBE);
+            client.probe.get_or_insert(default_probe(root));
         }
         client.program.iter().for_each(|it| program::check(command, it, &cluster.nodes, load));
         protocol = client.program_protocol(load);
@@ -326,7 +327,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         && protocol.has("status")
         && needs_status(root, load)
     {
-        client.probe = Some(client::DEFAULT_PROBE);
+        client.probe = Some(default_probe(root));
     }
     let mut workload = Workload {
         name: name?,
@@ -361,16 +362,31 @@ fn needs_status(root: &Table, load: &LoadSpec) -> bool {
     let key = |table, name| root.table(table).is_some_and(|table| table.get(name).is_some());
     load.routes.values().any(|route| *route == Route::Leader)
         || key("cluster", "elect-within")
+        || awaits_election(root)
         || CHECKS.iter().any(|check| check.needs.contains(&Need::Status) && key("checks", check.name))
         || ["fault", "chaos", "request"]
             .into_iter()
             .any(|table| root.get(table).is_some_and(|entry| names_a_role(&entry.node)))
 }
 
+fn default_probe(root: &Table) -> std::time::Duration {
+    if awaits_election(root) { client::ELECTION_PROBE } else { client::DEFAULT_PROBE }
+}
+
+/// Whether a fault waits for a moment of an election.
+fn awaits_election(root: &Table) -> bool {
+    let Some(Val::List(faults)) = root.get("fault").map(|entry| &entry.node.val) else { return false };
+    faults.iter().any(|fault| {
+        let Val::Table(fault) = &fault.val else { return false };
+        let when = fault.get("when").map(|entry| &entry.node.val);
+        matches!(when, Some(Val::Text(word)) if When::from_word(word).is_some_and(When::needs_status))
+    })
+}
+
 /// Whether a fault selects its targets by role.
 fn names_a_role(node: &Node) -> bool {
     match &node.val {
-        Val::Text(text) => Role::from_name(text).is_some(),
+        Val::Text(text) => Role::from_name(text).is_some_and(|role| role.moment().is_none()),
         Val::List(items) => items.iter().any(names_a_role),
         Val::Table(table) => table.entries.iter().any(|entry| names_a_role(&entry.node)),
         _ => false,

@@ -33,6 +33,7 @@ mod vars;
 pub use command::{CommandError, OWN_FILE, find_command, resolve};
 pub use plain::PlainWorkload;
 pub use render::{NodeFacts, PeerFacts, RenderError, RenderedNode, render_node, render_setup};
+pub use sections::client::ELECTION_PROBE;
 pub use template::TemplateError;
 
 /// The word for whichever node leads when the request is due.

@@ -7,8 +7,7 @@ use toml::{Table, Value};
 
 use super::render::harness_word;
 use super::{ScheduledRequest, Workload};
-use crate::fault::pending::When;
-use crate::fault::schedule::{LONGEST, WRITING};
+use crate::fault::schedule::LONGEST;
 use crate::fault::{ScheduledFault, kinds};
 use document::units::{self, show_duration};
 
@@ -59,12 +58,13 @@ impl PlainWorkload {
             // A kind that would end by itself must be told to last until the heal.
             None => unsaid.map(|_| self.duration().map_or(LONGEST, |load| load.saturating_sub(fault.at))),
         };
-        let is_writing = fault.pending.as_ref().is_some_and(|pending| pending.when == When::Writing);
+        let pending = fault.pending.as_ref();
         let keys = [
             ("at", Some(time(fault.at))),
             ("for", lasting.map(|lasting| time(lasting.max(Duration::from_millis(1))))),
             (fault.f, Some(fault.written.value.clone())),
-            ("when", is_writing.then(|| WRITING.into())),
+            ("when", pending.and_then(|pending| pending.when.word()).map(Value::from)),
+            ("follows", pending.filter(|pending| pending.follows).map(|_| true.into())),
             ("optional", fault.drawn.then(|| true.into())),
             ("draws", fault.written.draws.map(|state| format!("{state:032x}").into())),
         ];

@@ -181,7 +181,8 @@ fn table(field: &Field<'_>, nodes: &[String]) -> Option<Partition> {
         with.word(COMPANY)?;
         let minority = minority(nodes.len());
         let one = match &target {
-            Target::One | Target::Role(Role::Leader | Role::Follower) => true,
+            Target::One => true,
+            Target::Role(role) => *role != Role::Followers,
             Target::Names(names) => names.len() == 1,
             _ => false,
         };
@@ -199,7 +200,7 @@ fn table(field: &Field<'_>, nodes: &[String]) -> Option<Partition> {
     if let Some(field) = section.field("bridge") {
         at_least_three(&field, nodes, "a bridge")?;
         let target = Target::decode(&field, nodes)?;
-        let role = matches!(&target, Target::Role(Role::Leader | Role::Follower));
+        let role = matches!(&target, Target::Role(role) if *role != Role::Followers);
         if !role
             && !matches!(&target, Target::One)
             && !matches!(&target, Target::Names(names) if names.len() == 1)

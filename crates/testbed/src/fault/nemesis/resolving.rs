@@ -1,9 +1,10 @@
 //! Resolves faults when they begin: their targets and their exact start.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use histories::history::nemesis::{Edge, Evidence};
 
+use super::watch::{Sight, View, Watch};
 use super::{Ineffective, Nemesis, NodeUnderFault, Reverse, Task, WaitingFault};
 use crate::fault::ScheduledFault;
 use crate::fault::pending::{Pending, When};
@@ -16,31 +17,45 @@ const RESOLVE_POLL: Duration = Duration::from_millis(10);
 /// How often to check for a write in progress, which may last less than a millisecond.
 const WRITE_POLL: Duration = Duration::from_micros(50);
 
+/// How often to look for another moment.
+const MOMENT_POLL: Duration = Duration::from_micros(500);
+
 impl<W: World> Nemesis<W> {
     /// Resolves the fault and returns evidence about its start. `None`: it cannot begin yet, or was given up.
     pub(super) fn resolve_fault(&mut self, fault: usize, now: Duration) -> Option<Evidence> {
         let Some(pending) = self.schedule[fault].pending.clone() else { return Some(Evidence::default()) };
-        let first = WaitingFault { since: now, resolved: None, why: String::new() };
+        let first =
+            WaitingFault { since: now, resolved: None, why: String::new(), lacks_moment: false, watch: None };
         let WaitingFault { since, resolved, .. } = *self.waiting.entry(fault).or_insert(first);
         let leading = self.world.leader();
-        let drawn = leading == LeaderStatus::NotReported;
+        let sight = match self.look(fault, pending.when, &leading) {
+            Ok(sight) => sight,
+            Err(why) => return self.wait(fault, (why.to_owned(), true), MOMENT_POLL, now),
+        };
+        let label = self.schedule[fault].label.clone();
+        let drawn = leading == LeaderStatus::NotReported
+            && pending.resolve_in_moment(&label, None, &sight.roles).is_err();
         let roles = self.roles(leading, &pending);
-        let mut effect = match pending.resolve(&self.schedule[fault].label, roles.as_ref().ok()) {
+        let mut effect = match pending.resolve_in_moment(&label, roles.as_ref().ok(), &sight.roles) {
             Ok(effect) => effect,
             Err(_) => {
                 let alone = |roles: Roles| format!("no node but the leader, {}, was up", roles.leader);
                 let why = roles.map_or_else(|why| why, alone);
-                self.waiting.entry(fault).and_modify(|waiting| waiting.why = why);
-                if now < since + self.resolve_within {
-                    self.tasks.push(Reverse((now + RESOLVE_POLL, Task::Begin(fault))));
-                } else {
-                    self.give_up(fault, now);
-                }
-                return None;
+                let poll = if sight.seen.is_empty() { RESOLVE_POLL } else { MOMENT_POLL };
+                return self.wait(fault, (why, false), poll, now);
             }
         };
+        // A fault on links has no target, so any node counts.
+        let is_meant = |node: &String| effect.target.is_empty() || effect.target.contains(node);
+        let seen = sight.seen.iter().find(|(node, _)| pending.when != When::Acknowledged || is_meant(node));
+        if seen.is_none() && pending.when == When::Acknowledged {
+            return self.wait(fault, ("its target acknowledged no write".to_owned(), true), MOMENT_POLL, now);
+        }
         if let Some(meant) = effect.label.strip_suffix(')').filter(|_| drawn) {
             effect.label = format!("{meant}, drawn: no node tells whether it leads)");
+        }
+        if let Some((node, what)) = seen {
+            effect.label += &format!(": {node} {what}");
         }
         let resolved = resolved.unwrap_or(now);
         self.waiting.entry(fault).and_modify(|waiting| {
@@ -68,6 +83,42 @@ impl<W: World> Nemesis<W> {
         Some(evidence)
     }
 
+    /// Looks whether the moment `when` has come for a waiting fault; the error says what is missing.
+    fn look(&mut self, fault: usize, when: When, leading: &LeaderStatus) -> Result<Sight, &'static str> {
+        if matches!(when, When::Due | When::Writing) {
+            return Ok(Sight::default());
+        }
+        let runs = |node: &NodeUnderFault| node.alive && node.ending.is_none() && !node.paused;
+        let view = View {
+            nodes: self.nodes.iter().map(|node| (node.name.as_str(), runs(node))).collect(),
+            standings: self.world.standings(),
+            leader: if let LeaderStatus::Node(leader) = leading { Some(leader.as_str()) } else { None },
+            passages: if when == When::Carried { self.world.passages() } else { Vec::new() },
+            links: &self.links_set,
+            now: Instant::now(),
+        };
+        let waiting = self.waiting.get_mut(&fault).ok_or("it does not wait")?;
+        waiting.watch.get_or_insert_with(|| Watch::new(&view)).look(when, &view)
+    }
+
+    /// Lets a fault try again after `poll`, unless it has waited long enough.
+    fn wait(
+        &mut self,
+        fault: usize,
+        (why, lacks_moment): (String, bool),
+        poll: Duration,
+        now: Duration,
+    ) -> Option<Evidence> {
+        let waiting = self.waiting.get_mut(&fault)?;
+        (waiting.why, waiting.lacks_moment) = (why, lacks_moment);
+        if now < waiting.since + self.resolve_within {
+            self.tasks.push(Reverse((now + poll, Task::Begin(fault))));
+        } else {
+            self.give_up(fault, now);
+        }
+        None
+    }
+
     /// Counts the writes in progress again immediately before the signals are sent, as some may have been
     /// answered since. Afterwards it would be too late: the writes of a killed node end with it.
     pub(super) fn note_writes(&mut self, fault: usize) {
@@ -84,10 +135,12 @@ impl<W: World> Nemesis<W> {
 
     /// Gives up a fault that found no target or write in time.
     pub(super) fn give_up(&mut self, fault: usize, now: Duration) {
-        let Some(WaitingFault { since, why, .. }) = self.waiting.remove(&fault) else { return };
+        let Some(WaitingFault { since, why, lacks_moment, .. }) = self.waiting.remove(&fault) else { return };
         let waited_s = now.saturating_sub(since).as_secs_f64();
         let why = if why.is_empty() {
             format!("no write was under way in the {waited_s:.1} s until the heal")
+        } else if lacks_moment {
+            format!("its moment did not come in {waited_s:.1} s: {why}")
         } else {
             format!("there was nobody to aim at for {waited_s:.1} s: {why}")
         };

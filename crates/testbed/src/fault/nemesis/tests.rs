@@ -11,7 +11,7 @@ use crate::fault::occurrence::Occurrence;
 use crate::fault::pending::When;
 use crate::fault::roles::Role;
 use crate::fault::target::Target;
-use crate::fault::world::LeaderStatus;
+use crate::fault::world::{LeaderStatus, Standing};
 use histories::history::machine::{MachineEvidence, Seen};
 use histories::seed::Rng;
 use tracer::{Counts, Disk, Skew};
@@ -133,6 +133,12 @@ impl World for FakeWorld {
         assert_eq!(node, "B");
         let mut writes = self.writes.lock().unwrap();
         if writes.is_empty() { 0 } else { writes.remove(0) }
+    }
+    fn standings(&self) -> Vec<Standing> {
+        vec![Standing::default(); 3]
+    }
+    fn passages(&self) -> Vec<dataplane::traffic::Passage> {
+        Vec::new()
     }
     fn record(&mut self, f: &str, change: FaultChange) {
         let edge = if change.edge == Edge::Begin { "begin" } else { "end" };
@@ -480,7 +486,7 @@ fn on(f: &'static str, role: Role, at_ms: u64, until_ms: u64, when: When) -> Sch
     let kind = find(f).unwrap();
     let fault = (kind.draw)(&mut draw, Target::Role(role)).into();
     let (at, until) = (Duration::from_millis(at_ms), Some(Duration::from_millis(until_ms)));
-    let occurrence = Occurrence { kind, at, until, when, drawn: false };
+    let occurrence = Occurrence { kind, at, until, when, follows: false, drawn: false };
     ScheduledFault { id: at_ms, ..occurrence.expand(&fault, &mut draw) }
 }
 
@@ -633,6 +639,22 @@ fn a_fault_during_a_write_begins_without_one_after_a_timeout() {
     assert!(said.contains(&"Kill B".to_owned()), "{said:?}");
     assert_eq!(world.recorded.lock().unwrap()[1].evidence.writes_under_way, Some(0));
     assert!(ineffective.is_empty(), "{ineffective:?}");
+}
+
+fn following(mut fault: ScheduledFault) -> ScheduledFault {
+    fault.pending.as_mut().unwrap().follows = true;
+    fault
+}
+
+#[test]
+fn a_fault_that_follows_begins_after_the_one_before_it() {
+    let world = led_by(&[Some("B")]);
+    *world.leaderless.lock().unwrap() = 20;
+    let first = on("pause", Role::Leader, 1, 20, When::Elected);
+    play_in(world.clone(), vec![first, following(on("pause", Role::Followers, 2, 20, When::Due))]);
+    let begun = begun(&world);
+    assert_eq!(begun[0], r#"["B"] pause leader after an election (B): B began to lead"#);
+    assert!(begun[1].contains("pause followers ("), "{begun:?}");
 }
 
 /// As `harness lab` does it.

@@ -131,6 +131,9 @@ pub(in crate::workload) fn is_maelstrom(protocol: &Val) -> bool {
     matches!(protocol, Val::Text(name) if name == maelstrom::NAME)
 }
 
+/// The default period of status probes if a fault waits for a moment of an election.
+pub const ELECTION_PROBE: Duration = Duration::from_millis(20);
+
 /// The default period of status probes.
 pub(in crate::workload) const DEFAULT_PROBE: Duration = Duration::from_millis(100);
 

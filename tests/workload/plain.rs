@@ -18,11 +18,12 @@ fn effects(fault: &ScheduledFault, nodes: &[String]) -> String {
     let ScheduledFault { id, f, target, label, at, until, demands, drawn, pending, .. } = fault;
     let mut text = format!("{id} {f} {target:?} {label} {at:?} {until:?} {demands:?} {drawn}");
     let Some(pending) = pending else { return text };
-    text += &format!(" {:?}", pending.when);
+    text += &format!(" {:?} {}", pending.when, pending.follows);
     for leader in nodes {
         let followers = nodes.iter().filter(|node| *node != leader).cloned().collect();
-        let effect = pending.resolve(label, Some(&Roles { leader: leader.clone(), followers })).unwrap();
-        text += &format!("\n{} {:?} {:?}", effect.label, effect.target, effect.demands);
+        // The roles of a moment are known only in a run.
+        let effect = pending.resolve(label, Some(&Roles { leader: leader.clone(), followers }));
+        text += &format!("\n{:?}", effect.map(|effect| (effect.label, effect.target, effect.demands)));
     }
     // Where no node tells whether it leads, the leader is drawn.
     if pending.resolve(label, None).is_err() {
@@ -34,6 +35,16 @@ fn effects(fault: &ScheduledFault, nodes: &[String]) -> String {
 fn load(text: &str, seed: u64) -> Workload {
     let overrides = Overrides { seed: Some(seed), ..Overrides::default() };
     Workload::parse(text, Path::new("w.toml"), &overrides).unwrap_or_else(|errors| panic!("{errors}"))
+}
+
+#[test]
+fn moments_and_chains_are_written() {
+    let text = built_in::text("pubsub/rare/during-election").unwrap();
+    let plain = written(&load(text, 1));
+    assert!(plain.contains("when = \"electing\"\nfollows = true\n"), "{plain}");
+    let wrong = text.replace("\"electing\"", "\"elected\"");
+    let errors = Workload::parse(&wrong, Path::new("w.toml"), &Overrides::default()).unwrap_err().to_string();
+    assert!(errors.contains("aims at the candidate") && errors.contains("when = \"electing\""), "{errors}");
 }
 
 /// Asserts that the plain form of `workload` means the same with another seed, and returns it.

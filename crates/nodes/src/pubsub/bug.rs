@@ -27,4 +27,14 @@ pub enum Bug {
     OffByOneTruncate,
     /// A vote compares only the last terms of two logs, not their lengths: a candidate without the last entries can win
     VotesForShorterLog,
+    /// A new leader discards the entries that it does not know to be committed, although its predecessor may have acknowledged them
+    DropsUncommitted,
+    /// A new leader assumes that its followers have its whole log, so it commits entries that only it has
+    MatchesOnElection,
+    /// A follower replaces a conflicting entry only by one of a later term
+    KeepsLaterTerm,
+    /// A vote compares only the lengths of two logs: a deposed leader with many uncommitted entries can win
+    VotesForLongerLog,
+    /// A late answer to a pre-vote counts as a vote
+    CountsPreVotes,
 }

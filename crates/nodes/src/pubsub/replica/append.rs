@@ -80,6 +80,7 @@ impl Replica {
         for (index, entry) in (prev_index + 1..).zip(entries.into_iter().skip(gone)) {
             match self.log.term(index) {
                 Some(term) if term == entry.term => continue,
+                Some(term) if term > entry.term && self.has(Bug::KeepsLaterTerm) => continue,
                 Some(_) => {
                     if self.has(Bug::OffByOneTruncate) {
                         self.log.truncate(index);

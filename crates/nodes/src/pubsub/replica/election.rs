@@ -43,9 +43,10 @@ impl Replica {
     pub(super) fn on_vote(&mut self, from: usize, term: u64, pre: bool, last: (u64, u64)) {
         // 5.4.1: a leader has all committed entries, because nodes only vote for candidates whose log is at least as
         // complete as their own.
-        let has_all = match self.has(Bug::VotesForShorterLog) {
-            true => last.0 >= self.log.last_term(),
-            false => last >= (self.log.last_term(), self.log.last()),
+        let has_all = match self.setup.bug {
+            Some(Bug::VotesForShorterLog) => last.0 >= self.log.last_term(),
+            Some(Bug::VotesForLongerLog) => last.1 >= self.log.last(),
+            _ => last >= (self.log.last_term(), self.log.last()),
         };
         if pre {
             let hears = self.heard_ms.is_some_and(|heard| self.now.awake_ms < heard + ELECTION_MIN_MS);
@@ -75,6 +76,8 @@ impl Replica {
             self.see_term(term);
             return;
         }
+        let stands = matches!(self.role, Role::Candidate { pre: false, .. });
+        let pre = pre && !(stands && self.has(Bug::CountsPreVotes));
         let expected = if pre { self.term + 1 } else { self.term };
         if let Role::Candidate { pre: asks, votes } = &mut self.role
             && *asks == pre
@@ -95,7 +98,15 @@ impl Replica {
 
     fn lead(&mut self) {
         self.notes.push(format!("leader of term {}", self.term));
-        let peer = Progress::new(self.log.last() + 1, self.now.awake_ms);
+        // After a restart it knows of no commit at all.
+        if self.has(Bug::DropsUncommitted) && self.commit > 0 {
+            self.log.truncate(self.commit);
+            self.log_changed(self.commit + 1);
+        }
+        let mut peer = Progress::new(self.log.last() + 1, self.now.awake_ms);
+        if self.has(Bug::MatchesOnElection) {
+            peer.matched = peer.next;
+        }
         self.leader = Some(self.setup.me);
         self.role = Role::Leader(Leading {
             peers: vec![peer; self.setup.members.len()],

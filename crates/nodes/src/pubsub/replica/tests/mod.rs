@@ -76,5 +76,7 @@ fn each_bug_causes_the_expected_violation() {
     found(Bug::OffByOneTruncate, |broken| {
         matches!(broken, AppliedDiffer(_) | LogsDiffer(_) | TopicsDiffer(_))
     });
+    found(Bug::DropsUncommitted, |broken| matches!(broken, LeaderLacks(_) | Lost(_) | AppliedDiffer(_)));
+    found(Bug::VotesForLongerLog, |broken| matches!(broken, LeaderLacks(_) | Lost(_) | AppliedDiffer(_)));
     found(Bug::VotesForShorterLog, |broken| matches!(broken, LeaderLacks(_) | Lost(_) | AppliedDiffer(_)));
 }

@@ -47,8 +47,9 @@ fn replicas_that_diverged_after_a_partition_or_went_back() {
     let violation = only(build.judge("convergence").violations);
     assert_eq!(violation.nodes, ["B", "C"]);
     assert_eq!(
-        &*violation.cause,
-        "\"partition A | B C 0.2–0.5 s\" was in force when A took the write, and B never showed it."
+        (&*violation.cause, violation.faults.len()),
+        ("", 1),
+        "a fault that was in force need not be the cause"
     );
 
     let build = history("disk")

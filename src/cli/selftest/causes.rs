@@ -56,7 +56,7 @@ const CAUSES: &[(&str, &str, &[&str])] = &[
         ],
     ),
     ("pubsub", "no-fsync", &["not after it was restarted", "it was not on"]),
-    ("pubsub", "votes-for-shorter-log", &["had never been sent"]),
+    ("pubsub", "votes-for-shorter-log", &["was elected (term"]),
     ("pubsub", "dedup-evicts", &["as the same message each time"]),
     ("pubsub", "dedup-local", &["as the same message each time"]),
     ("pubsub", "vote-twice", &["did not keep its term over a restart"]),

@@ -39,8 +39,8 @@ fn a_message_that_needs_several_rounds() {
     let once = "A sent it to C only once at 0.071 s";
     let usual = "What C delivered had been sent to it at least 2 times.";
     assert_eq!(told(2, false), format!("{once}. {usual}"));
-    assert_eq!(told(2, true), format!("{once}, 1 ms before \"partition C 0.1–0.1 s\". {usual}"));
-    assert_eq!(told(1, false), "A sent it to C at 0.071 s, without a fault that kept it from arriving.");
+    assert_eq!(told(2, true), format!("{once}. {usual}"), "the partition may be there by chance");
+    assert_eq!(told(1, false), "");
 }
 
 #[test]
@@ -65,10 +65,7 @@ fn a_message_that_came_too_late_to_be_delivered() {
         cause_if_received(&chat, &[(["A", "C", "a"], came_ms)], "gap")
     };
     assert_eq!(told(31), "C delivered b at 0.020 s, 10 ms before a came to it.");
-    assert_eq!(
-        told(15),
-        "A sent it to C at 0.012 s, during \"delay A 0.0–0.1 s\", and it came there at 0.015 s."
-    );
+    assert_eq!(told(15), "");
 }
 
 #[test]

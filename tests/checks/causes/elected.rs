@@ -8,6 +8,13 @@ pub fn leads(topic: Topic, ms: u64, node: &str, term: u64) -> Topic {
     topic.op([ms, ms + 1], "ok", "status", node, "null", &told)
 }
 
+/// The cause if C was elected without the message `name`.
+fn lacked(term: u64, name: &str) -> String {
+    format!(
+        "C was elected (term {term}) although it lacked an acknowledged write: it had never received {name}, though B had."
+    )
+}
+
 /// A acknowledges b, which B received, and is killed. C leads next.
 #[test]
 fn a_leader_that_was_never_sent_the_message() {
@@ -20,11 +27,10 @@ fn a_leader_that_was_never_sent_the_message() {
         cause(log.agree(&["a"]).history(), messages, ("log", "lost-acknowledged"))
     };
     let never = "No node ever showed it in its log.";
-    let lacked = |next: &str| format!("The {next}, had never been sent it, though B had.");
-    assert_eq!(told(2, None, None), lacked("next leader, C (term 2)"));
-    assert_eq!(told(4, None, None), lacked("next known leader, C (term 4)"));
+    assert_eq!(told(2, None, None), lacked(2, "it"));
+    assert_eq!(told(4, None, None), lacked(4, "it"));
     assert_eq!(told(2, Some(35), None), never, "C had it, too");
-    assert_eq!(told(2, Some(950), None), lacked("next leader, C (term 2)"), "too late");
+    assert_eq!(told(2, Some(950), None), lacked(2, "it"), "too late");
     assert_eq!(told(2, None, Some("B")), never, "B may have lost it");
     assert_eq!(told(1, None, None), never, "it may have led before");
 }
@@ -36,7 +42,7 @@ fn a_restart_that_only_shows_the_loss_is_no_cause() {
     let log = leads(log, 500, "C", 2).shows([600, 610], "B", &["a", "b"]).killed("B", 700, 800);
     let messages = [vec![sent("A", "B", "b", 31)], others("A", "C", 9)].concat();
     let told = cause(log.agree(&["a"]).history(), messages, ("log", "vanished"));
-    assert_eq!(told, "The next leader, C (term 2), had never been sent it, though B had.");
+    assert_eq!(told, lacked(2, "it"));
 }
 
 /// C forwards b to A, which replicates it to B, echoes it in its response to C, and is killed. C leads next.
@@ -53,10 +59,10 @@ fn a_leader_that_had_only_passed_the_message_on() {
     };
     assert_eq!(
         told(None),
-        "The next leader, C (term 2), had only passed it on as a follower. It was replicated to B, but not to C."
+        "C was elected (term 2) although it lacked an acknowledged write: it had only passed it on as a follower. It was replicated to B, but not to C."
     );
     for replicated in [33, 45] {
-        assert!(!told(Some(replicated)).contains("next leader"), "{replicated}");
+        assert!(!told(Some(replicated)).contains("elected"), "{replicated}");
     }
 }
 
@@ -69,8 +75,8 @@ fn a_leader_that_was_never_sent_a_message_that_its_log_lacks() {
         messages.extend(to_c.map(|ms| sent("A", "C", "b", ms)));
         cause(log.history(), messages, ("log", "diverged"))
     };
-    assert!(told(None).ends_with("The next leader, C (term 2), had never been sent b, though B had."));
-    assert!(!told(Some(35)).contains("leader"));
+    assert!(told(None).ends_with(&lacked(2, "b")));
+    assert!(!told(Some(35)).contains("elected"));
 }
 
 /// B passes b on to A, gets it back and keeps it. A is killed, and follows C, which leads next.
@@ -84,8 +90,8 @@ fn a_follower_that_alone_keeps_what_the_next_leader_lacked() {
         messages.extend(to_c.map(|ms| sent("A", "C", "b", ms)));
         cause(log.ends(&["a", "c"], &["a", "b"], &["a", "c"]).history(), messages, ("log", "diverged"))
     };
-    assert!(told(None).ends_with("The next leader, C (term 2), had never been sent b, though B had."));
-    assert!(!told(Some(35)).contains("leader"));
+    assert!(told(None).ends_with(&lacked(2, "b")));
+    assert!(!told(Some(35)).contains("elected"));
 }
 
 /// B passes b on to A and acknowledges it at once. A is cut off, so it has not voted for C.
@@ -94,7 +100,7 @@ fn a_message_that_only_the_old_leader_had_says_nothing_of_votes() {
     let log = leads(topic(), 5, "A", 1).publish([10, 20], "A", "a").publish([30, 40], "B", "b");
     let messages = [vec![sent("B", "A", "b", 31)], others("A", "C", 9)].concat();
     let told = cause(leads(log, 500, "C", 2).agree(&["a"]).history(), messages, ("log", "lost-acknowledged"));
-    assert!(!told.contains("next leader"), "{told}");
+    assert!(!told.contains("elected"), "{told}");
 }
 
 #[test]
@@ -104,7 +110,6 @@ fn a_restart_is_not_the_only_explanation_after_an_election() {
         let log = log.shows([100, 110], "B", &["a", "b"]).killed(restarted, 200, 300).killed("B", 700, 800);
         cause(leads(log, 500, "C", 2).agree(&["a"]).history(), Vec::new(), ("log", "lost-acknowledged"))
     };
-    let both = "Perhaps C was elected without it (term 2), or B lost it in a restart.";
-    assert!(told("A").ends_with(both), "{}", told("A"));
+    assert!(told("A").starts_with("B still had it at 0.110 s, but not at "), "{}", told("A"));
     assert_eq!(told("C"), "B still had it at 0.110 s, but not after it was restarted.");
 }

@@ -5,7 +5,6 @@ use harness::history::SentWrites;
 use harness::history::sent::SentWrite;
 
 use crate::build::history;
-use crate::build::quorum::{Said, quorum};
 use crate::causes::sent::{answered, cause, cause_with, others, sent};
 use crate::chat::chat;
 use crate::events;
@@ -27,8 +26,7 @@ fn a_restart_after_another_write_had_been_shown() {
         cause(build.ends(&held, &held, &[]).parse(), messages, ("lww", "lost-update"))
     };
     assert_eq!(told(3), "C was restarted at 0.500 s, and C never showed it since.");
-    let confirmed = "A sent it to C at 0.205 s, and C answered `200 {}`.";
-    assert_eq!(told(1), confirmed, "it did not have it before the restart either");
+    assert_eq!(told(1), "", "it did not have it before the restart either");
 }
 
 /// B sent the others a write that it never acknowledged, and was killed.
@@ -206,19 +204,6 @@ fn an_entry_that_was_not_on_the_disk() {
     assert_eq!(told(&[], 9), "A acknowledged it without ever sending it to another node.");
 }
 
-/// A answered only after C had acknowledged the write.
-#[test]
-fn the_replica_on_which_an_acknowledgement_rests() {
-    let old: &[(&str, i64, &str)] = &[("k", 1, "1")];
-    let build = quorum("disk", 2, 2)
-        .does(1, "A", Said::write("k", 1, "1", ""), [100, 110])
-        .does(1, "C", Said::write("k", 2, "2", ""), [200, 210])
-        .settles(old, old, old);
-    let sent = |to, ms| answered(sent("C", to, "2", ms), ms + 1, "200 {}");
-    let told = cause(build.parse(), vec![sent("A", 250), sent("B", 203)], ("quorum", "lost-acknowledged"));
-    assert_eq!(told, "C sent it to B at 0.203 s, and B answered `200 {}`.");
-}
-
 /// B is restarted twice. Its final log has everything twice.
 #[test]
 fn only_a_restart_that_is_known_to_have_repeated_the_log_is_named() {
@@ -269,15 +254,4 @@ fn a_follower_that_passed_a_message_on_and_refused_it_later() {
             "{told}"
         );
     }
-}
-
-#[test]
-fn a_follower_that_passed_a_message_on_and_never_got_it_back() {
-    let told = |replicator: &str| {
-        let log = topic().publish([10, 20], "A", "a").publish([30, 40], "C", "b");
-        let messages = vec![answered(sent("C", "A", "b", 31), 35, "ok"), sent(replicator, "B", "b", 32)];
-        cause(log.ends(&["a", "b"], &["a", "b"], &["a"]).history(), messages, ("log", "diverged"))
-    };
-    assert!(told("A").ends_with("C had only passed b on to A, and acknowledged it at 0.040 s."));
-    assert!(told("C").ends_with("C had acknowledged b itself at 0.040 s."), "C led");
 }

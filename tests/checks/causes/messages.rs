@@ -5,7 +5,7 @@ use harness::check::logged::nearby_error;
 use harness::history::sent::SentWrite;
 use harness::history::{History, SentWrites};
 
-use crate::causes::sent::{self, sent};
+use crate::causes::sent::{self, answered, sent};
 use crate::chat::{Chat, chat};
 use crate::topics::{Topic, topic};
 
@@ -116,10 +116,10 @@ fn a_message_that_a_subscriber_lacks() {
     assert_eq!(told("A", &["a", "b", "c"], others()), own);
     let never = "No message with b ever came to B, which received 7 other writes.";
     assert_eq!(told("A", &["a", "c"], others()), never);
-    let came = |ms| told("A", &["a", "c"], vec![sent("A", "B", "b", ms)]);
+    let came = |ms| told("A", &["a", "c"], vec![answered(sent("A", "B", "b", ms), ms + 1, "409")]);
     assert!(came(35).starts_with("A sent b to B at 0.035 s"), "{}", came(35));
     assert_eq!(came(900), "", "that was after the gap");
-    assert_eq!(told("B", &["a", "c"], others()), "B had acknowledged b itself at 0.040 s.");
+    assert_eq!(told("B", &["a", "c"], others()), "", "B took it itself");
 }
 
 /// B sends a subscriber a and c, but not b, which its log has in the end.

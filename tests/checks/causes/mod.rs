@@ -5,6 +5,7 @@ pub mod deposed;
 pub mod elected;
 pub mod lost;
 pub mod messages;
+pub mod misleading;
 pub mod overtaken;
 pub mod quorum;
 pub mod reads;

@@ -19,21 +19,12 @@ fn an_older_write_that_came_after_a_newer_one() {
     let newer = |ms| answered(sent("A", "B", "2", ms), ms + 1, "200 {}");
     let after = "A sent B the older 1 at 0.300 s, 88 ms after B had received 2, and B holds it in the end.";
     assert_eq!(told(vec![newer(211), sent("A", "B", "1", 300)]), after);
-    let confirmed = "A sent it to B at 0.211 s, and B answered `200 {}`.";
-    assert_eq!(told(vec![sent("A", "B", "1", 205), newer(211)]), confirmed, "it came before");
-    assert_eq!(
-        told(vec![newer(211), sent("A", "B", "1", 300), newer(400)]),
-        confirmed,
-        "the newer one came last"
-    );
+    assert_eq!(told(vec![sent("A", "B", "1", 205), newer(211)]), "", "it came before");
+    assert_eq!(told(vec![newer(211), sent("A", "B", "1", 300), newer(400)]), "", "the newer one came last");
     let answer = |asked: &str| {
         told(vec![newer(211), SentWrite { asked: Some(asked.into()), ..sent("A", "B", "1", 300) }])
     };
-    assert_eq!(
-        [answer("GET /all"), answer("GET /key/k")],
-        [after, confirmed],
-        "B may only have asked for a client"
-    );
+    assert_eq!([answer("GET /all"), answer("GET /key/k")], [after, ""], "B may only have asked for a client");
     // Without an answer, messages that come at almost the same time may be read in another order.
     let unanswered = |ms| told(vec![sent("A", "B", "2", 211), sent("A", "B", "1", ms)]);
     assert!(unanswered(400).starts_with("A sent B the older 1 at 0.400 s"), "{}", unanswered(400));
@@ -73,8 +64,7 @@ fn a_read_of_an_older_write_that_came_late() {
     let late = "The older 1 that A had sent B came there only at 0.209 s, 1 ms after B had received 2";
     let session = ("read-your-writes", "read-your-writes");
     assert_eq!(told(2, 209, session), format!("{late}, and B answered with it."));
-    let before = "A had sent it to B, and B had answered `200 {}` at 0.208 s, before it was asked.";
-    assert_eq!(told(2, 207, session), before);
+    assert!(!told(2, 207, session).contains("older"), "{}", told(2, 207, session));
     // A had 2 itself, but asked B as well.
     let strong = ("quorum", "stale-strong-read");
     assert_eq!(told(2, 209, strong), format!("A itself had it. {late}."));
@@ -96,9 +86,8 @@ fn concurrent_writes_of_which_nodes_kept_different_ones() {
         let (one, other) = ([("k", 1, "")], [("k", 2, "")]);
         cause(build.ends(&one, &other, &other).parse(), messages, ("convergence", "diverged"))
     };
-    let kept = "A, B and C got all of these writes and kept different ones";
-    assert_eq!(told("B", 100), format!("{kept}: they have no common rule for which one wins."));
-    assert_eq!(told("B", 200), format!("{kept}."), "the second began after the first");
+    let kept = "A, B and C got all of these writes and kept different ones.";
+    assert_eq!([100, 200].map(|ms| told("B", ms)), [kept; 2]);
     assert_eq!(told("C", 100), "", "B never got 1");
 }
 
@@ -115,13 +104,12 @@ fn a_node_that_confirms_what_it_ignores() {
         let messages = vec![answered(sent("A", "B", "1", came_ms), came_ms + 1, "200 {}")];
         cause(build.settles(new, old, old).parse(), messages, kind)
     };
-    let took = |ms: u64| format!("A sent it to B at 0.{ms} s, and B answered `200 {{}}`.");
     let term = "B was in term 3 at 0.405 s, and no leader was ever seen in a later term than 1: it took nothing from them \
                 any more.";
     for kind in [("convergence", "diverged"), ("quorum", "too-few-replicas")] {
-        assert_eq!(told(500, kind), format!("{} {term}", took(500)));
-        assert_eq!(told(300, kind), format!("{} {term}", took(300)), "it went ahead between the two answers");
-        assert_eq!(told(150, kind), took(150), "it was not ahead yet");
+        assert_eq!(told(500, kind), term);
+        assert_eq!(told(300, kind), term, "it went ahead between the two answers");
+        assert_eq!(told(150, kind), "", "it was not ahead yet");
     }
 }
 
@@ -148,7 +136,7 @@ fn an_exchange_of_whole_states_that_brings_back_older_values() {
         cause(build.ends(&old, &old, &new).parse(), of_b.chain(of_c).collect(), ("convergence", "diverged"))
     };
     let brought = |at: &str, after: &str| {
-        format!("B sent A the older 1 among other writes at {at} s, {after}, and A holds it in the end.")
+        format!("B sent A the older 1 at {at} s, {after}, and A holds it in the end.")
     };
     assert_eq!(told(None, &[150, 250, 350], &[]), brought("0.250", "40 ms after A had acknowledged 2"));
     let again = brought("0.450", "150 ms after A had received 2");
@@ -156,9 +144,7 @@ fn an_exchange_of_whole_states_that_brings_back_older_values() {
     assert!(!told(None, &[150, 250], &[300]).contains("older"), "the newer one came last");
     assert!(!told(None, &[150], &[]).contains("older"), "it came before");
     let had = "A had it at 0.230 s and lost it again, without a restart.";
-    let sent = format!("{had} B had sent it 1 among other writes at 0.250 s.");
-    assert_eq!(told(Some(220), &[150, 250, 350, 450], &[]), sent);
-    assert_eq!(told(Some(220), &[120, 130, 140, 150, 160], &[]), had, "later ones are not recorded");
+    assert_eq!(told(Some(220), &[150, 250, 350, 450], &[]), had);
 }
 
 /// A read shows the older 1, which B repeats more often than is recorded.

@@ -93,14 +93,3 @@ fn an_older_value_that_was_stored_from_an_answer() {
     );
     assert!(!told(500).contains("older"), "it still had it after that");
 }
-
-#[test]
-fn a_write_that_came_only_in_an_answer() {
-    let told = |message| {
-        let build = history("disk").write(0, "A", ("k", 1), "1A", [100, 110]);
-        let held = [("k", 1, "1A")];
-        cause(build.ends(&held, &[], &held).parse(), vec![message], ("convergence", "diverged"))
-    };
-    assert!(told(answer("A", "B", "1", 300)).contains("at 0.300 s, in its answer to `GET k`"));
-    assert!(!told(sent("A", "B", "1", 300)).contains("answer"));
-}

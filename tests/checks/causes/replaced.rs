@@ -144,7 +144,7 @@ fn a_read_that_misses_what_its_node_had_sent_on() {
 }
 
 #[test]
-fn a_copy_that_a_node_had_confirmed() {
+fn that_a_node_confirmed_a_copy_does_not_explain_its_loss() {
     let told = |answer: &str| {
         let build = quorum("disk", 2, 2).does(1, "A", Said::write("k", 1, "1", ""), [100, 110]).does(
             1,
@@ -157,8 +157,7 @@ fn a_copy_that_a_node_had_confirmed() {
         let messages = vec![SentWrite { answer: Some(answer), ..sent("A", "B", "2", 203) }];
         cause(build.settles(new, old, old).parse(), messages, ("quorum", "too-few-replicas"))
     };
-    let confirmed = "A sent it to B at 0.203 s, and B answered `200 {\"success\": true}`.";
-    assert_eq!(told("200 {\"success\": true}"), confirmed);
+    assert_eq!(told("200 {\"success\": true}"), "");
     assert_eq!(told("500"), "");
 }
 

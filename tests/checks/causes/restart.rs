@@ -15,11 +15,10 @@ fn a_write_that_was_confirmed_before_a_restart() {
         let messages = vec![answered(sent("A", "C", "2", 201), 202, answer)];
         cause(build.ends(&new, &new, &old).parse(), messages, ("convergence", "diverged"))
     };
-    let sent = |answer: &str| format!("A sent it to C at 0.201 s, and C answered `{answer}`.");
-    let restarted = "C was restarted at 0.500 s, and C never showed it since.";
-    assert_eq!(told("200 {}", 600), format!("{restarted} {}", sent("200 {}")));
-    assert_eq!(told("200 {}", 300), sent("200 {}"), "it did not have it before the restart either");
-    assert_eq!(told("500 {}", 600), sent("500 {}"), "it had not confirmed it");
+    assert_eq!(told("200 {}", 600), "C was restarted at 0.500 s, and C never showed it since.");
+    assert_eq!(told("200 {}", 300), "", "it did not have it before the restart either");
+    let failed = "A sent it to C at 0.201 s, and C answered `500 {}`.";
+    assert_eq!(told("500 {}", 600), failed, "it had not confirmed it");
 }
 
 #[test]
@@ -47,7 +46,7 @@ fn a_process_that_ended_before_it_had_sent_a_write() {
     assert_eq!(told(2210, [Some(2150), None]), never("2.0 s", 10), "it sends its writes so late");
     for (ended_ms, sent_ms) in [(710, [None, Some(215)]), (2210, [Some(111), None])] {
         let told = told(ended_ms, sent_ms);
-        assert!(!told.is_empty() && !told.contains("ended"), "{told}");
+        assert!(!told.contains("ended"), "{told}");
     }
 }
 
@@ -83,20 +82,15 @@ fn a_restarted_node_that_lacks_a_write_was_sent_it_again_or_not() {
         assert_eq!(told(shown, vec![]), format!("{restarted} {never}."));
         let other = told(shown, vec![sent("B", "C", "700", 600)]);
         assert_eq!(other, format!("{restarted} {never}, which received other writes."));
+        let refused = answered(sent("B", "C", "700", 600), 601, "409");
+        assert_eq!(told(shown, vec![refused]), format!("{restarted} {never}."));
         let answer = SentWrite { asked: Some("GET /k7".into()), ..sent("B", "C", "700", 600) };
         assert_eq!(told(shown, vec![answer]), format!("{restarted} {never}."));
     }
     let again = |text: &str| vec![answered(sent("B", "C", "1", 600), 601, text)];
-    assert_eq!(
-        told(true, again("200 {}")),
-        format!("{had} After the restart B sent it to C at 0.600 s, and C answered `200 {{}}`.")
-    );
-    assert_eq!(
-        told(false, again("200 {}")),
-        "B sent it to C at 0.600 s, after C's restart at 0.500 s, and C answered `200 {}`."
-    );
+    assert_eq!([true, false].map(|shown| told(shown, again("200 {}"))), [had, ""]);
     let refused =
-        format!("{restarted} After the restart B sent it to C at 0.600 s, and C answered `400 {{}}`.");
+        format!("{restarted} After the restart B sent it to C at 0.600 s, which refused it: `400 {{}}`.");
     assert_eq!(told(false, again("400 {}")), refused);
     let often = (0..4).map(|time| sent("A", "C", "1", 120 + time)).collect();
     assert_eq!(told(true, often), had, "later messages were not recorded");

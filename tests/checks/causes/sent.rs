@@ -63,10 +63,7 @@ fn a_write_that_a_node_lacks() {
     let never = "No message with it ever came to C, which received 12 other writes.";
     assert_eq!(told(vec![], others("A", "C", 12)), never);
     assert_eq!(told(vec![], others("A", "C", 2)), "", "writes may not be recognised on this link");
-    assert_eq!(
-        told(vec![first()], vec![]),
-        "A sent it to C at 0.201 s, without a fault that kept it from arriving."
-    );
+    assert_eq!(told(vec![first()], vec![]), "", "a message that arrived explains nothing");
     let refused = || answered(first(), 202, "400 {\"error\":\"ts\"}");
     assert_eq!(
         told(vec![refused()], vec![]),
@@ -74,7 +71,7 @@ fn a_write_that_a_node_lacks() {
     );
     assert_eq!(
         told(vec![answered(first(), 202, "200 {}"), refused()], vec![]),
-        "A sent it to C at 0.201 s, and C answered `200 {}`.",
+        "",
         "what was taken once was not refused"
     );
     let failed = answered(first(), 202, "500 {}");
@@ -93,8 +90,8 @@ fn a_write_that_a_node_lacks() {
     let often = || (0..5).map(|again| sent("A", "C", "2", 205 + again));
     assert_eq!(
         told([sent("B", "C", "2", 201)].into_iter().chain(often()).collect(), vec![]),
-        "A sent it to C at 0.205 s, and again after that.",
-        "B sent it only once"
+        "",
+        "what became of later ones is not recorded"
     );
     let many = (0..5).map(|again| answered(sent("A", "C", "2", 201 + again), 210, "400 {}")).collect();
     assert_eq!(
@@ -104,11 +101,7 @@ fn a_write_that_a_node_lacks() {
     );
     let taken =
         (0..5).map(|again| answered(sent("A", "C", "2", 201 + again), 210 + again, "200 {}")).collect();
-    assert_eq!(
-        told(taken, vec![]),
-        "A sent it to C at 0.201 s, and C answered `200 {}`.",
-        "the others carried it again, with later writes"
-    );
+    assert_eq!(told(taken, vec![]), "", "the others carried it again, with later writes");
     let lost = || SentWrite { lost: true, ..first() };
     let once = "A sent it to C only once, and that message was lost.";
     assert_eq!(told(vec![lost()], vec![]), once);
@@ -126,7 +119,7 @@ fn a_node_whose_term_ran_ahead_before_the_write_came() {
         cause(build.parse(), vec![sent("A", "B", "1", came_ms)], ("convergence", "diverged"))
     };
     assert!(told(300).starts_with("B was in term 3 at 0.205 s"), "{}", told(300));
-    assert!(told(105).starts_with("A sent it to B"), "it came before: {}", told(105));
+    assert_eq!(told(105), "", "it came before");
 }
 
 #[test]
@@ -141,9 +134,7 @@ fn a_node_that_was_emptied_after_it_had_taken_the_write() {
     };
     let restarted = "C was restarted at 0.500 s, and C never showed it since.";
     assert_eq!(told(&[210, 220, 230, 240, 250]), restarted);
-    let again = told(&[210, 700]);
-    let told_again = "A sent it to C at 0.700 s, after C's restart at 0.500 s, and C answered `200 {}`.";
-    assert_eq!(again, told_again);
+    assert_eq!(told(&[210, 700]), "", "it was sent again after the restart");
 }
 
 #[test]
@@ -193,14 +184,9 @@ fn a_write_that_was_sent_during_a_fault() {
     let during = "A sent it to C at 0.250 s, during \"partition 0.2–0.3 s\"";
     let once = told("partition", &[201, 250]);
     assert!(once.ends_with(&format!("{during}, and nobody sent it there again after that.")), "{once}");
-    let again = told("partition", &[201, 350]);
-    assert!(
-        again.ends_with("A sent it to C at 0.350 s, without a fault that kept it from arriving."),
-        "{again}"
-    );
+    assert_eq!(told("partition", &[201, 350]), "");
     for loses_nothing in ["delay", "jitter", "pause", "throttle", "drop"] {
-        let arrived = told(loses_nothing, &[201]);
-        assert!(arrived.ends_with("without a fault that kept it from arriving."), "{arrived}");
+        assert_eq!(told(loses_nothing, &[201]), "");
     }
 }
 
@@ -293,22 +279,6 @@ fn a_read_that_ignored_an_answer() {
     };
     assert_eq!(told(305), "C had sent it to B at 0.305 s, before B answered.");
     assert!(!told(315).contains("C had sent it"), "{}", told(315));
-}
-
-#[test]
-fn a_read_of_a_node_that_had_confirmed_a_newer_write() {
-    let told = |ms: u64| {
-        let build = history("disk")
-            .write(0, "A", ("k", 1), "1A", [100, 110])
-            .write(0, "A", ("k", 2), "2A", [200, 210])
-            .read(1, "B", ("k", Some(2)), "2A", [230, 240])
-            .read(1, "B", ("k", Some(1)), "1A", [300, 310]);
-        let messages = vec![answered(sent("A", "B", "2", ms), ms + 1, "200 {}")];
-        cause(build.agree(&[("k", 2, "2A")]).parse(), messages, ("monotonic-reads", "monotonic-reads"))
-    };
-    let had = "A had sent it to B, and B had answered `200 {}` at 0.221 s, before it was asked.";
-    assert_eq!(told(220), had);
-    assert!(!told(320).contains("before it was asked"), "{}", told(320));
 }
 
 #[test]
@@ -432,14 +402,14 @@ fn messages_of_chats_and_logs() {
 fn an_answer_that_names_a_message_does_not_bring_it() {
     let told = |before: Vec<SentWrite>| {
         let log = topic().publish([10, 20], "A", "a").publish([30, 40], "C", "b");
-        let messages = [before, vec![sent("A", "C", "b", 35)], others("A", "C", 9)].concat();
+        let messages =
+            [before, vec![SentWrite { lost: true, ..sent("A", "C", "b", 35) }], others("A", "C", 9)].concat();
         cause(log.ends(&["a", "b"], &["a", "b"], &["a"]).history(), messages, ("log", "diverged"))
     };
     let lacks = "C lacks 1 of the 2 messages in A's log.";
-    let brought = format!("{lacks} A sent b to C at 0.035 s, without a fault that kept it from arriving.");
+    let brought = format!("{lacks} A sent b to C only once, and that message was lost.");
     assert_eq!(told(vec![]), brought);
-    let own = format!("{lacks} C had acknowledged b itself at 0.040 s.");
-    assert_eq!(told(vec![sent("C", "A", "b", 32)]), own, "C had sent it to A");
+    assert_eq!(told(vec![sent("C", "A", "b", 32)]), lacks, "C had sent it to A");
     let lost = SentWrite { lost: true, ..sent("C", "A", "b", 32) };
     assert_eq!(told(vec![lost]), brought, "A cannot have answered that");
 }
@@ -458,11 +428,8 @@ fn entries_that_a_node_lost_when_it_was_restarted() {
         "C still had b at 0.061 s, but not after it was restarted."
     );
     assert_eq!(told(&[], &[35]), "A sent b to C at 0.035 s, before C was restarted at 0.200 s.");
-    let arrived = |ms: &str| format!("A sent b to C at {ms} s, without a fault that kept it from arriving.");
-    assert_eq!(told(&[(60, &["a"])], &[35]), arrived("0.035"), "it had not taken it before the restart");
-    let again =
-        "A sent b to C at 0.300 s, after C's restart at 0.200 s, without a fault that kept it from arriving.";
-    assert_eq!(told(&[], &[35, 300]), again);
+    assert_eq!(told(&[(60, &["a"])], &[35]), "", "it had not taken it before the restart");
+    assert_eq!(told(&[], &[35, 300]), "", "it was sent again");
 }
 
 #[test]
@@ -496,21 +463,6 @@ fn deletes_that_never_reach_another_node() {
     );
     assert!(told(3).ends_with("still holds 3 of the 3 keys that were deleted at A and not written again."));
     assert_eq!(told(1), "");
-}
-
-#[test]
-fn a_node_that_sent_on_what_it_lacks_had_it() {
-    let told = |messages: Vec<SentWrite>| {
-        let log = topic().publish([10, 20], "A", "a").publish([30, 40], "A", "b");
-        cause(log.ends(&["a", "b"], &["a", "b"], &["a"]).history(), messages, ("log", "diverged"))
-    };
-    let first = || answered(sent("A", "C", "b", 35), 36, "timeout");
-    let lacks = "C lacks 1 of the 2 messages in A's log. A sent b to C at 0.035 s, and C";
-    assert_eq!(told(vec![first()]), format!("{lacks} answered `timeout`."));
-    // A's resend after C sent it to A is indistinguishable from a response.
-    let later = || answered(sent("A", "C", "b", 60), 61, "ok");
-    let again = vec![first(), sent("C", "A", "b", 50), sent("C", "B", "b", 50), later()];
-    assert_eq!(told(again), format!("{lacks} sent it on to B at 0.050 s."));
 }
 
 #[test]
@@ -552,32 +504,18 @@ fn a_clock_that_goes_back_to_what_it_receives() {
     let back = "A's clock goes back without a restart: it gave ts 9, and later ts 7.";
     let received = |ms: u64| vec![answered(sent("B", "A", "2", ms), ms + 1, "200")];
     assert_eq!(told(received(150)), format!("{back} In between it had received ts 5 from B."));
+    assert_eq!(told(vec![answered(sent("B", "A", "2", 150), 151, "409")]), back, "it refused it");
     assert_eq!(told(received(90)), back, "it came before");
     assert_eq!(told(received(205)), back, "it may have come after");
 }
 
 /// Of the nodes that lack a write, the cause is about one that no fault excuses.
 #[test]
-fn a_sender_that_waits_for_one_node_and_forgets_the_next() {
-    let answers: Vec<SentWrite> =
-        others("A", "B", 9).into_iter().map(|sent| answered(sent, 151, "200")).collect();
-    let told = |tries: &[u64], unclear| {
-        let (new, old) = ([("k", 2, "2A")], [("k", 1, "1A")]);
-        let build = history("disk")
-            .write(0, "A", ("k", 1), "1A", [100, 110])
-            .write(0, "A", ("k", 2), "2A", [200, 210])
-            .restart("B", 190, 400);
-        let tries = tries.iter().map(|ms| SentWrite { unclear, ..sent("A", "B", "2", *ms) }).collect();
-        let messages = [tries, answers.clone(), others("A", "C", 9)].concat();
-        cause(build.ends(&new, &old, &old).parse(), messages, ("convergence", "diverged"))
-    };
-    let never = "No message with it ever came to C, which received 9 other writes.";
-    assert_eq!(
-        told(&[201, 230], false),
-        format!("{never} A sent it to B 2 times, and got no answer within 5.0 s.")
-    );
-    assert_eq!(told(&[201], false), never);
-    assert_eq!(told(&[201, 230], true), never, "what came back may have been the answer");
+fn a_node_that_was_down_is_not_the_one_to_explain() {
+    let (new, old) = ([("k", 2, "2A")], [("k", 1, "1A")]);
+    let build = two_writes().restart("B", 190, 400).ends(&new, &old, &old);
+    let told = cause(build.parse(), others("A", "C", 9), ("convergence", "diverged"));
+    assert_eq!(told, "No message with it ever came to C, which received 9 other writes.");
 }
 
 #[test]
@@ -594,6 +532,6 @@ fn an_entry_that_was_confirmed_but_never_shown() {
         cause(topic.agree(&["a"]).history(), messages, ("log", "lost-acknowledged"))
     };
     let never = "No node ever showed it in its log.";
-    assert_eq!(told("200 {}"), format!("{never} It was sent to B, which answered `200 {{}}`."));
+    assert_eq!(told("200 {}"), never);
     assert_eq!(told("400 {}"), never);
 }

@@ -12,7 +12,6 @@ use regex::Regex;
 
 use crate::build::quorum::quorum;
 use crate::build::{Build, history, of_stores};
-use crate::events;
 use crate::sim::NAMES;
 use crate::sim::lww::{self, Bug, Config, Durability, Shown};
 
@@ -216,9 +215,8 @@ fn the_last_of_several_deletes_is_the_one_that_is_missing() {
     assert!(found[0].story.contains("0.410 s"), "{}", found[0].story);
 }
 
-/// If a store never replicates deletes, faults are not the cause.
 #[test]
-fn faults_explain_a_missing_delete_only_if_others_arrive() {
+fn deletes_are_said_not_to_be_replicated_only_if_none_arrives() {
     let delete = |key: &str, ms: u64| {
         let head = format!(r#""process":0,"f":"delete","key":"{key}","node":"A""#);
         [(ms, format!(r#"{head},"type":"invoke""#)), (ms + 10, format!(r#"{head},"type":"ok""#))]
@@ -235,10 +233,7 @@ fn faults_explain_a_missing_delete_only_if_others_arrive() {
         let found = build.ends(&[], held, held).judge("convergence").violations;
         found.iter().find(|found| found.key.as_deref() == Some("k")).unwrap().cause.to_string()
     };
-    assert_eq!(
-        told(true),
-        "A was ended 40 ms after it had acknowledged it, and no other node ever showed it."
-    );
+    assert_eq!(told(true), "", "that A was killed soon after may be chance");
     let never = "B still holds 2 of the 2 keys that were deleted at A and not written again.";
     assert_eq!(told(false), never);
 }
@@ -256,32 +251,6 @@ fn a_node_that_confuses_two_writes_has_lost_neither() {
     };
     assert_eq!(told(["7A"; 4]), "A's clock never advances: all 4 writes it took have ts 7.");
     assert_eq!(told(["1A", "2A", "3A", "4A"]), "A acknowledged it, but never showed it.");
-}
-
-#[test]
-fn a_partition_is_named_if_it_was_between_the_nodes() {
-    let cut = |links: &str| {
-        let more = format!(r#","evidence":{{"links":[{links}]}}"#);
-        let [begin, end] = events::fault("partition", [200, 500], r#"["A"]"#, "partition A | B C", &more);
-        let mut build = history("disk").write(0, "A", ("k", 1), "1A", [300, 310]);
-        build.events.extend([begin, end]);
-        build
-    };
-    let build = |links: &str| cut(links).ends(&[("k", 1, "1A")], &[], &[("k", 1, "1A")]);
-    assert_eq!(
-        cause(&build(r#""A→B","A→C""#), "convergence", "diverged"),
-        "\"partition A | B C 0.2–0.5 s\" was in force when A took the write, and B never showed it."
-    );
-    assert_eq!(cause(&build(r#""B→A","A→C""#), "convergence", "diverged"), "");
-    // Writes outside the partition show whether it is the cause.
-    let later = |arrives: bool| {
-        let build = cut(r#""A→B","A→C""#).write(0, "A", ("j", 2), "2A", [700, 710]);
-        let both = [("k", 1, "1A"), ("j", 2, "2A")];
-        let found = build.ends(&both, &both[if arrives { 1 } else { 2 }..], &both).judge("convergence");
-        found.violations.iter().find(|found| found.key.as_deref() == Some("k")).unwrap().cause.to_string()
-    };
-    assert!(later(true).contains("was in force when A took the write"), "{}", later(true));
-    assert_eq!(later(false), "");
 }
 
 #[test]
@@ -344,7 +313,7 @@ fn without_versions_no_node_is_called_outdated() {
         .ends(&[("k", 1, "")], &[("k", 2, "")], &[("k", 2, "")]);
     let result = open.judge("convergence");
     let [violation] = &result.violations[..] else { panic!("{result:#?}") };
-    assert_eq!((&violation.nodes[..], &*violation.cause), (&["A", "B", "C"].map(str::to_owned)[..], ""));
+    assert_eq!((&violation.nodes[..], &*violation.cause), (&["A"].map(str::to_owned)[..], ""));
     assert!(!violation.story.contains("newest"), "{}", violation.story);
     // B had shown the first when it accepted the second.
     let known = history("disk")

@@ -209,7 +209,7 @@ fn received_between<'h>(facts: &Facts<'h>, since_ns: u64, write: &Write) -> Opti
     let others = others.filter(|other| facts.clock_of(other.key) == clock);
     let received = others.filter_map(|other| Some((other, other.stamp?.ts))).flat_map(|(other, ts)| {
         let messages = all.brought(&other.op.value, name).into_iter();
-        messages.filter_map(move |sent| Some((sent.answer.as_ref()?.time, &*sent.from, ts)))
+        messages.filter_map(move |sent| Some((sent.confirmed_ns()?, &*sent.from, ts)))
     });
     let between = received.filter(|(at_ns, ..)| (since_ns..write.op.invoked_ns).contains(at_ns));
     between.max_by_key(|(at_ns, ..)| *at_ns).map(|(_, from, ts)| (from, ts))

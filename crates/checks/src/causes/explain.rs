@@ -1,18 +1,18 @@
 //! Explains from the history why a node lacks a write.
 //!
 //! Whether a write *arrived* at a node is not observable; what the node showed is. So each sentence states what was
-//! shown, when, and which fault was in force at that moment.
-
-use std::collections::BTreeMap;
-use std::sync::Arc;
+//! shown, and when. That a fault was in force proves nothing: which faults are needed, only further runs can tell.
 
 use crate::causes::Cause;
 use crate::causes::clock::{clock_never_advances, loses, no_clock_advances, outranked, why_versions_equal};
-use crate::causes::overtaken::{answered_older, brought_back, replaced_elsewhere, sent_between};
+use crate::causes::elected::{elected_without, lacked_it, lacked_others};
+use crate::causes::overtaken::{answered_older, brought_back, replaced_elsewhere};
 use crate::causes::reads::{did_not_wait, had_newer};
 use crate::causes::replaced::{never_taken, replaces_newer, shows_own_late};
-use crate::causes::resent::{not_sent_since_restart, sent_since_restart};
-use crate::causes::restarts::{describe_end, ended_after, restarted, sends_within, was_out};
+use crate::causes::resent::{not_sent_since_restart, refuses_all, sent_since_restart};
+use crate::causes::restarts::{
+    describe_end, ended_after, may_have_rolled_back, restarted, sends_within, was_out,
+};
 use crate::causes::rules::{ignores_origins, why_kept};
 use crate::causes::sent::{self, last_arrived, sent_to, stopped_sending};
 use crate::causes::shown::ShownState;
@@ -21,22 +21,27 @@ use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::{at, duration};
 use histories::history::hash::FastMap;
-use histories::history::model::Held;
 use histories::history::sent::SentWrite;
-use histories::history::{Fault, Impact, Level, Outcome};
+use histories::history::{Level, Outcome};
 
 /// Minimum number of writes for statements such as "none was ever shown".
 const MIN_WRITES: usize = 5;
-/// A process that ends this soon after an acknowledgement may not have replicated the write yet, ns.
-const AT_ONCE_NS: u64 = 100_000_000;
 /// Time after which a node that acknowledges first has replicated a write, ns.
 const SENT_ON_NS: u64 = 1_000_000_000;
-/// Faults that keep a write from arriving. Delayed and slow links deliver eventually.
-const KEEPING_AWAY: [Impact; 4] =
-    [Impact::PausesProcess, Impact::CutsLink, Impact::ResetsConnections, Impact::LosesDatagrams];
 
 pub fn why_missing(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
-    no_clock_advances(facts).or(|| why_kept(facts, write, node, None)).or(|| why_absent(facts, write, node))
+    let (own, name) = (facts.write(write), facts.node_name(node));
+    let is_leader = || elected_without(facts.history, own.op).is_some_and(|elected| elected.node == name);
+    no_clock_advances(facts)
+        .or(|| why_kept(facts, write, node, None))
+        .or(|| if is_leader() { lacked_it(facts.history, own.op, "it") } else { Cause::none() })
+        .or(|| match refuses_all(facts.history, name) {
+            refuses if refuses.is_empty() || own.node == node => {
+                why_absent(facts, write, node).or(|| refuses)
+            }
+            refuses => refuses.and(in_a_later_term(facts, own, node)),
+        })
+        .or(|| lacked_others(facts, own))
 }
 
 fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
@@ -59,7 +64,9 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
     let had_ns = arrived.map(|sent| sent.time).or(taken.map(|(_, until_ns)| until_ns));
     let emptied = had_ns.and_then(|had_ns| restarted(facts, node, had_ns..=u64::MAX));
     let confirmed_ns = arrived.and_then(SentWrite::confirmed_ns);
+    let lacked_before = own.node == node && state.is_missing_after(facts, node, own.acked_ns());
     let emptied = emptied.filter(|_| match confirmed_ns {
+        _ if lacked_before => false,
         Some(confirmed_ns) => !state.is_missing_after(facts, node, confirmed_ns),
         None => !facts.disk && (own.node == node || !facts.history.never_sent(&own.op.value, name)),
     });
@@ -82,7 +89,11 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
     if own.node == node {
         return after_restart()
             .or(|| {
-                Cause::of(ended_after(facts, own), |(life, after_ns)| {
+                let acked_ns = own.acked_ns();
+                let ended = ended_after(facts, own).filter(|(_, after_ns)| {
+                    !lacked_before && !may_have_rolled_back(facts, node, acked_ns, acked_ns + after_ns)
+                });
+                Cause::of(ended, |(life, after_ns)| {
                     describe_end(facts, name, life, after_ns, "never showed it")
                 })
             })
@@ -102,12 +113,10 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
     let from = facts.node_name(own.node);
     let elsewhere = facts.nodes.all().any(|other| other != own.node && state.ever_at(facts, other));
     let mut others = facts.nodes.all().filter(|other| *other != own.node).map(|other| facts.node_name(other));
-    let (soon_ns, then) = match others.all(|other| facts.history.never_sent(&own.op.value, other)) {
-        // Some nodes replicate periodically.
-        true => (sends_within(facts, own.node).max(SENT_ON_NS), "had sent it to no other node"),
-        false => (AT_ONCE_NS, "no other node ever showed it"),
-    };
-    let soon = ended_after(facts, own).filter(|(_, after_ns)| !elsewhere && *after_ns < soon_ns);
+    let is_unsent = !elsewhere && others.all(|other| facts.history.never_sent(&own.op.value, other));
+    // Some nodes replicate periodically.
+    let soon = ended_after(facts, own)
+        .filter(|(_, after_ns)| is_unsent && *after_ns < sends_within(facts, own.node).max(SENT_ON_NS));
     // Without versions, a write may have arrived and lost to another one.
     let others = if own.stamp.is_some() { vec![None, Some(own.node)] } else { Vec::new() };
     let none_from_others =
@@ -125,13 +134,10 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
         })
         .or(after_restart)
         .or(|| {
-            let fault = taken.and_then(|taken| blocking_fault(facts, own.node, node, taken));
-            let fault = fault.filter(|_| replicates_without_faults(facts, own.node, node));
-            Cause::of(fault, |fault| {
-                format!("\"{}\" was in force when {from} took the write, and {unseen}.", fault.describe())
+            Cause::of(soon, |(life, after_ns)| {
+                describe_end(facts, from, life, after_ns, "had sent it to no other node")
             })
         })
-        .or(|| Cause::of(soon, |(life, after_ns)| describe_end(facts, from, life, after_ns, then)))
         .and(how_sent)
 }
 
@@ -151,23 +157,18 @@ pub fn acknowledged_alone(facts: &Facts, id: WriteId, read_ns: Option<u64>) -> C
     }
 }
 
-/// If a node that lacks a write had confirmed it, and why it still lacks it. Prefers a node whose confirmation the
-/// acknowledgement may depend on.
-pub fn confirmed_by(facts: &Facts, id: WriteId, nodes: impl Iterator<Item = NodeId>) -> Cause {
+/// Why too few of the nodes have an acknowledged write in the end, if it was replicated. `nodes` lack it.
+pub fn why_given_up(facts: &Facts, id: WriteId, nodes: impl Iterator<Item = NodeId> + Clone) -> Cause {
     let (history, write) = (facts.history, facts.write(id));
     let has_confirmed = |node: &NodeId| {
         let arrived = last_arrived(history, &write.op.value, facts.node_name(*node));
         !write.deletes() && arrived.is_some_and(|sent| sent.confirmed_ns().is_some())
     };
-    let is_late = |node: &NodeId| {
-        let sent = history.sent.iter().flat_map(|all| all.brought(&write.op.value, facts.node_name(*node)));
-        !sent.filter_map(SentWrite::confirmed_ns).any(|confirmed_ns| confirmed_ns <= write.acked_ns())
-    };
-    let node = nodes.filter(has_confirmed).min_by_key(is_late);
-    node.map_or_else(Cause::none, |node| {
-        in_a_later_term(facts, write, node)
-            .or(|| sent_to(history, &write.op.value, facts.node_name(node), "it"))
-    })
+    let known = lacked_it(history, write.op, "it").or(|| why_gone(facts, id, nodes.clone()));
+    let known = nodes
+        .filter(has_confirmed)
+        .fold(known, |known, node| known.or(|| in_a_later_term(facts, write, node)));
+    known.or(|| lacked_others(facts, write))
 }
 
 /// Evidence from the links. A delete has no value by which it could be recognised.
@@ -181,7 +182,7 @@ fn how_sent(facts: &Facts, write: &Write, node: NodeId) -> Cause {
 
 /// Why `write` is missing from `nodes`, though some must have had it. Prefers a node that had shown it, then the one
 /// that took it.
-pub fn why_gone(facts: &Facts, write: WriteId, nodes: impl Iterator<Item = NodeId> + Clone) -> Cause {
+fn why_gone(facts: &Facts, write: WriteId, nodes: impl Iterator<Item = NodeId> + Clone) -> Cause {
     let state = ShownState::of(facts, Witness::Write(write));
     let taker = facts.write(write).node;
     let had = nodes.clone().find_map(|node| state.last_at(facts, node));
@@ -209,7 +210,10 @@ fn why_lost_later(facts: &Facts, state: ShownState, last: ObservationId) -> Caus
         .observations(facts, observation.node)
         .map(|id| facts.observation(id))
         .find(|later| later.asked_ns() > observation.answered_ns());
-    let restarted = restarted(facts, observation.node, observation.asked_ns()..=u64::MAX);
+    // A restart after the node had answered without it did not lose it.
+    let until_ns = later.map_or(u64::MAX, Observation::answered_ns);
+    let restarted = restarted(facts, observation.node, observation.asked_ns()..=until_ns);
+    let later = later.filter(|_| !facts.history.restarted_between(name, observation.asked_ns(), until_ns));
     let itself = state.writer.filter(|writer| !deleted && observation.writer == Some(*writer));
     let since_restart = match itself.filter(|_| restarted.is_some()) {
         Some(writer) => sent_since_restart(facts.history, &facts.write(writer).op.value, name),
@@ -218,12 +222,7 @@ fn why_lost_later(facts: &Facts, state: ShownState, last: ObservationId) -> Caus
     Cause::of(restarted, |when| format!("{had}, but not after it was restarted {when}."))
         .and(since_restart)
         .or(|| if deleted { replaces_newer(facts, observation.node, state.key) } else { Cause::none() })
-        .or(|| {
-            Cause::of(later, |later| {
-                let came = sent_between(facts, observation, later);
-                format!("{had} and {lost}, without a restart.{came}")
-            })
-        })
+        .or_when(later.is_some(), || format!("{had} and {lost}, without a restart."))
 }
 
 /// Why a node showed an older state in `after` than `before` had proven.
@@ -281,7 +280,6 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
                 answer => answer.and(had_newer(facts, write, observation).or(sent_during)),
             })
             .or(|| answered_older(facts, write, observation))
-            .or(|| sent::had_taken(history, read, value))
             .or(|| match (read.level(), history.contract.read_quorum) {
                 (Some(Level::Strong), Some(2..)) => sent::asked_nobody(history, read).or(sent_during),
                 (Some(Level::Strong), _) => sent_during(),
@@ -406,49 +404,6 @@ fn taken_during(facts: &Facts, write: &Write) -> Option<(u64, u64)> {
     let sent = sent.and_then(|sent| sent.first_from(&write.op.value, facts.node_name(write.node)));
     let until_ns = write.acked_ns().min(shown_ns).min(sent.map_or(u64::MAX, |sent| sent.time));
     (until_ns < u64::MAX).then_some((write.op.invoked_ns, until_ns))
-}
-
-/// A fault on the link between the nodes, or on `to`, that lasted for the whole interval in which `from` took a write.
-fn blocking_fault<'h>(
-    facts: &Facts<'h>,
-    from: NodeId,
-    to: NodeId,
-    (from_ns, until_ns): (u64, u64),
-) -> Option<&'h Fault> {
-    let (from_name, name) = (facts.node_name(from), facts.node_name(to));
-    facts.faults_on_the_way(from, to, from_ns, until_ns).into_iter().find(|fault| {
-        let links = fault.links();
-        let here = links.contains(&(from_name, name))
-            || (links.is_empty() && fault.target.iter().any(|target| **target == *name));
-        let throughout =
-            fault.began_ns <= from_ns && fault.ended_ns.is_none_or(|ended_ns| until_ns <= ended_ns);
-        fault.took_effect && here && throughout && fault.does(&KEEPING_AWAY)
-    })
-}
-
-/// Whether writes of `from` reach `to` without a fault: `to` lacks at most one in ten of those that `from` holds at the
-/// end. Otherwise a fault does not explain a missing write.
-fn replicates_without_faults(facts: &Facts, from: NodeId, to: NodeId) -> bool {
-    let finals = facts.history.final_snapshots();
-    let held = |node| finals.get(facts.node_name(node)).and_then(|op| op.snapshot.as_deref());
-    let (Some(own), Some(other)) = (held(from), held(to)) else { return true };
-    let (mut all, mut missing) = (0, 0);
-    for write in facts.writes.iter().filter(|write| write.node == from && write.acked() && !write.deletes()) {
-        let key = facts.key_name(write.key);
-        let has =
-            |held: &BTreeMap<Arc<str>, Held>| held.get(key).is_some_and(|held| held.value == write.op.value);
-        let from_ns = write.op.invoked_ns;
-        let undisturbed = || {
-            let until_ns = write.acked_ns().saturating_add(SENT_ON_NS);
-            [from, to].into_iter().all(|node| facts.same_life(node, from_ns, u64::MAX))
-                && facts.faults_on_the_way(from, to, from_ns, until_ns).is_empty()
-        };
-        if has(own) && undisturbed() {
-            all += 1;
-            missing += u64::from(!has(other));
-        }
-    }
-    10 * missing <= all
 }
 
 /// Whether a key deleted at `from` was ever seen to disappear from another node without a restart. A store that does

@@ -1,12 +1,13 @@
 //! Errors that nodes logged around a violation.
 //!
 //! An error in the log need not be the cause of a violation. So reports only state that a node involved in the
-//! violation logged it at that time.
+//! violation logged it at that time, and omit errors that are known to be about something else.
 
 use crate::Violation;
-use crate::findings::text::at;
-use histories::history::sent::SentWrite;
-use histories::history::{Delivery, History, Logged, Op, Value};
+use crate::findings::gone::shows;
+use crate::findings::text::{at, without_escapes};
+use histories::history::sent::{SentWrite, word_of, words};
+use histories::history::{Delivery, History, Logged, Op, Outcome, Value};
 
 /// How long after an operation a logged error may still belong to it, ns: many nodes replicate a write after they
 /// acknowledged it.
@@ -15,6 +16,8 @@ const AFTER_NS: u64 = 500_000_000;
 const NEAR_NS: u64 = 100_000_000;
 /// Resolution of timestamps in logs, ns.
 const ROUNDED_NS: u64 = 1_000_000;
+/// An error that a node logs this often may be near a violation by chance.
+const FREQUENT: usize = 5;
 
 /// The first error that an involved node logged when the violation may have arisen. Prefers the nodes at fault.
 pub fn nearby_error(history: &History, violation: &Violation) -> Option<String> {
@@ -30,7 +33,9 @@ pub fn nearby_error(history: &History, violation: &Violation) -> Option<String> 
         true => before_silence(history, violation).or_else(|| during_operations(history, violation)),
         false => before_deliveries(history, violation, &delivered, missing),
     };
-    let error = error.filter(|error| !was_spread_since(history, violation, error));
+    let error = error.filter(|error| {
+        !was_spread_since(history, violation, error) && !is_unrelated(history, violation, error)
+    });
     error
         .filter(|error| !missing.is_some_and(|op| has_sent_since(history, op, error)))
         .map(|error| describe(history, error))
@@ -45,22 +50,56 @@ fn before_silence<'h>(history: &'h History, violation: &Violation) -> Option<&'h
     first(history, |name| name == node, served.map_or(0, |op| op.invoked_ns), until_ns)
 }
 
+/// Whether an error belongs to other requests, which the node refused; or is frequent, and also logged by an uninvolved node or
+/// by one to which the write never came. Not if it names a value of the proof, or the node failed at an operation of the proof.
+fn is_unrelated(history: &History, violation: &Violation, error: &Logged) -> bool {
+    /// How long a line may take from the node to its log, ns.
+    const READ_NS: u64 = 10_000_000;
+    let ops = concerned(history, violation);
+    let writes = || ops.iter().copied().filter(|op| op.writes());
+    let is_named = |op: &Op| {
+        words(error.text.as_bytes()).any(|(_, word)| word == word_of(op.value.plain().as_bytes()).as_bytes())
+    };
+    let is_here = |op: &&Op| op.node.as_ref() == Some(&error.node) && op.is_load();
+    let refused: Vec<&Op> =
+        history.ops.iter().filter(is_here).filter(|op| op.outcome == Outcome::Fail).collect();
+    let is_refusal = |other: &&Logged| {
+        let before = refused.partition_point(|op| op.invoked_ns <= other.at_ns + ROUNDED_NS);
+        refused[..before].last().is_some_and(|op| other.at_ns <= op.returned_ns.unwrap_or(0) + READ_NS)
+    };
+    let times = |node: &str| same_errors(history, error, node).count();
+    let took = |node: &str| writes().any(|op| op.node.as_deref() == Some(node));
+    let is_bystander = |node: &String| {
+        **node != *error.node && !is_at_fault(violation, node) && !took(node) && times(node) >= FREQUENT
+    };
+    let never_came = !took(&error.node) && writes().any(|op| history.never_sent(&op.value, &error.node));
+    ops.iter().all(|op| op.is_ok() || op.node.as_ref() != Some(&error.node))
+        && !writes().any(is_named)
+        && (2 * same_errors(history, error, &error.node).filter(is_refusal).count() > times(&error.node)
+            || times(&error.node) >= FREQUENT
+                && (never_came || history.contract.nodes.iter().any(is_bystander)))
+}
+
+/// What `node` logged from the same place in the program as `error`, or else in the same words.
+fn same_errors<'h>(history: &'h History, error: &'h Logged, node: &str) -> impl Iterator<Item = &'h Logged> {
+    let is_same =
+        |other: &&Logged| other.place == error.place && (error.place.is_some() || other.text == error.text);
+    history.logged.iter().filter(move |other| &*other.node == node).filter(is_same)
+}
+
 /// Whether another node showed the lost write after the error, which rules out the error as the cause.
 fn was_spread_since(history: &History, violation: &Violation, error: &Logged) -> bool {
     let proof = violation.ops.iter().filter_map(|index| history.op(*index));
     let lost = proof.filter(|_| violation.kind == "lost-acknowledged").find(|op| op.writes());
-    let shows = |op: &Op, value: &Value| {
-        op.value == *value
-            || op.shown_entries().iter().any(|entry| entry.value == *value)
-            || op.snapshot.iter().any(|snapshot| snapshot.values().any(|held| held.value == *value))
-    };
     let is_later = |op: &&Op| {
         op.is_ok()
             && !loads::spec(&op.f).mutates()
             && op.invoked_ns > error.at_ns
             && op.node.as_ref() != Some(&error.node)
     };
-    lost.is_some_and(|lost| history.ops.iter().filter(is_later).any(|op| shows(op, &lost.value)))
+    lost.is_some_and(|lost| {
+        history.ops.iter().filter(is_later).any(|op| shows(op, lost.key.as_deref(), &lost.value))
+    })
 }
 
 /// The broadcast message that the nodes at fault did not deliver. The proof has its request, or its delivery by another node.
@@ -95,16 +134,20 @@ fn is_at_fault(violation: &Violation, node: &str) -> bool {
     violation.nodes.iter().any(|other| other == node)
 }
 
-/// During, or shortly after, an operation of the proof. If only final states prove the violation, the last write of the
-/// key counts as well.
-fn during_operations<'h>(history: &'h History, violation: &Violation) -> Option<&'h Logged> {
+/// The operations of the proof. If only final states prove the violation, the last write of the key counts as well.
+fn concerned<'h>(history: &'h History, violation: &Violation) -> Vec<&'h Op> {
     let proof = || violation.ops.iter().filter_map(|index| history.op(*index));
     let last = || {
         let key = violation.key.as_deref()?;
         history.ops.iter().rfind(|op| op.is_ok() && op.changes() && op.key.as_deref() == Some(key))
     };
     let written = if proof().any(Op::changes) { None } else { last() };
-    let ops: Vec<&Op> = written.into_iter().chain(proof()).collect();
+    written.into_iter().chain(proof()).collect()
+}
+
+/// During, or shortly after, one of the [`concerned`] operations.
+fn during_operations<'h>(history: &'h History, violation: &Violation) -> Option<&'h Logged> {
+    let ops = concerned(history, violation);
     let find = |took_part: &dyn Fn(&Op, &str) -> bool| {
         let mut errors = ops
             .iter()
@@ -224,12 +267,14 @@ fn first_near(
 
 /// `B's log says at 3.201 s: KeyError: 'clock' (node.py:17)`, with a count if frequent enough to be a coincidence.
 fn describe(history: &History, error: &Logged) -> String {
-    const FREQUENT: usize = 5;
-    let is_same =
-        |other: &&Logged| other.node == error.node && other.place == error.place && error.place.is_some();
-    let times = history.logged.iter().filter(is_same).count();
+    let times = same_errors(history, error, &error.node).count();
     let often =
         if times < FREQUENT { String::new() } else { format!("; at least {times} times in this run") };
     let place = error.place.iter().map(|place| format!(" ({place})")).collect::<String>();
-    format!("{}'s log says at {}: {}{place}{often}", error.node, at(error.at_ns), error.text)
+    format!(
+        "{}'s log says at {}: {}{place}{often}",
+        error.node,
+        at(error.at_ns),
+        without_escapes(&error.text)
+    )
 }

@@ -4,8 +4,8 @@
 //! only be built from a condition evaluated on the history; if no condition holds it is empty, and reports omit it.
 
 pub mod clock;
+pub mod elected;
 pub mod explain;
-pub mod forwarded;
 pub mod logged;
 pub mod overtaken;
 pub mod reads;

@@ -2,14 +2,13 @@
 
 use crate::causes::Cause;
 use crate::causes::replaced::never_taken;
-use crate::causes::sent::{SAME_MOMENT_NS, brought_by, came_ns, first_since, never_came_between};
+use crate::causes::sent::{SAME_MOMENT_NS, came_ns, first_since, never_came_between};
 use crate::causes::shown::{got, is_older, last_held, new_version};
 use crate::causes::terms::in_a_later_term;
-use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Write, WriteId};
+use crate::facts::{Facts, NodeId, Observation, ObservationId, WriteId};
 use crate::findings::text::{at, duration, list, times};
-use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::{SentWrite, words};
-use histories::history::{History, Level, Value};
+use histories::history::{Level, Value};
 
 /// If `node` finally holds a value older than `id` that it received after that write.
 pub fn brought_back(facts: &Facts, id: WriteId, node: NodeId) -> Cause {
@@ -63,23 +62,6 @@ pub fn answered_older(facts: &Facts, id: WriteId, shown: &Observation) -> Cause 
     })
 }
 
-/// ` B had sent it 1 at 0.300 s.`: the message with the value that a node showed `later`, but not `before`.
-pub fn sent_between(facts: &Facts, before: &Observation, later: &Observation) -> String {
-    let (history, name, value) = (facts.history, facts.node_name(before.node), later.value);
-    let (from_ns, read_ns, until_ns) = (before.asked_ns(), before.answered_ns(), later.answered_ns());
-    // Of several, the first that arrived when the node certainly had the earlier value.
-    let first = || {
-        let (sent, came_ns) = first_since(history, value, name, read_ns)?;
-        let is_first = never_came_between(history, value, name, (from_ns, read_ns));
-        (is_first && came_ns < later.asked_ns()).then_some(sent)
-    };
-    let came = brought_by(history, value, name, (from_ns, until_ns)).or_else(first);
-    came.map_or_else(String::new, |sent| {
-        let beside = beside_others(history, sent);
-        format!(" {} had sent it {value}{beside} at {}.", sent.from, at(sent.time))
-    })
-}
-
 /// If a strong read missed a write that its own node had, and the returned value had replaced that write at another node.
 pub fn replaced_elsewhere(facts: &Facts, id: WriteId, read: &Observation) -> Cause {
     let (write, name) = (facts.write(id), facts.node_name(read.node));
@@ -112,42 +94,9 @@ pub fn kept_different(facts: &Facts, held: &[(ObservationId, &[NodeId])]) -> Cau
         nodes.iter().all(got_all),
         || {
             let names: Vec<&str> = nodes.iter().map(|node| facts.node_name(*node)).collect();
-            // Of sequential writes the later wins under any rule.
-            let writes = || kept.iter().map(|(id, _)| facts.write(*id));
-            let are_ordered = writes().any(|one| writes().any(|other| is_older(one, other)));
-            let rule = if are_ordered || mostly_agree(facts, &names) {
-                ""
-            } else {
-                ": they have no common rule for which one wins"
-            };
-            format!("{} got all of these writes and kept different ones{rule}.", list(&names))
+            format!("{} got all of these writes and kept different ones.", list(&names))
         },
     )
-}
-
-/// Whether the nodes agree on most keys whose last two writes were concurrent. Without a common rule, each node keeps either
-/// write with equal probability.
-fn mostly_agree(facts: &Facts, nodes: &[&str]) -> bool {
-    let mut last: FastMap<KeyId, [Option<&Write>; 2]> = FastMap::default();
-    for write in facts.writes.iter().filter(|write| write.acked()) {
-        let last = last.entry(write.key).or_default();
-        *last = [last[1], Some(write)];
-    }
-    let is_concurrent = |last: &[Option<&Write>; 2]| {
-        let [one, other] = *last;
-        one.zip(other).is_some_and(|(one, other)| other.op.invoked_ns < one.acked_ns())
-    };
-    let finals = facts.history.final_snapshots();
-    let held = |key: KeyId| {
-        let held = nodes
-            .iter()
-            .map(|node| Some(&finals.get(*node)?.snapshot.as_ref()?.get(facts.key_name(key))?.value));
-        held.collect::<FastSet<_>>().len()
-    };
-    let concurrent = last.iter().filter(|(_, last)| is_concurrent(last));
-    let (same, different): (Vec<usize>, Vec<usize>) =
-        concurrent.map(|(key, _)| held(*key)).partition(|count| *count == 1);
-    same.len() > 3 * different.len()
 }
 
 /// A message with an older value that a node received after a newer write.
@@ -211,8 +160,7 @@ impl<'h> LateMessage<'h> {
         };
         match older.time.checked_sub(had_ns) {
             Some(after_ns) => format!(
-                "{from} sent {name} the older {value}{} at {}, {} after {name} had {taken}",
-                beside_others(facts.history, older),
+                "{from} sent {name} the older {value} at {}, {} after {name} had {taken}",
                 at(older.time),
                 duration(after_ns)
             ),
@@ -223,18 +171,6 @@ impl<'h> LateMessage<'h> {
             ),
         }
     }
-}
-
-/// ` among other writes`, if the message has several: nodes may exchange their full state.
-pub fn beside_others(history: &History, sent: &SentWrite) -> &'static str {
-    let named: FastSet<&[u8]> = words(sent.message.as_bytes()).map(|(_, word)| word).collect();
-    let is_beside = |other: &SentWrite| {
-        (other.time, &other.from, &other.to) == (sent.time, &sent.from, &sent.to)
-            && other.write != sent.write
-            && named.contains(other.write.as_bytes())
-    };
-    let has_others = history.sent.as_ref().is_some_and(|all| all.count(is_beside) > 0);
-    if has_others { " among other writes" } else { "" }
 }
 
 /// When `node` last received a write again in an interval, and from when it certainly had it, ns.

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 
 use crate::facts::{Facts, NodeId, Write};
-use crate::findings::text::{at, duration, ended};
-use histories::history::{Life, Logged};
+use crate::findings::text::{at, duration, ended, without_escapes};
+use histories::history::{Fault, Impact, Life, Logged};
 
 /// `down` or `starting`, if `node` was out of service for the whole interval in which another node took a write, and lost
 /// nothing since.
@@ -45,16 +45,17 @@ pub fn describe_end(facts: &Facts, name: &str, life: &Life, after_ns: u64, then:
     };
     let error = facts.history.logged.iter().rfind(is_last).map(|error| &error.text);
     let error = error.or(life.log.last()).filter(|_| !life.expected);
-    let log = error.map(|text| format!(" Its log says: `{text}`.")).unwrap_or_default();
+    let log = error.map(|text| format!(" Its log says: `{}`.", without_escapes(text))).unwrap_or_default();
     let (ended, after) = (ended(life), duration(after_ns));
     format!("{name} {ended} {after} after it had acknowledged it, and {then}.{log}")
 }
 
 /// `at 0.700 s`: when `node` was restarted within `span`. With several restarts it is unknown which one lost the write,
-/// so the text has their number. It says if the node had ended by itself before the last one.
+/// so the text has their number. It says if the node had ended by itself before the last one. `None` if it
+/// [`may_have_rolled_back`] before.
 pub fn restarted(facts: &Facts, node: NodeId, span: RangeInclusive<u64>) -> Option<String> {
     let starts = facts.history.restarts(facts.node_name(node)).filter(|started_ns| span.contains(started_ns));
-    let last_ns = starts.clone().max()?;
+    let last_ns = starts.clone().max().filter(|ns| !may_have_rolled_back(facts, node, *span.start(), *ns))?;
     let mut lives = facts.history.lives.get(facts.node_name(node))?.windows(2);
     let crashed = lives
         .find(|pair| pair[1].started_ns == last_ns && !pair[0].expected)
@@ -64,4 +65,15 @@ pub fn restarted(facts: &Facts, node: NodeId, span: RangeInclusive<u64>) -> Opti
         1 => format!("at {last}"),
         times => format!("{times} times, the last time at {last}"),
     })
+}
+
+/// Whether a node with a disk was cut off or paused in an interval, ns. It may have given up writes for those of a new leader
+/// then, so a restart after that need not be what lost them.
+pub fn may_have_rolled_back(facts: &Facts, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
+    let name = facts.node_name(node);
+    let isolates = |fault: &Fault| {
+        fault.does(&[Impact::PausesProcess]) && fault.target.iter().any(|node| &**node == name)
+            || fault.does(&[Impact::CutsLink]) && fault.links().iter().any(|(from, _)| *from == name)
+    };
+    facts.disk && facts.history.faults.iter().any(|fault| fault.overlaps(from_ns, to_ns) && isolates(fault))
 }

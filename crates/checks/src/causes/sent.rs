@@ -1,9 +1,8 @@
 //! Evidence from the links: which messages carried a write, to whom, when, and how they were answered.
 
 use crate::causes::Cause;
-use crate::causes::forwarded::{forwarded_to, replicated};
 use crate::facts::silence::answered_alone;
-use crate::findings::text::{at, duration, list, times};
+use crate::findings::text::{at, list, times};
 use histories::history::hash::FastSet;
 use histories::history::sent::{ANSWERED_WITHIN_NS, MAX_REPEATS, MIN_RECOGNISED, SentWrite, words};
 use histories::history::{Fault, History, Impact, Op, SentWrites, Value};
@@ -11,7 +10,8 @@ use histories::history::{Fault, History, Impact, Op, SentWrites, Value};
 /// Messages sent within this time are reported as simultaneous, ns.
 pub const SAME_MOMENT_NS: u64 = 100_000_000;
 
-/// How `value` was sent to `node`, or that it never arrived. `name`: its name in the text.
+/// What kept `value` from `node`: it was not sent, or lost, or refused. A message that arrived explains nothing. `name`: the
+/// value's name in the text.
 pub fn sent_to(history: &History, value: &Value, node: &str, name: &str) -> Cause {
     sent_before(history, value, node, name, u64::MAX)
 }
@@ -28,29 +28,21 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     let mut sent = replicated(history, value, node).unwrap_or_else(|| all.brought(value, node));
     sent.retain(|sent| sent.time < shown.map_or(until_ns, |shown| shown.end_ns().min(until_ns)));
     let (Some(first), Some(last)) = (sent.first(), sent.last()) else {
-        let is_given = |op: &&Op| op.node.as_deref() == Some(node) && op.value == *value && op.writes();
-        if let Some(given) = history.ops.iter().filter(is_given).max_by_key(|op| op.is_ok()) {
-            let acked = || match forwarded_to(all, given) {
-                Some(to) => format!(
-                    "{node} had only passed {name} on to {to}, and acknowledged it at {}.",
-                    at(given.end_ns())
-                ),
-                None => format!("{node} had acknowledged {name} itself at {}.", at(given.end_ns())),
-            };
-            // Forwarding may not be recorded.
-            return (given.is_ok() && (all.is_complete || &*given.f != "publish")).then(acked);
+        let is_given = |op: &Op| op.node.as_deref() == Some(node) && op.value == *value && op.writes();
+        // A node that took the write itself needed no message.
+        if history.ops.iter().any(is_given) {
+            return None;
         }
         if !history.never_sent(value, node) {
             return left_out(history, value, node);
         }
-        let others = all.count(|sent| &*sent.to == node);
+        let others = all.count(|sent| &*sent.to == node && was_received(sent));
+        let others =
+            if others > 0 { format!(", which received {others} other writes") } else { String::new() };
         let taker = history.ops.iter().find(|op| op.value == *value && op.writes());
         let blocked = taker.and_then(|op| Some((op.node.as_deref()?, not_reached(history, op, &[node])?)));
-        let blocked = blocked.map(|(from, blocked)| format!(" {from} {blocked}."));
-        let elsewhere = blocked.or_else(|| sent_elsewhere(all, value)).unwrap_or_default();
-        return Some(format!(
-            "No message with {name} ever came to {node}, which received {others} other writes.{elsewhere}"
-        ));
+        let blocked = blocked.map(|(from, blocked)| format!(" {from} {blocked}.")).unwrap_or_default();
+        return Some(format!("No message with {name} ever came to {node}{others}.{blocked}"));
     };
     // A restart may have erased earlier messages.
     let restarted_ns = history.last_restart(node, u64::MAX).unwrap_or_default();
@@ -62,11 +54,10 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
     if often.is_some() {
         // The outcome of later messages is not recorded.
         let answer = first.answer.as_ref().filter(|_| sent.iter().all(|sent| sent.is_refused()));
-        let refused = answer.map(|answer| {
-            format!(" {node} refused it each of the first {} times: `{}`.", sent.len(), answer.text)
+        return answer.map(|answer| {
+            let (times, answer) = (sent.len(), &answer.text);
+            format!("{from} sent {name} to {node} at {when}, and again after that. {node} refused it each of the first {times} times: `{answer}`.")
         });
-        let refused = refused.unwrap_or_default();
-        return Some(format!("{from} sent {name} to {node} at {when}, and again after that.{refused}"));
     }
     // A node that refused a write once may have taken it later.
     if sent.iter().all(|sent| sent.is_refused()) {
@@ -89,49 +80,37 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
             }
         });
     }
-    let arrived = confirmed.or_else(|| sent.iter().rfind(|sent| !sent.lost && !sent.is_refused()))?;
-    let came_before = sent.iter().any(|sent| sent.time < restarted_ns && !sent.lost && !sent.is_refused());
-    let since_restart = match came_before && arrived.time > restarted_ns {
-        true => format!(", after {node}'s restart at {}", at(restarted_ns)),
-        false => String::new(),
-    };
-    // A node need not store the response to its query.
-    let asked =
-        arrived.asked.as_ref().map(|asked| format!(", in its answer to `{asked}`")).unwrap_or_default();
-    let head =
-        format!("{} sent {name} to {node} at {}{asked}{since_restart}", arrived.from, at(arrived.time));
-    // Later messages to a node may be responses, which `sent` omits.
-    let is_new_there = |on: &&SentWrite| {
-        let mut came = all.brought(value, &on.to).into_iter().filter(|sent| !sent.lost && !sent.is_refused());
-        !came.any(|sent| sent.time < on.time)
-    };
-    if let Some(on) =
-        all.passed_on(value, node, arrived.time).filter(|on| !on.is_refused()).filter(is_new_there)
-    {
-        return Some(format!("{head}, and {node} sent it on to {} at {}.", on.to, at(on.time)));
+    let arrived = sent.iter().rfind(|sent| was_received(sent)).filter(|_| confirmed.is_none())?;
+    let head = format!("{} sent {name} to {node} at {}", arrived.from, at(arrived.time));
+    if let Some(answer) = &arrived.answer {
+        return arrived
+            .confirmed_ns()
+            .is_none()
+            .then(|| format!("{head}, and {node} answered `{}`.", answer.text));
     }
     // A partition buffers a connection's data and may deliver it later.
-    let came_ns = all.arrival(arrived);
-    let fault =
-        losing_fault(history, arrived).filter(|fault| came_ns.is_none() || !fault.does(&[Impact::CutsLink]));
-    let ended_ns = fault.and_then(|fault| fault.ended_ns);
-    let was_last = ended_ns.is_some_and(|ended_ns| last.time < ended_ns);
-    Some(match (&arrived.answer, fault) {
-        (Some(answer), _) => format!("{head}, and {node} answered `{}`.", answer.text),
-        (None, Some(_)) if all.is_complete && was_last => {
-            format!("{head}{}, and nobody sent it there again after that.", during(fault))
-        }
-        (None, Some(_)) => format!("{head}{}.", during(fault)),
-        (None, None) => match (shortly_before(history, arrived), came_ns) {
-            (Some(before), _) => format!("{head}{before}."),
-            (None, Some(came_ns)) => {
-                let came =
-                    if at(came_ns) == at(arrived.time) { "at once" } else { &format!("at {}", at(came_ns)) };
-                format!("{head}{}, and it came there {came}.", held_up(history, arrived))
-            }
-            (None, None) => format!("{head}, without a fault that kept it from arriving."),
-        },
-    })
+    let is_late = |fault: &&Fault| all.arrival(arrived).is_some() && fault.does(&[Impact::CutsLink]);
+    let fault = losing_fault(history, arrived).filter(|fault| !is_late(fault))?;
+    let was_last = all.is_complete && fault.ended_ns.is_some_and(|ended_ns| last.time < ended_ns);
+    let then = if was_last { ", and nobody sent it there again after that" } else { "" };
+    Some(format!("{head}{}{then}.", during(Some(fault))))
+}
+
+/// The requests carrying an acknowledged log message that `node` answered since the client's successful attempt, if any.
+/// They are not responses to `node`, even if it forwarded the message; an earlier attempt may have been discarded.
+fn replicated<'h>(history: &'h History, value: &Value, node: &str) -> Option<Vec<&'h SentWrite>> {
+    let acked = history.ops.iter().find(|op| &*op.f == "publish" && op.is_ok() && op.value == *value)?;
+    let all = history.sent.as_ref()?;
+    let brought = all.brought(value, node);
+    let is_request = |sent: &SentWrite| &*sent.to == node && sent.answer.is_some() && !sent.is_misdirected();
+    let sent = all.of(value).iter().filter(|sent| is_request(sent) || brought.contains(sent));
+    let sent: Vec<&SentWrite> = sent.filter(|sent| sent.time >= acked.invoked_ns).collect();
+    sent.iter().any(|sent| is_request(sent)).then_some(sent)
+}
+
+/// Whether a message was neither lost nor refused, as far as known.
+pub fn was_received(sent: &SentWrite) -> bool {
+    !sent.lost && !sent.is_refused()
 }
 
 /// If `node` was never sent a client write while another node was sent many, including `value`, and `node` received too few
@@ -199,21 +178,6 @@ pub fn sent_to_few(history: &History, value: &Value, node: &str) -> Cause {
     lacks.map_or_else(Cause::none, |lacks| sent_to(history, value, lacks, "it"))
 }
 
-/// ` A sent it to C 3 times, and got no answer.`: where the first sender sent a write that is missing elsewhere. A sender
-/// blocked on one node may never reach the next.
-fn sent_elsewhere(all: &SentWrites, value: &Value) -> Option<String> {
-    let sent = all.of(value);
-    let first = sent.first()?;
-    let answers = all.count(|sent| sent.from == first.from && sent.answer.is_some()) >= MIN_RECOGNISED;
-    let tries = || sent.iter().filter(|sent| (&sent.from, &sent.to) == (&first.from, &first.to));
-    let times = tries().count();
-    let unanswered = tries().all(|sent| sent.answer.is_none() && !sent.unclear);
-    let within = duration(ANSWERED_WITHIN_NS);
-    (answers && times > 1 && unanswered).then(|| {
-        format!(" {} sent it to {} {times} times, and got no answer within {within}.", first.from, first.to)
-    })
-}
-
 /// If the sender of `value` sent it to `node` fewer times than nearly all `others`, which `node` delivered. In protocols
 /// with several rounds a node needs the message of each.
 pub fn sent_less<'v>(
@@ -230,9 +194,8 @@ pub fn sent_less<'v>(
     let usual = usual.get(usual.len() / 10).copied().unwrap_or_default();
     Cause::of(most(value).filter(|(times, _)| is_known && *times < usual), |(times, last)| {
         let how_often = if times == 1 { "once".to_owned() } else { format!("{times} times, the last") };
-        let before = shortly_before(history, last).unwrap_or_default();
         format!(
-            "{} sent it to {node} only {how_often} at {}{before}. What {node} delivered had been sent to it at least {usual} \
+            "{} sent it to {node} only {how_often} at {}. What {node} delivered had been sent to it at least {usual} \
              times.",
             last.from,
             at(last.time)
@@ -365,25 +328,6 @@ pub fn sent_alike<'h>(history: &'h History, writes: [&Op; 2]) -> Option<[&'h Sen
     (is_apart && names_both && !one.symmetric_difference(&other).any(|word| is_lower(word))).then_some(sent)
 }
 
-/// If the node that answered `read` had confirmed to another one that it has `value`, before it was asked.
-pub fn had_taken(history: &History, read: &Op, value: &Value) -> Cause {
-    let node = read.node.as_deref().unwrap_or_default();
-    let sent = history.sent.as_ref().map_or_else(Vec::new, |all| all.brought(value, node));
-    let confirmed = sent.into_iter().filter(|sent| sent.confirmed_ns().is_some()).find_map(|sent| {
-        let answer = sent.answer.as_ref()?;
-        let is_kept = !history.restarted_between(node, sent.time, read.end_ns());
-        (answer.time < read.invoked_ns && is_kept).then_some((sent, answer))
-    });
-    Cause::of(confirmed, |(sent, answer)| {
-        format!(
-            "{} had sent it to {node}, and {node} had answered `{}` at {}, before it was asked.",
-            sent.from,
-            answer.text,
-            at(answer.time)
-        )
-    })
-}
-
 /// If another node sent `value` to the node of `read` during the read.
 pub fn sent_during(history: &History, read: &Op, value: &Value) -> Cause {
     let Some(node) = read.node.as_deref() else { return Cause::none() };
@@ -395,7 +339,7 @@ pub fn sent_during(history: &History, read: &Op, value: &Value) -> Cause {
             && (read.invoked_ns..=read.end_ns()).contains(&sent.time)
             && history.faults_on_the_way(&sent.from, node, sent.time, read.end_ns()).is_empty()
     };
-    Cause::of(sent.filter(|sent| !sent.lost).find(is_in_time), |sent| {
+    Cause::of(sent.filter(|sent| was_received(sent)).find(is_in_time), |sent| {
         format!("{} had sent it to {node} at {}, before {node} answered.", sent.from, at(sent.time))
     })
 }
@@ -426,7 +370,7 @@ pub fn first_since<'h>(
     (first.0.time <= recorded_until(all, value, node)).then_some(first)
 }
 
-/// Whether `value` certainly did not come to `node` in an interval, ns.
+/// Whether `node` certainly did not receive `value` in an interval, ns.
 pub fn never_came_between(
     history: &History,
     value: &Value,
@@ -438,7 +382,10 @@ pub fn never_came_between(
     };
     let came = |sent: &SentWrite| {
         let came_ns = all.earliest_arrival(sent);
-        &*sent.to == node && !sent.lost && (from_ns..=to_ns).contains(&came_ns)
+        &*sent.to == node
+            && was_received(sent)
+            && !all.never_arrived(sent)
+            && (from_ns..=to_ns).contains(&came_ns)
     };
     to_ns <= recorded_until(all, value, node) && !all.of(value).iter().any(came)
 }
@@ -471,7 +418,7 @@ pub fn brought_by<'h>(
     // During a partition it may arrive long after it was sent.
     let arrives = |sent: &&SentWrite| {
         let arrived_ns = all.earliest_arrival(sent);
-        !sent.lost && !sent.is_refused() && (from_ns..=to_ns).contains(&arrived_ns)
+        was_received(sent) && (from_ns..=to_ns).contains(&arrived_ns)
     };
     let mut came = all.brought(value, node).into_iter().filter(arrives);
     let first = came.next()?;
@@ -550,21 +497,6 @@ fn losing_fault<'h>(history: &'h History, sent: &SentWrite) -> Option<&'h Fault>
         Some(Impact::ResetsConnections | Impact::EndsProcess) => !sent.lost,
         _ => false,
     })
-}
-
-/// `, 47 ms before "kill B 3.0–5.0 s"`: the fault that may have interrupted the receiver before it processed a message, or
-/// blocked follow-up messages.
-fn shortly_before(history: &History, sent: &SentWrite) -> Option<String> {
-    const SOON_NS: u64 = 100_000_000;
-    let faults = history.faults_on_the_way(&sent.from, &sent.to, sent.time, sent.time + SOON_NS).into_iter();
-    let interrupts = |fault: &&Fault| {
-        fault.does(&[Impact::EndsProcess, Impact::PausesProcess, Impact::CutsLink, Impact::ResetsConnections])
-    };
-    // A cut link does not affect what had already arrived.
-    let came_ns = history.sent.as_ref().and_then(|all| all.arrival(sent)).unwrap_or(u64::MAX);
-    let matters = |fault: &&Fault| fault.links().is_empty() || fault.began_ns < came_ns;
-    let fault = faults.filter(interrupts).filter(matters).find(|fault| fault.began_ns > sent.time)?;
-    Some(format!(", {} before \"{}\"", duration(fault.began_ns - sent.time), fault.describe()))
 }
 
 fn faults_on<'h>(history: &'h History, sent: &SentWrite) -> impl Iterator<Item = &'h Fault> {

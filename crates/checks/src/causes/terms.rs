@@ -1,7 +1,6 @@
 //! Causes inferred from reported terms: a node must ignore leaders of earlier terms.
 
 use crate::causes::Cause;
-use crate::causes::sent::sent_to;
 use crate::facts::reach::answers::leads;
 use crate::facts::{Facts, NodeId, Observation, Write};
 use crate::findings::text::at;
@@ -129,16 +128,11 @@ pub fn in_a_later_term(facts: &Facts, write: &Write, node: NodeId) -> Cause {
     };
     let mut shown =
         facts.observations.iter().filter(|observation| observation.node == node && observation.is_local());
-    let is_confirmed = sent.iter().any(|sent| sent.confirmed_ns().is_some());
-    let known = Cause::when(came && !shown.any(from_others), || {
+    Cause::when(came && !shown.any(from_others), || {
         format!(
             "{name} was in term {term} at {}, and no leader was ever seen in a later term than {led}: it took nothing from \
              them any more.",
             at(ahead_ns)
         )
-    });
-    match is_confirmed && !known.is_empty() {
-        true => sent_to(history, &write.op.value, name, "it").and(known),
-        false => known,
-    }
+    })
 }

@@ -11,7 +11,7 @@ use crate::causes::explain::why_missing;
 use crate::causes::relabelled::relabelled;
 use crate::causes::rules::{BY_ORDER, ignores_origins};
 use crate::causes::sent::last_arrived;
-use crate::causes::shown::{got, had};
+use crate::causes::shown::{got, had, last_held};
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, NodeId, ObservationId, Witness, WriteId};
 use histories::history::hash::FastMap;
@@ -35,6 +35,15 @@ pub fn keeps_loser(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
         }
         false => format!("The timestamps are equal. {name} got both writes, and kept the loser of the tie."),
     })
+}
+
+/// [`keeps_loser`], if `node` ends with another write that has the timestamp of `winner`.
+pub fn holds_tied(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
+    let write = facts.write(winner);
+    let stamps = write.stamp.zip(last_held(facts, node, write.key).and_then(|held| held.stamp));
+    let is_tie = stamps.is_some_and(|(own, held)| own.ts == held.ts && own != held)
+        && relabelled(facts).next().is_none();
+    if is_tie { keeps_loser(facts, winner, node) } else { Cause::none() }
 }
 
 /// The writes that two nodes hold, if the winner is undetermined.

@@ -1,6 +1,7 @@
 //! The cause of a write that a power loss took: it was acknowledged, but not synced.
 
 use super::Cause;
+use crate::findings::gone::shows;
 use crate::findings::text::{at, list};
 use crate::{Run, Violation};
 use histories::history::machine::{LostBytes, Seen};
@@ -100,16 +101,7 @@ fn unsynced<'h>(run: &Run<'h>, write: &'h Op) -> Vec<Unsynced<'h>> {
 /// Whether an answer between the power loss and `last` has the value, which then had a copy that survived.
 fn was_shown(history: &History, lost: &Unsynced, last: &Op, only_at: Option<&str>) -> bool {
     let Unsynced { write, value, loss, .. } = lost;
-    let shows = |op: &Op| match (&op.snapshot, write.key.as_deref()) {
-        (Some(snapshot), Some(key)) => snapshot.get(key).is_some_and(|held| held.value == *value),
-        _ if op.key != write.key => false,
-        _ => {
-            op.output() == value
-                || op.output().items().is_some_and(|mut items| items.any(|item| item == *value))
-                || op.shown_entries().iter().any(|entry| entry.value == *value)
-        }
-    };
     let is_between = |op: &&Op| op.is_ok() && (loss.began_ns..=last.invoked_ns).contains(&op.invoked_ns);
     let counts = |op: &&Op| only_at.is_none_or(|node| op.node.as_deref() == Some(node));
-    history.ops.iter().filter(is_between).filter(counts).any(shows)
+    history.ops.iter().filter(is_between).filter(counts).any(|op| shows(op, write.key.as_deref(), value))
 }

@@ -97,7 +97,7 @@ pub static AVAILABILITY: Check = Check {
 };
 
 /// For each fault and node: ms from the end of the fault to the first ok answer to a later operation; `null` if there
-/// is none. A node that had nothing to serve has no row.
+/// is none. A node that had nothing to serve, or only once it led, has no row.
 fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
     let mut answers: FastMap<&str, Vec<(u64, u64)>> = FastMap::default();
     // A line can be written to a process that does not read yet, so the answers of a chat are what it delivers.
@@ -129,11 +129,27 @@ fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
             if answers.get(next).is_none() && !had_to_serve(history, node, ended_ns) {
                 continue;
             }
+            if answers
+                .get(next)
+                .is_some_and(|(_, returned_ns)| served_once_elected(history, node, ended_ns, *returned_ns))
+            {
+                continue;
+            }
             let ms = answers.get(next).map(|(_, returned_ns)| (returned_ns - ended_ns) as f64 / 1e6);
             rows.push(json!({"fault": fault.label, "node": **node, "ms": ms}));
         }
     }
     rows
+}
+
+/// Whether `node` was back as a follower after `from_ns`, and gave its first answer, at `answered_ns`, as the leader. The
+/// time until then is that until its election, not that of its recovery.
+fn served_once_elected(history: &History, node: &str, from_ns: u64, answered_ns: u64) -> bool {
+    let own = history.ops.iter().filter(|op| op.node.as_deref() == Some(node) && op.invoked_ns >= from_ns);
+    let mut said = own.filter_map(|op| Some((op, op.claim.as_ref().filter(|claim| claim.role.is_some())?)));
+    said.next()
+        .is_some_and(|(op, claim)| op.end_ns() < answered_ns && claim.role.as_deref() == Some("follower"))
+        && said.find(|(op, _)| op.end_ns() >= answered_ns).is_some_and(|(_, claim)| claim.leads())
 }
 
 /// Whether clients sent `node` anything from `from_ns` on that it should serve. One that then says that it follows may refuse

@@ -21,13 +21,13 @@ use crate::causes::overtaken::kept_different;
 use crate::causes::relabelled::sent_anew;
 use crate::causes::replaced::replaces_newer;
 use crate::causes::rules::why_kept;
-use crate::causes::ties::{Ties, keeps_loser, why_tie_differs};
+use crate::causes::ties::{Ties, holds_tied, keeps_loser, why_tie_differs};
 use crate::checks::lww::lost_everywhere;
 use crate::counts;
 use crate::facts::finals::Finals;
 use crate::facts::phantom::{self, Phantom};
 use crate::facts::stamp::Stamp;
-use crate::facts::{Facts, KeyId, NodeId, ObservationId, Shown, WriteId};
+use crate::facts::{Facts, KeyId, NodeId, ObservationId, Shown, Witness, WriteId};
 use crate::findings::text::{at, ended, list};
 use crate::findings::{Finding, Findings};
 use crate::{Check, DetectedMistake, Measures, Need, Run, Violation};
@@ -450,10 +450,16 @@ impl Diverged {
         let states = format!("{}, but {}", states[0], list(&states[1..]));
         let key = facts.key_name(self.key);
         let waited = at(self.waited_ns);
+        let held = self.groups[0].0.zip(self.groups[1].0);
+        let is_tie = held
+            .is_some_and(|(one, other)| facts.is_tie(Witness::Observation(one), Witness::Observation(other)));
+        let newest =
+            if is_tie { "The timestamps are equal, and the tie goes to this write" } else { "The newest" };
         let written =
-            self.newest.map(|id| format!(" The newest: {}.", facts.describe_write(id))).unwrap_or_default();
-        // Without a newest state any group may be wrong.
-        let skipped = usize::from(self.newest.is_some());
+            self.newest.map(|id| format!(" {newest}: {}.", facts.describe_write(id))).unwrap_or_default();
+        // Without a newest state those are wrong that differ from most; without a majority any group may be.
+        let all: usize = self.groups.iter().map(|(_, nodes)| nodes.len()).sum();
+        let skipped = usize::from(self.newest.is_some() || 2 * self.groups[0].1.len() > all);
         let lagging: Vec<NodeId> =
             self.groups.iter().skip(skipped).flat_map(|(_, nodes)| nodes.clone()).collect();
         let from_ns = self.newest.map_or(0, |id| facts.write(id).op.invoked_ns);
@@ -545,7 +551,7 @@ impl Diverged {
                 _ => Cause::none(),
             })
             .or(|| match self.newest {
-                Some(id) => why_missing(facts, id, lagging),
+                Some(id) => why_missing(facts, id, lagging).or(|| holds_tied(facts, id, lagging)),
                 None => self.open_delete(facts).or(|| {
                     let held = self.groups.iter().filter_map(|(held, nodes)| Some(((*held)?, &nodes[..])));
                     kept_different(facts, &held.collect::<Vec<_>>())

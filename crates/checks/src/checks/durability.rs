@@ -29,11 +29,12 @@ use crate::facts::phantom::{self, Phantom};
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::unversioned::{LostWrite as LostByValue, without_versions};
 use crate::facts::{Facts, KeyId, LifeId, NodeId, Observation, ObservationId, Shown, Witness, WriteId};
+use crate::findings::gone::faults_until_gone;
 use crate::findings::text::at;
 use crate::findings::{Finding, Findings};
 use crate::{Check, DetectedMistake, Need, Violation};
+use histories::history::Fault;
 use histories::history::hash::FastSet;
-use histories::history::{Fault, Phase};
 
 enum DurabilityViolation {
     /// No node has an acknowledged write; `snapshot` is of a node that must have it.
@@ -417,8 +418,7 @@ fn describe_gone(
     ops.push(snapshot);
     ops.sort_unstable();
     ops.dedup();
-    let settle_ns = facts.history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
-    (write.node, story, cause, (ops, facts.history.faults_during(write.op.invoked_ns, settle_ns)))
+    (write.node, story, cause, (ops, faults_until_gone(facts.history, write.op)))
 }
 
 /// Why no acknowledged write was put to the test.

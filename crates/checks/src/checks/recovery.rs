@@ -10,7 +10,7 @@
 //! nothing of its disk, or whose files were damaged, may refuse to start.
 
 use crate::causes::Cause;
-use crate::findings::text::{at, ended, list};
+use crate::findings::text::{at, ended, list, without_escapes};
 use crate::{Check, CheckMode, CheckResult, Run, Verdict, Violation, counts};
 use histories::history::hash::FastSet;
 use histories::history::machine::{LostBytes, Seen};
@@ -119,7 +119,7 @@ fn violation(run: &Run, node: &str, loss: &Fault, last: &Life) -> Violation {
     let tail = &lines[lines.len().saturating_sub(2 * NAMED)..];
     let log = match tail.is_empty() {
         true => String::new(),
-        false => format!(" Its log ends with: `{}`.", tail.join(" ⏎ ")),
+        false => format!(" Its log ends with: `{}`.", without_escapes(&tail.join(" ⏎ "))),
     };
     let story = format!(
         "{node} lost its power at {}, and has not run since. Started at {}, it {}.{}{log}",

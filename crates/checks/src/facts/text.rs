@@ -92,6 +92,11 @@ impl<'h> Facts<'h> {
         self.history.faults_on_the_way(self.node_name(from), self.node_name(to), from_ns, to_ns)
     }
 
+    /// Whether two versions differ only in their origins, so that neither is the older one.
+    pub fn is_tie(&self, one: Witness, other: Witness) -> bool {
+        self.stamp(one).zip(self.stamp(other)).is_some_and(|(one, other)| one.ts == other.ts && one != other)
+    }
+
     /// Labels of the faults in force between two witnesses.
     pub fn faults_between(&self, from: Witness, to: Witness) -> Vec<String> {
         let (from, to) = (self.op(from), self.op(to));

@@ -6,8 +6,9 @@
 
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, KeyId, LifeId, NodeId, ObservationId, Shown, Sighting, Witness, WriteId};
+use crate::findings::gone::faults_until_gone;
+use histories::history::History;
 use histories::history::hash::FastMap;
-use histories::history::{History, Phase};
 
 /// In place of an index, at the end of a list of sightings.
 const END: u32 = u32::MAX;
@@ -182,7 +183,6 @@ impl LostWrite {
         ops.extend(self.witness.map(|witness| facts.op(witness).index));
         ops.sort_unstable();
         ops.dedup();
-        let settle_ns = facts.history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
-        (ops, facts.history.faults_during(write.invoked_ns, settle_ns))
+        (ops, faults_until_gone(facts.history, write))
     }
 }

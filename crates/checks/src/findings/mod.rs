@@ -2,6 +2,7 @@
 //! value was read.
 
 pub mod diagram;
+pub mod gone;
 pub mod messages;
 pub mod proofs;
 pub mod session;

@@ -4,7 +4,7 @@ use serde_json::{Map, Value as Json};
 
 use crate::{Cause, CheckResult, MAX_VIOLATIONS, Verdict, Violation};
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{History, Op};
+use histories::history::{History, Op, Outcome};
 
 pub struct Proofs<'h> {
     history: &'h History,
@@ -35,7 +35,12 @@ impl<'h> Proofs<'h> {
         }
         let all = || blamed.iter().chain(witnesses);
         let from_ns = all().map(|op| op.invoked_ns).min().unwrap_or(0);
-        let to_ns = all().filter_map(|op| op.returned_ns).max().unwrap_or(from_ns);
+        // An operation that timed out shows nothing when it ends.
+        let to_ns = all()
+            .filter(|op| op.outcome != Outcome::Info)
+            .filter_map(|op| op.returned_ns)
+            .max()
+            .unwrap_or(from_ns);
         let violation = Violation {
             kind,
             key,

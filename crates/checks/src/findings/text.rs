@@ -39,6 +39,20 @@ pub fn ended(life: &Life) -> String {
     }
 }
 
+/// A line of a log without the escape sequences that colour it or move the cursor (ECMA-48).
+pub fn without_escapes(line: &str) -> String {
+    let mut parts = line.split('\x1b');
+    let first = parts.next().unwrap_or_default();
+    let texts = parts.map(|part| match part.as_bytes().first() {
+        Some(b'[') => {
+            part[1..].split_once(|letter| ('@'..='~').contains(&letter)).map_or("", |(_, text)| text)
+        }
+        Some(b']') => part.split_once('\x07').map_or("", |(_, text)| text),
+        _ => part.split_once(|letter| ('0'..='~').contains(&letter)).map_or("", |(_, text)| text),
+    });
+    std::iter::once(first).chain(texts).collect()
+}
+
 /// `3 ms`, `1.2 s`
 pub fn duration(ns: u64) -> String {
     match ns {

@@ -1,6 +1,7 @@
 //! Turns the result of a plain check into a [`CheckResult`], the only form in which the rest of the harness sees one.
 
 use crate::facts::swaps;
+use crate::findings::gone::gone_ns;
 use crate::plain::{CheckOptions, PlainResult, PlainViolation, Registration};
 use crate::{
     Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, isolation, linearizability,
@@ -96,7 +97,12 @@ fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls, history: 
     };
     let (all, blamed) = (ops(&proof.ops), ops(&plain.blamed(proof, calls)));
     let from_ns = all.iter().map(|op| op.invoked_ns).min().unwrap_or(0);
-    let to_ns = all.iter().filter_map(|op| op.returned_ns).max().unwrap_or(from_ns);
+    // The wrong answer completes the violation, although a write of the proof may return much later.
+    let to_ns = blamed.iter().filter_map(|op| op.returned_ns).max().unwrap_or(from_ns);
+    // What no node has any more was lost by the one that acknowledged it, not by the one that was read.
+    let mut acked = all.iter().filter(|op| (plain.check.name, proof.kind) == ("set", "lost") && op.is_ok());
+    let gone = acked.find_map(|op| Some((*op, gone_ns(history, op)?)));
+    let (blamed, to_ns) = gone.map_or((blamed, to_ns), |(op, gone_ns)| (vec![op], gone_ns.min(to_ns)));
     Violation {
         nodes: histories::sorted(blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned)),
         faults: history.faults_during(from_ns, to_ns),

@@ -68,15 +68,19 @@ impl SentWrite {
     }
 
     /// Whether the receiver answered with an HTTP status that blames the request, or with `"success": false` as followers
-    /// do in Raft. After an error of its own it may have taken the write.
+    /// do in Raft, or with `"ok": false`. After an error of its own it may have taken the write.
     pub fn is_refused(&self) -> bool {
         let Some(answer) = &self.answer else { return false };
-        let mut success = answer.text.split("\"success\"").skip(1).map(str::trim_start);
-        answer.status().is_some_and(|status| status / 100 == 4)
-            || answer.text.contains("not_leader")
-            || success.any(|rest| {
-                rest.strip_prefix(':').is_some_and(|value| value.trim_start().starts_with("false"))
-            })
+        let text = answer.text.to_ascii_lowercase();
+        let denies = |field: &str| {
+            let mut values = text.split(field).skip(1).filter_map(|rest| rest.trim_start().strip_prefix(':'));
+            values.any(|value| value.trim_start().starts_with("false"))
+        };
+        let class = answer.status().map(|status| status / 100);
+        class == Some(4)
+            || text.contains("not_leader")
+            || denies("\"success\"")
+            || class != Some(5) && denies("\"ok\"")
     }
 
     /// [`Self::is_refused`], or that is not known although something came back.

@@ -4,11 +4,14 @@ use super::anomaly::{LogAnomaly, LogViolation};
 use super::begins_again::RestartedLog;
 use super::deposed::shows_uncommitted;
 use super::facts::{Logs, Message, Topic};
-use super::next_leader::{elected_between, lacked_it};
 use super::swapped::{any_swapped, orders_differ, swapped};
 use super::unreplicated;
 use crate::causes::Cause;
+use crate::causes::elected::lacked_it;
+use crate::causes::resent::refuses_all;
 use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_before, sent_to};
+use crate::causes::terms::reported;
+use crate::facts::reach::answers::leads;
 use crate::findings::text::{at, duration, ended, list};
 use histories::history::hash::FastSet;
 use histories::history::sent::{MIN_RECOGNISED, SentWrite};
@@ -203,7 +206,7 @@ impl LogViolation {
             .or(|| lacked_it(facts.history, acked, "it"))
             .or(|| self.why_gone(facts, &acked.value))
             .or_when(self.topic(facts).answers.iter().any(|op| op.invoked_ns > acked.end_ns()), || {
-                format!("No node ever showed it in its log.{}", who_answered(facts.history, acked))
+                "No node ever showed it in its log.".to_owned()
             })
     }
 
@@ -300,21 +303,6 @@ fn last_shown<'h>(topic: &Topic<'h>, value: &Value, fits: impl Fn(&str) -> bool)
     shown.filter(|(node, _)| fits(node)).max_by_key(|(_, shown_ns)| *shown_ns)
 }
 
-/// ` It was sent to B, which answered `200`.`: the nodes that did not refuse a message. Responses to earlier requests, or
-/// after the acknowledgement, are irrelevant.
-fn who_answered(history: &History, acked: &Op) -> String {
-    let others = history.contract.nodes.iter().filter(|node| acked.node.as_deref() != Some(node));
-    let answered = others.filter_map(|node| {
-        let sent = history.sent.as_ref()?.brought(&acked.value, node);
-        let mut taken = sent.iter().filter(|sent| sent.time >= acked.invoked_ns && !sent.is_refused());
-        let answer =
-            taken.find_map(|sent| sent.answer.as_ref().filter(|answer| answer.time <= acked.end_ns()))?;
-        Some(format!("{node}, which answered `{}`", answer.text))
-    });
-    let answered: Vec<String> = answered.collect();
-    if answered.is_empty() { String::new() } else { format!(" It was sent to {}.", list(&answered)) }
-}
-
 /// When `node` was first asked for its log after `since_ns`, ns.
 fn shown_after(topic: &Topic, node: &str, since_ns: u64) -> Option<u64> {
     let later =
@@ -338,14 +326,19 @@ fn lost_later(
         // Then the node may have kept it on its disk, and removed it for that leader.
         let asked_ns = topic.messages.get(value).and_then(Message::asked_ns);
         let elected = asked_ns.and_then(|asked_ns| elected_between(facts.history, asked_ns, without_ns));
-        match elected.filter(|(leader, _)| *leader != node) {
-            Some((leader, term)) => format!(
-                "{shown}, but not at {}. Perhaps {leader} was elected without it (term {term}), or {node} lost it in a restart.",
-                at(without_ns)
-            ),
+        match elected.filter(|leader| *leader != node) {
+            Some(_) => format!("{shown}, but not at {}.", at(without_ns)),
             None => format!("{shown}, but not after it was restarted."),
         }
     })
+}
+
+/// The first node elected in an interval, ns, unless it restarted since the interval began.
+fn elected_between(history: &History, from_ns: u64, to_ns: u64) -> Option<&str> {
+    let led = |until_ns| reported(history).filter(move |(op, ..)| leads(op) && op.end_ns() <= until_ns);
+    let before = led(from_ns).map(|(.., term)| term).max()?;
+    let (op, node, _) = led(to_ns).find(|(.., term)| *term > before)?;
+    (!history.restarted_between(node, from_ns, op.end_ns())).then_some(node)
 }
 
 /// [`lacked_it`], for the first acknowledgement of `value`.
@@ -357,7 +350,7 @@ fn next_leader_lacked(facts: &Logs, topic: &Topic, value: &Value, name: &str) ->
 /// Why the final log of `node` lacks a message that another node has.
 fn why_lacking(facts: &Logs, topic: &Topic, value: &Value, node: &str) -> Cause {
     let name = value.plain();
-    next_leader_lacked(facts, topic, value, &name).or(|| {
+    next_leader_lacked(facts, topic, value, &name).or(|| refuses_all(facts.history, node)).or(|| {
         match last_shown(topic, value, |other| other == node) {
             Some(last) => lost_later(facts, topic, value, last, &name),
             None => {

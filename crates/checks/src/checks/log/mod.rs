@@ -48,7 +48,6 @@ mod facts;
 mod judge;
 mod limit;
 mod newest_first;
-mod next_leader;
 mod swapped;
 mod unreplicated;
 mod violation;

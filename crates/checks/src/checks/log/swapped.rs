@@ -1,12 +1,14 @@
-//! Nodes that reordered entries received in the correct order.
+//! Which of two nodes, the sender or the receiver, has two entries in the wrong order.
 
 use super::facts::{Logs, Topic};
 use crate::causes::Cause;
+use crate::causes::sent::was_received;
 use histories::history::hash::FastSet;
+use histories::history::sent::{SentWrite, words};
 use histories::history::{Op, Value};
 
-/// If `answer` has `then` before `first`, although their only sender has them in the opposite order and they arrived in that
-/// order.
+/// If `answer` has `then` before `first`, although their only sender has them in the opposite order. The sender is wrong if it
+/// alone has them so, unless it numbered them so. Otherwise the receiver is, if they arrived in the sender's order.
 pub fn swapped(facts: &Logs, topic: &Topic, answer: &Op, [first, then]: [&Value; 2]) -> Cause {
     let is_in_order = |op: &Op, pair: [&Value; 2]| {
         let [one, other] =
@@ -15,7 +17,7 @@ pub fn swapped(facts: &Logs, topic: &Topic, answer: &Op, [first, then]: [&Value;
     };
     let find = || {
         let (node, all) = (answer.node.as_deref()?, facts.history.all_sent()?);
-        let came = |value| all.of(value).iter().find(|sent| &*sent.to == node && !sent.lost);
+        let came = |value| all.of(value).iter().find(|sent| &*sent.to == node && was_received(sent));
         let (one, other) = (came(first)?, came(then)?);
         let from = &*one.from;
         // A retry or another leader may change a message's position.
@@ -24,17 +26,42 @@ pub fn swapped(facts: &Logs, topic: &Topic, answer: &Op, [first, then]: [&Value;
                 && all.of(value).iter().all(|sent| &*sent.from == from || &*sent.to == from)
         };
         let holds = [first, then].iter().all(is_plain)
-            && all.arrival(one)? < all.arrival(other)?
             && is_in_order(topic.finals.get(from)?, [first, then])
             && is_in_order(answer, [then, first]);
-        holds.then_some((node, from))
-    };
-    Cause::of(find(), |(node, from)| {
+        if !holds {
+            return None;
+        }
+        let mut others = topic.finals.iter().filter(|(other, _)| **other != from);
+        let is_alone = topic.finals.len() > 2 && others.all(|(_, log)| is_in_order(log, [then, first]));
         let (first, then) = (first.plain(), then.plain());
-        format!(
-            "{from} has {first} before {then}, and they came from it to {node} in this order: {node} swapped them itself."
-        )
-    })
+        match (is_alone, is_numbered_before(one, other)) {
+            (true, Some(false)) => Some(format!(
+                "{from} alone has {first} before {then}, against the numbers that it gave them: it sent `{}` and `{}`.",
+                one.message, other.message
+            )),
+            (true, None) => Some(format!("{from}, which sent both, alone has {first} before {then}.")),
+            (false, Some(false)) => None,
+            _ => (all.arrival(one)? < all.arrival(other)?).then(|| {
+                format!(
+                    "{from} has {first} before {then}, and they came from it to {node} in this order: {node} swapped them itself."
+                )
+            }),
+        }
+    };
+    Cause::of(find(), |text| text)
+}
+
+/// Whether `one` has the lower numbers, if two messages of one form differ in numbers that all agree on their order.
+fn is_numbered_before(one: &SentWrite, other: &SentWrite) -> Option<bool> {
+    let numbers = |sent: &SentWrite| -> Vec<u64> {
+        let words = words(sent.message.as_bytes()).filter(|(_, word)| *word != sent.write.as_bytes());
+        words.filter_map(|(_, word)| std::str::from_utf8(word).ok()?.parse().ok()).collect()
+    };
+    let (one, other) = (numbers(one), numbers(other));
+    let mut lower =
+        one.iter().zip(&other).filter(|(one, other)| one != other).map(|(one, other)| one < other);
+    let first = lower.next().filter(|_| one.len() == other.len())?;
+    lower.all(|lower| lower == first).then_some(first)
 }
 
 /// [`swapped`], for any adjacent pair early in these answers: two messages sent together prove nothing.

@@ -4,9 +4,10 @@ use super::anomaly::{LogAnomaly, LogViolation};
 use super::facts::{Logs, Topic};
 use super::unreplicated;
 use crate::Violation;
+use crate::findings::gone::gone_ns;
 use crate::findings::messages::MessageFinding;
 use crate::findings::text::at;
-use histories::history::{Op, Outcome, Value};
+use histories::history::{Entry, Op, Outcome, Value};
 
 impl MessageFinding<Logs<'_>> for LogViolation {
     fn kind(&self) -> &'static str {
@@ -107,7 +108,9 @@ impl MessageFinding<Logs<'_>> for LogViolation {
             story: self.story(facts),
             cause: self.cause(facts),
             ops,
-            faults: facts.history.faults_during(from_ns, self.moment(facts)),
+            faults: facts
+                .history
+                .faults_during(from_ns, self.first_seen_ns(facts).unwrap_or(self.moment(facts))),
             diagram: None,
             details: None,
         }
@@ -117,6 +120,30 @@ impl MessageFinding<Logs<'_>> for LogViolation {
 impl LogViolation {
     pub fn topic<'f, 'h>(&self, facts: &'f Logs<'h>) -> &'f Topic<'h> {
         &facts.topics[self.topic]
+    }
+
+    /// When answers first showed a violation that the final logs prove, ns. Later faults have no part in it.
+    fn first_seen_ns(&self, facts: &Logs) -> Option<u64> {
+        let topic = self.topic(facts);
+        let first = |fits: &dyn Fn(&[Entry]) -> bool| {
+            topic.answers.iter().filter(|op| fits(op.shown_entries())).map(|op| op.end_ns()).min()
+        };
+        match &self.anomaly {
+            LogAnomaly::Lost { op, .. } => gone_ns(facts.history, facts.history.op(*op)?),
+            LogAnomaly::Vanished { value, .. } => {
+                gone_ns(facts.history, topic.messages.get(value)?.taken().last()?)
+            }
+            LogAnomaly::Diverged { at, here: Some(here), there, .. } => {
+                let shown =
+                    |value: &Value| first(&|log| log.get(*at).is_some_and(|entry| entry.value == *value));
+                Some(shown(here)?.max(shown(there)?))
+            }
+            LogAnomaly::RealTime { pair: [acked, later], .. } => first(&|log| {
+                let mut rest = log.iter().skip_while(|entry| entry.value != *later);
+                rest.any(|entry| entry.value == *acked)
+            }),
+            _ => None,
+        }
     }
 
     /// The requests to publish `value`, which prove whether it can have been in the log.

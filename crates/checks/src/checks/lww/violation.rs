@@ -7,11 +7,12 @@ use crate::causes::explain::{why_less, why_missing};
 use crate::causes::relabelled::sent_anew;
 use crate::causes::replaced::replaces_newer;
 use crate::causes::rules::why_kept;
-use crate::causes::ties::{Ties, keeps_loser, why_tie_differs};
+use crate::causes::ties::{Ties, holds_tied, keeps_loser, why_tie_differs};
 use crate::facts::phantom::Phantom;
 use crate::facts::unversioned::LostWrite;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::findings::Finding;
+use crate::findings::gone::faults_until_gone;
 use histories::history::{Fault, Phase};
 
 pub enum LwwViolation {
@@ -72,6 +73,7 @@ impl LwwViolation {
 
     fn nodes<'h>(&self, facts: &Facts<'h>) -> Vec<&'h str> {
         let mut nodes = match self {
+            Self::Lost { write, everywhere: true, tie: false, .. } => vec![facts.write(*write).node],
             Self::Lost { node, .. } => vec![*node],
             Self::LostByValue(lost) => vec![lost.node],
             Self::Outranked { write, .. } | Self::Clock { write, .. } | Self::Restarted { write, .. } => {
@@ -102,7 +104,7 @@ impl LwwViolation {
                 let settle_ns = facts.history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
                 // What a node had taken itself was lost by what came from others since, or did not come.
                 if from.node == *node {
-                    return (ops, facts.history.faults_during(from.op.invoked_ns, settle_ns));
+                    return (ops, faults_until_gone(facts.history, from.op));
                 }
                 let faults = facts.faults_on_the_way(from.node, *node, from.op.invoked_ns, settle_ns);
                 (ops, faults.into_iter().map(Fault::describe).collect())
@@ -191,11 +193,13 @@ impl LwwViolation {
                 )
             }
             Self::Backwards { before, after } => {
-                format!(
-                    "{}. Later {}: an older state.",
-                    facts.describe(*before),
-                    facts.describe_observation(*after)
-                )
+                let is_tie = facts.is_tie(*before, Witness::Observation(*after));
+                let what = if is_tie {
+                    "the timestamps are equal, and that is the loser of the tie"
+                } else {
+                    "an older state"
+                };
+                format!("{}. Later {}: {what}.", facts.describe(*before), facts.describe_observation(*after))
             }
             Self::OneVersion { first, second } => {
                 let keys = facts.write(*first).key == facts.write(*second).key;
@@ -220,7 +224,9 @@ impl LwwViolation {
                 .or(|| replaces_newer(facts, *node, facts.write(*write).key))
                 .or(|| keeps_loser(facts, *write, *node))
                 .or(|| why_missing(facts, *write, *node)),
-            Self::Lost { write, node, .. } => why_missing(facts, *write, *node),
+            Self::Lost { write, node, .. } => {
+                why_missing(facts, *write, *node).or(|| holds_tied(facts, *write, *node))
+            }
             Self::LostByValue(lost) => why_missing(facts, lost.write, lost.node),
             Self::Undecided { held, .. } => why_tie_differs(facts, *held),
             Self::Outranked { write, by } | Self::Clock { write, seen: by } => {

@@ -11,7 +11,7 @@
 
 use super::anomaly::{Description, LostWrite, QuorumViolation};
 use crate::causes::Cause;
-use crate::causes::explain::{acknowledged_alone, confirmed_by, why_gone};
+use crate::causes::explain::{acknowledged_alone, why_given_up};
 use crate::facts::quorums::DeclaredQuorums;
 use crate::facts::reach::Reach;
 use crate::facts::{Facts, ObservationId, Witness};
@@ -105,8 +105,7 @@ pub fn write(facts: &Facts, lost: &LostWrite) -> Description {
             list(&nodes)
         ),
         cause: acknowledged_alone(facts, lost.write, None)
-            .or(|| why_gone(facts, lost.write, lost.snapshots.iter().map(|(node, _)| *node)))
-            .or(|| confirmed_by(facts, lost.write, lost.snapshots.iter().map(|(node, _)| *node))),
+            .or(|| why_given_up(facts, lost.write, lost.snapshots.iter().map(|(node, _)| *node))),
         ops,
         faults: facts.history.faults_during(write.op.invoked_ns, settle_ns),
     }

@@ -5,7 +5,7 @@ use super::stale::why_outranked;
 use super::unmet;
 use crate::Violation;
 use crate::causes::Cause;
-use crate::causes::explain::{acknowledged_alone, confirmed_by, why_gone, why_less};
+use crate::causes::explain::{acknowledged_alone, why_given_up, why_less};
 use crate::causes::overtaken::brought_back;
 use crate::causes::replaced::replaces_newer;
 use crate::causes::sent::sent_alike;
@@ -13,8 +13,9 @@ use crate::causes::terms::confirmed_in_later_term;
 use crate::facts::reach::Reach;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::findings::Finding;
+use crate::findings::gone::faults_until_gone;
 use crate::findings::text::{at, list, times};
-use histories::history::{Durability, Phase};
+use histories::history::Durability;
 
 /// Minimum number of answers that shows a pattern.
 const MIN_ANSWERS: usize = 5;
@@ -122,6 +123,9 @@ fn stale(facts: &Facts, missed: WriteId, older: Option<WriteId>, read: Observati
     let before = older.map(|id| format!("{}. Then ", facts.describe_write(id))).unwrap_or_default();
     let what = match write.deletes() {
         true => "the deleted value is back",
+        false if older.is_none() && facts.is_tie(missed, read) => {
+            "the timestamps are equal, and that is the loser of the tie"
+        }
         false => "an older value than the latest acknowledged one",
     };
     let mut ops = facts.proof(&[missed, read]);
@@ -168,16 +172,14 @@ pub fn lost(facts: &Facts, LostWrite { write: id, snapshots, before }: &LostWrit
         .or(|| acknowledged_alone(facts, *id, None))
         .or(|| replaces_newer(facts, write.node, write.key))
         .or(|| brought_back(facts, *id, write.node))
-        .or(|| why_gone(facts, *id, snapshots.iter().map(|(node, _)| *node)))
-        .or(|| confirmed_by(facts, *id, snapshots.iter().map(|(node, _)| *node)));
+        .or(|| why_given_up(facts, *id, snapshots.iter().map(|(node, _)| *node)));
     let mut ops = facts.proof(&[Witness::Write(*id)]);
     ops.extend(snapshots.iter().map(|(_, op)| *op));
     ops.extend(before.iter().map(|id| facts.write(*id).op.index));
     ops.sort_unstable();
     ops.dedup();
-    let settle_ns = facts.history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
     Description {
-        nodes: nodes.iter().map(|node| (*node).to_owned()).collect(),
+        nodes: vec![facts.node_name(write.node).into()],
         story: format!(
             "{}{}. In the end no replica {} it, or anything newer, {} among them, {}.",
             earlier.concat(),
@@ -188,7 +190,7 @@ pub fn lost(facts: &Facts, LostWrite { write: id, snapshots, before }: &LostWrit
         ),
         cause,
         ops,
-        faults: facts.history.faults_during(write.op.invoked_ns, settle_ns),
+        faults: faults_until_gone(facts.history, write.op),
     }
 }
 

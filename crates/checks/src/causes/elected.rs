@@ -1,28 +1,62 @@
-//! Elections after which an acknowledged message is lost.
+//! Nodes that were elected although they lacked acknowledged writes.
 
 use crate::causes::Cause;
 use crate::causes::sent::{came_ns, never_came_between};
+use crate::causes::shown::is_older;
 use crate::causes::terms::reported;
 use crate::facts::reach::answers::leads;
+use crate::facts::{Facts, Write};
 use histories::history::sent::MIN_RECOGNISED;
 use histories::history::{History, Op, Value};
 
-/// If the next leader was never sent an acknowledged message that a surviving follower had: that follower should not have
-/// voted for it. `name`: the message's name in the text.
+/// A leader that lacked an acknowledged write when it was elected.
+pub struct Elected<'h> {
+    pub node: &'h str,
+    term: u64,
+    /// A follower that had the write, and so should not have voted for it.
+    holder: &'h str,
+}
+
+/// If the next leader had not received an acknowledged write that a surviving follower had. `name`: its name in the text.
 pub fn lacked_it(history: &History, acked: &Op, name: &str) -> Cause {
-    Cause::of(elected_without(history, acked), |(which, node, term, holder)| {
-        let leader = format!("The {which} leader, {node} (term {term})");
-        match acked.node.as_deref() == Some(node) {
+    Cause::of(elected_without(history, acked), |Elected { node, term, holder }| {
+        let how = match acked.node.as_deref() == Some(node) {
             true => format!(
-                "{leader}, had only passed {name} on as a follower. It was replicated to {holder}, but not to {node}."
+                "only passed {name} on as a follower. It was replicated to {holder}, but not to {node}"
             ),
-            false => format!("{leader}, had never been sent {name}, though {holder} had."),
-        }
+            false => format!("never received {name}, though {holder} had"),
+        };
+        format!("{node} was elected (term {term}) although it lacked an acknowledged write: it had {how}.")
     })
 }
 
-fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str, &'h str, u64, &'h str)> {
-    let all = history.all_sent()?;
+/// If the node that took `write` had been elected without an earlier one, which it still lacks in the end. The followers
+/// may have applied that, and disagree with their leader from there on.
+pub fn lacked_others(facts: &Facts, write: &Write) -> Cause {
+    /// Each takes linear time.
+    const MAX_TRIED: usize = 20;
+    let (history, name) = (facts.history, facts.node_name(write.node));
+    let Some(held) = history.final_snapshots().get(name).and_then(|op| op.snapshot.as_deref()) else {
+        return Cause::none();
+    };
+    let is_lacking = |other: &&Write| {
+        let held = held.get(facts.key_name(other.key)).filter(|held| !held.value.is_nil());
+        other.acked_ns() < write.op.invoked_ns
+            && held.map_or(
+                !facts.deletes.may_explain(other.key, u64::MAX),
+                |held| matches!(facts.writers(&held.value), [held] if is_older(facts.write(*held), other)),
+            )
+    };
+    let is_elected =
+        |other: &&Write| elected_without(history, other.op).is_some_and(|elected| elected.node == name);
+    let lacked = facts.writes.iter().rev().filter(is_lacking).take(MAX_TRIED).find(is_elected);
+    lacked.map_or_else(Cause::none, |other| {
+        lacked_it(history, other.op, &format!("{} = {}", facts.key_name(other.key), other.op.value))
+    })
+}
+
+pub fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<Elected<'h>> {
+    let all = history.all_sent().filter(|_| acked.is_ok() && acked.writes())?;
     let led = || reported(history).filter(|(op, ..)| leads(op));
     let before = led().filter(|(op, ..)| op.invoked_ns <= acked.end_ns()).map(|(.., term)| term).max()?;
     let next = led().filter(|(.., term)| *term > before).min_by_key(|(op, _, term)| (*term, op.end_ns()));
@@ -52,16 +86,7 @@ fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<(&'static str
         .filter(|other| *other != node && *other != leader)
         .find(has_it)
         .filter(|_| lacks_it)?;
-    // Each term has one leader, but not every leader is seen.
-    Some((if term == before + 1 { "next" } else { "next known" }, node, term, holder))
-}
-
-/// The first node elected in an interval, ns, and its term, unless it restarted since the interval began.
-pub fn elected_between(history: &History, from_ns: u64, to_ns: u64) -> Option<(&str, u64)> {
-    let led = |until_ns| reported(history).filter(move |(op, ..)| leads(op) && op.end_ns() <= until_ns);
-    let before = led(from_ns).map(|(.., term)| term).max()?;
-    let (op, node, term) = led(to_ns).find(|(.., term)| *term > before)?;
-    (!history.restarted_between(node, from_ns, op.end_ns())).then_some((node, term))
+    Some(Elected { node, term, holder })
 }
 
 /// Whether, by `until_ns`, `node` received `value` at most in the response to forwarding it to `leader`, which is not

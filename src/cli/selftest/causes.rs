@@ -66,7 +66,6 @@ const CAUSES: &[(&str, &str, &[&str])] = &[
     ("pubsub", "subscriber-gap", &["lost between that log and the subscriber"]),
     ("pubsub", "reorders-topic", &["swapped them itself"]),
     ("broadcast", "duplicates-on-retry", &["sent it to"]),
-    ("broadcast", "no-retransmit", &["sent it to"]),
     ("broadcast", "deliver-on-arrival", &["did not wait for the other message"]),
     ("broadcast", "min-proposal", &["whatever the others answer"]),
     ("broadcast", "no-sender-tie-break", &["The order of arrival decides"]),

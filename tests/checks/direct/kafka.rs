@@ -13,11 +13,11 @@ pub(super) fn poll(ms: u64, node: &'static str, from: i64, messages: &[(i64, i64
     ok(ms, node, "poll", json!({"k1": from}), json!({"k1": messages}))
 }
 
-fn commit(ms: u64, offset: i64) -> Asked {
+pub(super) fn commit(ms: u64, offset: i64) -> Asked {
     ok(ms, "A", "commit", json!({"k1": offset}), Json::Null)
 }
 
-fn list(ms: u64, node: &'static str, offset: Option<i64>) -> Asked {
+pub(super) fn list(ms: u64, node: &'static str, offset: Option<i64>) -> Asked {
     ok(ms, node, "list-committed", json!(["k1"]), json!({"k1": offset}))
 }
 

@@ -2,6 +2,7 @@
 
 mod kafka;
 mod kafka_oracle;
+mod oracles;
 mod service;
 mod transactions;
 

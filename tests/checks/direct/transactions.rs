@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::{Asked, judged, ok};
 
-fn txn(ms: u64, node: &'static str, steps: Json) -> Asked {
+pub(super) fn txn(ms: u64, node: &'static str, steps: Json) -> Asked {
     let unanswered = |step: &Json| if step[0] == "r" { json!(["r", step[1], null]) } else { step.clone() };
     ok(ms, node, "txn", steps.as_array().unwrap().iter().map(unanswered).collect(), steps)
 }

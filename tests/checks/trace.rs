@@ -59,10 +59,11 @@ fn what_no_message_brought_is_said_only_if_it_is_certain() {
 
 #[test]
 fn the_writes_of_a_key_are_listed() {
-    let said = traced(to_b(), true, "k");
+    let lost = SentWrite { lost: true, ..sent("A", "C", "2", 202) };
+    let said = traced([to_b(), vec![lost]].concat(), true, "k");
     let row = |time: &str| said.out.lines().find(|line| line.contains(time)).unwrap_or_default().to_owned();
     assert_eq!(row("0.100 s"), "│ 0.100 s ┆ A ┆ 1 ┆ ts 1 of A ┆ ok ┆ ┆ C │", "{}", said.out);
-    assert_eq!(row("0.200 s"), "│ 0.200 s ┆ A ┆ 2 ┆ ts 2 of A ┆ ok ┆ B ┆ A, B │", "{}", said.out);
+    assert_eq!(row("0.200 s"), "│ 0.200 s ┆ A ┆ 2 ┆ ts 2 of A ┆ ok ┆ B, C (lost) ┆ A, B │", "{}", said.out);
     let unknown = traced(to_b(), true, "k9");
     let expected = "error: no client wrote k9; expected a key or a written value, such as k or 2\n";
     assert_eq!((unknown.code, &*unknown.err), (2, expected));

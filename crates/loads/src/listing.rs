@@ -41,7 +41,11 @@ impl Listing {
         let mut next = 0;
         for at in (0..all).filter(is_shown) {
             text += if at == next { " " } else { " … " };
-            text += &items[at].plain();
+            text += &match &items[at] {
+                // Without its quotes it would look like the number that is missing.
+                Value::Text(number) if number.parse::<f64>().is_ok() => format!("'{number}'"),
+                item => item.plain(),
+            };
             next = at + 1;
         }
         text
@@ -51,6 +55,13 @@ impl Listing {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_text_is_never_shown_as_a_number() {
+        let listing = Listing { empty: "an empty set", one: "element", several: "elements" };
+        let items = [Value::int(1), Value::Text("1".into()), Value::Text("m1".into())];
+        assert_eq!(listing.show(&items, &[]).plain(), "3 elements: 1 '1' m1");
+    }
 
     #[test]
     fn lists_that_differ_are_never_shown_alike() {

@@ -20,6 +20,12 @@ const SHOWN_RECOVERIES: usize = 4;
 /// After a fault on links, only recoveries slower than this are attributed to it.
 const SLOW_MS: f64 = 1000.0;
 
+/// Words for the figures whose names in results.json would mislead. Those without words are for programs alone.
+const RENAMED: [(&str, Option<&str>); 2] = [
+    ("vanished", Some("missing from a read after another had shown them")),
+    ("stale_worst_lag_events", None),
+];
+
 /// Formats the measurements of all checks.
 pub fn section(results: &Results, style: &Style) -> String {
     let mut out = String::new();
@@ -243,6 +249,11 @@ fn generic(stats: &Map<String, Json>, style: &Style) -> String {
         // Booleans are reported in sentences elsewhere.
         stats.clone().into_iter().filter(|(_, value)| !value.is_boolean()).partition(|(_, value)| nested(value));
     let mut out = String::new();
+    let renamed = |(name, value): (String, Json)| match RENAMED.iter().find(|(field, _)| *field == name) {
+        Some((_, words)) => words.map(|words| (words.to_owned(), value)),
+        None => Some((name, value)),
+    };
+    let plain: Map<String, Json> = plain.into_iter().filter_map(renamed).collect();
     if !plain.is_empty() {
         let _ = writeln!(out, "{}", style.wrap(&json_text(&Json::Object(plain)), 2));
     }

@@ -32,6 +32,10 @@ pub(super) fn settled(results: &Results) -> Option<String> {
             true => "All nodes answered the same",
             false => "The replicas agreed",
         };
+        // With `settle.after` they may have agreed long before anybody looked.
+        if settle.first_read_ms.is_some_and(|ms| ms >= SLOW_LOOK_MS) {
+            return Some(format!("{agreed} in the final reads, {after} after the load{promised}"));
+        }
         return Some(format!("{agreed} {at_most}{after} after the heal{promised}{reading}"));
     }
     let end = settle.end.filter(|_| !results.checks.iter().any(|check| check.reads(Replica::Deliveries)))?;

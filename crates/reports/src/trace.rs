@@ -1,14 +1,14 @@
 //! The path of one written value through the cluster: who wrote it where, which messages carried it to which node and
 //! how they were answered, who read it, and which nodes hold it in the end.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::style::{Paint, Style};
 use checks::at;
 use histories::history::hash::FastMap;
 use histories::history::sent::{SentWrite, word_of};
 use histories::history::{History, Level, Op, Outcome, Phase, Value};
-use loads::{Effect, Load, Step, spec};
+use loads::{Effect, Load, Shape, Step, spec};
 
 /// The most messages listed.
 const MAX_MESSAGES: usize = 40;
@@ -82,8 +82,10 @@ fn of_transactions(history: &History, load: &Load, wanted: &str, style: &Style) 
 fn of_key(history: &History, key: &str, writes: &[&Op], style: &Style) -> String {
     let holders = holders(history, key);
     let row = |op: &&Op| {
-        let to: BTreeSet<&str> = sent(history, &op.value).map(|sent| &*sent.to).collect();
-        let to = to.into_iter().collect::<Vec<_>>().join(", ");
+        let mut all_lost: BTreeMap<&str, bool> = BTreeMap::new();
+        sent(history, &op.value).for_each(|sent| *all_lost.entry(&sent.to).or_insert(true) &= sent.lost);
+        let to = all_lost.iter().map(|(to, lost)| format!("{to}{}", if *lost { " (lost)" } else { "" }));
+        let to = to.collect::<Vec<_>>().join(", ");
         let version = op.version.as_ref().map(|version| version.to_string()).unwrap_or_default();
         vec![
             at(op.invoked_ns),
@@ -238,18 +240,27 @@ fn summary(history: &History, write: &Op, messages: usize) -> Vec<String> {
 }
 
 /// The nodes that hold each value under `key` at the end.
-fn holders<'h>(history: &'h History, key: &str) -> FastMap<&'h Value, BTreeSet<&'h str>> {
+fn holders<'h>(history: &'h History, key: &str) -> FastMap<Value, BTreeSet<&'h str>> {
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
-    let mut holders: FastMap<&Value, BTreeSet<&str>> = FastMap::default();
+    let mut holders: FastMap<Value, BTreeSet<&str>> = FastMap::default();
     for op in history.final_snapshots().into_values() {
         let held = op.snapshot.as_ref().and_then(|snapshot| snapshot.get(key));
         if let Some((held, node)) = held.zip(op.node.as_deref()) {
-            holders.entry(&held.value).or_default().insert(node);
+            holders.entry(held.value.clone()).or_default().insert(node);
         }
     }
+    let (load, mut last_lists) = (loads::of(history), BTreeMap::new());
     for op in history.ops.iter().filter(|op| op.invoked_ns >= settle_ns && op.key.as_deref() == Some(key)) {
         for entry in op.shown_entries() {
-            holders.entry(&entry.value).or_default().extend(op.node.as_deref());
+            holders.entry(entry.value.clone()).or_default().extend(op.node.as_deref());
+        }
+        if op.is_ok() && load.spec(&op.f).output == Shape::List {
+            last_lists.extend(op.node.as_deref().map(|node| (node, op.output())));
+        }
+    }
+    for (node, list) in last_lists {
+        for element in list.items().into_iter().flatten() {
+            holders.entry(element).or_default().insert(node);
         }
     }
     holders

@@ -27,6 +27,7 @@ pub mod grade;
 pub mod lab;
 pub mod run;
 pub mod runner;
+pub mod search;
 
 pub use checks as check;
 pub use dataplane::{client, load, machine, network, traffic};

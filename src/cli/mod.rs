@@ -16,6 +16,7 @@ mod report;
 mod run;
 mod schema;
 pub mod selftest;
+mod shrink;
 mod trace;
 mod try_out;
 mod validate;
@@ -54,6 +55,7 @@ enum Command {
     Maelstrom(maelstrom::MaelstromArgs),
     Glomers(maelstrom::glomers::GlomersArgs),
     Report(report::ReportArgs),
+    Shrink(shrink::ShrinkArgs),
     Trace(trace::TraceArgs),
     Validate(validate::ValidateArgs),
     Schema(schema::SchemaArgs),
@@ -106,6 +108,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Maelstrom(args) => maelstrom::main(&args),
         Command::Glomers(args) => maelstrom::glomers::main(&args),
         Command::Report(args) => report::main(&args),
+        Command::Shrink(args) => shrink::main(&args),
         Command::Trace(args) => trace::main(&args),
         Command::Validate(args) => validate::main(args),
         Command::Selftest(args) => selftest::main(&args),

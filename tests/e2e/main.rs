@@ -48,6 +48,7 @@ mod reticent;
 mod sets;
 mod settle;
 mod setup;
+mod shrink;
 mod side_by_side;
 mod starters;
 mod support;

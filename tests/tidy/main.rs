@@ -28,7 +28,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("cluster", &["log", "machine", "sandbox"]),
 ];
 /// Modules of the harness itself: each may import those before it.
-const ON_TOP: [&str; 6] = ["runner", "grade", "run", "attach", "lab", "cli"];
+const ON_TOP: [&str; 7] = ["runner", "grade", "run", "search", "attach", "lab", "cli"];
 
 fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))

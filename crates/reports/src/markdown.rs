@@ -162,7 +162,9 @@ fn tail(results: &Results) -> String {
     if results.rerun.is_empty() {
         return String::new();
     }
-    format!("Run it again with the same seed:\n\n{}\n", fenced(&results.rerun))
+    let shrink = super::shrunk::command(results)
+        .map(|command| format!("Find out what the violation needs:\n\n{}\n\n", fenced(&command).trim_end()));
+    format!("{}Run it again with the same seed:\n\n{}\n", shrink.unwrap_or_default(), fenced(&results.rerun))
 }
 
 /// Escapes text so that nothing in it is interpreted as Markdown or HTML.

@@ -11,6 +11,7 @@ use super::problems::{self, Problem};
 use super::results::{CheckRow, ExitRow, FailureReason, FaultRow, LoadRow, Results};
 use super::screen::{self, ReportPart};
 use super::settled::settled;
+use super::shrunk;
 use super::style::{Paint, Style, one_line, shortened};
 use super::violations;
 use checks::{CheckMode, Verdict};
@@ -529,6 +530,9 @@ fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> Strin
         if let Some(key) = key {
             let _ = writeln!(out, "  harness trace {} {}", word(folder), word(key));
         }
+    }
+    if let Some(command) = shrunk::command(results) {
+        let _ = writeln!(out, "What it needs: {}", style.text(&command));
     }
     if !results.rerun.is_empty() {
         // Not wrapped, so that it can be copied.

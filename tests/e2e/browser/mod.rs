@@ -188,8 +188,13 @@ fn the_page_shows_what_the_history_has() {
     let rows: String =
         others.map(|(to, received)| format!("{sender},{to},tcp,9,{sent_ms},{received}\n")).collect();
     let messages = Messages::read(rows.as_bytes(), &NODES).unwrap();
-    let files =
-        RunFiles { history: Some(&history), logs, workload: Some("name = \"browser\"\n".into()), messages };
+    let files = RunFiles {
+        history: Some(&history),
+        logs,
+        workload: Some("name = \"browser\"\n".into()),
+        messages,
+        shrunk: None,
+    };
     let file = write("run", &results, &files);
     for (name, width, height, dark) in [
         ("1440", 1440, 900, false),

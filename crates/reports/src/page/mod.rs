@@ -23,6 +23,7 @@ use super::evidence::{describe_check, describe_fault, scalar};
 use super::isolation;
 use super::problems::{self, Problem};
 use super::results::{CheckRow, Results, ViolationRow};
+use super::shrunk::{self, Shrinking};
 use super::style::one_line;
 use super::{table, violations};
 use checks::{Measures, Verdict};
@@ -56,6 +57,7 @@ pub fn render(results: &Results, files: &RunFiles<'_>) -> String {
     );
     out.push_str(&head(results));
     out.push_str("<main>\n");
+    out.extend(files.shrunk.as_ref().map(needed));
     let mut drawn = 0;
     let problems = problems::group(&results.checks);
     for (at, problem) in problems.iter().enumerate() {
@@ -139,6 +141,28 @@ fn table_of(headers: &[&str], rows: &[Vec<String>]) -> String {
         let _ = writeln!(out, "<tr>{cells}</tr>");
     }
     out.push_str("</tbody></table></div>\n");
+    out
+}
+
+/// Which faults the violation needs, according to the runs that shrank it.
+fn needed(shrunk: &Shrinking) -> String {
+    let kept =
+        shrunk.kept.iter().map(|fault| [fault.what(), fault.at(), fault.finding()].map(|text| shown(&text)));
+    let rows: Vec<Vec<String>> = kept.map(Vec::from).collect();
+    let mut out = format!(
+        "<section><h2>What the violation needs</h2>\n<p>{}</p>\n<p><strong>{}</strong></p>\n",
+        shown(&shrunk.violation),
+        shown(&shrunk.sentence())
+    );
+    if !rows.is_empty() {
+        out.push_str(&table_of(&["fault", "at", "what further runs showed"], &rows));
+    }
+    if !shrunk.removed.is_empty() {
+        let items: String = shrunk.removed.iter().map(|label| format!("<li>{}</li>", shown(label))).collect();
+        let title = "<summary class=\"plain\">The faults that are not needed</summary>";
+        let _ = writeln!(out, "<details>{title}<ul>{items}</ul></details>");
+    }
+    let _ = writeln!(out, "<p class=\"faint\">{}</p></section>", shown(&shrunk.remarks().join(" ")));
     out
 }
 
@@ -384,8 +408,12 @@ fn about(results: &Results, files: &RunFiles<'_>) -> String {
     let isolation = results.isolation.as_ref().map(isolation::line);
     let isolation =
         isolation.map(|line| format!("<p class=\"faint\">{}</p>\n", shown(&line))).unwrap_or_default();
+    let shrink = shrunk::command(results).filter(|_| files.shrunk.is_none()).map(|command| {
+        format!("<p>Find out what the violation needs:</p>\n<pre tabindex=\"0\">{}</pre>\n", shown(&command))
+    });
+    let shrink = shrink.unwrap_or_default();
     format!(
-        "<section><h2>Reproduce this run</h2>\n<p>The same operations and faults:</p>\n<pre tabindex=\"0\">{}</pre>\n{workload}{isolation}\
+        "<section><h2>Reproduce this run</h2>\n<p>The same operations and faults:</p>\n<pre tabindex=\"0\">{}</pre>\n{shrink}{workload}{isolation}\
          <p class=\"faint\">{}</p></section>\n",
         shown(&results.rerun),
         shown(&format!(

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use super::messages::Messages;
 use crate::Results;
+use crate::shrunk::{self, Shrinking};
 use histories::history::History;
 use histories::history::sent::MESSAGES_FILE_NAME;
 
@@ -29,6 +30,8 @@ pub struct RunFiles<'a> {
     pub workload: Option<String>,
     /// Data that passed over the links, for diagrams of proofs.
     pub messages: Messages,
+    /// What shrinking found out, if the run is its result.
+    pub shrunk: Option<Shrinking>,
 }
 
 /// The last part of a node's log.
@@ -47,6 +50,8 @@ impl<'a> RunFiles<'a> {
         let nodes: Vec<&str> = results.nodes.iter().map(|node| node.id.as_str()).collect();
         let mut files = Self::logs(folder, &nodes);
         files.history = history;
+        files.shrunk =
+            head(&folder.join(shrunk::FILE_NAME)).ok().and_then(|text| serde_json::from_str(&text).ok());
         // Messages are only shown in diagrams of proofs.
         if results.checks.iter().any(|check| !check.violations.is_empty()) {
             files.messages = messages(&folder.join(MESSAGES_FILE_NAME), &nodes).unwrap_or_default();

@@ -147,6 +147,7 @@ fn an_invalid_run() {
     The whole report, and who sent what to whom (pictures: report.html there):
       harness report results/outage/2026-01-31T10-15-00Z-seed42 --verbose
       harness trace results/outage/2026-01-31T10-15-00Z-seed42 k3
+    What it needs: harness shrink results/outage/2026-01-31T10-15-00Z-seed42
     Run it again with the same seed:
       harness run workloads/outage.toml --seed 42
     "#);

@@ -1,0 +1,275 @@
+//! What shrinking found out: `shrunk.json`, and its words for the terminal, the page and the workload's comment.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::results::Results;
+use checks::Verdict;
+
+/// The name of the file in the folder of a shrunk run.
+pub const FILE_NAME: &str = "shrunk.json";
+/// The most faults that a sentence names.
+const NAMED: usize = 4;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shrinking {
+    /// The check and the kind: `convergence: diverged`.
+    pub violation: String,
+    pub before: Extent,
+    pub after: Extent,
+    /// The faults of the result, in order of time.
+    pub kept: Vec<KeptFault>,
+    /// The labels of the other faults.
+    pub removed: Vec<String>,
+    /// The runs of the result for which it was chosen. They overstate how often it fails.
+    pub searched: Runs,
+    /// Its runs after it was chosen.
+    pub measured: Runs,
+    /// The number of all runs.
+    pub runs: u32,
+    /// How many of them did not count, as the machine was overloaded.
+    pub overloaded: u32,
+    /// The other kinds of violation that some runs had.
+    pub others: Vec<String>,
+    /// Whether there was more to try when the time was over.
+    pub is_cut_short: bool,
+    pub took_ms: u64,
+}
+
+/// The size of a workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extent {
+    pub faults: usize,
+    pub duration_ms: u64,
+    pub clients: u32,
+    pub keys: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptFault {
+    pub label: String,
+    pub at_ms: u64,
+    /// `None`: until the heal.
+    pub for_ms: Option<u64>,
+    pub need: Need,
+    /// The runs of the result without this fault.
+    pub without: Runs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Need {
+    /// Enough runs without it passed, and none failed.
+    Needed,
+    /// A run without it failed too.
+    FailsWithout,
+    /// Too few runs without it were decided.
+    Untested,
+}
+
+/// How the runs of one workload ended, with regard to one kind of violation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Runs {
+    pub failed: u32,
+    pub passed: u32,
+    /// Broken, or `unknown`.
+    pub undecided: u32,
+}
+
+/// The command that shrinks a run, if it has a violation and can be run again.
+pub fn command(results: &Results) -> Option<String> {
+    let is_violated = results.failing_checks().any(|check| !check.violations.is_empty());
+    let can_return = results.verdict == Verdict::Invalid && is_violated && !results.rerun.is_empty();
+    let folder = results.folder.as_ref().filter(|_| can_return)?;
+    Some(format!("harness shrink {}", shell_words::quote(folder)))
+}
+
+fn counted(count: impl TryInto<u64>, one: &str) -> String {
+    match count.try_into().unwrap_or(u64::MAX) {
+        1 => format!("1 {one}"),
+        count => format!("{count} {one}s"),
+    }
+}
+
+fn seconds(ms: u64) -> String {
+    format!("{} s", ms as f64 / 1e3)
+}
+
+impl fmt::Display for Extent {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (clients, keys) = (counted(self.clients, "client"), counted(self.keys, "key"));
+        write!(
+            out,
+            "{} in {} with {clients} and {keys}",
+            counted(self.faults, "fault"),
+            seconds(self.duration_ms)
+        )
+    }
+}
+
+impl Runs {
+    fn all(self) -> u32 {
+        self.failed + self.passed + self.undecided
+    }
+}
+
+/// `9 of 10 runs`: those that failed.
+impl fmt::Display for Runs {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{} of {}", self.failed, counted(self.all(), "run"))?;
+        if self.undecided > 0 { write!(out, " ({} undecided)", self.undecided) } else { Ok(()) }
+    }
+}
+
+impl KeptFault {
+    /// `kill B for 2 s`
+    pub fn what(&self) -> String {
+        match self.for_ms {
+            None => format!("{} until the heal", self.label),
+            // As a restart.
+            Some(..=1) => self.label.clone(),
+            Some(ms) => format!("{} for {}", self.label, seconds(ms)),
+        }
+    }
+
+    pub fn at(&self) -> String {
+        seconds(self.at_ms)
+    }
+
+    /// Whether it is needed, and which runs show that.
+    pub fn finding(&self) -> String {
+        let without = self.without;
+        match self.need {
+            Need::Needed => format!("needed: without it, {without} failed"),
+            Need::FailsWithout => format!("not needed every time: without it, {without} failed"),
+            Need::Untested if without.all() == 0 => "untested: there was no run without it".to_owned(),
+            Need::Untested => format!("untested: without it, {without} failed, which proves too little"),
+        }
+    }
+}
+
+impl Shrinking {
+    /// Whether any run had the violation again.
+    pub fn returned(&self) -> bool {
+        self.searched.failed > 0
+    }
+
+    /// `needs: kill B for 2 s; 22 other faults are not needed; fails in 9 of 10 runs`
+    pub fn sentence(&self) -> String {
+        self.parts().join("; ")
+    }
+
+    /// The parts of the [sentence](Self::sentence).
+    pub fn parts(&self) -> Vec<String> {
+        if self.runs <= self.overloaded {
+            return vec!["nothing is known: no run that counts came to its end".to_owned()];
+        }
+        if !self.returned() {
+            let runs = counted(self.runs - self.overloaded.min(self.runs), "run");
+            let whole = self.searched.all();
+            return vec![format!(
+                "the violation did not return in {runs}, {whole} of them with the whole schedule"
+            )];
+        }
+        let mut parts = Vec::from_iter(self.kept.is_empty().then(|| "needs no fault".to_owned()));
+        for (need, title) in [
+            (Need::Needed, "needs"),
+            (Need::FailsWithout, "also fails without"),
+            (Need::Untested, "untested"),
+        ] {
+            let faults: Vec<String> =
+                self.kept.iter().filter(|fault| fault.need == need).map(KeptFault::what).collect();
+            match faults.len() {
+                0 => {}
+                1..=NAMED if need == Need::FailsWithout => {
+                    parts.push(format!("{title}: {}", faults.join(", or ")))
+                }
+                1..=NAMED => parts.push(format!("{title}: {}", faults.join(", then "))),
+                count => parts.push(format!("{title}: each of {count} faults")),
+            }
+        }
+        let other = if self.kept.is_empty() { "fault" } else { "other fault" };
+        match self.removed.len() {
+            0 => {}
+            1 => parts.push(format!("1 {other} is not needed")),
+            count => parts.push(format!("{count} {other}s are not needed")),
+        }
+        parts.push(match self.measured.all() {
+            0 => format!("failed in {} of the search, and was not measured afresh", self.searched),
+            _ => format!("fails in {}", self.measured),
+        });
+        parts
+    }
+
+    /// Sentences about the search itself.
+    pub fn remarks(&self) -> Vec<String> {
+        let (runs, took) = (counted(self.runs, "run"), self.took_ms / 1000);
+        let mut remarks = Vec::new();
+        if self.returned() {
+            remarks.push(format!("From {} to {}, by {runs} in {took} s.", self.before, self.after));
+        }
+        if self.overloaded > 0 {
+            let runs = counted(self.overloaded, "run");
+            remarks.push(format!("{runs} did not count, as the machine was overloaded."));
+        }
+        if !self.others.is_empty() {
+            remarks.push(format!("Some runs had other violations: {}.", self.others.join(", ")));
+        }
+        if self.is_cut_short {
+            remarks.push("The search ended before it had tried everything.".to_owned());
+        }
+        remarks
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shrinking(needs: &[Need]) -> Shrinking {
+        let extent = Extent { faults: 23, duration_ms: 30_000, clients: 6, keys: 8 };
+        let fault = |need: &Need| KeptFault {
+            label: "kill B".into(),
+            at_ms: 1_000,
+            for_ms: Some(1_500),
+            need: *need,
+            without: Runs::default(),
+        };
+        Shrinking {
+            violation: "convergence: diverged".into(),
+            before: extent,
+            after: extent,
+            kept: needs.iter().map(fault).collect(),
+            removed: vec![String::new(); 23 - needs.len()],
+            searched: Runs { failed: 3, ..Runs::default() },
+            measured: Runs { failed: 9, passed: 1, undecided: 0 },
+            runs: 80,
+            overloaded: 0,
+            others: Vec::new(),
+            is_cut_short: false,
+            took_ms: 0,
+        }
+    }
+
+    #[test]
+    fn the_sentence_claims_only_what_runs_have_shown() {
+        assert_eq!(
+            shrinking(&[Need::Needed]).sentence(),
+            "needs: kill B for 1.5 s; 22 other faults are not needed; fails in 9 of 10 runs"
+        );
+        assert_eq!(
+            shrinking(&[]).sentence(),
+            "needs no fault; 23 faults are not needed; fails in 9 of 10 runs"
+        );
+        assert_eq!(
+            Shrinking { measured: Runs::default(), ..shrinking(&[Need::Untested]) }.sentence(),
+            "untested: kill B for 1.5 s; 22 other faults are not needed; failed in 3 of 3 runs of the search, and was \
+             not measured afresh"
+        );
+        assert_eq!(
+            Shrinking { searched: Runs { passed: 10, ..Runs::default() }, ..shrinking(&[]) }.sentence(),
+            "the violation did not return in 80 runs, 10 of them with the whole schedule"
+        );
+    }
+}

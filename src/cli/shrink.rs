@@ -1,0 +1,255 @@
+//! `harness shrink`: reruns a failed run with less, and writes the smallest workload that still fails.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+
+use super::overrides::show_errors;
+use super::run::{DEFAULT_RESULTS, command, print};
+use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
+use crate::document::built_in::program_instead_of;
+use crate::document::{list, units};
+use crate::history::reader;
+use crate::report::progress::ProgressMode;
+use crate::report::results::{Results, json_text};
+use crate::report::style::{Paint, Style, clean};
+use crate::report::{junit, page, shrunk};
+use crate::run::interrupt::Interrupt;
+use crate::runner::progress::Board;
+use crate::search::kind::ViolationKind;
+use crate::search::shrink::{Failure, Shrunk, shrink};
+use crate::search::trial::{Trial, Trials};
+use crate::search::{paths, source};
+use crate::workload::Overrides;
+
+/// The most faults that are listed one by one.
+const LISTED: usize = 10;
+
+/// Run a failed run again with less, to find the faults that its violation needs
+#[derive(Args, Clone, Debug)]
+pub struct ShrinkArgs {
+    /// The folder of a run that was invalid, such as results/chaos/latest
+    #[arg(value_name = "RESULTS")]
+    run: PathBuf,
+    /// Where to write the smallest workload that still fails
+    #[arg(long, value_name = "FILE", default_value = "small.toml")]
+    out: PathBuf,
+    /// Replace that file if it exists
+    #[arg(long)]
+    force: bool,
+    /// The time after which the best result so far is kept
+    #[arg(long = "for", value_name = "TIME", default_value = "5m", value_parser = time)]
+    time: Duration,
+    /// The violation that must return, if the run had several: a check, a kind, or CHECK:KIND [default: the first]
+    #[arg(long, value_name = "NAME")]
+    violation: Option<String>,
+    /// The number of parallel runs [default: as many as the load of the machine allows]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
+    jobs: Option<u16>,
+    /// The node's command, if it is another here than where the run was made
+    #[arg(long, value_name = "CMD")]
+    node: Option<String>,
+    /// Set a variable of the workload
+    #[arg(long = "var", value_name = "NAME=VALUE")]
+    vars: Vec<String>,
+    /// Set any key of the workload: settle.within=5s
+    #[arg(long = "set", value_name = "PATH=VALUE")]
+    sets: Vec<String>,
+    /// The folder for results; one failed run of the small workload is kept there
+    #[arg(long, value_name = "DIR", default_value = DEFAULT_RESULTS)]
+    results: PathBuf,
+    /// Print shrunk.json on standard output instead of sentences
+    #[arg(long)]
+    json: bool,
+    /// No progress
+    #[arg(long, short)]
+    quiet: bool,
+}
+
+fn time(text: &str) -> Result<Duration, String> {
+    let time = units::duration(text).map_err(|_| "expected a time such as 90s or 5m")?;
+    let is_in_range = (1..=7 * 86_400).contains(&time.as_secs());
+    is_in_range.then_some(time).ok_or_else(|| "expected a time from 1s to 7d".to_owned())
+}
+
+/// Runs `harness shrink`. Exit codes: 0 if the written workload has failed, 3 if the violation did not return.
+pub fn main(args: &ShrinkArgs) -> ExitCode {
+    let deadline = Instant::now() + args.time;
+    let done = load(args).map_err(|why| (EXIT_USAGE, why)).and_then(|failure| {
+        perform(args, &failure, deadline).map_err(|error| (EXIT_BROKEN, error.to_string()))
+    });
+    ExitCode::from(done.unwrap_or_else(|(code, why)| {
+        eprintln!("error: {why}");
+        code
+    }))
+}
+
+/// Reads the failed run, and makes sure that the result can be written.
+fn load(args: &ShrinkArgs) -> Result<Failure, String> {
+    let shown = args.run.display();
+    let expected = "expected the folder of a run that was invalid, such as results/chaos/latest";
+    fs::metadata(&args.run).map_err(|error| format!("{shown}: {error}; {expected}"))?;
+    let is_of_run = |name: &str| args.run.ends_with(name);
+    let folder = match ["results.json", "history.jsonl", "report.html"].into_iter().any(is_of_run) {
+        true => folder_of(&args.run),
+        false => &args.run,
+    };
+    if folder.join("latest").is_dir() {
+        return Err(format!(
+            "{shown} has several runs; name one, such as {}",
+            folder.join("latest").display()
+        ));
+    }
+    let (true, Ok(text)) =
+        (folder.join("results.json").exists(), fs::read_to_string(folder.join("workload.toml")))
+    else {
+        return Err(format!(
+            "{shown} cannot be run again: that takes the workload.toml and results.json of a run, and a history or a \
+             workload alone is not enough; {expected}"
+        ));
+    };
+    let results = Results::read(folder).map_err(|error| error.to_string())?;
+    let kind = chosen(&results, args.violation.as_deref()).map_err(|why| format!("{shown}: {why}"))?;
+    let (node, vars, sets) = (args.node.clone(), args.vars.clone(), args.sets.clone());
+    let overrides = Overrides { node, vars, sets, ..Overrides::default() };
+    let workload = source::of_run(&text, folder, &results, &overrides).map_err(|errors| {
+        show_errors(&errors);
+        "the workload of that run is not valid here; `--node`, `--var` and `--set` change it".to_owned()
+    })?;
+    if workload.faults.is_empty() && !results.faults.is_empty() {
+        return Err(format!(
+            "{shown}: its faults were made by hand; save them as a workload in the lab, and run that"
+        ));
+    }
+    let out = args.out.display();
+    if args.out.is_dir() {
+        return Err(format!("--out {out} is a folder; expected a file such as small.toml"));
+    }
+    if args.out.symlink_metadata().is_ok() && !args.force {
+        return Err(format!("{out} exists; name another file with --out, or replace it with --force"));
+    }
+    let beside = folder_of(&args.out);
+    let writable = fs::create_dir_all(beside).and_then(|()| tempfile::tempfile_in(beside));
+    writable.map_err(|error| format!("--out {out}: {error}"))?;
+    let mut workload = source::portable(&workload);
+    paths::map_commands(&mut workload.settings, &|name, _| unpack(Path::new(name), beside));
+    Ok(Failure { workload, results, kind })
+}
+
+fn folder_of(file: &Path) -> &Path {
+    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Writes the built-in client program that stands in for `path` to `folder`, as only built-in workloads find it by themselves.
+fn unpack(path: &Path, folder: &Path) -> Option<PathBuf> {
+    let text = program_instead_of(path)?;
+    let copy = std::path::absolute(folder.join(path.file_name()?)).ok()?;
+    if let Ok(mut file) = fs::File::create_new(&copy) {
+        file.write_all(text.as_bytes()).ok()?;
+        eprintln!("note: the workload needs the client program {}", copy.display());
+    }
+    (fs::read_to_string(&copy).ok()? == text).then_some(copy)
+}
+
+/// The violation that `name` selects.
+fn chosen(results: &Results, name: Option<&str>) -> Result<ViolationKind, String> {
+    let all = ViolationKind::all(results);
+    if all.is_empty() {
+        let verdict = results.verdict.name();
+        return Err(format!(
+            "the run is {verdict}, and no required check has a violation: there is nothing to shrink"
+        ));
+    }
+    let word = |kind: &ViolationKind| format!("{}:{}", kind.check, kind.kind);
+    let fits = |kind: &&ViolationKind| {
+        name.is_none_or(|name| [&kind.check, &kind.kind, &word(kind)].contains(&&name.replace(' ', "")))
+    };
+    all.iter().find(fits).cloned().ok_or_else(|| {
+        let words: Vec<String> = all.iter().map(word).collect();
+        format!("it has no violation `{}`; expected {}", name.unwrap_or_default(), list(&words, "or"))
+    })
+}
+
+fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Result<u8> {
+    let interrupt = Interrupt::install()?;
+    let mut trials = Trials::new(&args.results, args.jobs.map(usize::from))?;
+    trials.isolates = failure.results.isolation.is_some();
+    let board = Board::new(ProgressMode::choose(args.quiet));
+    let time = units::show_duration(args.time);
+    board
+        .say(&clean(&format!("shrinking {} for at most {time}; Ctrl-C keeps the best result", failure.kind)));
+    // If the file cannot be written, the last attempt tells why.
+    let mut save = |better: &Shrunk| drop(write(&args.out, better));
+    let mut shrunk = shrink(failure, &trials, deadline, &|| interrupt.asked(), &board, &mut save);
+    if let Some(why) = &shrunk.problem {
+        return Err(io::Error::other(format!("every run was broken: {why}")));
+    }
+    let written = write(&args.out, &shrunk);
+    let kept = shrunk.run.take().map(|run| keep(args, run, &shrunk)).transpose().unwrap_or_else(|error| {
+        eprintln!("warning: no run of the small workload was kept: {error}");
+        None
+    });
+    print(&if args.json { json_text(&shrunk.summary) } else { render(args, &shrunk, kept.as_deref()) });
+    written.map_err(|error| io::Error::other(format!("{}: {error}", args.out.display())))?;
+    Ok(match shrunk.summary.returned() {
+        _ if interrupt.asked() => EXIT_INTERRUPTED,
+        true => EXIT_VALID,
+        false => EXIT_UNKNOWN,
+    })
+}
+
+/// Replaces the file at once, so that it is whole whenever this process ends.
+fn write(out: &Path, shrunk: &Shrunk) -> io::Result<()> {
+    if fs::metadata(out).is_ok_and(|target| !target.is_file()) {
+        return fs::write(out, shrunk.text(out));
+    }
+    let usual = fs::Permissions::from_mode(0o666);
+    let mut file = tempfile::Builder::new().permissions(usual).tempfile_in(folder_of(out))?;
+    file.write_all(shrunk.text(out).as_bytes())?;
+    file.persist(out).map(drop).map_err(|error| error.error)
+}
+
+fn rerun(args: &ShrinkArgs) -> String {
+    command(vec!["run".to_owned(), args.out.display().to_string()])
+}
+
+/// Keeps a failed run of the result, with a page that says which faults were needed. Returns the page.
+fn keep(args: &ShrinkArgs, run: Trial, shrunk: &Shrunk) -> io::Result<PathBuf> {
+    let mut results = run.results.clone().map_err(io::Error::other)?;
+    let folder = run.keep(&args.results)?;
+    let folder = folder.strip_prefix(std::env::current_dir()?).unwrap_or(&folder);
+    results.folder = Some(folder.display().to_string());
+    results.file = args.out.display().to_string();
+    results.rerun = rerun(args);
+    results.write(&folder.join("results.json"))?;
+    fs::write(folder.join("junit.xml"), junit::render(&results))?;
+    fs::write(folder.join(shrunk::FILE_NAME), json_text(&shrunk.summary))?;
+    let history = reader::read(&folder.join("history.jsonl")).ok();
+    let page = folder.join("report.html");
+    fs::write(&page, page::render(&results, &page::RunFiles::read(folder, &results, history.as_ref())))?;
+    Ok(page)
+}
+
+fn render(args: &ShrinkArgs, shrunk: &Shrunk, page: Option<&Path>) -> String {
+    let (style, summary) = (Style::stdout(), &shrunk.summary);
+    let mut lines = vec![style.paint(Paint::Strong, &style.wrap(&summary.violation, 2))];
+    lines.extend(summary.remarks().iter().map(|remark| style.wrap(remark, 2)));
+    if summary.returned() {
+        for fault in summary.kept.iter().take(LISTED) {
+            lines.push(style.wrap(&format!("- at {}, {}; {}", fault.at(), fault.what(), fault.finding()), 2));
+        }
+        lines.extend(page.map(|page| style.text(&format!("One of its runs: {}", page.display()))));
+        lines.push(style.text(&format!("Run the small workload:\n  {}", rerun(args))));
+    } else {
+        let advice = "The failed run still proves its violation. A rare one needs more time to return";
+        lines.push(style.wrap(&format!("{advice}; {} has the whole schedule.", args.out.display()), 2));
+    }
+    // Not wrapped, so that it can be searched for.
+    lines.push(format!("\n{}", style.paint(Paint::Strong, &style.text(&summary.sentence()))));
+    lines.join("\n")
+}

@@ -1,0 +1,48 @@
+//! What makes the violations of two runs the same.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::check::{self, Verdict};
+use crate::report::results::{Results, ViolationRow};
+
+/// A check and one of its kinds of violation. Keys, nodes and times differ from run to run, and are no part of it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ViolationKind {
+    pub check: String,
+    pub kind: String,
+}
+
+impl ViolationKind {
+    /// The kinds that made a run invalid, in the order of its checks, and of each check the worst first.
+    pub fn all(results: &Results) -> Vec<Self> {
+        let mut all = Vec::new();
+        for check in results.failing_checks().filter(|_| results.verdict == Verdict::Invalid) {
+            for violation in &check.violations {
+                let kind = ViolationKind { check: check.name.clone(), kind: violation.kind.clone() };
+                if !all.contains(&kind) {
+                    all.push(kind);
+                }
+            }
+        }
+        all
+    }
+
+    /// The violations of this kind in a run.
+    pub fn violations<'a>(&'a self, results: &'a Results) -> impl Iterator<Item = &'a ViolationRow> {
+        let checks = results.checks.iter().filter(|check| check.name == self.check);
+        checks.flat_map(|check| &check.violations).filter(|violation| violation.kind == self.kind)
+    }
+
+    /// Whether it is a proof however slow the machine was.
+    pub fn is_timeless(&self) -> bool {
+        check::find(&self.check).is_some_and(|check| check.timeless)
+    }
+}
+
+impl fmt::Display for ViolationKind {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}: {}", self.check, self.kind)
+    }
+}

@@ -1,0 +1,7 @@
+//! Learns about a violation by experiment: runs variants of a workload, and compares what they find.
+
+pub mod kind;
+pub mod paths;
+pub mod shrink;
+pub mod source;
+pub mod trial;

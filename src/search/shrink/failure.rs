@@ -1,0 +1,198 @@
+//! The run that is shrunk: what its results suggest, and its workload under another plan.
+
+use std::cmp::Reverse;
+use std::path::Path;
+use std::time::Duration;
+
+use toml::Value;
+
+use super::candidates::Clues;
+use super::plan::{Aim, Plan, Step};
+use crate::document::units::{self, show_duration};
+use crate::fault::ScheduledFault;
+use crate::fault::pending::When;
+use crate::fault::roles::Role;
+use crate::history::Phase;
+use crate::report::results::{FaultRow, ProofRow, Results, ViolationRow};
+use crate::search::kind::ViolationKind;
+use crate::workload::{Overrides, PlainWorkload, Workload};
+
+/// How the name of a shrunk workload ends. Its runs must not take the place of the original's as `latest`.
+const SHRUNK: &str = "-shrunk";
+
+/// A run that failed.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// Its workload, [with absolute paths](crate::search::source::portable) and the faults in order of time.
+    pub workload: PlainWorkload,
+    pub results: Results,
+    /// The violation that must return.
+    pub kind: ViolationKind,
+}
+
+impl Failure {
+    fn setting(&self, table: &str, key: &str) -> Option<&Value> {
+        self.workload.settings.get(table)?.get(key)
+    }
+
+    fn time(&self, table: &str, key: &str) -> Option<Duration> {
+        units::duration(self.setting(table, key)?.as_str()?).ok()
+    }
+
+    fn count(&self, key: &str) -> u32 {
+        self.setting("load", key).and_then(|count| count.as_integer()?.try_into().ok()).unwrap_or(1)
+    }
+
+    /// When the load began, ms since the start of the run.
+    fn load_began_ms(&self) -> u64 {
+        self.results.phases.iter().find(|row| row.phase == Phase::Main).map_or(0, |row| row.began_ms)
+    }
+
+    /// The plan of the run itself.
+    pub(super) fn plan(&self) -> Plan {
+        let duration = self.time("load", "duration").unwrap_or_default();
+        let step = |(place, fault): (usize, &ScheduledFault)| Step {
+            at: fault.at,
+            until: fault.until.unwrap_or(duration),
+            fault: place,
+            aim: Aim::AsWritten,
+            awaits_write: false,
+        };
+        let steps = self.workload.faults.iter().enumerate().map(step).collect();
+        Plan { steps, duration, clients: self.count("clients"), keys: self.count("keys") }
+    }
+
+    pub(super) fn clues(&self) -> Clues {
+        let (plan, faults) = (self.plan(), &self.workload.faults);
+        let violations: Vec<&ViolationRow> = self.kind.violations(&self.results).collect();
+        let complete = |violation: &&ViolationRow| {
+            let end = |op: &ProofRow| op.returned_ms.unwrap_or(op.invoked_ms) as u64;
+            let end_ms = violation.proof.iter().map(end).max()?;
+            Some(Duration::from_millis(end_ms.saturating_sub(self.load_began_ms())))
+        };
+        let proved_at = violations.iter().filter_map(complete).min().filter(|time| *time < plan.duration);
+        // These are only guesses, which decide what is tried first.
+        let mut suspects: Vec<usize> = (0..faults.len()).collect();
+        suspects.sort_by_cached_key(|place| {
+            let (step, label) = (plan.steps[*place], &faults[*place].label);
+            let under = violations.iter().flat_map(|violation| &violation.faults);
+            let is_named = under.into_iter().any(|text| text.starts_with(label.as_str()));
+            let is_later = proved_at.is_some_and(|time| step.at > time);
+            (is_later, !is_named, Reverse(if proved_at.is_some() { step.until } else { step.length() }))
+        });
+        let elects = self.time("cluster", "elect-within");
+        let owed = elects.unwrap_or_default() + Duration::from_secs(1);
+        let nodes = u32::try_from(self.results.nodes.len()).unwrap_or(u32::MAX);
+        Clues {
+            suspects,
+            aims: faults.iter().map(|fault| self.aims(fault, elects.is_some())).collect(),
+            proved_at,
+            quiet: owed,
+            // With fewer, some nodes would have no client, and the checks could not judge a mended system.
+            least_clients: self.count("burst").max(nodes),
+            plan,
+        }
+    }
+
+    fn is_node(&self, word: &str) -> bool {
+        self.results.nodes.iter().any(|node| node.id == word)
+    }
+
+    fn aims(&self, fault: &ScheduledFault, has_leader: bool) -> Vec<Aim> {
+        let mut targets = words(&fault.written.value);
+        targets.retain(|word| self.is_node(word) || Role::from_name(word).is_some());
+        match targets[..] {
+            [node] if self.is_node(node) && has_leader => vec![Aim::Leader, Aim::Follower],
+            [role] if !self.is_node(role) && self.node_hit(fault).is_some() => vec![Aim::Named],
+            _ => Vec::new(),
+        }
+    }
+
+    /// The one node that had the role at which `fault` is aimed. The results have it in the label: `kill leader (B)`,
+    /// `isolate leader (B | A C)`.
+    fn node_hit(&self, fault: &ScheduledFault) -> Option<&str> {
+        let due_ms = self.load_began_ms() + fault.at.as_millis() as u64;
+        let off = |row: &&FaultRow| row.began_ms.abs_diff(due_ms + row.evidence.waited_ms.unwrap_or(0));
+        let rows = self.results.faults.iter().filter(|row| row.label.starts_with(&fault.label));
+        let meant = rows.min_by_key(off)?.label.rsplit_once(" (")?.1.strip_suffix(')')?;
+        meant.split(" | ").next().filter(|node| self.is_node(node))
+    }
+
+    /// The workload that carries out `plan`. Settling and all limits stay as they were: less time could make a correct node fail.
+    pub(super) fn workload_of(&self, plan: &Plan) -> PlainWorkload {
+        let mut plain = PlainWorkload { faults: Vec::new(), ..self.workload.clone() };
+        let name = self.results.workload.trim_end_matches(SHRUNK);
+        let about = format!("What is left of a run of {name} that ended with {}.", self.kind);
+        plain.settings.insert("name".to_owned(), format!("{name}{SHRUNK}").into());
+        plain.settings.insert("about".to_owned(), about.into());
+        // With less, other checks may have nothing to judge, as that of durability without a kill. That must neither leave a
+        // run undecided, nor fail a mended system.
+        let checks = plain.settings.get_mut("checks").and_then(Value::as_table_mut).into_iter().flatten();
+        for (_, mode) in checks.filter(|(name, _)| **name != self.kind.check) {
+            match mode.as_str() {
+                Some("required") => *mode = "optional".into(),
+                Some("expected-to-fail") => *mode = "reported".into(),
+                _ => {}
+            }
+        }
+        plain.set_load("duration", show_duration(plan.duration));
+        plain.set_load("clients", plan.clients);
+        plain.set_load("keys", plan.keys);
+        plain.requests.retain(|request| request.at < plan.duration);
+        plain.faults = plan.steps.iter().map(|step| self.fault_of(step, plan, &plain)).collect();
+        plain
+    }
+
+    fn fault_of(&self, step: &Step, plan: &Plan, calm: &PlainWorkload) -> ScheduledFault {
+        let original = &self.workload.faults[step.fault];
+        let until = Some(step.until).filter(|until| *until < plan.duration);
+        let mut fault = ScheduledFault { at: step.at, until, ..original.clone() };
+        let target = match step.aim {
+            Aim::AsWritten => None,
+            Aim::Leader => Some(Role::Leader.name()),
+            Aim::Follower => Some(Role::Follower.name()),
+            Aim::Named => self.node_hit(original),
+        };
+        if let Some(target) = target {
+            let is_target = |word: &str| self.is_node(word) || Role::from_name(word).is_some();
+            replace(&mut fault.written.value, &is_target, target);
+        }
+        let waits = original.pending.as_ref().is_some_and(|pending| pending.when != When::Due);
+        if target.is_some() || step.awaits_write && !waits {
+            // Loading it gives it the right label. A fault that cannot be aimed so stays as it was.
+            let alone = PlainWorkload { faults: vec![fault.clone()], requests: Vec::new(), ..calm.clone() };
+            let when = if step.awaits_write && !waits { "when = \"writing\"\n" } else { "" };
+            let loaded =
+                Workload::parse(&format!("{alone}{when}"), Path::new("fault.toml"), &Overrides::default());
+            let unchanged = || ScheduledFault { at: step.at, until, ..original.clone() };
+            fault = loaded.ok().and_then(|mut loaded| loaded.faults.pop()).unwrap_or_else(unchanged);
+        }
+        // Nothing is drawn for the leader, so the file need not have that line.
+        let value = &fault.written.value;
+        let is_fixed =
+            |word: &&str| *word == Role::Leader.name() || word.starts_with(|c: char| c.is_ascii_digit());
+        if words(value).iter().all(is_fixed) && fault.demands.iter().all(|demand| !demand.traced().disk) {
+            fault.written.draws = None;
+        }
+        fault
+    }
+}
+
+/// All texts in a value.
+fn words(value: &Value) -> Vec<&str> {
+    match value {
+        Value::String(word) => vec![word],
+        Value::Array(items) => items.iter().flat_map(words).collect(),
+        Value::Table(table) => table.values().flat_map(words).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Puts `new` in place of each target, and of each list of one target.
+fn replace(value: &mut Value, is_target: &dyn Fn(&str) -> bool, new: &str) {
+    if let Value::Table(table) = value {
+        table.iter_mut().for_each(|(_, value)| replace(value, is_target, new));
+    } else if matches!(words(value)[..], [word] if is_target(word)) {
+        *value = new.into();
+    }
+}

@@ -1,0 +1,150 @@
+//! Runs a workload as a trial: in a process of its own, with a folder that is removed unless somebody keeps it.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant, SystemTime};
+
+use tempfile::TempDir;
+
+use super::kind::ViolationKind;
+use crate::report::results::Results;
+use crate::run::folder::Folder;
+use crate::runner::host::HostWatch;
+use crate::runner::process::{self, RunEnd};
+use crate::runner::{self, Capacity, Stop, own_network};
+use crate::workload::PlainWorkload;
+
+/// Removes the folder `$1` once its input ends, as it does when this process is killed. Nodes may write for a moment longer.
+const SWEEP: &str =
+    r#"trap '' HUP INT TERM; read -r _; for _ in 1 2 3; do sleep 1; rm -rf -- "$1" && break; done"#;
+
+/// The place where trials run.
+pub struct Trials {
+    /// Whether nodes are isolated, as by `--isolation auto`.
+    pub isolates: bool,
+    jobs: Option<usize>,
+    host: HostWatch,
+    scratch: TempDir,
+    /// Dropped after `scratch`.
+    _sweeper: Sweeper,
+}
+
+struct Sweeper(Child);
+
+impl Drop for Sweeper {
+    fn drop(&mut self) {
+        // It has nothing left to do.
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+/// A run that has ended.
+#[derive(Debug)]
+pub struct Trial {
+    /// Its results, or why it has none.
+    pub results: Result<Results, String>,
+    /// How the machine was overloaded meanwhile, if it was.
+    pub overload: Option<String>,
+    pub took: Duration,
+    own: Option<TempDir>,
+}
+
+impl Trials {
+    /// Creates a hidden folder in `results`: the speed of that disk may matter to the nodes. `jobs` is the number of trials at a
+    /// time; without it, that depends on the load of the machine.
+    ///
+    /// # Errors
+    /// The folder cannot be created.
+    pub fn new(results: &Path, jobs: Option<usize>) -> io::Result<Self> {
+        let with_path =
+            |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", results.display()));
+        let parent = fs::create_dir_all(results).and_then(|()| results.canonicalize()).map_err(with_path)?;
+        let scratch = tempfile::Builder::new().prefix(".trials").tempdir_in(parent).map_err(with_path)?;
+        let mut sweeper = Command::new("/bin/sh");
+        sweeper.args(["-c", SWEEP, "sh"]).arg(scratch.path()).process_group(0);
+        let sweeper = sweeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        let host = HostWatch::start(scratch.path());
+        Ok(Trials { isolates: false, jobs, host, scratch, _sweeper: Sweeper(sweeper) })
+    }
+
+    /// How many trials of `workload` may run at once. Those that would share a folder or a port run one after another.
+    pub fn capacity(&self, workload: &PlainWorkload) -> Capacity<'_> {
+        let cluster = |key: &str| workload.settings.get("cluster").and_then(|cluster| cluster.get(key));
+        let has_fixed_ports = cluster("port").is_some_and(|port| port.as_integer() != Some(0));
+        let is_on_host = cluster("host-network").and_then(toml::Value::as_bool) == Some(true);
+        let shares = || {
+            ["dir", "cwd", "shared"].into_iter().any(|key| cluster(key).is_some())
+                || has_fixed_ports && (is_on_host || !own_network::is_available().unwrap_or(false))
+        };
+        match self.jobs {
+            Some(jobs) => Capacity::fixed(jobs),
+            None if shares() => Capacity::fixed(1),
+            None => Capacity { most: runner::most_jobs(), by_load: Some(&self.host) },
+        }
+    }
+
+    /// Runs `workload`, whose paths must be [absolute](super::source::portable).
+    pub fn run(&self, workload: &PlainWorkload, stop: Stop<'_>) -> Trial {
+        let (began, period) = (Instant::now(), self.host.begin());
+        let own = tempfile::Builder::new().prefix("").rand_bytes(4).tempdir_in(self.scratch.path());
+        let results = match &own {
+            Ok(own) => self.perform(workload, own.path(), stop).map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        Trial { results, overload: period.end().overload, took: began.elapsed(), own: own.ok() }
+    }
+
+    fn perform(&self, workload: &PlainWorkload, own: &Path, stop: Stop<'_>) -> io::Result<Results> {
+        let [file, printed, said] = ["trial.toml", "stdout", "stderr"].map(|name| own.join(name));
+        fs::write(&file, workload.to_string())?;
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg("run").arg(&file).args(["--json", "--quiet", "--results"]).arg(own);
+        command.args(self.isolates.then_some("--isolation=auto"));
+        // A trial that fails is no failure of the CI job, and does not belong in its summary.
+        command.env_remove("GITHUB_ACTIONS").stdout(File::create(&printed)?).stderr(File::create(&said)?);
+        // With a limit, one that does not end when it is asked to is killed.
+        let ended = process::run(&mut command, Some(Duration::MAX), stop)?;
+        if ended.end == RunEnd::Interrupted {
+            return Err(io::Error::other("it was stopped"));
+        }
+        serde_json::from_slice(&fs::read(printed)?).map_err(|_| {
+            let said = fs::read_to_string(said).unwrap_or_default();
+            let why = said.lines().next().unwrap_or_default();
+            io::Error::other(format!("it ended without results ({}): {why}", ended.status))
+        })
+    }
+}
+
+impl Trial {
+    /// The violations that count. On an overloaded machine a correct node may be too slow.
+    pub fn kinds(&self) -> Vec<ViolationKind> {
+        let mut kinds = self.results.as_ref().map(ViolationKind::all).unwrap_or_default();
+        kinds.retain(|kind| self.overload.is_none() || kind.is_timeless());
+        kinds
+    }
+
+    /// The folder of the run, with its history.
+    pub fn folder(&self) -> Option<PathBuf> {
+        let name = &self.results.as_ref().ok()?.workload;
+        self.own.as_ref()?.path().join(name).join("latest").canonicalize().ok()
+    }
+
+    /// Moves the files of the run to a new folder among `results`, which is that of its [`Trials`], and returns the folder.
+    ///
+    /// # Errors
+    /// It has no files, or they cannot be moved.
+    pub fn keep(self, results: &Path) -> io::Result<PathBuf> {
+        let (Some(from), Ok(run)) = (self.folder(), &self.results) else {
+            return Err(io::Error::other("the run left no files"));
+        };
+        let to = Folder::create(results, &run.workload, run.seed, &[], SystemTime::now())?;
+        for entry in fs::read_dir(from)? {
+            let entry = entry?;
+            fs::rename(entry.path(), to.root().join(entry.file_name()))?;
+        }
+        Ok(to.root().to_owned())
+    }
+}

@@ -4,6 +4,7 @@ mod check;
 mod client;
 mod convert;
 mod grade;
+mod hunt;
 mod init;
 mod lab;
 mod list;
@@ -56,6 +57,7 @@ enum Command {
     Glomers(maelstrom::glomers::GlomersArgs),
     Report(report::ReportArgs),
     Shrink(shrink::ShrinkArgs),
+    Hunt(hunt::HuntArgs),
     Trace(trace::TraceArgs),
     Validate(validate::ValidateArgs),
     Schema(schema::SchemaArgs),
@@ -109,6 +111,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Glomers(args) => maelstrom::glomers::main(&args),
         Command::Report(args) => report::main(&args),
         Command::Shrink(args) => shrink::main(&args),
+        Command::Hunt(args) => hunt::main(&args),
         Command::Trace(args) => trace::main(&args),
         Command::Validate(args) => validate::main(args),
         Command::Selftest(args) => selftest::main(&args),

@@ -71,7 +71,7 @@ pub struct ShrinkArgs {
     quiet: bool,
 }
 
-fn time(text: &str) -> Result<Duration, String> {
+pub(super) fn time(text: &str) -> Result<Duration, String> {
     let time = units::duration(text).map_err(|_| "expected a time such as 90s or 5m")?;
     let is_in_range = (1..=7 * 86_400).contains(&time.as_secs());
     is_in_range.then_some(time).ok_or_else(|| "expected a time from 1s to 7d".to_owned())
@@ -146,7 +146,7 @@ fn folder_of(file: &Path) -> &Path {
 }
 
 /// Writes the built-in client program that stands in for `path` to `folder`, as only built-in workloads find it by themselves.
-fn unpack(path: &Path, folder: &Path) -> Option<PathBuf> {
+pub(super) fn unpack(path: &Path, folder: &Path) -> Option<PathBuf> {
     let text = program_instead_of(path)?;
     let copy = std::path::absolute(folder.join(path.file_name()?)).ok()?;
     if let Ok(mut file) = fs::File::create_new(&copy) {

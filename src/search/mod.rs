@@ -1,5 +1,6 @@
 //! Learns about a violation by experiment: runs variants of a workload, and compares what they find.
 
+pub mod hunt;
 pub mod kind;
 pub mod paths;
 pub mod shrink;

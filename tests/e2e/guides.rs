@@ -145,6 +145,7 @@ impl Reader {
             "run" => ("stderr", "] main"),
             // The built-in rubrics take minutes.
             "grade" if !rest.contains(".toml") => ("stderr", " runs"),
+            "hunt" => ("stderr", "hunting for"),
             "node" => ("stdout", "READY"),
             "lab" => ("stdout", "http://"),
             _ => {
@@ -212,6 +213,7 @@ cases! {
         systems_md => works("docs/systems.md"),
         grading_md => works("docs/grading.md"),
         ci_md => works("docs/ci.md"),
+        hunt_md => works("docs/hunt.md"),
         histories_md => works("docs/histories.md"),
     }
 }

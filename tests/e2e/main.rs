@@ -25,6 +25,7 @@ mod first_try;
 mod grade;
 mod guides;
 mod hostile;
+mod hunt;
 mod jail;
 mod joining;
 mod kills;

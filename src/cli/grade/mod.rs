@@ -82,7 +82,7 @@ pub enum Format {
     Gradescope,
 }
 
-fn partition(text: &str) -> Result<(usize, usize), String> {
+pub(super) fn partition(text: &str) -> Result<(usize, usize), String> {
     let parts = text.split_once('/').and_then(|(part, of)| Some((part.parse().ok()?, of.parse().ok()?)));
     parts
         .filter(|(part, of)| (1..=*of).contains(part))

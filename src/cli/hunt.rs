@@ -1,0 +1,123 @@
+//! `harness hunt`: searches schedules for violations, and shrinks what it finds.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::grade::partition;
+use super::overrides::{OverrideArgs, show_errors};
+use super::run::{DEFAULT_RESULTS, print};
+use super::shrink::{time, unpack};
+use super::{EXIT_BROKEN, EXIT_USAGE, names};
+use crate::document::units::{self, show_duration};
+use crate::report::progress::ProgressMode;
+use crate::report::results::json_text;
+use crate::report::style::clean;
+use crate::run::interrupt::Interrupt;
+use crate::runner::progress::Board;
+use crate::search::hunt::{Options, Subject, hunt};
+use crate::search::trial::Trials;
+use crate::search::{paths, source};
+use crate::workload::Workload;
+
+/// Try aimed schedules of faults until something breaks, and shrink it
+#[derive(Args, Clone, Debug)]
+pub struct HuntArgs {
+    /// A file, or a name from `harness list`. Its faults say which kinds are tried
+    #[arg(value_name = "WORKLOAD")]
+    file: PathBuf,
+    /// How long to search
+    #[arg(long = "for", value_name = "TIME", default_value = "10m", value_parser = time)]
+    time: Duration,
+    /// How long to shrink each violation at most, also beyond --for; 0s: not at all
+    #[arg(long, value_name = "TIME", default_value = "3m", value_parser = time_or_zero)]
+    shrink_for: Duration,
+    /// The folder for what is found; a hunt that is there is resumed [default: results/hunt-NAME]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Be part K of N of a hunt, for a CI matrix or a Slurm array; each has its own schedules, and its own folder in --out
+    #[arg(long, value_name = "K/N", value_parser = partition)]
+    partition: Option<(usize, usize)>,
+    /// Stop after the first violation
+    #[arg(long)]
+    fail_fast: bool,
+    /// Draw schedules as [chaos] does, without aiming
+    #[arg(long)]
+    random: bool,
+    /// The number of parallel runs [default: as many as the load of the machine allows]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
+    jobs: Option<u16>,
+    #[command(flatten)]
+    overrides: OverrideArgs,
+    /// Print the summary as JSON
+    #[arg(long)]
+    json: bool,
+    /// No progress
+    #[arg(long, short)]
+    quiet: bool,
+}
+
+fn time_or_zero(text: &str) -> Result<Duration, String> {
+    units::duration(text).ok().filter(Duration::is_zero).map_or_else(|| time(text), Ok)
+}
+
+/// Runs `harness hunt`. The exit codes are those of `harness run`.
+pub fn main(args: &HuntArgs) -> ExitCode {
+    let workload = match Workload::load(&names::workload(&args.file), &args.overrides.overrides()) {
+        Ok(workload) => workload,
+        Err(errors) => {
+            show_errors(&errors);
+            return ExitCode::from(EXIT_USAGE);
+        }
+    };
+    ExitCode::from(perform(args, &workload).unwrap_or_else(|(code, why)| {
+        eprintln!("error: {why}");
+        code
+    }))
+}
+
+fn perform(args: &HuntArgs, workload: &Workload) -> Result<u8, (u8, String)> {
+    if let Some(axis) = workload.matrix.first() {
+        let why = format!(
+            "the workload has a [matrix]; choose one cell, as with --var {}={}",
+            axis.name, axis.values[0]
+        );
+        return Err((EXIT_USAGE, why));
+    }
+    let mut out = args
+        .out
+        .clone()
+        .unwrap_or_else(|| Path::new(DEFAULT_RESULTS).join(format!("hunt-{}", workload.name)));
+    out.extend(args.partition.map(|(part, parts)| format!("part-{part}-of-{parts}")));
+    let interrupt =
+        Interrupt::install().map_err(|error| (EXIT_BROKEN, format!("cannot listen for signals: {error}")))?;
+    let trials =
+        Trials::new(&out, args.jobs.map(usize::from)).map_err(|error| (EXIT_USAGE, error.to_string()))?;
+    let mut base = source::portable(workload);
+    paths::map_commands(&mut base.settings, &|name, _| unpack(Path::new(name), &out));
+    let subject = Subject::of(workload, base);
+    let plan = subject.describe().map_err(|why| (EXIT_USAGE, why))?;
+    let board = Board::new(ProgressMode::choose(args.quiet));
+    board.say(&clean(&format!(
+        "hunting for {} with {plan}; Ctrl-C keeps what was found",
+        show_duration(args.time)
+    )));
+    let options = Options {
+        out,
+        time: args.time,
+        shrink_time: args.shrink_for,
+        part: args.partition.unwrap_or((1, 1)),
+        is_random: args.random,
+        fail_fast: args.fail_fast,
+        has_seed: args.overrides.seed.is_some(),
+    };
+    let summary =
+        hunt(&subject, &options, &trials, &|| interrupt.asked(), &board).map_err(|why| (EXIT_USAGE, why))?;
+    if let Some(why) = &summary.problem {
+        eprintln!("error: {why}");
+    }
+    print(&if args.json { json_text(&summary) } else { clean(summary.text().trim_end()) });
+    Ok(summary.exit_code())
+}

@@ -1,0 +1,156 @@
+//! Draws and changes plans. It knows where replicated systems are fragile in general, and nothing of any one of them.
+
+use super::plan::{Plan, Step, table};
+use super::scope::{Scope, nodes_out, silences};
+use crate::fault::kinds::Draw;
+use crate::fault::roles::Role;
+use crate::fault::target::Target;
+use crate::fault::when::When;
+use crate::history::{Harm, Impact};
+use crate::seed::Rng;
+
+/// Most failures need three events or fewer (Yuan et al., "Simple Testing Can Prevent Most Critical Failures", 2014).
+pub const MAX_STEPS: usize = 5;
+
+/// A new plan of one to three faults.
+pub fn fresh(scope: &Scope, rng: &mut Rng) -> Plan {
+    let mut plan = Plan { delay_ms: delay_ms(scope, rng), steps: Vec::new() };
+    for _ in 0..weighted(rng, &[(1, 1), (2, 4), (3, 2)]) {
+        extend(&mut plan, scope, rng);
+    }
+    plan
+}
+
+/// `parent` with one change, most often a further fault in the state that it has reached.
+pub fn changed(parent: &Plan, scope: &Scope, rng: &mut Rng) -> Plan {
+    let mut plan = parent.clone();
+    let at = rng.below(plan.steps.len() as u64) as usize;
+    match rng.below(8) {
+        _ if plan.steps.is_empty() => return fresh(scope, rng),
+        0..=2 if plan.steps.len() < MAX_STEPS => extend(&mut plan, scope, rng),
+        0..=4 => {
+            plan.steps.truncate(at.max(1));
+            extend(&mut plan, scope, rng);
+        }
+        5 => plan.steps[at] = step(plan.steps[..at].last(), scope, rng),
+        6 => plan.steps[at].lasts_ms = lasts_ms(scope, rng),
+        _ => plan.delay_ms = delay_ms(scope, rng),
+    }
+    plan
+}
+
+fn extend(plan: &mut Plan, scope: &Scope, rng: &mut Rng) {
+    let mut next = step(plan.steps.last(), scope, rng);
+    // A handover: one node returns with an old state at about the time at which another one leaves with the new one.
+    if let Some(last) = plan.steps.last_mut().filter(|last| unseats(last, scope))
+        && next.moment() != When::Due
+        && rng.below(3) > 0
+    {
+        last.lasts_ms = rng.between(scope.election_ms(), scope.election_ms() * 3 / 2);
+        next.lasts_ms = rng.between(scope.longest_ms * 2 / 3, scope.longest_ms);
+    }
+    if let Some(last) = plan.steps.last_mut().filter(|_| next.moment().needs_status()) {
+        // A leader that is back sooner is not replaced.
+        last.lasts_ms = last.lasts_ms.max(scope.election_ms());
+    }
+    plan.steps.push(next);
+}
+
+/// Whether an election is likely to follow.
+fn unseats(step: &Step, scope: &Scope) -> bool {
+    let spares_leader = ["follower", "receiver", "one"].contains(&step.target.as_str());
+    scope.has_elections && silences(&step.kind) && !spares_leader
+}
+
+fn step(before: Option<&Step>, scope: &Scope, rng: &mut Rng) -> Step {
+    let is_electing = u64::from(before.is_some_and(|before| unseats(before, scope)));
+    // Only another fault keeps a write from all links but one.
+    let is_lopsided = u64::from(before.is_some() && scope.nodes.len() > 2);
+    let moments = [
+        (When::Due, 1),
+        (When::Writing, 1 - is_electing),
+        (When::Acknowledged, 3),
+        (When::Carried, is_lopsided * (3 - 2 * is_electing)),
+        (When::Electing, 2 * is_electing),
+        (When::Elected, 4 * is_electing),
+    ];
+    let when = weighted(rng, &moments);
+    let target = target(when, scope, rng);
+    // A node that is cut off goes on, and so comes to states that the others do not know of.
+    let weight = |name: &str| match Impact::of(name) {
+        Some(Impact::CutsLink) => 8,
+        _ if silences(name) => 3,
+        _ => 1,
+    };
+    let kinds: Vec<_> = scope.kinds.iter().map(|kind| (*kind, weight(kind.name))).collect();
+    let kind = weighted(rng, &kinds);
+    let mut draw = Draw::new(&scope.nodes, Rng::new(rng.bits(), "step"));
+    let effect = (kind.draw)(&mut draw, decoded(&target, scope)).expand(&mut draw);
+    let mut value = effect.value;
+    if Harm::of(kind.name) == Some(Harm::LosesUnsynced) && rng.below(2) == 0 {
+        let mut settings = value.as_table().cloned().unwrap_or_else(|| table([("node", value.clone())]));
+        settings.insert("at-sync".to_owned(), rng.between(1, 3).cast_signed().into());
+        value = settings.into();
+    }
+    // A fault that waits must be due before its moment has passed.
+    let longest_gap_ms = if when == When::Due { scope.longest_ms / 2 } else { scope.longest_ms / 30 };
+    Step {
+        gap_ms: rng.between(1, longest_gap_ms),
+        lasts_ms: lasts_ms(scope, rng),
+        when: when.word().map(str::to_owned),
+        kind: kind.name.to_owned(),
+        target,
+        value,
+        out: nodes_out(&effect.demands),
+    }
+}
+
+/// Mostly the node on which the moment depends.
+fn target(when: When, scope: &Scope, rng: &mut Rng) -> String {
+    let aimed = match when {
+        _ if !scope.hits_any || rng.below(5) == 0 => None,
+        When::Electing => Some(Role::Candidate),
+        When::Carried => Some(weighted(rng, &[(Role::Sender, 2), (Role::Receiver, 1)])),
+        When::Due => None,
+        When::Writing | When::Acknowledged | When::Elected => scope.has_leader.then_some(Role::Leader),
+    };
+    // A node with the name of a role is meant by that name, which does no harm.
+    aimed.map_or_else(|| rng.pick(&scope.targets).cloned().unwrap_or_default(), |role| role.name().to_owned())
+}
+
+fn decoded(target: &str, scope: &Scope) -> Target {
+    match (target, Role::from_name(target)) {
+        _ if scope.nodes.iter().any(|node| node == target) => Target::Names(vec![target.to_owned()]),
+        (_, Some(role)) => Target::Role(role),
+        ("random", _) => Target::Random,
+        ("minority", _) => Target::Minority,
+        ("majority", _) => Target::Majority,
+        ("all", _) => Target::All,
+        _ => Target::One,
+    }
+}
+
+/// Now and then so short that a node is back before the others have missed it.
+fn lasts_ms(scope: &Scope, rng: &mut Rng) -> u64 {
+    match rng.below(6) {
+        0 => rng.between(1, scope.longest_ms / 10),
+        _ => rng.between(scope.longest_ms / 10, scope.longest_ms),
+    }
+}
+
+/// Longer than the time between two status probes, and far shorter than the timeouts of elections.
+fn delay_ms(scope: &Scope, rng: &mut Rng) -> u64 {
+    if scope.permits("delay") && rng.below(3) > 0 { rng.between(20, 50) } else { 0 }
+}
+
+/// One of `choices`, which are not empty, by their weights.
+fn weighted<T: Copy>(rng: &mut Rng, choices: &[(T, u64)]) -> T {
+    let mut left = rng.below(choices.iter().map(|(_, weight)| weight).sum());
+    for (choice, weight) in choices {
+        if left < *weight {
+            return *choice;
+        }
+        left -= weight;
+    }
+    choices[0].0
+}

@@ -1,0 +1,345 @@
+//! The loop of a hunt: search until a new kind of violation appears, shrink it, and go on.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use super::aim;
+use super::corpus::Corpus;
+use super::journal::{Journal, Line};
+use super::outcome::{self, Outcome};
+use super::plan::{self, Plan};
+use super::subject::Subject;
+use super::summary::{Finding, Summary};
+use crate::report::results::Results;
+use crate::report::style::clean;
+use crate::runner::progress::Board;
+use crate::runner::{self, Jobs, Stop};
+use crate::search::kind::ViolationKind;
+use crate::search::shrink::{Failure, Shrunk, shrink};
+use crate::search::source::portable;
+use crate::search::trial::{Trial, Trials};
+use crate::seed::Rng;
+use crate::workload::{Overrides, PlainWorkload, Workload};
+
+/// After so many runs in a row that could not be carried out, the next one will not be either.
+const MAX_BROKEN: u64 = 8;
+/// How often the workload of an earlier finding is run to see whether it still fails.
+const RECHECKS: usize = 6;
+/// One in so many runs ends with all the time that an election may take. Only these can show that none comes.
+const CALM_EVERY: u64 = 8;
+/// How often progress is told.
+const TELL_EVERY: Duration = Duration::from_secs(15);
+
+pub struct Options {
+    /// The folder for the journal and the findings.
+    pub out: PathBuf,
+    /// No run goes on and no shrinking begins after this time.
+    pub time: Duration,
+    /// For each finding; zero: none is shrunk.
+    pub shrink_time: Duration,
+    /// K of N, from 1.
+    pub part: (usize, usize),
+    /// Whether schedules are those of `[chaos]`.
+    pub is_random: bool,
+    /// Whether to end after the first finding.
+    pub fail_fast: bool,
+    /// Whether the workload's seed replaces that of a hunt that is resumed.
+    pub has_seed: bool,
+}
+
+/// Hunts, or resumes the hunt in `options.out`.
+///
+/// # Errors
+/// The folder cannot be used.
+pub fn hunt(
+    subject: &Subject,
+    options: &Options,
+    trials: &Trials,
+    stop: Stop<'_>,
+    board: &Board,
+) -> Result<Summary, String> {
+    let deadline = Instant::now() + options.time;
+    let (journal, lines) = Journal::open(&options.out)?;
+    let summary = Summary { workload: subject.name.clone(), seed: subject.seed, ..Summary::default() };
+    let mut hunt = Hunt {
+        subject,
+        options,
+        trials,
+        board,
+        journal,
+        corpus: Corpus::default(),
+        summary,
+        started: 0,
+        broken: 0,
+    };
+    for finding in hunt.resume(lines)? {
+        hunt.recheck(finding, stop);
+    }
+    let is_over = || stop() || Instant::now() >= deadline;
+    while !is_over()
+        && hunt.summary.problem.is_none()
+        && (!options.fail_fast || hunt.summary.findings.is_empty())
+    {
+        if let Some(caught) = hunt.search(&is_over) {
+            hunt.keep(caught, None, stop);
+        }
+    }
+    Ok(Summary { states: hunt.corpus.states(), interrupted: stop(), ..hunt.summary })
+}
+
+struct Hunt<'a> {
+    subject: &'a Subject,
+    options: &'a Options,
+    trials: &'a Trials,
+    board: &'a Board,
+    journal: Journal,
+    corpus: Corpus,
+    summary: Summary,
+    /// The number of runs that this part has begun.
+    started: u64,
+    /// The number of the last runs that could not be carried out.
+    broken: u64,
+}
+
+#[derive(Clone)]
+struct Job {
+    number: u64,
+    /// `None`: the schedule is random.
+    plan: Option<Plan>,
+    workload: PlainWorkload,
+}
+
+/// A run with a violation.
+struct Caught {
+    workload: PlainWorkload,
+    trial: Trial,
+    kind: ViolationKind,
+}
+
+impl Hunt<'_> {
+    /// Takes in the journal, and returns its findings.
+    fn resume(&mut self, lines: Vec<Line>) -> Result<Vec<Finding>, String> {
+        let own = self.subject.hash(self.options.is_random);
+        if lines.is_empty() {
+            self.journal.append(&Line::Hunt { subject: own, seed: self.summary.seed })?;
+        }
+        let mut findings: Vec<Finding> = Vec::new();
+        for line in lines {
+            match line {
+                Line::Hunt { subject, .. } if subject != own => {
+                    let out = self.options.out.display();
+                    return Err(format!(
+                        "{out} has a hunt of another workload or with other flags; remove it, or choose another --out"
+                    ));
+                }
+                Line::Hunt { .. } if self.options.has_seed => {}
+                Line::Hunt { seed, .. } => self.summary.seed = seed,
+                Line::Run { number, plan, states, tried } => {
+                    self.started = self.started.max(number + 1);
+                    self.corpus.learn(plan.as_ref(), &states);
+                    self.summary.tried.add(&tried);
+                }
+                Line::Found(finding) => {
+                    findings.retain(|earlier| earlier.kind != finding.kind);
+                    findings.push(finding);
+                }
+            }
+        }
+        if self.started > 0 {
+            self.board.say(&format!("resuming after {} runs", self.summary.tried.runs()));
+        }
+        Ok(findings)
+    }
+
+    /// The program may have been mended since, so an earlier finding counts only if it fails again.
+    fn recheck(&mut self, finding: Finding, stop: Stop<'_>) {
+        let Ok(workload) = Workload::load(&self.file_of(&finding.kind), &Overrides::default()) else {
+            return;
+        };
+        let (workload, trials) = (portable(&workload), self.trials);
+        let (has_failed, mut failed) = (AtomicBool::new(false), None);
+        let enough = || stop() || has_failed.load(Ordering::Relaxed);
+        let ended = |_, trial: Trial| {
+            if outcome::kinds(&trial).contains(&finding.kind) {
+                has_failed.store(true, Ordering::Relaxed);
+                failed = Some(trial);
+            }
+        };
+        runner::run_all(
+            0..RECHECKS,
+            trials.capacity(&workload),
+            &enough,
+            |_| trials.run(&workload, &enough),
+            ended,
+        );
+        match failed {
+            Some(_) if finding.needs.is_some() => self.summary.findings.push(finding),
+            Some(trial) => {
+                self.keep(Caught { workload, trial, kind: finding.kind.clone() }, Some(&finding), stop)
+            }
+            None if stop() => {}
+            None => self.summary.gone.push(finding),
+        }
+    }
+
+    /// Runs schedules until one has a new kind of violation.
+    fn search(&mut self, is_over: Stop<'_>) -> Option<Caught> {
+        let first = self.job()?;
+        let (trials, has_ended) = (self.trials, AtomicBool::new(false));
+        let capacity = trials.capacity(&first.workload);
+        let stop = || is_over() || has_ended.load(Ordering::Relaxed);
+        let now = Instant::now();
+        let mut search = Search {
+            hunt: self,
+            first: Some(first),
+            has_ended: &has_ended,
+            caught: None,
+            counted: now,
+            told: now,
+        };
+        runner::run(&mut search, capacity, &stop, |job: &Job| {
+            let outcome = Outcome::of(&job.workload, trials.run(&job.workload, &stop));
+            // A run that was cut short says nothing.
+            Some(outcome).filter(|outcome| !stop() || outcome.tried.valid + outcome.tried.invalid > 0)
+        });
+        search.caught
+    }
+
+    /// The parts of a hunt draw from different streams.
+    fn job(&mut self) -> Option<Job> {
+        let (number, (part, parts), scope) = (self.started, self.options.part, &self.subject.scope);
+        self.started += 1;
+        let mut rng = Rng::new(self.summary.seed, &format!("hunt/{}", number * parts as u64 + part as u64));
+        let plan = (!self.options.is_random).then(|| self.corpus.next(scope, &mut rng));
+        let schedule = match &plan {
+            Some(plan) => plan.schedule(scope),
+            None => plan::random(scope, &aim::fresh(scope, &mut rng).schedule(scope), &mut rng),
+        };
+        let schedule =
+            schedule.calmer(if number.is_multiple_of(CALM_EVERY) { scope.elect_within_ms } else { 0 });
+        match self.subject.with(&schedule, rng.below(1 << 31)) {
+            Ok(workload) => Some(Job { number, plan, workload }),
+            Err(why) => {
+                self.summary.problem = Some(format!("the workload cannot have other faults:\n{why}"));
+                None
+            }
+        }
+    }
+
+    /// Saves a violation at once, so that no interrupt loses it, and then again when it is shrunk.
+    fn keep(&mut self, Caught { workload, trial, kind }: Caught, earlier: Option<&Finding>, stop: Stop<'_>) {
+        let Ok(results) = trial.results.clone() else { return };
+        self.board.say(&clean(&format!("found {kind}")));
+        let (out, file, tried) = (&self.options.out, self.file_of(&kind), &self.summary.tried);
+        let others =
+            |trial: &Trial| trial.kinds().into_iter().filter(|other| *other != kind).collect::<Vec<_>>();
+        let mut finding = Finding {
+            kind: kind.clone(),
+            story: story(&kind, &results),
+            also: others(&trial),
+            workload: file.clone(),
+            results: trial.keep(out).ok(),
+            needs: None,
+            after_runs: earlier.map_or(tried.runs(), |earlier| earlier.after_runs),
+            after_ms: earlier.map_or(tried.took_ms, |earlier| earlier.after_ms),
+        };
+        self.save(&finding, &workload.to_string());
+        if !self.options.shrink_time.is_zero() && !stop() && kind != outcome::failure() {
+            let failure = Failure { workload, results, kind: kind.clone() };
+            let deadline = Instant::now() + self.options.shrink_time;
+            // The last write follows, and reports its error.
+            let mut on_better = |better: &Shrunk| drop(write(&file, &better.text(&file)));
+            let shrunk = shrink(&failure, self.trials, deadline, stop, self.board, &mut on_better);
+            let text = shrunk.text(&file);
+            finding.needs = shrunk.summary.returned().then(|| shrunk.summary.sentence());
+            if let Some(run) = shrunk.run {
+                finding.also = others(&run);
+                run.results.iter().for_each(|results| finding.story = story(&kind, results));
+                finding.results = run.keep(out).ok().or(finding.results);
+            }
+            self.save(&finding, &text);
+        }
+        self.summary.gone.retain(|gone| gone.kind != kind);
+        self.summary.findings.push(finding);
+    }
+
+    fn save(&mut self, finding: &Finding, workload: &str) {
+        let saved = write(&finding.workload, workload)
+            .and_then(|()| self.journal.append(&Line::Found(finding.clone())));
+        self.summary.problem = saved.err().or(self.summary.problem.take());
+    }
+
+    fn file_of(&self, kind: &ViolationKind) -> PathBuf {
+        let name = format!("{}-{}", kind.check, kind.kind)
+            .replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
+        self.options.out.join(name + ".toml")
+    }
+
+    fn is_known(&self, kind: &ViolationKind) -> bool {
+        self.summary.findings.iter().any(|finding| finding.kind == *kind || finding.also.contains(kind))
+    }
+}
+
+fn story(kind: &ViolationKind, results: &Results) -> String {
+    let story = kind.violations(results).next().map(|violation| &violation.story);
+    story.or(results.why.first()).cloned().unwrap_or_default()
+}
+
+fn write(file: &Path, text: &str) -> Result<(), String> {
+    let draft = file.with_extension("part");
+    let written = std::fs::write(&draft, text).and_then(|()| std::fs::rename(&draft, file));
+    written.map_err(|error| format!("{}: {error}", file.display()))
+}
+
+/// The runs between two findings.
+struct Search<'s, 'a> {
+    hunt: &'s mut Hunt<'a>,
+    first: Option<Job>,
+    has_ended: &'s AtomicBool,
+    caught: Option<Caught>,
+    /// Until when the time of the search is counted.
+    counted: Instant,
+    told: Instant,
+}
+
+impl Jobs for Search<'_, '_> {
+    type Job = Job;
+    type Outcome = Option<Outcome>;
+
+    fn next(&mut self, _running: &[&Job]) -> Option<Job> {
+        let job = self.first.take().or_else(|| self.hunt.job());
+        self.has_ended.fetch_or(job.is_none(), Ordering::Relaxed);
+        job
+    }
+
+    fn ended(&mut self, Job { number, plan, workload }: Job, outcome: Option<Outcome>) {
+        let Some(Outcome { trial, kinds, states, mut tried }) = outcome else { return };
+        let hunt = &mut *self.hunt;
+        tried.took_ms = std::mem::replace(&mut self.counted, Instant::now()).elapsed().as_millis() as u64;
+        hunt.summary.tried.add(&tried);
+        // A plan that fails is not bred from: its descendants would find the same again.
+        let plan = plan.filter(|_| kinds.is_empty());
+        hunt.corpus.learn(plan.as_ref(), &states);
+        hunt.broken = (hunt.broken + 1) * tried.broken;
+        if hunt.broken >= MAX_BROKEN {
+            let why = tried.why.as_deref().unwrap_or("no reason is known");
+            hunt.summary.problem =
+                Some(format!("{MAX_BROKEN} runs in a row could not be carried out: {why}"));
+        }
+        if let Err(why) = hunt.journal.append(&Line::Run { number, plan, states, tried }) {
+            hunt.summary.problem = Some(why);
+        }
+        // Lesser violations of a run usually follow from its worst.
+        if let Some(kind) = kinds.into_iter().next().filter(|kind| !hunt.is_known(kind)) {
+            self.caught.get_or_insert(Caught { workload, trial, kind });
+        }
+        self.has_ended.fetch_or(self.caught.is_some() || hunt.summary.problem.is_some(), Ordering::Relaxed);
+        if self.told.elapsed() >= TELL_EVERY {
+            self.told = Instant::now();
+            let (tried, found) = (&hunt.summary.tried, hunt.summary.findings.len());
+            let (seconds, states) = (tried.took_ms / 1000, hunt.corpus.states());
+            hunt.board.say(&format!("{seconds} s: {} runs, {states} states, {found} found", tried.runs()));
+        }
+    }
+}

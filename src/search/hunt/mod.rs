@@ -1,0 +1,21 @@
+//! `harness hunt`: searches schedules for violations, and shrinks what it finds.
+//!
+//! The aiming is done by workloads (`when` and `follows` of a fault), so that each finding is a plain workload. What to try
+//! next is decided by `aim` and `corpus`, from a seed and the `states` of the runs so far; `engine` carries it out.
+
+mod aim;
+mod corpus;
+mod engine;
+mod journal;
+mod outcome;
+mod plan;
+mod scope;
+mod states;
+mod subject;
+mod summary;
+#[cfg(test)]
+mod tests;
+
+pub use engine::{Options, hunt};
+pub use subject::Subject;
+pub use summary::Summary;

@@ -1,0 +1,79 @@
+//! What one run adds to a hunt.
+
+use super::states;
+use super::summary::Tried;
+use crate::check::{CheckMode, Verdict};
+use crate::history::{self, History};
+use crate::report::verdict::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
+use crate::search::kind::ViolationKind;
+use crate::search::trial::Trial;
+use crate::workload::PlainWorkload;
+
+pub struct Outcome {
+    pub trial: Trial,
+    /// The violations that count, worst first.
+    pub kinds: Vec<ViolationKind>,
+    pub states: Vec<u64>,
+    pub tried: Tried,
+}
+
+impl Outcome {
+    pub fn of(workload: &PlainWorkload, trial: Trial) -> Self {
+        let kinds = kinds(&trial);
+        let mut tried = Tried::default();
+        let checks = trial.results.iter().flat_map(|results| &results.checks);
+        for check in checks.filter(|check| check.mode == CheckMode::Required) {
+            let is_decided =
+                check.verdict == Verdict::Valid || kinds.iter().any(|kind| kind.check == check.name);
+            tried.checks.insert(check.name.clone(), u64::from(is_decided));
+        }
+        // A short run rarely decides all checks: that of elections needs a long time without faults.
+        let has_looked = tried.checks.values().any(|runs| *runs > 0);
+        match &trial.results {
+            Ok(_) if !kinds.is_empty() => tried.invalid = 1,
+            Ok(results)
+                if results.exit_code == EXIT_VALID || results.exit_code == EXIT_UNKNOWN && has_looked =>
+            {
+                tried.valid = 1
+            }
+            Ok(results) if [EXIT_INVALID, EXIT_UNKNOWN].contains(&results.exit_code) => {
+                tried.undecided = 1;
+                tried.why = trial.overload.clone().or_else(|| results.why.first().cloned());
+            }
+            Ok(results) => (tried.broken, tried.why) = (1, results.why.first().cloned()),
+            Err(why) => (tried.broken, tried.why) = (1, Some(why.clone())),
+        }
+        let history =
+            trial.folder().and_then(|folder| history::reader::read(&folder.join("history.jsonl")).ok());
+        history.iter().for_each(|history| count_faults(workload, history, &mut tried));
+        Outcome { trial, kinds, states: history.as_ref().map(states::of).unwrap_or_default(), tried }
+    }
+}
+
+/// Stands for a run that is invalid without a violation of a check, as when a node has crashed.
+pub fn failure() -> ViolationKind {
+    ViolationKind { check: "run".to_owned(), kind: "failure".to_owned() }
+}
+
+/// The violations of a trial that count, or else its [`failure`].
+pub fn kinds(trial: &Trial) -> Vec<ViolationKind> {
+    let is_invalid = trial.results.as_ref().is_ok_and(|results| results.exit_code == EXIT_INVALID);
+    match trial.kinds() {
+        none if none.is_empty() && is_invalid && trial.overload.is_none() => vec![failure()],
+        kinds => kinds,
+    }
+}
+
+fn count_faults(workload: &PlainWorkload, history: &History, tried: &mut Tried) {
+    for fault in &history.faults {
+        if fault.took_effect {
+            *tried.faults.entry(fault.f.to_string()).or_default() += 1;
+        }
+        let scheduled = workload.faults.iter().find(|scheduled| scheduled.id == fault.id);
+        if let Some(moment) = scheduled.and_then(|scheduled| scheduled.pending.as_ref()?.when.word()) {
+            let (hit, asked) = tried.moments.entry(moment.to_owned()).or_default();
+            *hit += u64::from(fault.took_effect && fault.evidence.writes_under_way != Some(0));
+            *asked += 1;
+        }
+    }
+}

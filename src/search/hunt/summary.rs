@@ -1,0 +1,161 @@
+//! What a hunt has found and tried.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use crate::report::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
+use crate::search::kind::ViolationKind;
+
+/// A distinct violation, and the smallest workload that was seen to cause it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Finding {
+    #[serde(flatten)]
+    pub kind: ViolationKind,
+    /// What happened in one run.
+    pub story: String,
+    /// Other violations that the same workload caused.
+    pub also: Vec<ViolationKind>,
+    pub workload: PathBuf,
+    /// The results of a run that failed.
+    pub results: Option<PathBuf>,
+    /// What shrinking has shown; `None`: it was not shrunk, or did not return.
+    pub needs: Option<String>,
+    /// How many runs and how much time the search had taken, without shrinking.
+    pub after_runs: u64,
+    pub after_ms: u64,
+}
+
+/// Counts of one run or of many.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tried {
+    /// Runs without a violation in which a required check could have found one.
+    pub valid: u64,
+    pub invalid: u64,
+    /// Runs that decided nothing, or failed on an overloaded machine.
+    pub undecided: u64,
+    /// Runs that the harness could not carry out.
+    pub broken: u64,
+    /// Why the last undecided or broken run was so.
+    pub why: Option<String>,
+    /// By required check: the runs in which it came to a verdict.
+    pub checks: BTreeMap<String, u64>,
+    /// The faults that took effect, by kind.
+    pub faults: BTreeMap<String, u64>,
+    /// By moment: how many faults hit it, and how many were to.
+    pub moments: BTreeMap<String, (u64, u64)>,
+    /// The time of the search.
+    pub took_ms: u64,
+}
+
+impl Tried {
+    pub fn runs(&self) -> u64 {
+        self.valid + self.invalid + self.undecided + self.broken
+    }
+
+    pub fn add(&mut self, more: &Tried) {
+        self.valid += more.valid;
+        self.invalid += more.invalid;
+        self.undecided += more.undecided;
+        self.broken += more.broken;
+        self.took_ms += more.took_ms;
+        self.why = more.why.clone().or(self.why.take());
+        for (check, count) in &more.checks {
+            *self.checks.entry(check.clone()).or_default() += count;
+        }
+        for (kind, count) in &more.faults {
+            *self.faults.entry(kind.clone()).or_default() += count;
+        }
+        for (moment, (hit, asked)) in &more.moments {
+            let counts = self.moments.entry(moment.clone()).or_default();
+            *counts = (counts.0 + hit, counts.1 + asked);
+        }
+    }
+}
+
+/// The outcome of a hunt, with all that it has resumed.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Summary {
+    pub workload: String,
+    pub seed: u64,
+    pub findings: Vec<Finding>,
+    /// Findings of an earlier hunt whose workloads did not fail again.
+    pub gone: Vec<Finding>,
+    pub tried: Tried,
+    /// The number of distinct states.
+    pub states: usize,
+    /// Why the hunt could not go on.
+    pub problem: Option<String>,
+    pub interrupted: bool,
+}
+
+impl Summary {
+    /// Finding nothing counts as valid only if most runs, and each required check in some run, could have found something.
+    pub fn exit_code(&self) -> u8 {
+        let Tried { valid, invalid, undecided, broken, .. } = self.tried;
+        match () {
+            () if !self.findings.is_empty() => EXIT_INVALID,
+            () if self.problem.is_some() => EXIT_BROKEN,
+            () if self.interrupted => EXIT_INTERRUPTED,
+            () if valid + invalid <= undecided + broken || self.tried.faults.is_empty() => EXIT_UNKNOWN,
+            () if self.tried.checks.values().any(|runs| *runs == 0) => EXIT_UNKNOWN,
+            () => EXIT_VALID,
+        }
+    }
+
+    /// For a terminal.
+    pub fn text(&self) -> String {
+        let mut lines = Vec::new();
+        for finding in &self.findings {
+            lines.push(format!("FOUND  {}, in run {}", finding.kind, finding.after_runs));
+            lines.push(format!("  {}", finding.story));
+            lines.extend(finding.also.iter().map(|kind| format!("  also {kind}")));
+            lines.push(format!("  {}", finding.needs.as_deref().unwrap_or("seen, but not shrunk")));
+            lines.push(format!("  again:    harness run {}", finding.workload.display()));
+            lines.extend(
+                finding
+                    .results
+                    .iter()
+                    .map(|folder| format!("  evidence: harness report {}", folder.display())),
+            );
+            lines.push(String::new());
+        }
+        for Finding { kind, workload, .. } in &self.gone {
+            lines.push(format!("{kind} was found earlier, but {} did not fail again\n", workload.display()));
+        }
+        let Tried { valid, invalid, undecided, broken, why, checks, faults, moments, took_ms } = &self.tried;
+        let mut runs =
+            format!("{} in {} s: {valid} valid, {invalid} invalid", self.tried.runs(), took_ms / 1000);
+        for (count, word) in [(undecided, "undecided"), (broken, "not carried out")] {
+            if *count > 0 {
+                // Writing to a string cannot fail.
+                let _ = write!(runs, ", {count} {word}");
+            }
+        }
+        lines.push(format!("runs     {runs}"));
+        lines.extend(why.iter().map(|why| format!("         the last without a verdict: {why}")));
+        let checks: Vec<String> = checks.iter().map(|(check, runs)| format!("{check} in {runs}")).collect();
+        lines.extend((!checks.is_empty()).then(|| format!("decided  {}", checks.join(", "))));
+        let faults: Vec<String> = faults.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
+        lines.push(format!(
+            "faults   {}",
+            if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
+        ));
+        let moments: Vec<String> =
+            moments.iter().map(|(moment, (hit, asked))| format!("{moment} {hit} of {asked}")).collect();
+        lines.extend((!moments.is_empty()).then(|| format!("moments  {}", moments.join(", "))));
+        lines.push(format!("states   {}\n", self.states));
+        lines.push(match (self.exit_code(), self.findings.len()) {
+            (EXIT_INVALID, 1) => format!("{}: 1 kind of violation", self.workload),
+            (EXIT_INVALID, count) => format!("{}: {count} kinds of violations", self.workload),
+            (EXIT_VALID, _) => format!("{}: nothing found; the same command searches on", self.workload),
+            (EXIT_UNKNOWN, _) => {
+                format!("{}: undecided, as too few runs with faults came to a verdict", self.workload)
+            }
+            _ => format!("{}: ended early with nothing found; the same command searches on", self.workload),
+        });
+        lines.join("\n") + "\n"
+    }
+}

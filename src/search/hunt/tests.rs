@@ -1,0 +1,145 @@
+//! The decisions of a hunt, without any run.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::aim::{self, MAX_STEPS};
+use super::corpus::Corpus;
+use super::journal::{Journal, Line};
+use super::plan::{self, Plan};
+use super::scope::Scope;
+use super::states;
+use super::subject::Subject;
+use super::summary::{Summary, Tried};
+use crate::document::built_in;
+use crate::history::reader;
+use crate::seed::Rng;
+use crate::workload::{Overrides, PlainWorkload, Workload};
+
+fn workload(name: &str, sets: &[&str]) -> Workload {
+    let overrides =
+        Overrides { sets: sets.iter().map(|set| (*set).to_owned()).collect(), ..Overrides::default() };
+    Workload::parse(built_in::text(name).unwrap(), &built_in::path(name), &overrides)
+        .unwrap_or_else(|errors| panic!("{errors}"))
+}
+
+/// New plans and their descendants.
+fn plans(scope: &Scope, seeds: u64) -> Vec<Plan> {
+    let family = |seed| {
+        let mut rng = Rng::new(seed, "plans");
+        let first = aim::fresh(scope, &mut rng);
+        std::iter::successors(Some(first), move |plan| Some(aim::changed(plan, scope, &mut rng))).take(5)
+    };
+    (0..seeds).flat_map(family).collect()
+}
+
+#[test]
+fn every_schedule_is_a_workload_with_only_permitted_faults() {
+    for name in ["pubsub/chaos", "quorum/power-loss", "outage", "broadcast/chaos"] {
+        let workload = workload(name, &[]);
+        let subject = Subject::of(&workload, PlainWorkload::of(&workload));
+        let scope = &subject.scope;
+        for (number, plan) in plans(scope, 4).iter().enumerate() {
+            assert!((1..=MAX_STEPS).contains(&plan.steps.len()));
+            let aimed = plan.schedule(scope);
+            let random = (number % 5 == 0)
+                .then(|| plan::random(scope, &aimed, &mut Rng::new(number as u64, "random")));
+            for schedule in random.iter().chain([&aimed]) {
+                let plain = subject.with(schedule, 1).unwrap_or_else(|why| panic!("{name}: {why}"));
+                let last = Duration::from_millis(schedule.duration_ms - 1000);
+                assert!(!plain.faults.is_empty(), "{name}: {schedule:?}");
+                assert!(
+                    plain.faults.iter().all(|fault| scope.permits(fault.f) && fault.until.unwrap() <= last)
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_majority_stays_up_unless_the_workload_takes_one_down() {
+    assert!(Scope::of(&workload("pubsub/restart-all", &[])).may_lose_majority);
+    let scope = Scope::of(&workload("pubsub/chaos", &[]));
+    for plan in plans(&scope, 200) {
+        let times = plan.times(&scope);
+        for (now, _) in &times {
+            let in_force = times.iter().filter(|(at, step)| (*at..=at + step.lasts_ms).contains(now));
+            assert!(in_force.map(|(_, step)| step.out).sum::<usize>() <= 1, "{plan:?}");
+        }
+    }
+}
+
+#[test]
+fn nodes_that_chaos_spares_are_never_hit() {
+    let scope = Scope::of(&workload("pubsub/chaos", &[r#"chaos.targets=["n1", "n2"]"#]));
+    let steps = plans(&scope, 50).into_iter().flat_map(|plan| plan.steps);
+    assert_eq!(
+        steps.map(|step| step.target).collect::<BTreeSet<_>>(),
+        ["n1", "n2"].map(str::to_owned).into()
+    );
+}
+
+#[test]
+fn elections_are_awaited_only_where_there_are_any() {
+    let moments = |name| -> Vec<String> {
+        let steps = plans(&Scope::of(&workload(name, &[])), 50).into_iter().flat_map(|plan| plan.steps);
+        steps.filter_map(|step| step.when).collect::<BTreeSet<_>>().into_iter().collect()
+    };
+    assert_eq!(moments("pubsub/chaos"), ["acknowledged", "carried", "elected", "electing", "writing"]);
+    assert_eq!(moments("chaos"), ["acknowledged", "carried", "writing"]);
+}
+
+#[test]
+fn the_plan_with_the_rarest_states_is_changed_most_often() {
+    let scope = Scope::of(&workload("pubsub/chaos", &[]));
+    let mut corpus = Corpus::default();
+    // No drawn plan has such a delay, so it marks the descendants.
+    let marked = |delay_ms| Plan { delay_ms, ..aim::fresh(&scope, &mut Rng::new(1, "parent")) };
+    (0..8).for_each(|state| corpus.learn(Some(&marked(1000 + state)), &[state]));
+    (0..10).for_each(|_| corpus.learn(Some(&marked(2000)), &[1, 2, 3, 4, 5, 6, 7]));
+    let next = |seed| corpus.next(&scope, &mut Rng::new(seed, "next"));
+    let count =
+        |delays: std::ops::Range<u64>| (0..200).filter(|seed| delays.contains(&next(*seed).delay_ms)).count();
+    assert!(count(1000..1001) > 5 * count(1001..1008));
+    assert_eq!(count(2000..2001), 0, "it reached nothing new");
+    assert_eq!(next(7), next(7));
+}
+
+#[test]
+fn states_do_not_depend_on_the_names_of_nodes() {
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/stored/e5dee82/quorum-invalid/history.jsonl");
+    let text = std::fs::read_to_string(&path).unwrap();
+    let of = |text: &str| states::of(&reader::read_from(text.as_bytes(), &path).unwrap());
+    assert!(of(&text).len() > 1 && text.contains("n1"));
+    assert_eq!(of(&text), of(&text.replace("n1", "n9")));
+}
+
+#[test]
+fn a_journal_is_read_again_without_its_torn_line_and_by_one_hunt_at_a_time() {
+    let folder = tempfile::tempdir().unwrap();
+    let plan = plans(&Scope::of(&workload("pubsub/chaos", &[])), 1).pop();
+    let line = Line::Run { number: 3, plan, states: vec![u64::MAX], tried: Tried::default() };
+    let (mut journal, _) = Journal::open(folder.path()).unwrap();
+    journal.append(&line).unwrap();
+    assert!(Journal::open(folder.path()).err().unwrap().contains("another hunt is writing there"));
+    let copy = folder.path().join("copy");
+    std::fs::create_dir(&copy).unwrap();
+    let text = std::fs::read_to_string(folder.path().join("hunt.jsonl")).unwrap();
+    std::fs::write(copy.join("hunt.jsonl"), text.clone() + "{\"run\":").unwrap();
+    assert_eq!(Journal::open(&copy).unwrap().1, [line]);
+    assert_eq!(std::fs::read_to_string(copy.join("hunt.jsonl")).unwrap(), text);
+}
+
+#[test]
+fn finding_nothing_is_valid_only_after_runs_that_could_have_found_something() {
+    let code = |valid, undecided, kills| {
+        let faults = (kills > 0).then(|| ("kill".to_owned(), kills)).into_iter().collect();
+        Summary { tried: Tried { valid, undecided, faults, ..Tried::default() }, ..Summary::default() }
+            .exit_code()
+    };
+    let checks = [("leader".to_owned(), 0), ("log".to_owned(), 9)].into();
+    let tried = Tried { valid: 9, checks, faults: [("kill".to_owned(), 9)].into(), ..Tried::default() };
+    assert_eq!(Summary { tried, ..Summary::default() }.exit_code(), 3);
+    assert_eq!([code(9, 1, 5), code(0, 0, 0), code(1, 9, 5), code(9, 0, 0)], [0, 3, 3, 3]);
+}

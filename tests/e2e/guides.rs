@@ -136,6 +136,11 @@ impl Reader {
             let value = self.record();
             command = Regex::new(r" \d+$").unwrap().replace(&command, format!(" {value}")).into_owned();
         }
+        if verb == "shrink" {
+            let bug = "--node '{{ harness }} node lww --bug no-tick'";
+            let short = "--seed 1 --set load.duration=7s --set settle.within=2s";
+            self.start(&format!("run chaos {bug} {short}")).wait().expect_code(1);
+        }
         let mut running = self.start(&command);
         if !can_run {
             return assert_ne!(running.wait().status.code(), Some(2), "{command}");
@@ -146,6 +151,7 @@ impl Reader {
             // The built-in rubrics take minutes.
             "grade" if !rest.contains(".toml") => ("stderr", " runs"),
             "hunt" => ("stderr", "hunting for"),
+            "shrink" => ("stderr", "shrinking"),
             "node" => ("stdout", "READY"),
             "lab" => ("stdout", "http://"),
             _ => {
@@ -213,6 +219,7 @@ cases! {
         systems_md => works("docs/systems.md"),
         grading_md => works("docs/grading.md"),
         ci_md => works("docs/ci.md"),
+        shrink_md => works("docs/shrink.md"),
         hunt_md => works("docs/hunt.md"),
         histories_md => works("docs/histories.md"),
     }

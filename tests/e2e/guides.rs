@@ -21,7 +21,8 @@ const SERVERS: [(&str, &str); 3] = [("etcd", "etcd"), ("redis", "redis-server"),
 const BY_HAND: [&str; 5] = ["galera/", "mongodb/", "nats/", "rabbitmq/", "zookeeper/"];
 
 /// The reader's programs, in Python. `node(script, *arguments)` runs a script of `tests/nodes`.
-const PROGRAMS: [(&str, &str); 6] = [
+const PROGRAMS: [(&str, &str); 7] = [
+    ("node", "os.execvp('harness', ['harness', 'node', 'maelstrom', 'broadcast'])"),
     ("path/to/node.py", "node('threading_ok.py', *given)"),
     (
         "submissions/ada/node.py",
@@ -132,7 +133,12 @@ impl Reader {
         };
         let can_run = SERVERS.iter().filter(|server| needs(server)).all(|(_, program)| installed(&[program]));
         let mut command = command.to_owned();
-        if let "trace" | "check" = verb {
+        if verb == "check" && rest.contains("--level") {
+            self.start("run quorum/write-skew --set load.duration=2s").wait();
+            self.start("convert results/*write-skew/latest --to edn -o history.edn --force")
+                .wait()
+                .expect_code(0);
+        } else if let "trace" | "check" = verb {
             let value = self.record();
             command = Regex::new(r" \d+$").unwrap().replace(&command, format!(" {value}")).into_owned();
         }
@@ -147,7 +153,7 @@ impl Reader {
         }
         // What shows that it is under way.
         let (file, text) = match verb {
-            "run" => ("stderr", "] main"),
+            "run" | "glomers" | "maelstrom" => ("stderr", "] main"),
             // The built-in rubrics take minutes.
             "grade" if !rest.contains(".toml") => ("stderr", " runs"),
             "hunt" => ("stderr", "hunting for"),
@@ -216,6 +222,8 @@ cases! {
         quorum_md => works("docs/quorum.md"),
         broadcast_md => works("docs/broadcast.md"),
         pubsub_md => works("docs/pubsub.md"),
+        maelstrom_md => works("docs/maelstrom.md"),
+        isolation_md => works("docs/isolation.md"),
         systems_md => works("docs/systems.md"),
         grading_md => works("docs/grading.md"),
         ci_md => works("docs/ci.md"),

@@ -17,7 +17,7 @@ use super::timeline::show_states;
 use super::zones::{Conflict, RegisterFunctions, ends};
 use super::{Failure, Options};
 use crate::check::models::show_value;
-use crate::history::calls::{Calls, OPEN, ValueId};
+use crate::history::calls::{Call, Calls, OPEN, ValueId};
 use crate::history::{Outcome, Value};
 
 /// Maximum length of a state in a sentence, characters.
@@ -50,7 +50,8 @@ pub(super) fn explain(
             let (story, states) = match last {
                 Some(last) => {
                     let late = late_delete(calls, options, order, &proof, &last).unwrap_or_default();
-                    (story_from_proof(calls, &last) + &late, last.states)
+                    let story = missing_element(calls, order, &proof, &last);
+                    (story.unwrap_or_else(|| story_from_proof(calls, &last) + &late), last.states)
                 }
                 None => story_from_history(calls, stuck, &proof),
             };
@@ -76,6 +77,29 @@ fn story_from_proof(calls: &Calls, last: &Step) -> String {
         calls.describe(&calls.calls[last.call as usize]),
         show_states(&last.states, " or ", MAX_STATE_CHARS),
     )
+}
+
+/// Names the element that a read of a growing set lacks, if the states are too long to be compared by eye.
+fn missing_element(calls: &Calls, order: &[u32], proof: &[u32], last: &Step) -> Option<String> {
+    let call = |index: &u32| &calls.calls[*index as usize];
+    let only_grows = order.iter().all(|index| ["add", "read"].contains(&calls.name(call(index))));
+    if !only_grows || last.states.iter().all(|state| state.chars().count() <= MAX_STATE_CHARS) {
+        return None;
+    }
+    let read = call(&last.call);
+    let shown: Vec<Value> = calls.values.get(read.output).items()?.collect();
+    let is_earlier =
+        |add: &&Call| calls.name(add) == "add" && add.outcome == Outcome::Ok && add.ret < read.invoke;
+    let add = proof
+        .iter()
+        .map(call)
+        .filter(is_earlier)
+        .find(|add| !shown.contains(&calls.values.get(add.input)))?;
+    Some(format!(
+        "{} was acknowledged, yet a read that p{} began after that lacks the element",
+        calls.describe(add),
+        read.process
+    ))
 }
 
 /// If the proof has a read of nil but no delete, and a delete with an unknown outcome may explain that read. The proof does

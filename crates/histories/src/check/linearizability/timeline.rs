@@ -295,6 +295,27 @@ p3  4─5  read 17   = ✗ 18
     }
 
     #[test]
+    fn the_element_that_a_read_of_a_large_set_lacks_is_named() {
+        let add = |value| {
+            format!(
+                "{{:process 0 :type :invoke :f :add :value {value}}}{{:process 0 :type :ok :f :add :value {value}}}"
+            )
+        };
+        let shown: String =
+            (1000..1020).filter(|value| *value != 1017).map(|value| format!("{value} ")).collect();
+        let adds: String = (1000..1020).map(add).collect();
+        let calls = read(&format!(
+            "{adds}{{:process 1 :type :invoke :f :read}}{{:process 1 :type :ok :f :read :value [{shown}]}}"
+        ));
+        let options = CheckOptions { model: Some(Model::Set), ..CheckOptions::default() };
+        let answer = LINEARIZABILITY.judge(&calls, &options).unwrap_or_else(|why| panic!("{why}"));
+        assert_eq!(
+            answer.proofs[0].story,
+            "p0 add 1017 was acknowledged, yet a read that p1 began after that lacks the element"
+        );
+    }
+
+    #[test]
     fn a_delete_that_the_proof_needs_but_does_not_show_is_named() {
         let calls = read(
             "{:process 5 :type :invoke :f :delete}{:process 5 :type :info :f :delete}

@@ -38,6 +38,14 @@ fn each_node_must_show_each_acknowledged_message_in_the_end() {
 }
 
 #[test]
+fn a_message_that_no_node_has_is_blamed_on_the_one_that_acknowledged_it() {
+    let ops =
+        [send(10, "B", 1, 1000), poll(1010, "A", 0, &[]), poll(1020, "B", 0, &[]), poll(1030, "C", 0, &[])];
+    let lost = run(&ops).judge("kafka");
+    assert_eq!((found(&lost), &lost.violations[0].nodes), ("lost".to_owned(), &vec!["B".to_owned()]));
+}
+
+#[test]
 fn a_listed_offset_was_committed_or_stands_for_none() {
     let listed = |offset| {
         let ops = [

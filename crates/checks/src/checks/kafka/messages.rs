@@ -207,7 +207,15 @@ impl<'h> Log<'h> {
 
     /// Makes sure that the last poll at each node came to the end.
     fn must_be_kept(&self, key: &str, finals: &LastReads<'_>, proofs: &mut Proofs<'_>) {
-        for poll in finals.of(key, proofs) {
+        let polls = finals.of(key, proofs);
+        let is_polled_after = |offset: &_| {
+            let mut logs =
+                polls.iter().filter_map(|poll| Some((offsets(poll.input())?, polled(poll.output())?)));
+            logs.any(|(asked, logs)| {
+                asked.get(key) > Some(offset) || logs.get(key).is_some_and(|log| !log.is_empty())
+            })
+        };
+        for poll in polls.iter().copied() {
             let Some(from) = offsets(poll.input()).and_then(|asked| asked.get(key).copied()) else {
                 continue;
             };
@@ -221,7 +229,9 @@ impl<'h> Log<'h> {
                     node(poll)
                 ));
             } else if finals.proves(send, poll, proofs) {
-                proofs.add(("lost", Some(key)), &[poll], &[send], || {
+                // What no node has was lost by the one that acknowledged it. Otherwise this node differs from the others.
+                let (blamed, witness) = if is_polled_after(offset) { (poll, *send) } else { (*send, poll) };
+                proofs.add(("lost", Some(key)), &[blamed], &[witness], || {
                     format!(
                         "At {}, {} of {key}. In the end, at {}, {} returns nothing when it is polled from offset {from}.",
                         at(send.end_ns()),

@@ -100,7 +100,7 @@ fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls, history: 
     // The wrong answer completes the violation, although a write of the proof may return much later.
     let to_ns = blamed.iter().filter_map(|op| op.returned_ns).max().unwrap_or(from_ns);
     // What no node has any more was lost by the one that acknowledged it, not by the one that was read.
-    let mut acked = all.iter().filter(|op| (plain.check.name, proof.kind) == ("set", "lost") && op.is_ok());
+    let mut acked = all.iter().filter(|op| plain.lost_write == Some(proof.kind) && op.is_ok());
     let gone = acked.find_map(|op| Some((*op, gone_ns(history, op)?)));
     let (blamed, to_ns) = gone.map_or((blamed, to_ns), |(op, gone_ns)| (vec![op], gone_ns.min(to_ns)));
     Violation {

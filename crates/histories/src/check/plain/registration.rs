@@ -16,6 +16,8 @@ pub struct Registration {
     pub timeless: bool,
     /// Whether every read must reflect all writes that were acknowledged before it began.
     pub reads_latest: bool,
+    /// The kind of violation in which the reads of a key lack an acknowledged write, if it has one.
+    pub lost_write: Option<&'static str>,
     /// Words for those of its counts whose names do not say it: the name, one, several.
     pub counted: &'static [(&'static str, &'static str, &'static str)],
     /// The operations whose answers say nothing about the state.
@@ -34,6 +36,7 @@ impl Registration {
             for_workloads: true,
             timeless: false,
             reads_latest: false,
+            lost_write: None,
             counted: &[],
             updates: &[],
             exclusive: &[],

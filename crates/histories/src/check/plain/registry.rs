@@ -26,7 +26,7 @@ pub const REGISTRY: &[Registration] = &[
     Registration { for_workloads: false, timeless: false, ..of_registers(&levels::EVENTUAL) },
     of_registers(&levels::REGULAR),
     of_registers(&levels::SAFE),
-    Registration { updates: &["add", "remove"], ..Registration::of(&objects::SET) },
+    Registration { updates: &["add", "remove"], lost_write: Some("lost"), ..Registration::of(&objects::SET) },
     Registration { updates: &["add", "remove"], ..Registration::of(&objects::SET_VISIBLE) },
     of_counters(&objects::COUNTER),
     of_counters(&objects::COUNTER_VISIBLE),

@@ -341,8 +341,6 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     if let Some(routing) = &shared.routing {
         let slip = routing.conclude(&shared.cluster);
         outcome.is_program_broken = slip.is_some();
-        // Why the clients were slow needs no other explanation.
-        outcome.load.iter_mut().filter(|_| slip.is_some()).for_each(|load| load.asked_rate = 0.0);
         outcome.failures.splice(..0, slip);
         outcome.notes.extend(routing.end(&shared.traffic));
     }
@@ -409,6 +407,10 @@ fn facts(
         clients: u64::from(workload.load.clients),
         load_ms: u64::try_from(outcome.load_took.as_millis()).unwrap_or(u64::MAX),
         skipped: load.map_or(0, |load| load.skipped_slots),
+        settle_after_ms: workload
+            .settle
+            .after
+            .map(|after| u64::try_from(after.as_millis()).unwrap_or(u64::MAX)),
         not_understood,
         failures: outcome.failures,
         notes: outcome.notes,

@@ -77,7 +77,7 @@ impl Results {
                 promised: history.contract.settle_promised,
                 // Through a driver that chooses the node, no replicas were compared.
                 converged_ms: history.converged_ms.filter(|_| !hides_nodes(history)),
-                first_read_ms: first_read_ms(history),
+                after_ms: facts.settle_after_ms,
                 end: history.settled,
             },
             phases: history
@@ -104,12 +104,6 @@ impl Results {
             versions: facts.versions,
         }
     }
-}
-
-fn first_read_ms(history: &History) -> Option<u64> {
-    let settle_ns = history.phase_began_ns(Phase::Settle)?;
-    let waits_ns = history.ops.iter().filter_map(|op| op.invoked_ns.checked_sub(settle_ns));
-    waits_ns.min().map(|ns| ns / 1_000_000)
 }
 
 /// Operations of the load: those between the start of the main phase and the heal, except those of the

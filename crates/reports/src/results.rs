@@ -407,9 +407,9 @@ pub struct SettleRow {
     pub promised: bool,
     /// Time to converge, ms after the heal; `null`: they had not converged at the end of the run.
     pub converged_ms: Option<u64>,
-    /// When the replicas were first read, ms after the settle phase began; `null`: they were not.
+    /// The wait before the replicas were read (`settle.after`), ms; `null`: they were watched from the heal on.
     #[serde(default)]
-    pub first_read_ms: Option<u64>,
+    pub after_ms: Option<u64>,
     /// How the settle phase ended; `null`: it did not.
     #[serde(default)]
     pub end: Option<Settled>,

@@ -33,6 +33,8 @@ pub struct RunFacts {
     pub load_ms: u64,
     /// Operations that were due while all clients were busy, and were therefore never invoked.
     pub skipped: u64,
+    /// The wait before the replicas were read, ms; `None`: they were watched from the heal on.
+    pub settle_after_ms: Option<u64>,
     /// Answers that did not match the protocol file, one entry per node, operation and reason.
     pub not_understood: Vec<NotUnderstood>,
     /// Failures of the harness or of the system as a whole. Each makes the exit code 4.

@@ -33,7 +33,7 @@ pub(super) fn settled(results: &Results) -> Option<String> {
             false => "The replicas agreed",
         };
         // With `settle.after` they may have agreed long before anybody looked.
-        if settle.first_read_ms.is_some_and(|ms| ms >= SLOW_LOOK_MS) {
+        if settle.after_ms.is_some() {
             return Some(format!("{agreed} in the final reads, {after} after the load{promised}"));
         }
         return Some(format!("{agreed} {at_most}{after} after the heal{promised}{reading}"));
@@ -71,9 +71,13 @@ pub(super) fn settled(results: &Results) -> Option<String> {
                         }
                         (_, None) => "The replicas never agreed",
                     };
-                    match end.unchanged_ms {
-                        0 => format!("{what}, {} s after the heal (settle.after)", seconds(end.took_ms)),
-                        ms => format!("{what}: no progress for {} s (settle.within)", seconds(ms)),
+                    match settle.after_ms {
+                        Some(_) => {
+                            format!("{what}, {} s after the heal (settle.after)", seconds(end.took_ms))
+                        }
+                        None => {
+                            format!("{what}: no progress for {} s (settle.within)", seconds(end.unchanged_ms))
+                        }
                     }
                 }
             }

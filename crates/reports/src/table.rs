@@ -133,7 +133,8 @@ fn head(results: &Results, style: &Style) -> ReportPart {
             let _ = writeln!(out, "{text}");
         }
     };
-    if let Some(slow) = too_slow(load) {
+    // A node that has broken the protocol explains it already.
+    if let Some(slow) = too_slow(load).filter(|_| !results.failures.iter().any(|failure| failure.slip)) {
         line(&style.paint(Paint::Doubt, &style.wrap(&slow, 2)));
     }
     if let Some(row) = results.messages.filter(|row| row.of_servers > 0 && row.operations > 0) {

@@ -427,6 +427,6 @@ fn replicas_that_may_differ_are_explained() {
         "The replicas agreed at most 45.3 s after the heal; to read them took 44.1 s of that"
     );
     // Nor is a wait before the first look.
-    results.settle.first_read_ms = Some(10_000);
+    results.settle.after_ms = Some(10_000);
     assert_eq!(told(&results), "The replicas agreed in the final reads, 45.3 s after the load");
 }

@@ -30,7 +30,7 @@ pub fn render(history: &History, wanted: &str, style: &Style) -> Result<String, 
     let written = |op: &Op| load.spec(&op.f).written(&op.value);
     let is_it = |value: &Value| word_of(value.plain().as_bytes()) == word_of(wanted.as_bytes());
     if load.has_transactions() {
-        return of_transactions(history, load, wanted, style);
+        return of_transactions(history, load, wanted, &is_it, style);
     }
     if let Some((write, value)) = history.ops.iter().find_map(|op| Some((op, written(op).filter(is_it)?))) {
         return Ok(of_value(history, &Op { value, ..write.clone() }, style));
@@ -52,8 +52,13 @@ pub fn render(history: &History, wanted: &str, style: &Style) -> Result<String, 
 }
 
 /// The transactions that use the key `wanted`, or write or read that value. Their messages are not followed.
-fn of_transactions(history: &History, load: &Load, wanted: &str, style: &Style) -> Result<String, String> {
-    let is_it = |value: &Value| word_of(value.plain().as_bytes()) == word_of(wanted.as_bytes());
+fn of_transactions(
+    history: &History,
+    load: &Load,
+    wanted: &str,
+    is_it: &dyn Fn(&Value) -> bool,
+    style: &Style,
+) -> Result<String, String> {
     let has_it = |step: &Step| match step.value.items() {
         _ if *step.key == *wanted => true,
         Some(mut elements) => elements.any(|element| is_it(&element)),

@@ -1,5 +1,7 @@
 //! Draws and changes plans. It knows where replicated systems are fragile in general, and nothing of any one of them.
 
+use toml::Value;
+
 use super::plan::{Plan, Step, table};
 use super::scope::{Scope, nodes_out, silences};
 use crate::fault::kinds::Draw;
@@ -14,11 +16,47 @@ pub const MAX_STEPS: usize = 5;
 
 /// A new plan of one to three faults.
 pub fn fresh(scope: &Scope, rng: &mut Rng) -> Plan {
-    let mut plan = Plan { delay_ms: delay_ms(scope, rng), steps: Vec::new() };
+    let may_unseat =
+        scope.has_elections && scope.hits_any && scope.kinds.iter().any(|kind| silences(kind.name));
+    if may_unseat && rng.below(4) > 0 {
+        return succession(scope, rng);
+    }
+    let mut plan =
+        Plan { delay_ms: if rng.below(3) > 0 { delay_ms(scope, rng) } else { 0 }, steps: Vec::new() };
     for _ in 0..weighted(rng, &[(1, 1), (2, 4), (3, 2)]) {
         extend(&mut plan, scope, rng);
     }
     plan
+}
+
+/// The leader is silenced, and then once or twice the node that takes its place, each at some stage of taking it. This is how nodes
+/// come to hold what different terms have left unfinished.
+fn succession(scope: &Scope, rng: &mut Rng) -> Plan {
+    let first = silencing(When::Acknowledged, scope, rng);
+    let mut plan = Plan { delay_ms: delay_ms(scope, rng), steps: vec![first] };
+    for _ in 0..rng.between(1, 2) {
+        let stages = [(When::Electing, 2), (When::Elected, 4), (When::Carried, 1), (When::Acknowledged, 3)];
+        let next = silencing(weighted(rng, &stages), scope, rng);
+        follow(&mut plan, next, scope, rng);
+    }
+    plan
+}
+
+/// A fault after which nobody hears the node on which the moment `when` depends.
+fn silencing(when: When, scope: &Scope, rng: &mut Rng) -> Step {
+    let role = match when {
+        When::Electing => Role::Candidate,
+        When::Carried => Role::Sender,
+        _ => Role::Leader,
+    };
+    // A node that is cut off both ways leaves the most unfinished: its last messages do not arrive, and it goes on unaware.
+    let isolates = scope.permits("partition") && rng.below(3) > 0;
+    loop {
+        let step = step_at(when, role.name().to_owned(), scope, rng);
+        if unseats(&step, scope) && (!isolates || step.value.get("isolate").is_some()) {
+            return step;
+        }
+    }
 }
 
 /// `parent` with one change, most often a further fault in the state that it has reached.
@@ -34,24 +72,30 @@ pub fn changed(parent: &Plan, scope: &Scope, rng: &mut Rng) -> Plan {
         }
         5 => plan.steps[at] = step(plan.steps[..at].last(), scope, rng),
         6 => plan.steps[at].lasts_ms = lasts_ms(scope, rng),
-        _ => plan.delay_ms = delay_ms(scope, rng),
+        _ => plan.delay_ms = if plan.delay_ms == 0 { delay_ms(scope, rng) } else { 0 },
     }
     plan
 }
 
 fn extend(plan: &mut Plan, scope: &Scope, rng: &mut Rng) {
-    let mut next = step(plan.steps.last(), scope, rng);
-    // A handover: one node returns with an old state at about the time at which another one leaves with the new one.
-    if let Some(last) = plan.steps.last_mut().filter(|last| unseats(last, scope))
-        && next.moment() != When::Due
-        && rng.below(3) > 0
+    let next = step(plan.steps.last(), scope, rng);
+    follow(plan, next, scope, rng);
+}
+
+/// Appends `next`, and lets the fault before it last until its moment can come.
+fn follow(plan: &mut Plan, mut next: Step, scope: &Scope, rng: &mut Rng) {
+    let (election_ms, longest_ms) = (scope.election_ms(), scope.longest_ms);
+    if let Some(last) =
+        plan.steps.last_mut().filter(|last| unseats(last, scope) && next.moment() != When::Due)
     {
-        last.lasts_ms = rng.between(scope.election_ms(), scope.election_ms() * 3 / 2);
-        next.lasts_ms = rng.between(scope.longest_ms * 2 / 3, scope.longest_ms);
-    }
-    if let Some(last) = plan.steps.last_mut().filter(|_| next.moment().needs_status()) {
-        // A leader that is back sooner is not replaced.
-        last.lasts_ms = last.lasts_ms.max(scope.election_ms());
+        // A candidate has nothing yet that the old leader lacks, but its requests may come late.
+        let returns_first = rng.below(4) < if next.moment() == When::Electing { 1 } else { 3 };
+        let short_ms = rng.between(election_ms, election_ms * 3 / 2);
+        // Either the old node returns with its old state while the new one is away, or the new one returns before it.
+        (last.lasts_ms, next.lasts_ms) = match returns_first {
+            true => (short_ms, rng.between(longest_ms * 2 / 3, longest_ms)),
+            false => (longest_ms, short_ms),
+        };
     }
     plan.steps.push(next);
 }
@@ -59,7 +103,8 @@ fn extend(plan: &mut Plan, scope: &Scope, rng: &mut Rng) {
 /// Whether an election is likely to follow.
 fn unseats(step: &Step, scope: &Scope) -> bool {
     let spares_leader = ["follower", "receiver", "one"].contains(&step.target.as_str());
-    scope.has_elections && silences(&step.kind) && !spares_leader
+    let is_heard = step.value.get("from").and_then(Value::as_str) == Some("all");
+    scope.has_elections && silences(&step.kind) && !spares_leader && !is_heard
 }
 
 fn step(before: Option<&Step>, scope: &Scope, rng: &mut Rng) -> Step {
@@ -75,7 +120,10 @@ fn step(before: Option<&Step>, scope: &Scope, rng: &mut Rng) -> Step {
         (When::Elected, 4 * is_electing),
     ];
     let when = weighted(rng, &moments);
-    let target = target(when, scope, rng);
+    step_at(when, target(when, scope, rng), scope, rng)
+}
+
+fn step_at(when: When, target: String, scope: &Scope, rng: &mut Rng) -> Step {
     // A node that is cut off goes on, and so comes to states that the others do not know of.
     let weight = |name: &str| match Impact::of(name) {
         Some(Impact::CutsLink) => 8,
@@ -140,7 +188,8 @@ fn lasts_ms(scope: &Scope, rng: &mut Rng) -> u64 {
 
 /// Longer than the time between two status probes, and far shorter than the timeouts of elections.
 fn delay_ms(scope: &Scope, rng: &mut Rng) -> u64 {
-    if scope.permits("delay") && rng.below(3) > 0 { rng.between(20, 50) } else { 0 }
+    let most_ms = (scope.election_ms() / 12).clamp(50, 100);
+    if scope.permits("delay") { rng.between(most_ms / 2, most_ms) } else { 0 }
 }
 
 /// One of `choices`, which are not empty, by their weights.

@@ -8,7 +8,7 @@ use super::scope::Scope;
 use crate::seed::Rng;
 
 /// Until so many plans are kept, all plans are new ones.
-const FIRST_PLANS: usize = 8;
+const FIRST_PLANS: usize = 16;
 
 /// What the runs so far have shown.
 #[derive(Debug, Default)]

@@ -7,11 +7,13 @@ use super::aim::{self, MAX_STEPS};
 use super::corpus::Corpus;
 use super::journal::{Journal, Line};
 use super::plan::{self, Plan};
-use super::scope::Scope;
+use super::scope::{Scope, silences};
 use super::states;
 use super::subject::Subject;
 use super::summary::{Summary, Tried};
 use crate::document::built_in;
+use crate::fault::kinds::FAULTS;
+use crate::fault::when::When;
 use crate::history::reader;
 use crate::seed::Rng;
 use crate::workload::{Overrides, PlainWorkload, Workload};
@@ -90,17 +92,36 @@ fn elections_are_awaited_only_where_there_are_any() {
 }
 
 #[test]
+fn a_new_leader_is_often_silenced_while_the_old_one_returns_whatever_kinds_are_permitted() {
+    let all = Scope::of(&workload("pubsub/chaos", &[]));
+    for kind in FAULTS.iter().copied() {
+        let scope = Scope { kinds: vec![kind], ..all.clone() };
+        let is_handover = |plan: &Plan| match &plan.steps[..] {
+            [old, new, ..] => {
+                [&old.target, &new.target] == ["leader"; 2]
+                    && new.moment() == When::Elected
+                    && old.lasts_ms < scope.election_ms() + new.lasts_ms
+            }
+            _ => false,
+        };
+        let count =
+            (0..100).filter(|seed| is_handover(&aim::fresh(&scope, &mut Rng::new(*seed, "new")))).count();
+        assert_eq!(count >= 15, silences(kind.name), "{}: {count}", kind.name);
+    }
+}
+
+#[test]
 fn the_plan_with_the_rarest_states_is_changed_most_often() {
     let scope = Scope::of(&workload("pubsub/chaos", &[]));
     let mut corpus = Corpus::default();
     // No drawn plan has such a delay, so it marks the descendants.
     let marked = |delay_ms| Plan { delay_ms, ..aim::fresh(&scope, &mut Rng::new(1, "parent")) };
-    (0..8).for_each(|state| corpus.learn(Some(&marked(1000 + state)), &[state]));
-    (0..10).for_each(|_| corpus.learn(Some(&marked(2000)), &[1, 2, 3, 4, 5, 6, 7]));
+    (0..16).for_each(|state| corpus.learn(Some(&marked(1000 + state)), &[state]));
+    (0..10).for_each(|_| corpus.learn(Some(&marked(2000)), &(1..16).collect::<Vec<_>>()));
     let next = |seed| corpus.next(&scope, &mut Rng::new(seed, "next"));
     let count =
         |delays: std::ops::Range<u64>| (0..200).filter(|seed| delays.contains(&next(*seed).delay_ms)).count();
-    assert!(count(1000..1001) > 5 * count(1001..1008));
+    assert!(count(1000..1001) > 5 * count(1001..1016));
     assert_eq!(count(2000..2001), 0, "it reached nothing new");
     assert_eq!(next(7), next(7));
 }

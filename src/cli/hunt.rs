@@ -9,7 +9,7 @@ use clap::Args;
 use super::grade::partition;
 use super::overrides::{OverrideArgs, show_errors};
 use super::run::{DEFAULT_RESULTS, print};
-use super::shrink::{time, unpack};
+use super::shrink::{rerun, time, unpack};
 use super::{EXIT_BROKEN, EXIT_USAGE, names};
 use crate::document::units::{self, show_duration};
 use crate::report::progress::ProgressMode;
@@ -112,6 +112,7 @@ fn perform(args: &HuntArgs, workload: &Workload) -> Result<u8, (u8, String)> {
         is_random: args.random,
         fail_fast: args.fail_fast,
         has_seed: args.overrides.seed.is_some(),
+        rerun,
     };
     let summary =
         hunt(&subject, &options, &trials, &|| interrupt.asked(), &board).map_err(|why| (EXIT_USAGE, why))?;

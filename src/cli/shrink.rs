@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -14,16 +13,15 @@ use super::run::{DEFAULT_RESULTS, command, print};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::document::built_in::program_instead_of;
 use crate::document::{list, units};
-use crate::history::reader;
 use crate::report::progress::ProgressMode;
 use crate::report::results::{Results, json_text};
 use crate::report::style::{Paint, Style, clean};
-use crate::report::{junit, page, shrunk};
 use crate::run::interrupt::Interrupt;
 use crate::runner::progress::Board;
 use crate::search::kind::ViolationKind;
+use crate::search::saved::{SavedWorkload, folder_of};
 use crate::search::shrink::{Failure, Shrunk, shrink};
-use crate::search::trial::{Trial, Trials};
+use crate::search::trial::Trials;
 use crate::search::{paths, source};
 use crate::workload::Overrides;
 
@@ -45,7 +43,7 @@ pub struct ShrinkArgs {
     /// The time after which the best result so far is kept
     #[arg(long = "for", value_name = "TIME", default_value = "5m", value_parser = time)]
     time: Duration,
-    /// The violation that must return, if the run had several: a check, a kind, or CHECK:KIND [default: the first]
+    /// The violation that must return, if the run had several: a check, a kind, or CHECK:KIND [default: the most frequent one of the first check]
     #[arg(long, value_name = "NAME")]
     violation: Option<String>,
     /// The number of parallel runs [default: as many as the load of the machine allows]
@@ -141,10 +139,6 @@ fn load(args: &ShrinkArgs) -> Result<Failure, String> {
     Ok(Failure { workload, results, kind })
 }
 
-fn folder_of(file: &Path) -> &Path {
-    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
-}
-
 /// Writes the built-in client program that stands in for `path` to `folder`, as only built-in workloads find it by themselves.
 pub(super) fn unpack(path: &Path, folder: &Path) -> Option<PathBuf> {
     let text = program_instead_of(path)?;
@@ -169,7 +163,8 @@ fn chosen(results: &Results, name: Option<&str>) -> Result<ViolationKind, String
     let fits = |kind: &&ViolationKind| {
         name.is_none_or(|name| [&kind.check, &kind.kind, &word(kind)].contains(&&name.replace(' ', "")))
     };
-    all.iter().find(fits).cloned().ok_or_else(|| {
+    let fitting: Vec<ViolationKind> = all.iter().filter(fits).cloned().collect();
+    ViolationKind::likeliest(&fitting, results).ok_or_else(|| {
         let words: Vec<String> = all.iter().map(word).collect();
         format!("it has no violation `{}`; expected {}", name.unwrap_or_default(), list(&words, "or"))
     })
@@ -184,13 +179,15 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
     board
         .say(&clean(&format!("shrinking {} for at most {time}; Ctrl-C keeps the best result", failure.kind)));
     // If the file cannot be written, the last attempt tells why.
-    let mut save = |better: &Shrunk| drop(write(&args.out, better));
+    let file = SavedWorkload { path: &args.out, rerun: rerun(&args.out) };
+    let mut save = |better: &Shrunk| drop(file.write(&better.text(&args.out)));
     let mut shrunk = shrink(failure, &trials, deadline, &|| interrupt.asked(), &board, &mut save);
     if let Some(why) = &shrunk.problem {
         return Err(io::Error::other(format!("every run was broken: {why}")));
     }
-    let written = write(&args.out, &shrunk);
-    let kept = shrunk.run.take().map(|run| keep(args, run, &shrunk)).transpose().unwrap_or_else(|error| {
+    let written = file.write(&shrunk.text(&args.out));
+    let kept = shrunk.run.take().map(|run| file.keep(run, &args.results, Some(&shrunk.summary)));
+    let kept = kept.transpose().unwrap_or_else(|error| {
         eprintln!("warning: no run of the small workload was kept: {error}");
         None
     });
@@ -203,39 +200,12 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
     })
 }
 
-/// Replaces the file at once, so that it is whole whenever this process ends.
-fn write(out: &Path, shrunk: &Shrunk) -> io::Result<()> {
-    if fs::metadata(out).is_ok_and(|target| !target.is_file()) {
-        return fs::write(out, shrunk.text(out));
-    }
-    let usual = fs::Permissions::from_mode(0o666);
-    let mut file = tempfile::Builder::new().permissions(usual).tempfile_in(folder_of(out))?;
-    file.write_all(shrunk.text(out).as_bytes())?;
-    file.persist(out).map(drop).map_err(|error| error.error)
+/// The command that runs the workload in `file`.
+pub(super) fn rerun(file: &Path) -> String {
+    command(vec!["run".to_owned(), file.display().to_string()])
 }
 
-fn rerun(args: &ShrinkArgs) -> String {
-    command(vec!["run".to_owned(), args.out.display().to_string()])
-}
-
-/// Keeps a failed run of the result, with a page that says which faults were needed. Returns the page.
-fn keep(args: &ShrinkArgs, run: Trial, shrunk: &Shrunk) -> io::Result<PathBuf> {
-    let mut results = run.results.clone().map_err(io::Error::other)?;
-    let folder = run.keep(&args.results)?;
-    let folder = folder.strip_prefix(std::env::current_dir()?).unwrap_or(&folder);
-    results.folder = Some(folder.display().to_string());
-    results.file = args.out.display().to_string();
-    results.rerun = rerun(args);
-    results.write(&folder.join("results.json"))?;
-    fs::write(folder.join("junit.xml"), junit::render(&results))?;
-    fs::write(folder.join(shrunk::FILE_NAME), json_text(&shrunk.summary))?;
-    let history = reader::read(&folder.join("history.jsonl")).ok();
-    let page = folder.join("report.html");
-    fs::write(&page, page::render(&results, &page::RunFiles::read(folder, &results, history.as_ref())))?;
-    Ok(page)
-}
-
-fn render(args: &ShrinkArgs, shrunk: &Shrunk, page: Option<&Path>) -> String {
+fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<&Path>) -> String {
     let (style, summary) = (Style::stdout(), &shrunk.summary);
     let mut lines = vec![style.paint(Paint::Strong, &style.wrap(&summary.violation, 2))];
     lines.extend(summary.remarks().iter().map(|remark| style.wrap(remark, 2)));
@@ -243,8 +213,9 @@ fn render(args: &ShrinkArgs, shrunk: &Shrunk, page: Option<&Path>) -> String {
         for fault in summary.kept.iter().take(LISTED) {
             lines.push(style.wrap(&format!("- at {}, {}; {}", fault.at(), fault.what(), fault.finding()), 2));
         }
+        let page = kept.map(|folder| folder.join("report.html"));
         lines.extend(page.map(|page| style.text(&format!("One of its runs: {}", page.display()))));
-        lines.push(style.text(&format!("Run the small workload:\n  {}", rerun(args))));
+        lines.push(style.text(&format!("Run the small workload:\n  {}", rerun(&args.out))));
     } else {
         let advice = "The failed run still proves its violation. A rare one needs more time to return";
         lines.push(style.wrap(&format!("{advice}; {} has the whole schedule.", args.out.display()), 2));

@@ -1,5 +1,6 @@
 //! What makes the violations of two runs the same.
 
+use std::cmp::Reverse;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,12 @@ impl ViolationKind {
             }
         }
         all
+    }
+
+    /// Of `kinds` of a run, the one that is most likely to return: the most frequent one of the first check, or else its worst.
+    pub fn likeliest(kinds: &[Self], results: &Results) -> Option<Self> {
+        let of_first = kinds.iter().filter(|kind| kind.check == kinds[0].check);
+        of_first.min_by_key(|kind| Reverse(kind.violations(results).count())).cloned()
     }
 
     /// The violations of this kind in a run.

@@ -3,6 +3,7 @@
 pub mod hunt;
 pub mod kind;
 pub mod paths;
+pub mod saved;
 pub mod shrink;
 pub mod source;
 pub mod trial;

@@ -136,7 +136,7 @@ impl Trial {
     ///
     /// # Errors
     /// It has no files, or they cannot be moved.
-    pub fn keep(self, results: &Path) -> io::Result<PathBuf> {
+    pub(super) fn keep(self, results: &Path) -> io::Result<PathBuf> {
         let (Some(from), Ok(run)) = (self.folder(), &self.results) else {
             return Err(io::Error::other("the run left no files"));
         };

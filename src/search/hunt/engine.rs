@@ -16,6 +16,7 @@ use crate::report::style::clean;
 use crate::runner::progress::Board;
 use crate::runner::{self, Jobs, Stop};
 use crate::search::kind::ViolationKind;
+use crate::search::saved::SavedWorkload;
 use crate::search::shrink::{Failure, Shrunk, shrink};
 use crate::search::source::portable;
 use crate::search::trial::{Trial, Trials};
@@ -46,6 +47,8 @@ pub struct Options {
     pub fail_fast: bool,
     /// Whether the workload's seed replaces that of a hunt that is resumed.
     pub has_seed: bool,
+    /// The command that runs the workload in a file.
+    pub rerun: fn(&Path) -> String,
 }
 
 /// Hunts, or resumes the hunt in `options.out`.
@@ -232,6 +235,7 @@ impl Hunt<'_> {
         let Ok(results) = trial.results.clone() else { return };
         self.board.say(&clean(&format!("found {kind}")));
         let (out, file, tried) = (&self.options.out, self.file_of(&kind), &self.summary.tried);
+        let saved = SavedWorkload { path: &file, rerun: (self.options.rerun)(&file) };
         let others =
             |trial: &Trial| trial.kinds().into_iter().filter(|other| *other != kind).collect::<Vec<_>>();
         let mut finding = Finding {
@@ -239,34 +243,34 @@ impl Hunt<'_> {
             story: story(&kind, &results),
             also: others(&trial),
             workload: file.clone(),
-            results: trial.keep(out).ok(),
+            results: saved.keep(trial, out, None).ok(),
             needs: None,
             after_runs: earlier.map_or(tried.runs(), |earlier| earlier.after_runs),
             after_ms: earlier.map_or(tried.took_ms, |earlier| earlier.after_ms),
         };
-        self.save(&finding, &workload.to_string());
+        self.save(&finding, &saved, &workload.to_string());
         if !self.options.shrink_time.is_zero() && !stop() && kind != outcome::failure() {
             let failure = Failure { workload, results, kind: kind.clone() };
             let deadline = Instant::now() + self.options.shrink_time;
             // The last write follows, and reports its error.
-            let mut on_better = |better: &Shrunk| drop(write(&file, &better.text(&file)));
+            let mut on_better = |better: &Shrunk| drop(saved.write(&better.text(&file)));
             let shrunk = shrink(&failure, self.trials, deadline, stop, self.board, &mut on_better);
             let text = shrunk.text(&file);
             finding.needs = shrunk.summary.returned().then(|| shrunk.summary.sentence());
             if let Some(run) = shrunk.run {
                 finding.also = others(&run);
                 run.results.iter().for_each(|results| finding.story = story(&kind, results));
-                finding.results = run.keep(out).ok().or(finding.results);
+                finding.results = saved.keep(run, out, Some(&shrunk.summary)).ok().or(finding.results);
             }
-            self.save(&finding, &text);
+            self.save(&finding, &saved, &text);
         }
         self.summary.gone.retain(|gone| gone.kind != kind);
         self.summary.findings.push(finding);
     }
 
-    fn save(&mut self, finding: &Finding, workload: &str) {
-        let saved = write(&finding.workload, workload)
-            .and_then(|()| self.journal.append(&Line::Found(finding.clone())));
+    fn save(&mut self, finding: &Finding, file: &SavedWorkload<'_>, workload: &str) {
+        let written = file.write(workload).map_err(|error| format!("{}: {error}", file.path.display()));
+        let saved = written.and_then(|()| self.journal.append(&Line::Found(finding.clone())));
         self.summary.problem = saved.err().or(self.summary.problem.take());
     }
 
@@ -284,12 +288,6 @@ impl Hunt<'_> {
 fn story(kind: &ViolationKind, results: &Results) -> String {
     let story = kind.violations(results).next().map(|violation| &violation.story);
     story.or(results.why.first()).cloned().unwrap_or_default()
-}
-
-fn write(file: &Path, text: &str) -> Result<(), String> {
-    let draft = file.with_extension("part");
-    let written = std::fs::write(&draft, text).and_then(|()| std::fs::rename(&draft, file));
-    written.map_err(|error| format!("{}: {error}", file.display()))
 }
 
 /// The runs between two findings.

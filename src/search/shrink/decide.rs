@@ -113,10 +113,10 @@ impl Search {
             return Some(chosen);
         }
         let (Some(best), bar) = self.trusted() else {
-            return self
-                .failing()
-                .max_by(|one, other| one.1.rate().total_cmp(&other.1.rate()))
-                .map(|(plan, _)| plan);
+            let better = |one: &(&Plan, Tally), other: &(&Plan, Tally)| {
+                one.1.rate().total_cmp(&other.1.rate()).then_with(|| other.0.size().cmp(&one.0.size()))
+            };
+            return self.failing().max_by(better).map(|(plan, _)| plan);
         };
         // To be sure is worth more than to be a little shorter.
         let is_sure = |(plan, tally): &(&Plan, Tally)| {

@@ -109,12 +109,12 @@ impl Failure {
     }
 
     /// The one node that had the role at which `fault` is aimed. The results have it in the label: `kill leader (B)`,
-    /// `isolate leader (B | A C)`.
+    /// `isolate leader after an election (B | A C): B began to lead`.
     fn node_hit(&self, fault: &ScheduledFault) -> Option<&str> {
         let due_ms = self.load_began_ms() + fault.at.as_millis() as u64;
         let off = |row: &&FaultRow| row.began_ms.abs_diff(due_ms + row.evidence.waited_ms.unwrap_or(0));
         let rows = self.results.faults.iter().filter(|row| row.label.starts_with(&fault.label));
-        let meant = rows.min_by_key(off)?.label.rsplit_once(" (")?.1.strip_suffix(')')?;
+        let meant = rows.min_by_key(off)?.label[fault.label.len()..].strip_prefix(" (")?.split_once(')')?.0;
         meant.split(" | ").next().filter(|node| self.is_node(node))
     }
 

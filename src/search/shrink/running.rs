@@ -18,6 +18,7 @@ use crate::runner::progress::{Board, LiveLine};
 use crate::runner::{self, Jobs, Stop};
 use crate::search::kind::ViolationKind;
 use crate::search::paths;
+use crate::search::saved::folder_of;
 use crate::search::trial::{Trial, Trials};
 use crate::workload::PlainWorkload;
 
@@ -42,8 +43,7 @@ impl Shrunk {
     /// The content of the workload's file, if that is at `out`.
     pub fn text(&self, out: &Path) -> String {
         let mut workload = self.workload.clone();
-        let folder = out.parent().filter(|folder| !folder.as_os_str().is_empty());
-        paths::relate(&mut workload.settings, folder.unwrap_or(Path::new(".")));
+        paths::relate(&mut workload.settings, folder_of(out));
         let comment = |part: &String| format!("# {}\n", part.replace(char::is_control, " "));
         format!("{}\n{workload}", self.summary.parts().iter().map(comment).collect::<String>())
     }

@@ -1,0 +1,63 @@
+//! Saves what a search has found: a workload, and a failed run of it.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+use super::trial::Trial;
+use crate::history::reader;
+use crate::report::results::json_text;
+use crate::report::shrunk::{self, Shrinking};
+use crate::report::{junit, page};
+
+/// The file of a workload that a search hands out.
+pub struct SavedWorkload<'a> {
+    pub path: &'a Path,
+    /// The command that runs it.
+    pub rerun: String,
+}
+
+impl SavedWorkload<'_> {
+    /// Replaces the file at once, so that it is whole whenever this process ends.
+    ///
+    /// # Errors
+    /// It cannot be written.
+    pub fn write(&self, text: &str) -> io::Result<()> {
+        if fs::metadata(self.path).is_ok_and(|target| !target.is_file()) {
+            return fs::write(self.path, text);
+        }
+        let usual = fs::Permissions::from_mode(0o666);
+        let mut file = tempfile::Builder::new().permissions(usual).tempfile_in(folder_of(self.path))?;
+        file.write_all(text.as_bytes())?;
+        file.persist(self.path).map(drop).map_err(|error| error.error)
+    }
+
+    /// Keeps `run` in a new folder among `results`, and returns that. Its reports then name this file instead of the trial's, and
+    /// with `shrinking` its page says which faults were needed.
+    ///
+    /// # Errors
+    /// It has no files, or they cannot be moved or written.
+    pub fn keep(&self, run: Trial, results: &Path, shrinking: Option<&Shrinking>) -> io::Result<PathBuf> {
+        let mut kept = run.results.clone().map_err(io::Error::other)?;
+        let folder = run.keep(results)?;
+        let folder = folder.strip_prefix(std::env::current_dir()?).unwrap_or(&folder);
+        kept.folder = Some(folder.display().to_string());
+        kept.file = self.path.display().to_string();
+        kept.rerun.clone_from(&self.rerun);
+        kept.write(&folder.join("results.json"))?;
+        fs::write(folder.join("junit.xml"), junit::render(&kept))?;
+        if let Some(shrinking) = shrinking {
+            fs::write(folder.join(shrunk::FILE_NAME), json_text(shrinking))?;
+        }
+        let history = reader::read(&folder.join("history.jsonl")).ok();
+        let files = page::RunFiles::read(folder, &kept, history.as_ref());
+        fs::write(folder.join("report.html"), page::render(&kept, &files))?;
+        Ok(folder.to_owned())
+    }
+}
+
+/// The folder that has `file`, also if that is only a name.
+pub fn folder_of(file: &Path) -> &Path {
+    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}

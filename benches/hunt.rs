@@ -1,7 +1,7 @@
 //! Aimed and random search, side by side: `cargo bench --bench hunt -- [BINARY] [--bug=NAME]… [--seeds=N] [--for=SECONDS] [--jobs=N]`.
 //!
 //! For each bug and seed, `harness hunt pubsub/rare/chaos` runs twice at the same time, once with `--random`, until it finds a violation. A
-//! search that finds none counts with the whole time, so a ratio marked with `>` is a lower bound. The bug `none` is the correct node.
+//! search that finds none counts with the whole time, so a ratio marked with `>` is a lower bound. All bugs are hunted side by side.
 
 use std::process::{Child, Command, Stdio};
 
@@ -15,11 +15,11 @@ const BUGS: [&str; 5] = [
     "counts-pre-votes",
 ];
 
-type Error = Box<dyn std::error::Error>;
+type Error = Box<dyn std::error::Error + Send + Sync>;
 
 fn main() -> Result<(), Error> {
     let (mut binary, mut bugs) = (env!("CARGO_BIN_EXE_harness").to_owned(), Vec::new());
-    let (mut seeds, mut limit_s, mut jobs) = (5_u64, 600_u64, 3_u64);
+    let (mut seeds, mut limit_s, mut jobs) = (5_u64, 300_u64, 1_u64);
     for argument in std::env::args().skip(1).filter(|argument| argument != "--bench") {
         match argument.split_once('=') {
             Some(("--bug", name)) => bugs.push(name.to_owned()),
@@ -33,19 +33,40 @@ fn main() -> Result<(), Error> {
     if bugs.is_empty() {
         bugs.extend(BUGS.map(str::to_owned));
     }
-    for bug in &bugs {
+    let hunts = Hunts { binary, seeds, limit_s, jobs };
+    let lines = std::thread::scope(|scope| {
+        let compared: Vec<_> = bugs.iter().map(|bug| scope.spawn(|| hunts.compare(bug))).collect();
+        compared
+            .into_iter()
+            .map(|thread| thread.join().unwrap_or_else(|_| Err("a panic".into())))
+            .collect::<Vec<_>>()
+    });
+    for line in lines {
+        println!("{}", line?);
+    }
+    Ok(())
+}
+
+struct Hunts {
+    binary: String,
+    seeds: u64,
+    limit_s: u64,
+    jobs: u64,
+}
+
+impl Hunts {
+    fn compare(&self, bug: &str) -> Result<String, Error> {
         let mut times: [Vec<Option<f64>>; 2] = Default::default();
-        for seed in 1..=seeds {
+        for seed in 1..=self.seeds {
             let folder = tempfile::tempdir()?;
             let start = |is_random: bool| {
-                let node = if bug == "none" { String::new() } else { format!(" --bug {bug}") };
-                let mut command = Command::new(&binary);
+                let mut command = Command::new(&self.binary);
                 command.args(["hunt", "pubsub/rare/chaos", "--json", "--fail-fast", "--shrink-for=0s"]);
-                command.arg(format!("--node={{{{ harness }}}} node pubsub{node}"));
+                command.arg(format!("--node={{{{ harness }}}} node pubsub --bug {bug}"));
                 command.args([
                     format!("--seed={seed}"),
-                    format!("--for={limit_s}s"),
-                    format!("--jobs={jobs}"),
+                    format!("--for={}s", self.limit_s),
+                    format!("--jobs={}", self.jobs),
                 ]);
                 command.arg("--out").arg(folder.path().join(is_random.to_string()));
                 command
@@ -57,18 +78,22 @@ fn main() -> Result<(), Error> {
             for (search, times) in [start(false)?, start(true)?].into_iter().zip(&mut times) {
                 times.push(found_after_s(search)?);
             }
+            eprintln!(
+                "{bug}, seed {seed}: aimed {:.0?}, random {:.0?}",
+                times[0].last().copied().flatten(),
+                times[1].last().copied().flatten()
+            );
         }
         let [aimed, random] = times.each_ref().map(|times| median(times));
-        let or_limit = |time: Option<f64>| time.unwrap_or(limit_s as f64);
+        let limit_s = self.limit_s as f64;
         let ratio = match (aimed, random) {
             (None, None) => "unknown".to_owned(),
-            (Some(_), None) => format!("> {:.1}", or_limit(random) / or_limit(aimed)),
-            (None, Some(_)) => format!("< {:.1}", or_limit(random) / or_limit(aimed)),
+            (Some(aimed), None) => format!("> {:.1}", limit_s / aimed),
+            (None, Some(random)) => format!("< {:.1}", random / limit_s),
             (Some(aimed), Some(random)) => format!("{:.1}", random / aimed),
         };
-        println!("{bug}: ratio {ratio}; seconds aimed {:.0?}, random {:.0?}", times[0], times[1]);
+        Ok(format!("{bug}: ratio {ratio}; seconds aimed {:.0?}, random {:.0?}", times[0], times[1]))
     }
-    Ok(())
 }
 
 fn found_after_s(search: Child) -> Result<Option<f64>, Error> {

@@ -1,5 +1,6 @@
 //! Proposes plans that may fail too, the most promising first.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::plan::{Aim, Pauses, Plan, Step};
@@ -9,6 +10,8 @@ const SECOND: Duration = Duration::from_secs(1);
 const ALONE: usize = 32;
 /// The number of suspects that are tried with a neighbour.
 const PAIRED: usize = 10;
+/// The number of groups of faults that are tried because a violation began under them.
+const GROUPS: usize = 12;
 /// A schedule is divided into at most this many parts.
 pub const MOST_PARTS: usize = 64;
 
@@ -19,6 +22,8 @@ pub struct Clues {
     pub plan: Plan,
     /// The places of all faults, the most suspicious first.
     pub suspects: Vec<usize>,
+    /// For each violation, the places of the faults under which it came about, in order of time.
+    pub under: Vec<Vec<usize>>,
     /// For each fault, how else it can be aimed.
     pub aims: Vec<Vec<Aim>>,
     /// When the first violation was complete, if that was during the load.
@@ -41,7 +46,19 @@ impl Clues {
         plan.ended(after)
     }
 
-    /// Short runs with one fault or none. They are cheap, and enough for most bugs.
+    /// The first few faults of each violation. It names all up to its last proof, but mostly comes from those at its beginning.
+    fn groups(&self) -> Vec<Plan> {
+        let firsts = |count: usize| self.under.iter().map(move |under| &under[..count.min(under.len())]);
+        let mut seen = BTreeSet::new();
+        // Many violations would crowd out the larger groups.
+        let groups = (2..=4).flat_map(|count| {
+            let new = firsts(count).filter(|group| group.len() > 1 && seen.insert(*group));
+            new.take(GROUPS / 3).collect::<Vec<_>>()
+        });
+        groups.map(|group| self.plan.only(|place| group.contains(&place)).tightened(self.pauses())).collect()
+    }
+
+    /// Short runs with few faults or none. They are cheap, and enough for most bugs.
     pub fn guesses(&self, base: &Plan) -> Vec<Plan> {
         let calm = self.until_proved().only(|_| false);
         let mut plans = vec![calm.clone().ended(3 * SECOND)];
@@ -57,8 +74,11 @@ impl Clues {
                 plans.extend(names.iter().filter(|_| base.steps.len() <= 2).map(aimed));
             }
         }
+        for (number, group) in self.groups().into_iter().enumerate() {
+            plans.insert(plans.len().min(2 * number + 2), group);
+        }
         // These two take long, and must not keep the first guesses waiting.
-        let place = plans.len().min(8);
+        let place = plans.len().min(12);
         plans.splice(place..place, [self.until_proved(), calm]);
         plans
     }

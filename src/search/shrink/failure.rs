@@ -20,6 +20,9 @@ use crate::workload::{Overrides, PlainWorkload, Workload};
 /// How the name of a shrunk workload ends. Its runs must not take the place of the original's as `latest`.
 const SHRUNK: &str = "-shrunk";
 
+/// So many of the faults under which a violation came about are the first suspects.
+const FIRST: usize = 2;
+
 /// A run that failed.
 #[derive(Clone, Debug)]
 pub struct Failure {
@@ -72,19 +75,25 @@ impl Failure {
         };
         let proved_at = violations.iter().filter_map(complete).min().filter(|time| *time < plan.duration);
         // These are only guesses, which decide what is tried first.
+        let under: Vec<Vec<usize>> = violations.iter().map(|violation| self.under(violation)).collect();
         let mut suspects: Vec<usize> = (0..faults.len()).collect();
         suspects.sort_by_cached_key(|place| {
-            let (step, label) = (plan.steps[*place], &faults[*place].label);
-            let under = violations.iter().flat_map(|violation| &violation.faults);
-            let is_named = under.into_iter().any(|text| text.starts_with(label.as_str()));
+            let step = plan.steps[*place];
+            let rank = under.iter().filter_map(|under| under.iter().position(|named| named == place)).min();
             let is_later = proved_at.is_some_and(|time| step.at > time);
-            (is_later, !is_named, Reverse(if proved_at.is_some() { step.until } else { step.length() }))
+            (
+                rank.unwrap_or(usize::MAX).min(FIRST),
+                is_later,
+                rank.is_none(),
+                Reverse(if proved_at.is_some() { step.until } else { step.length() }),
+            )
         });
         let elects = self.time("cluster", "elect-within");
         let owed = elects.unwrap_or_default() + Duration::from_secs(1);
         let nodes = u32::try_from(self.results.nodes.len()).unwrap_or(u32::MAX);
         Clues {
             suspects,
+            under,
             aims: faults.iter().map(|fault| self.aims(fault, elects.is_some())).collect(),
             proved_at,
             quiet: owed,
@@ -92,6 +101,20 @@ impl Failure {
             least_clients: self.count("burst").max(nodes),
             plan,
         }
+    }
+
+    /// The places of the faults that a violation names, as in `kill leader (B) 8.5–9.8 s` or `pause A from 3.0 s`.
+    fn under(&self, violation: &ViolationRow) -> Vec<usize> {
+        let place = |text: &String| {
+            let began_s: f64 = text.rsplit(' ').nth(1)?.split('–').next()?.parse().ok()?;
+            let began_ms = ((began_s * 1e3) as u64).saturating_sub(self.load_began_ms());
+            let all = self.workload.faults.iter().enumerate();
+            let alike = all.filter(|(_, fault)| text.starts_with(&fault.label));
+            alike
+                .min_by_key(|(_, fault)| began_ms.abs_diff(fault.at.as_millis() as u64))
+                .map(|(place, _)| place)
+        };
+        violation.faults.iter().filter_map(place).collect()
     }
 
     fn is_node(&self, word: &str) -> bool {

@@ -24,6 +24,7 @@ fn chaos(count: usize, rng: &mut Rng) -> Clues {
     Clues {
         plan: Plan { steps, duration: ms(1_000 * count as u64 + 7_000), clients: 6, keys: 8 },
         suspects,
+        under: Vec::new(),
         aims: vec![Vec::new(); count],
         proved_at: None,
         quiet: ms(4_000),
@@ -120,6 +121,19 @@ fn one_fault_of_twenty_is_found_in_few_runs_and_is_not_cut_until_it_seldom_fails
         reliable += u32::from(rate(result) >= 0.85);
     }
     assert!(reliable >= 19, "{reliable}");
+}
+
+#[test]
+fn two_faults_at_the_beginning_of_a_violation_are_found_in_the_first_runs() {
+    for seed in 0..10 {
+        let rng = &mut Rng::new(seed, "under");
+        let first = rng.below(20) as usize;
+        let cause = [first, first + 2];
+        let clues = Clues { under: vec![(first..30).collect()], ..chaos(30, rng) };
+        let (search, _) =
+            simulate(clues, rng, 45, |plan, rng| with_rate(f64::from(has_all(plan, &cause)), rng));
+        assert_eq!(faults(search.result().unwrap()), cause, "seed {seed}");
+    }
 }
 
 #[test]

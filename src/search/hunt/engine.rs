@@ -258,7 +258,9 @@ impl Hunt<'_> {
             let text = shrunk.text(&file);
             finding.needs = shrunk.summary.returned().then(|| shrunk.summary.sentence());
             if let Some(run) = shrunk.run {
-                finding.also = others(&run);
+                // What only one of the runs had may be another bug, which deserves a workload of its own.
+                let again = others(&run);
+                finding.also.retain(|other| again.contains(other));
                 run.results.iter().for_each(|results| finding.story = story(&kind, results));
                 finding.results = saved.keep(run, out, Some(&shrunk.summary)).ok().or(finding.results);
             }

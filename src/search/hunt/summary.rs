@@ -16,7 +16,7 @@ pub struct Finding {
     pub kind: ViolationKind,
     /// What happened in one run.
     pub story: String,
-    /// Other violations that the same workload caused.
+    /// Other violations that came with it, also after shrinking.
     pub also: Vec<ViolationKind>,
     pub workload: PathBuf,
     /// The results of a run that failed.

@@ -47,14 +47,17 @@ pub(super) fn explain(
                 false => None,
             };
             let context = stuck.open.iter().copied().chain([stuck.call]).collect();
+            let unfit = last.as_ref().map_or(stuck.call, |last| last.call);
             let (story, states) = match last {
                 Some(last) => {
                     let late = late_delete(calls, options, order, &proof, &last).unwrap_or_default();
-                    let story = missing_element(calls, order, &proof, &last);
-                    (story.unwrap_or_else(|| story_from_proof(calls, &last) + &late), last.states)
+                    (story_from_proof(calls, &last) + &late, last.states)
                 }
                 None => story_from_history(calls, stuck, &proof),
             };
+            let is_cut_off = states.iter().any(|state| state.chars().count() > MAX_STATE_CHARS);
+            let story =
+                is_cut_off.then(|| missing_element(calls, order, &proof, unfit)).flatten().unwrap_or(story);
             Failure { key: Value::Nil, proof, minimal, context, states, story }
         }
         KeyVerdict::Legal | KeyVerdict::Undecided | KeyVerdict::Unknown(_) => {
@@ -79,14 +82,14 @@ fn story_from_proof(calls: &Calls, last: &Step) -> String {
     )
 }
 
-/// Names the element that a read of a growing set lacks, if the states are too long to be compared by eye.
-fn missing_element(calls: &Calls, order: &[u32], proof: &[u32], last: &Step) -> Option<String> {
+/// Names the element that a read of a growing set lacks. Long states cannot be compared by eye.
+fn missing_element(calls: &Calls, order: &[u32], proof: &[u32], read: u32) -> Option<String> {
     let call = |index: &u32| &calls.calls[*index as usize];
     let only_grows = order.iter().all(|index| ["add", "read"].contains(&calls.name(call(index))));
-    if !only_grows || last.states.iter().all(|state| state.chars().count() <= MAX_STATE_CHARS) {
+    if !only_grows {
         return None;
     }
-    let read = call(&last.call);
+    let read = call(&read);
     let shown: Vec<Value> = calls.values.get(read.output).items()?.collect();
     let is_earlier =
         |add: &&Call| calls.name(add) == "add" && add.outcome == Outcome::Ok && add.ret < read.invoke;

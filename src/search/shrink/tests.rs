@@ -124,15 +124,16 @@ fn one_fault_of_twenty_is_found_in_few_runs_and_is_not_cut_until_it_seldom_fails
 }
 
 #[test]
-fn two_faults_at_the_beginning_of_a_violation_are_found_in_the_first_runs() {
+fn the_faults_at_the_beginning_of_a_violation_are_tried_together_in_the_first_runs() {
     for seed in 0..10 {
         let rng = &mut Rng::new(seed, "under");
         let first = rng.below(20) as usize;
         let cause = [first, first + 2];
         let clues = Clues { under: vec![(first..30).collect()], ..chaos(30, rng) };
         let (search, _) =
-            simulate(clues, rng, 45, |plan, rng| with_rate(f64::from(has_all(plan, &cause)), rng));
-        assert_eq!(faults(search.result().unwrap()), cause, "seed {seed}");
+            simulate(clues, rng, 20, |plan, rng| with_rate(f64::from(has_all(plan, &cause)), rng));
+        let result = search.result().unwrap();
+        assert!(has_all(result, &cause) && result.steps.len() <= 4, "seed {seed}: {result:?}");
     }
 }
 

@@ -178,8 +178,8 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
     let time = units::show_duration(args.time);
     board
         .say(&clean(&format!("shrinking {} for at most {time}; Ctrl-C keeps the best result", failure.kind)));
-    // If the file cannot be written, the last attempt tells why.
     let file = SavedWorkload { path: &args.out, rerun: rerun(&args.out) };
+    // If the file cannot be written, the last attempt tells why.
     let mut save = |better: &Shrunk| drop(file.write(&better.text(&args.out)));
     let mut shrunk = shrink(failure, &trials, deadline, &|| interrupt.asked(), &board, &mut save);
     if let Some(why) = &shrunk.problem {

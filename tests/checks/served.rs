@@ -194,5 +194,8 @@ fn a_system_that_refuses_everything_violates_nothing() {
     let deletes = (0..20).fold(quorum("disk", 2, 2), |build, round| {
         build.does(1, "A", Said::delete("k", "").kind("fail"), [4_000 + 100 * round, 4_010 + 100 * round])
     });
-    assert!(told(deletes).is_empty());
+    let one_succeeds = deletes.clone().does(1, "A", Said::delete("k", ""), [3_000, 3_010]);
+    assert!(told(one_succeeds).is_empty());
+    // But a kind of operation that never succeeds was not tested.
+    assert!(told(deletes)[0].starts_with("none of 20 operations `delete` succeeded"));
 }

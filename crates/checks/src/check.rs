@@ -2,7 +2,7 @@
 
 use crate::operations::result;
 use crate::plain::{PlainCheck, Registration};
-use crate::{CheckMode, CheckResult, Run};
+use crate::{CheckMode, CheckResult, Run, Sight};
 use histories::history::History;
 use loads::{LOADS, Replica};
 
@@ -18,6 +18,8 @@ pub struct Check {
     pub default_mode: fn(&History) -> Option<CheckMode>,
     /// What it needs to see besides operations.
     pub needs: &'static [Need],
+    /// What a run must have shown for it to say `valid`. Empty if it judges no answers: then its `valid` says nothing of them.
+    pub must_see: &'static [Sight],
     /// Whether its violations are proofs however slow the machine was: it compares values and does not depend on time.
     pub timeless: bool,
     /// Whether it judges the run as a whole: the final states, or measurements. Reports then do not say in which part of the run
@@ -103,6 +105,7 @@ impl Check {
         about: "",
         default_mode: |_| Some(CheckMode::Required),
         needs: &[],
+        must_see: Sight::ALL,
         timeless: false,
         of_whole_run: false,
         measures: Measures::Other,

@@ -5,10 +5,12 @@ use std::cell::LazyCell;
 
 use crate::causes::{unsent, unsynced};
 use crate::facts::{failover, final_answers};
-use crate::plain::{self, PlainCheck};
-use crate::{Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic, levels};
+use crate::plain::PlainCheck;
+use crate::{
+    Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic, levels, seen,
+};
 use histories::history::calls::Calls;
-use histories::history::{History, Op, Outcome};
+use histories::history::{History, Outcome};
 use loads::OpSpec;
 
 /// A check's name, its mode, and its result.
@@ -37,7 +39,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
             }
             (Some(check), None) => catch_panic(name, || {
                 let result = session_view.confirm(check, understood.judge(check));
-                with_observed_causes(run, saw_faults(history, check, saw_the_end(history, check, result)))
+                with_observed_causes(run, seen::earned(history, check, saw_the_end(history, check, result)))
             })
             .unwrap_or_else(CheckResult::unknown),
             (None, _) => CheckResult::unknown("this version of the harness has no such check"),
@@ -55,24 +57,6 @@ fn with_observed_causes(run: &Run, mut result: CheckResult) -> CheckResult {
             .or(|| unsent::explain(run.history, violation));
     }
     result
-}
-
-/// Turns a `valid` into `unknown` if it rests on answers to clients that were all given before the first fault.
-fn saw_faults(history: &History, check: &Check, result: CheckResult) -> CheckResult {
-    let plain = check.plain.or_else(|| plain::registration(check.across_nodes?.name));
-    let Some(plain) = plain.filter(|_| result.verdict == Verdict::Valid) else { return result };
-    let faults = history.faults.iter().filter(|fault| fault.took_effect);
-    let Some(first) = faults.min_by_key(|fault| fault.began_ns) else { return result };
-    let tells = |op: &Op| op.is_load() && op.is_ok() && plain.is_informed_by(&op.f);
-    if history.ops.iter().any(|op| tells(op) && op.end_ns() > first.began_ns) {
-        return result;
-    }
-    let reason = format!(
-        "no read was answered after \"{}\" had begun, so it was not seen what faults do to them; with a longer `duration` in `[load]` \
-         some are",
-        first.label
-    );
-    CheckResult { verdict: Verdict::Unknown, reason: Some(reason), ..result }
 }
 
 /// A check of operations alone takes the last answer for the final state, and knows nothing of kills. This keeps a loss only

@@ -18,6 +18,7 @@ mod judge;
 pub mod operations;
 pub mod power;
 mod run;
+mod seen;
 mod service;
 pub mod start;
 
@@ -38,6 +39,7 @@ pub use histories::check::{
 };
 pub use judge::{Checked, judge};
 pub use run::Run;
+pub use seen::Sight;
 pub use service::unserved;
 
 /// How a check's verdict affects the run.

@@ -1,9 +1,12 @@
-//! Detects nodes that refused most operations without a fault to explain it.
+//! Detects kinds of operation that never succeeded, and nodes that refused most operations without a fault to explain it.
 //!
 //! A system that refuses everything violates no promise. The verdicts on such a run rest on the few operations that
 //! were served, and must not be mistaken for a verdict on the system.
 //!
-//! **Counted** are operations of the main phase while every node was up, with no fault in force at that time or for as long
+//! **A kind that never succeeded** was not tested, whatever the reason, and although each single one may fail correctly, as a
+//! compare-and-set may.
+//!
+//! **Counted** for a node are operations of the main phase while every node was up, with no fault in force at that time or for as long
 //! as an election may take before it. A node that was killed is not up until it serves again: the others may need it.
 //! A node is reported if it failed more than half of one kind of operation, and also more than half of the later ones, so
 //! that a slow start does not count.
@@ -14,6 +17,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::CheckMode;
 use crate::causes::logged;
 use crate::facts::failover;
 use crate::facts::outages::{Outages, main_phase};
@@ -24,13 +28,51 @@ use histories::history::{History, Op};
 pub(crate) const MIN_OPERATIONS: usize = 10;
 /// Grace period after a fault and at the start, if no election time is declared, ns.
 const GRACE_NS: u64 = 2_000_000_000;
+/// Minimum number of operations of a kind of which one has to succeed. Fewer are single requests, not a part of the load.
+const MIN_OF_KIND: usize = 3;
 
-/// One sentence per kind of operation that some nodes mostly refused without an apparent reason.
+/// One sentence per kind of operation that never succeeded, or that some nodes mostly refused without an apparent reason.
 pub fn unserved(history: &History) -> Vec<String> {
-    // A workload that names this check says by it how much service it demands.
-    if history.asked.contains_key("served") {
-        return Vec::new();
+    // A workload that names `served` says by it how much service it demands. If it is optional, its doubts do not count.
+    let mut sentences = match history.asked.get("served").map(|mode| CheckMode::from_name(mode)) {
+        None => mostly_refused(history),
+        Some(Some(CheckMode::Optional)) => BTreeMap::new(),
+        Some(_) => return Vec::new(),
+    };
+    for (f, sentence) in never_succeeded(history) {
+        sentences.entry(f).or_insert(sentence);
     }
+    sentences.into_values().collect()
+}
+
+fn never_succeeded(history: &History) -> impl Iterator<Item = (&str, String)> {
+    let mut kinds: BTreeMap<&str, Vec<&Op>> = BTreeMap::new();
+    for op in history.ops.iter().filter(|op| op.is_load()) {
+        kinds.entry(&op.f).or_default().push(op);
+    }
+    kinds.into_iter().filter(|(_, ops)| ops.len() >= MIN_OF_KIND && !ops.iter().any(|op| op.is_ok())).map(
+        |(f, ops)| {
+            let error = commonest_error(&ops).map(|error| format!(" ({error})")).unwrap_or_default();
+            (
+                f,
+                format!(
+                    "none of {} operations `{f}` succeeded{error}, so the run says nothing about them",
+                    ops.len()
+                ),
+            )
+        },
+    )
+}
+
+fn commonest_error<'h>(ops: &[&'h Op]) -> Option<&'h str> {
+    let mut errors: BTreeMap<&str, usize> = BTreeMap::new();
+    for error in ops.iter().filter_map(|op| op.error.as_deref()) {
+        *errors.entry(error).or_default() += 1;
+    }
+    errors.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
+}
+
+fn mostly_refused(history: &History) -> BTreeMap<&str, String> {
     let main = main_phase(history);
     let elect_ns = history.contract.elect_within_ms.map_or(0, |ms| ms.saturating_mul(1_000_000));
     let grace_ns = elect_ns.max(GRACE_NS);
@@ -52,7 +94,7 @@ pub fn unserved(history: &History) -> Vec<String> {
             asked.entry(&op.f).or_default().entry(node).or_default().push(op);
         }
     }
-    asked.iter().filter_map(|(f, nodes)| sentence(history, f, nodes)).collect()
+    asked.iter().filter_map(|(f, nodes)| Some((*f, sentence(history, f, nodes)?))).collect()
 }
 
 fn sentence(history: &History, f: &str, nodes: &BTreeMap<&str, Vec<&Op>>) -> Option<String> {
@@ -68,15 +110,10 @@ fn sentence(history: &History, f: &str, nodes: &BTreeMap<&str, Vec<&Op>>) -> Opt
     let names: Vec<&str> = refusing.iter().map(|(node, _)| *node).collect();
     let (all, bad) =
         refusing.iter().fold((0, 0), |(all, bad), (_, ops)| (all + ops.len(), bad + failed(ops)));
-    let mut errors: BTreeMap<&str, usize> = BTreeMap::new();
-    for error in refusing.iter().flat_map(|(_, ops)| ops.iter()).filter_map(|op| op.error.as_deref()) {
-        *errors.entry(error).or_default() += 1;
-    }
-    let error = errors.into_iter().max_by_key(|(_, count)| *count);
     let refused: Vec<&Op> =
         refusing.iter().flat_map(|(_, ops)| ops.iter().copied()).filter(|op| !op.is_ok()).collect();
     let logged = logged::refusal_error(history, &refused);
-    let told: Vec<String> = error.map(|(error, _)| error.to_owned()).into_iter().chain(logged).collect();
+    let told: Vec<String> = commonest_error(&refused).map(str::to_owned).into_iter().chain(logged).collect();
     let error = if told.is_empty() { String::new() } else { format!(" ({})", told.join("; ")) };
     let leader = match (serving.as_slice(), loads::spec(f).mutates()) {
         ([], _) => String::new(),

@@ -40,6 +40,10 @@ pub static BANK: Load = Load {
         let accounts = balances.as_object().into_iter().flatten();
         accounts.map(|(account, balance)| Value::Text(format!("{account}: {balance}").into())).collect()
     },
+    shows_change: |op| {
+        let has_moved = |place| OPEN.input.member(op.output(), place) != Value::int(FIRST_BALANCE);
+        *op.f == *READ.name && (0..ACCOUNTS.len()).any(has_moved)
+    },
     checks: &["availability", "served", "always-served", "recovery", "bank", "bank-total"],
     ..Load::DEFAULT
 };

@@ -17,6 +17,8 @@ pub static ECHO: Load = Load {
     generator: |settings| Box::new(Caller { size: settings.size }),
     final_ops: |_, _| Vec::new(),
     replica: Replica::Nothing,
+    // Nothing is stored.
+    shows_change: |_| true,
     checks: &["availability", "served", "always-served", "replies", "goals", "recovery", "echo"],
     describe,
     ..Load::DEFAULT

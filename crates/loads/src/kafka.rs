@@ -46,6 +46,7 @@ pub static KAFKA: Load = Load {
     final_ops: |_, _| Vec::new(),
     catch_up: Some(|settings| Box::new(Consumer::new(&settings.common))),
     replica: Replica::Nothing,
+    shows_change: |op| *op.f == *POLL.name && !offsets::highest(op.output()).is_empty(),
     checks: &[
         "availability",
         "served",

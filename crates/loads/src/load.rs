@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use histories::history::{Keys, Op, Value};
+use histories::history::{History, Keys, Op, Value};
 
 use crate::generator::{CatchUp, Generator, Invoke, Settings, WritesAndReads};
 use crate::inputs::Inputs;
@@ -47,6 +47,9 @@ pub struct Load {
     pub replica: Replica,
     /// With [`Replica::Answers`]: the parts of the output of a final operation. Nodes agree if theirs are equal.
     pub parts: fn(&Value) -> Vec<Value>,
+    /// Whether a successful operation shows something that an earlier one changed. A system that stores nothing gives no
+    /// such answer.
+    pub shows_change: fn(&Op) -> bool,
     /// The names of the checks that can judge it.
     pub checks: &'static [&'static str],
     /// Operations that only some of these checks understand, with their names.
@@ -102,6 +105,7 @@ impl Load {
         catch_up: None,
         replica: Replica::Answers,
         parts: |output| vec![output.clone()],
+        shows_change: |op| !crate::spec(&op.f).mutates() && !is_blank(op.output()),
         checks: &[],
         only_for: &[],
         describe: |op, _| op.value.clone(),
@@ -116,6 +120,15 @@ impl Load {
     /// ones, change nothing and may fail.
     pub fn spec(&self, f: &str) -> &'static OpSpec {
         self.op(f).unwrap_or(&OTHER)
+    }
+
+    /// Whether a node showed anything that clients had changed: in an answer, a snapshot or a delivery.
+    pub fn is_changed_in(&self, history: &History) -> bool {
+        let shows = |op: &Op| match &op.snapshot {
+            Some(held) => held.values().any(|held| !held.value.is_nil()),
+            None => op.is_load() && (self.shows_change)(op),
+        };
+        !history.deliveries.is_empty() || history.ops.iter().any(|op| op.is_ok() && shows(op))
     }
 
     /// Whether it sends messages, whose length is `load.size`.
@@ -152,6 +165,13 @@ impl Load {
     pub fn has_messages(&self) -> bool {
         self.ops.iter().any(|op| op.sends())
     }
+}
+
+/// Whether a read of an object that does not exist may return it.
+fn is_blank(output: &Value) -> bool {
+    output.is_nil()
+        || *output == Value::int(0)
+        || output.items().is_some_and(|mut items| items.next().is_none())
 }
 
 impl PartialEq for Load {

@@ -26,6 +26,8 @@ pub static LOCK: Load = Load {
     always: &[&ACQUIRE, &RELEASE],
     generator: |settings| Box::new(Client { size: settings.size, last: None, releases_left: 0 }),
     replica: Replica::Nothing,
+    // Nothing reads a lock. A system that forgets its holder lets the next client in, which the checks find.
+    shows_change: |_| true,
     checks: &["availability", "served", "always-served", "recovery", "lock", "fencing"],
     ..Load::DEFAULT
 };

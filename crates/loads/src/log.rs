@@ -21,6 +21,7 @@ pub static LOG: Load = Load {
     generator: |settings| Box::new(Publisher::new(settings)),
     final_ops: |topic, _| vec![Invoke::new(&HISTORY, topic, Value::Nil)],
     replica: Replica::Logs,
+    shows_change: |op| !op.shown_entries().is_empty(),
     checks: &["leader", "availability", "served", "always-served", "recovery", "log"],
     describe,
     ..Load::DEFAULT

@@ -20,6 +20,7 @@ pub static QUEUE: Load = Load {
     always: &[&DEQUEUE],
     final_ops: |key, _| vec![Invoke::new(&DEQUEUE, key, Value::Nil)],
     replica: Replica::Drained,
+    shows_change: |op| *op.f == *DEQUEUE.name && !op.output().is_nil(),
     checks: &[
         "availability",
         "served",

@@ -52,6 +52,11 @@ pub static REGISTER: Load = Load {
         newest.map(|op| Invoke::new(op, key, Value::Nil)).collect()
     },
     replica: Replica::Values,
+    shows_change: |op| match REGISTER.spec(&op.f).effect {
+        Effect::None => !op.output().is_nil(),
+        Effect::Swaps => !CAS.input.member(op.input(), 0).is_nil(),
+        _ => false,
+    },
     checks: &[
         "convergence",
         "lww",

@@ -1,7 +1,7 @@
 //! `txn`: transactions that read and change a few keys each (Kingsbury and Alvaro, "Elle: Inferring Isolation Anomalies from
 //! Experimental Observations", 2020).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use histories::history::{Op, Outcome, Value};
@@ -42,6 +42,7 @@ pub static TXN: Load = Load {
     catch_up: Some(|settings| Box::new(Reader::new(settings))),
     replica: Replica::Nothing,
     parts: |output| Step::all(output).unwrap_or_default().iter().flat_map(values).collect(),
+    shows_change: reads_another,
     checks: &[
         "availability",
         "served",
@@ -187,6 +188,14 @@ fn values(step: &Step) -> Vec<Value> {
         None if step.value.is_nil() => Vec::new(),
         None => vec![step.value.clone()],
     }
+}
+
+/// Whether a transaction read something that it has not written itself.
+fn reads_another(op: &Op) -> bool {
+    let (reads, writes): (Vec<Step>, Vec<Step>) =
+        Step::all(op.output()).unwrap_or_default().into_iter().partition(|step| !step.writes());
+    let own: HashSet<(&str, &Value)> = writes.iter().map(|write| (&*write.key, &write.value)).collect();
+    reads.iter().any(|read| values(read).iter().any(|value| !own.contains(&(&*read.key, value))))
 }
 
 /// `append k1 17, r k2 (2 elements: 15 16)`

@@ -18,6 +18,8 @@ pub static UNIQUE_IDS: Load = Load {
     default_mix: &[(&GENERATE, 1)],
     keys: Keys::Absent,
     replica: Replica::Nothing,
+    // An id that differs from all others is all that there is to see.
+    shows_change: |_| true,
     checks: &["availability", "served", "always-served", "replies", "goals", "recovery", "unique-ids"],
     ..Load::DEFAULT
 };

@@ -20,13 +20,14 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::counts;
 use crate::facts::outages::{Outages, main_phase};
-use crate::{Check, CheckMode, CheckResult, Measures, Verdict};
+use crate::{Check, CheckMode, CheckResult, Measures, Sight, Verdict};
 use histories::history::hash::FastMap;
 use histories::history::{Fault, History, Op, Outcome};
 
 pub static AVAILABILITY: Check = Check {
     name: "availability",
     about: "How many operations were answered, how fast, under each fault and after it.",
+    must_see: &[Sight::Answer],
     of_whole_run: true,
     measures: Measures::Availability,
     default_mode: |_| Some(CheckMode::Reported),

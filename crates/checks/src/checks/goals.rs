@@ -13,7 +13,7 @@ use crate::facts::outages::main_phase;
 use crate::facts::routed::operations;
 use crate::findings::proofs::Proofs;
 use crate::operations::result;
-use crate::{Check, CheckMode, CheckResult, Run, counts, plain};
+use crate::{Check, CheckMode, CheckResult, Run, Sight, counts, plain};
 use histories::history::History;
 use histories::history::routed::{Goals, Routed};
 
@@ -25,6 +25,7 @@ const STALL_MS: f64 = 500.0;
 pub static GOALS: Check = Check {
     name: "goals",
     about: "The run reaches the figures that the workload names as its goals.",
+    must_see: &[Sight::Answer],
     default_mode: |history| {
         routed(history).filter(|it| it.goals != Goals::default()).map(|_| CheckMode::Required)
     },

@@ -24,6 +24,7 @@ const NAMED: usize = 3;
 pub static RECOVERY: Check = Check {
     name: "recovery",
     about: "A node starts again after a power loss.",
+    must_see: &[],
     default_mode: |history| {
         let has_lost_power = |node: &String| losses(history, node).next().is_some();
         history.contract.nodes.iter().any(has_lost_power).then_some(CheckMode::Required)

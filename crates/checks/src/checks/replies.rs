@@ -7,12 +7,13 @@
 
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::at;
-use crate::{Check, CheckResult, Run, counts};
+use crate::{Check, CheckResult, Run, Sight, counts};
 use histories::history::routed::MISMATCH;
 
 pub static REPLIES: Check = Check {
     name: "replies",
     about: "Each reply answers the request that it names.",
+    must_see: &[Sight::Answer],
     default_mode: |_| None,
     timeless: true,
     counted: &[("replies", "reply", "replies")],

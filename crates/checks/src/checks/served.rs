@@ -18,7 +18,7 @@ use crate::facts::outages::{Outages, main_phase};
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::{at, duration};
 use crate::service::follows;
-use crate::{Check, CheckResult, Run, counts};
+use crate::{Check, CheckResult, Run, Sight, counts};
 use histories::history::starved::counted;
 use histories::history::{History, Impact, Op, Outcome, Phase};
 
@@ -35,6 +35,7 @@ const BUSY: &str =
 pub static SERVED: Check = Check {
     name: "served",
     about: "Each kind of operation succeeds at least once, and no node stops answering.",
+    must_see: &[Sight::Answer],
     default_mode: |_| None,
     of_whole_run: true,
     counted: &[("succeeded", "succeeded", "succeeded")],

@@ -45,7 +45,7 @@ use crate::facts::reach::{Reach, members};
 use crate::facts::{Facts, LifeId, NodeId};
 use crate::findings::Findings;
 use crate::findings::text::{at, list};
-use crate::{Check, CheckMode, Need};
+use crate::{Check, CheckMode, Need, Sight};
 use histories::history::hash::FastMap;
 use histories::history::{Op, Phase};
 use violation::{LeaderClaim, LeaderViolation};
@@ -56,6 +56,7 @@ const LONG_ELECTION_NS: u64 = 10_000_000_000;
 pub static LEADER: Check = Check {
     name: "leader",
     about: "One leader a term, none that acknowledges once it was deposed, and one within the time an election may take.",
+    must_see: &[Sight::Answer],
     needs: &[Need::Roles, Need::Status],
     default_mode: |history| {
         let has_roles =

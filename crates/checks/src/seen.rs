@@ -1,0 +1,69 @@
+//! The rule that `valid` is earned. A system that does nothing breaks no promise, so each check says what a run must have
+//! shown ([`Check::must_see`]), and without that its `valid` becomes `unknown`.
+
+use histories::history::{History, Op};
+
+use crate::{Check, CheckResult, Verdict, plain};
+
+/// Something that a run must have shown before a check may call it valid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sight {
+    /// An operation of a client succeeded.
+    Answer,
+    /// A node showed something that clients had changed. One that stores nothing keeps every promise that allows stale reads.
+    Effect,
+    /// An answer that the check learns from was given after the first fault had begun.
+    AnswerAfterFault,
+}
+
+impl Sight {
+    /// What a check of the values in answers must see.
+    pub(crate) const ALL: &[Sight] = &[Sight::Answer, Sight::Effect, Sight::AnswerAfterFault];
+
+    /// What is missing, and how to get it; `None` if the history shows it.
+    fn missing(self, history: &History, check: &Check) -> Option<String> {
+        match self {
+            Sight::Answer => (!history.ops.iter().any(|op| op.is_load() && op.is_ok())).then(|| {
+                "no operation of a client succeeded; `harness try` shows requests and answers".to_owned()
+            }),
+            Sight::Effect => (!loads::of(history).is_changed_in(history)).then(|| {
+                "no answer showed anything that a client had changed, so a system that stores nothing would pass too; `mix` in \
+                 `[load]` needs changes and reads, and `harness try` shows whether the nodes keep what they acknowledge"
+                    .to_owned()
+            }),
+            Sight::AnswerAfterFault => {
+                let faults = history.faults.iter().filter(|fault| fault.took_effect);
+                let first = faults.min_by_key(|fault| fault.began_ns)?;
+                (!is_answered_after(history, check, first.began_ns)).then(|| {
+                    format!(
+                        "no read was answered after \"{}\" had begun, so it was not seen what faults do to them; with a longer \
+                         `duration` in `[load]` some are",
+                        first.label
+                    )
+                })
+            }
+        }
+    }
+}
+
+fn is_answered_after(history: &History, check: &Check, ns: u64) -> bool {
+    let mut later = history.ops.iter().filter(|op| op.is_ok() && op.end_ns() > ns);
+    match check.plain.or_else(|| plain::registration(check.across_nodes?.name)) {
+        Some(plain) => later.any(|op| op.is_load() && plain.is_informed_by(&op.f)),
+        None => {
+            later.any(|op: &Op| op.is_load() || op.snapshot.is_some())
+                || history.deliveries.iter().any(|delivery| delivery.time_ns > ns)
+        }
+    }
+}
+
+/// Turns a `valid` of `check` into `unknown` unless the history shows all that the check must see.
+pub(crate) fn earned(history: &History, check: &Check, result: CheckResult) -> CheckResult {
+    if result.verdict != Verdict::Valid {
+        return result;
+    }
+    match check.must_see.iter().find_map(|sight| sight.missing(history, check)) {
+        Some(reason) => CheckResult { verdict: Verdict::Unknown, reason: Some(reason), ..result },
+        None => result,
+    }
+}

@@ -85,3 +85,24 @@ fn reads_are_only_valid_if_some_were_answered_under_faults() {
     assert_eq!(judged(200), [Verdict::Unknown; 2]);
     assert_eq!(judged(4_000), [Verdict::Valid; 2]);
 }
+
+#[test]
+fn a_value_that_a_crash_has_emptied_or_garbled_is_lost() {
+    // 0 is what a store may answer for a missing key, and 9 is not.
+    let judged = |durability, [before, after]: [i64; 2]| {
+        let build = crate::build::history(durability)
+            .write(1, "A", ("k", 7), "", [10, 20])
+            .read(1, "A", ("k", Some(before)), "", [30, 40])
+            .restart("A", 100, 200)
+            .agree(&[("k", after, "")]);
+        (build.judge("durability").verdict, build.kinds("durability").concat())
+    };
+    let garbled = (Verdict::Invalid, "phantom-value".to_owned());
+    assert_eq!(judged("disk", [7, 7]).0, Verdict::Valid);
+    assert_eq!(judged("disk", [7, 0]), garbled);
+    assert_eq!(judged("disk", [7, 9]), garbled);
+    assert_eq!(judged("memory", [7, 9]), garbled);
+    assert_eq!(judged("memory", [7, 0]).0, Verdict::Unknown);
+    // No crash was needed for that.
+    assert_eq!(judged("disk", [9, 9]).0, Verdict::Unknown);
+}

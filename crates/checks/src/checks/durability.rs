@@ -14,7 +14,8 @@
 //! `replicated` and `memory`, some node must also have provably had it, or a greater one, in a life that lasted to the
 //! end; otherwise the loss is excused. `forgotten`: a node shows an older version than one it had acknowledged before a
 //! restart. Without versions, a write is there if its value is, or one that replaced it; it is gone for certain only where
-//! no other write or delete of the key may have replaced it.
+//! no other write or delete of the key may have replaced it. `phantom-value`: a node that showed only written values before
+//! its first crash later has one that nobody wrote in the place of an acknowledged write.
 
 use crate::causes::Cause;
 use crate::causes::explain::{acknowledged_alone, why_missing};
@@ -34,7 +35,7 @@ use crate::findings::text::at;
 use crate::findings::{Finding, Findings};
 use crate::{Check, DetectedMistake, Need, Violation};
 use histories::history::Fault;
-use histories::history::hash::FastSet;
+use histories::history::hash::{FastMap, FastSet};
 
 enum DurabilityViolation {
     /// No node has an acknowledged write; `snapshot` is of a node that must have it.
@@ -45,7 +46,7 @@ enum DurabilityViolation {
     GoneFromAll(LostWrite),
     /// A node shows an older version than it had acknowledged before a restart.
     Forgotten { before: Witness, after: ObservationId },
-    /// A node with a damaged file shows a value that no write can have given it.
+    /// After a crash or damage to its files, a node shows a value that no write can have given it.
     Garbled(ObservationId, Phantom),
 }
 
@@ -70,6 +71,7 @@ pub static DURABILITY: Check = Check {
         let exposed = (0..facts.writes.len() as WriteId).filter(crashed).count() as u64;
         let seen_again = if facts.disk { judge_forgotten(facts, &mut findings) } else { 0 };
         judge_damaged(facts, &mut findings);
+        judge_garbled(facts, &mut findings);
         let finals = run.finals();
         let ComparedWrites { judged, blind, excused, unpromised, unclear } = match finals {
             Ok(finals) => judge_finals(facts, finals, &mut findings),
@@ -182,7 +184,11 @@ fn judge_finals(
             if facts.write(id).stamp.is_none() {
                 by_value = true;
                 let is_alone = writes.get(&key) == Some(&1);
-                if !is_alone && !is_kept(facts, finals, shown, id) {
+                // A value that nobody wrote is neither this write nor its absence.
+                let is_unreadable = finals.held(facts.write(id).node, key).is_some_and(|held| {
+                    !facts.observation(held).is_nil() && facts.observation(held).writer.is_none()
+                });
+                if (!is_alone || facts.disk && is_unreadable) && !is_kept(facts, finals, shown, id) {
                     blind += 1;
                     continue;
                 }
@@ -305,6 +311,40 @@ fn judge_damaged(facts: &Facts, findings: &mut Findings<DurabilityViolation>) {
             if let Some(phantom) = phantom::judge(facts, observation) {
                 findings.add(facts, DurabilityViolation::Garbled(id, phantom));
             }
+        }
+    }
+}
+
+/// A crash must not leave something else in the place of an acknowledged write, such as the empty file that was never synced.
+/// What a node that also garbles values without a crash shows is no matter of durability; `lww` reports that.
+fn judge_garbled(facts: &Facts, findings: &mut Findings<DurabilityViolation>) {
+    let life = |shown: &Observation| facts.life_until(shown.node, shown.asked_ns());
+    if facts.observations.iter().all(|shown| life(shown) == 0) {
+        return;
+    }
+    let phantoms =
+        (0..).zip(&facts.observations).filter_map(|(id, shown)| match phantom::judge(facts, shown)? {
+            Phantom::Failed(_) | Phantom::Early(_) => None,
+            phantom => Some((id, shown, phantom)),
+        });
+    let (before, after): (Vec<_>, Vec<_>) = phantoms.partition(|(_, shown, _)| life(shown) == 0);
+    if after.is_empty() {
+        return;
+    }
+    // To answer a default for a key that was never written is not to garble one that was.
+    let garbles = before.iter().filter(|(.., phantom)| *phantom != Phantom::Default);
+    let always: FastSet<NodeId> = garbles.map(|(_, shown, _)| shown.node).collect();
+    let mut first_life: FastMap<(NodeId, KeyId), LifeId> = FastMap::default();
+    for write in facts.writes.iter().filter(|write| write.acked() && !write.may_delete()) {
+        first_life
+            .entry((write.node, write.key))
+            .or_insert_with(|| facts.life_from(write.node, write.acked_ns()));
+    }
+    for (id, shown, phantom) in after {
+        let had = first_life.get(&(shown.node, shown.key)).is_some_and(|first| *first < life(shown));
+        let may_be_missing = !facts.disk || facts.deletes.may_explain(shown.key, shown.answered_ns());
+        if had && !always.contains(&shown.node) && !(phantom == Phantom::Default && may_be_missing) {
+            findings.add(facts, DurabilityViolation::Garbled(id, phantom));
         }
     }
 }

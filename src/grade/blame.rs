@@ -26,13 +26,11 @@ use crate::check::{self, CheckMode, Need, Verdict};
 use crate::report::problems;
 use crate::report::results::{CheckRow, ExitRow, Results, ViolationRow};
 use crate::report::style::{clean, one_line};
-use crate::report::verdict::{Conclusion, conclude};
+use crate::report::verdict::{Basis, Conclusion};
 use crate::report::violations;
 
 /// If the run used at least this share of all CPU time, it caused the load itself.
 const OWN_LOAD: f64 = 0.7;
-/// How a run reports that a bypass made a fault void.
-const PAST: &str = "past its link";
 /// Maximum length of a sentence, in characters.
 const LONG: usize = 600;
 
@@ -182,10 +180,7 @@ fn own_failure(results: &Results, out_of_memory: bool) -> Option<OwnFailure> {
             stopped: false,
         });
     }
-    // Bypasses matter only with a fault on links; the run has determined that.
-    if let Some(bypass) =
-        results.bypasses.first().filter(|_| results.why.iter().any(|why| why.contains(PAST)))
-    {
+    if let Some((bypass, _)) = results.basis().bypassed().next() {
         let what = format!("{} reached {} past the address it was given for it", bypass.from, bypass.to);
         return Some(OwnFailure { what, log: Vec::new(), doubtful: false, stopped: false });
     }
@@ -255,9 +250,7 @@ fn of_check(name: &str, item: &RubricItem, results: &Results, own: Option<&OwnFa
         mode => mode,
     };
     let row = CheckRow { mode, violations: Vec::new(), ..row.clone() };
-    let Conclusion { verdict, why, .. } =
-        conclude(std::slice::from_ref(&row), &results.faults, &results.bypasses, &results.failures)
-            .if_served(&results.unserved);
+    let Conclusion { verdict, why, .. } = Basis { checks: &[row], nodes: &[], ..results.basis() }.conclude();
     match verdict {
         Verdict::Valid => mark(name, Mark::Passed, ""),
         Verdict::Invalid => mark(name, Mark::Failed, &sentence(&why.join("; "))),

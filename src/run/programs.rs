@@ -139,6 +139,7 @@ pub fn failure(mistake: &Mistake) -> Failure {
     Failure {
         what: format!("{CLIENT_PROGRAM} {}", mistake.what),
         log: mistake.log.clone(),
+        client_program: true,
         ..Failure::default()
     }
 }

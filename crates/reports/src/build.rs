@@ -6,7 +6,7 @@ use super::results::{
     BypassRow, CheckRow, ExitRow, FaultRow, MessagesRow, NodeRow, PhaseRow, Results, SCHEMA, SettleRow,
 };
 pub use super::run_facts::RunFacts;
-use super::verdict::conclude;
+use super::verdict::Basis;
 use super::{load, machines, power, violation_row};
 use checks::{CheckMode, Checked, Run, Verdict, downtime, hides_nodes, unserved};
 use histories::history::{Fault, History, Life, Op, Phase};
@@ -36,8 +36,15 @@ impl Results {
             .collect();
         let unserved = unserved(history);
         let nodes = node_rows(run);
-        let conclusion =
-            conclude(&checks, &faults, &bypasses, &facts.failures).if_served(&unserved).if_running(&nodes);
+        let conclusion = Basis {
+            checks: &checks,
+            faults: &faults,
+            bypasses: &bypasses,
+            failures: &facts.failures,
+            unserved: &unserved,
+            nodes: &nodes,
+        }
+        .conclude();
         let power = power::row(run, &checks);
         let load = load::row(history, &client_ops, &facts);
         let mut notes = machines::notes(history);

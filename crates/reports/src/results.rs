@@ -460,7 +460,7 @@ pub struct NotUnderstood {
     pub raw: String,
 }
 
-/// How the description of a [`Failure`] begins that is a mistake of the client program.
+/// How the description of a mistake of the client program begins. In results up to 0.2.0 nothing else marks it.
 pub const CLIENT_PROGRAM: &str = "the client program";
 
 /// A failure that affected the run as a whole.
@@ -477,6 +477,9 @@ pub struct Failure {
     /// Whether that node broke Maelstrom's protocol during the load, which counts as a violation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub slip: bool,
+    /// Whether it is a mistake of the client program, which violations may be the work of.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub client_program: bool,
     /// The last lines of that node's log.
     #[serde(default)]
     pub log: Vec<String>,
@@ -608,7 +611,12 @@ impl Results {
         {
             return Err(ReadError::Schema { path, found });
         }
-        serde_json::from_str(&text).map_err(|source| ReadError::Content { path, source })
+        let mut results: Self =
+            serde_json::from_str(&text).map_err(|source| ReadError::Content { path, source })?;
+        for failure in &mut results.failures {
+            failure.client_program |= failure.what.starts_with(CLIENT_PROGRAM);
+        }
+        Ok(results)
     }
 
     pub fn failing_checks(&self) -> impl Iterator<Item = &CheckRow> {

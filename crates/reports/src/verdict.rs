@@ -1,30 +1,10 @@
-//! Derives the verdict and exit code of a run from those of its checks. This is the only place that does.
+//! Derives the verdict and exit code of a run from typed facts. This is the only place that does.
 //!
-//! The first matching row applies:
-//!
-//! | | verdict | exit code |
-//! |---|---|---|
-//! | a node was stopped because of a limit of `[cluster.limits]` | unknown | 4 |
-//! | a required check proved a violation, or a node broke Maelstrom's protocol during the load | invalid | 1 |
-//! | a fault did not take effect, a link was bypassed, or the harness failed otherwise | unknown | 4 |
-//! | a fault on the leader or its followers found no target | unknown | 3 |
-//! | a check that was expected to fail is valid | invalid | 1 |
-//! | a required check, or one that was expected to fail, is unknown | unknown | 3 |
-//! | nodes did not serve most operations of a kind although no fault was in force | unknown | 3 |
-//! | otherwise | valid | 0 |
-//!
-//! A proven violation counts regardless of other problems, unless the harness stopped a node because of a
-//! limit: that is not a fault of the workload, which a system must survive, and its consequences cannot be
-//! distinguished from the system's own errors. The absence of an expected anomaly proves something only if
-//! the faults that should have caused it took effect, hence the order of rows 3 to 5.
-//!
-//! If a fault on the leader finds none, the run says nothing about the loss of a leader. But then it was the
-//! system that had no leader, not the harness that failed to kill it. Faults drawn by `[chaos]` are not
-//! required individually: some may find no target, as long as others took effect.
+//! Everything that keeps a run from being valid is a [`Ground`]. The first of them, in the order of that type, decides.
 
 use super::problems;
-use super::results::{BypassRow, CLIENT_PROGRAM, CheckRow, Failure, FaultRow, NodeRow, Results};
-use checks::{CheckMode, RECOVERY, Verdict, list};
+use super::results::{BypassRow, CheckRow, Failure, FaultRow, NodeRow, Results};
+use checks::{CheckMode, Verdict, list};
 use histories::history::{Harm, Impact};
 
 /// Exit code: all required checks are valid.
@@ -48,90 +28,130 @@ pub struct Conclusion {
     pub why: Vec<String>,
 }
 
-impl Conclusion {
-    /// Makes a valid run unknown if nodes refused operations without a reason (`unserved`, one sentence
-    /// each): a system that serves nobody keeps all promises, but must not pass.
-    pub fn if_served(mut self, unserved: &[String]) -> Self {
-        if self.verdict == Verdict::Valid && !unserved.is_empty() {
-            (self.verdict, self.exit_code) = (Verdict::Unknown, EXIT_UNKNOWN);
+/// Why a run is not valid, most important first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Ground {
+    /// The harness stopped a node because of a limit, or the client program made a mistake. Neither is a fault that a system
+    /// must survive, and what follows from them cannot be told from the system's own errors.
+    Disturbed,
+    /// A check proved a violation, or a node broke Maelstrom's protocol during the load. That holds whatever else went wrong.
+    Violated,
+    /// A fault did not take effect, a link was bypassed, or the harness failed otherwise.
+    Broken,
+    /// A fault tested nothing, although the harness did its part: the system had no leader to kill, say.
+    Untested,
+    /// The nodes did not serve a kind of operation. A system that serves nobody keeps all promises.
+    Unserved,
+    /// A check that was expected to fail is valid. That proves something only if none of the above kept the anomaly away.
+    NoAnomaly,
+    /// A check that counts is unknown.
+    Undecided,
+}
+
+impl Ground {
+    fn outcome(self) -> (Verdict, u8) {
+        match self {
+            Ground::Violated | Ground::NoAnomaly => (Verdict::Invalid, EXIT_INVALID),
+            Ground::Disturbed | Ground::Broken => (Verdict::Unknown, EXIT_BROKEN),
+            Ground::Untested | Ground::Unserved | Ground::Undecided => (Verdict::Unknown, EXIT_UNKNOWN),
         }
-        let at = if self.verdict == Verdict::Invalid { self.why.len() } else { 0 };
-        self.why.splice(at..at, unserved.iter().cloned());
-        self
     }
 
-    /// Makes the nodes that ended by themselves the first reason of an unknown verdict.
-    pub fn if_running(mut self, nodes: &[NodeRow]) -> Self {
-        let ended = |node: &&NodeRow| node.exits.iter().any(|exit| !exit.expected && exit.limit.is_none());
-        let ended: Vec<&str> = nodes.iter().filter(ended).map(|node| &*node.id).collect();
-        if self.exit_code == EXIT_UNKNOWN && !ended.is_empty() {
-            let themselves = if ended.len() == 1 { "itself" } else { "themselves" };
-            self.why.insert(0, format!("{} ended by {themselves}", list(&ended)));
+    fn of(failure: &Failure) -> Self {
+        if failure.limit.is_some() || failure.client_program {
+            Ground::Disturbed
+        } else if failure.slip {
+            Ground::Violated
+        } else {
+            Ground::Broken
         }
-        self
+    }
+}
+
+/// All that the verdict of a run depends on.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Basis<'r> {
+    pub checks: &'r [CheckRow],
+    pub faults: &'r [FaultRow],
+    pub bypasses: &'r [BypassRow],
+    pub failures: &'r [Failure],
+    /// See [`checks::unserved`].
+    pub unserved: &'r [String],
+    pub nodes: &'r [NodeRow],
+}
+
+impl<'r> Basis<'r> {
+    pub fn conclude(&self) -> Conclusion {
+        let mut grounds = self.grounds();
+        grounds.sort_by_key(|(ground, _)| *ground);
+        let (verdict, exit_code) =
+            grounds.first().map_or((Verdict::Valid, EXIT_VALID), |(ground, _)| ground.outcome());
+        // That is the likely reason why too little was seen.
+        let ended = ended_by_themselves(self.nodes).filter(|_| exit_code == EXIT_UNKNOWN);
+        let why = ended.into_iter().chain(grounds.into_iter().map(|(_, sentence)| sentence)).collect();
+        Conclusion { verdict, exit_code, why }
+    }
+
+    /// The bypasses that made a fault void, each with that fault. Without a fault on links they do no harm.
+    pub fn bypassed(&self) -> impl Iterator<Item = (&'r BypassRow, &'r FaultRow)> + use<'r> {
+        let fault = self.faults.iter().find(|fault| is_link_fault(fault));
+        self.bypasses.iter().filter_map(move |bypass| Some((bypass, fault?)))
+    }
+
+    fn grounds(&self) -> Vec<(Ground, String)> {
+        let Basis { checks, faults, .. } = *self;
+        let failures = self.failures.iter().map(|failure| (Ground::of(failure), failure.what.clone()));
+        let idle = faults.iter().filter(|fault| !fault.took_effect && !is_aimless(fault));
+        let absent = of(checks, CheckMode::ExpectedToFail, Verdict::Valid);
+        let others = [
+            (Ground::Violated, violated(checks)),
+            (Ground::Broken, idle.map(without_effect).chain(self.bypassed().map(void)).collect()),
+            (Ground::Untested, aimless(faults)),
+            (Ground::Unserved, self.unserved.to_vec()),
+            (Ground::NoAnomaly, absent.map(missing_anomaly).collect()),
+            (Ground::Undecided, checks.iter().filter(|check| is_open(check, checks)).map(unknown).collect()),
+        ];
+        let each =
+            |(ground, sentences): (Ground, Vec<String>)| sentences.into_iter().map(move |it| (ground, it));
+        failures.chain(others.into_iter().flat_map(each)).collect()
     }
 }
 
 /// Everything besides the checks that affects the verdict of a run.
 pub fn beside_checks(results: &Results) -> Vec<String> {
-    conclude(&[], &results.faults, &results.bypasses, &results.failures).if_served(&results.unserved).why
+    Basis { checks: &[], nodes: &[], ..results.basis() }.conclude().why
 }
 
 impl Results {
+    pub fn basis(&self) -> Basis<'_> {
+        let Results { checks, faults, bypasses, failures, unserved, nodes, .. } = self;
+        Basis { checks, faults, bypasses, failures, unserved, nodes }
+    }
+
     /// Adds a failure that occurred after the verdict, and updates the verdict accordingly.
     pub fn fail(&mut self, what: String) {
         self.failures.push(Failure { what, ..Failure::default() });
-        let conclusion = conclude(&self.checks, &self.faults, &self.bypasses, &self.failures);
+        let conclusion = self.basis().conclude();
         (self.verdict, self.exit_code, self.why) = (conclusion.verdict, conclusion.exit_code, conclusion.why);
     }
 }
 
-/// Derives the conclusion of a run.
+/// The conclusion of a run whose nodes ran and served.
 pub fn conclude(
     checks: &[CheckRow],
     faults: &[FaultRow],
     bypasses: &[BypassRow],
     failures: &[Failure],
 ) -> Conclusion {
-    let slips = failures.iter().filter(|failure| failure.slip).map(|failure| failure.what.clone());
-    let violated: Vec<String> = slips.chain(violated(checks)).collect();
-    let broken = breakages(faults, bypasses, failures);
-    let aimless = aimless(faults);
-    let absent: Vec<String> =
-        of(checks, CheckMode::ExpectedToFail, Verdict::Valid).map(missing_anomaly).collect();
-    let open: Vec<String> = checks.iter().filter(|check| is_open(check, checks)).map(unknown).collect();
-
-    // Violations may then be the work of the limit or of the client program.
-    let stopped =
-        failures.iter().any(|failure| failure.limit.is_some() || failure.what.starts_with(CLIENT_PROGRAM));
-    let (verdict, exit_code) = if stopped {
-        (Verdict::Unknown, EXIT_BROKEN)
-    } else if !violated.is_empty() {
-        (Verdict::Invalid, EXIT_INVALID)
-    } else if !broken.is_empty() {
-        (Verdict::Unknown, EXIT_BROKEN)
-    } else if !aimless.is_empty() {
-        (Verdict::Unknown, EXIT_UNKNOWN)
-    } else if !absent.is_empty() {
-        (Verdict::Invalid, EXIT_INVALID)
-    } else if !open.is_empty() {
-        (Verdict::Unknown, EXIT_UNKNOWN)
-    } else {
-        (Verdict::Valid, EXIT_VALID)
-    };
-    let why = match stopped {
-        true => [broken, violated, aimless, absent, open].concat(),
-        false => [violated, broken, aimless, absent, open].concat(),
-    };
-    Conclusion { verdict, exit_code, why }
+    Basis { checks, faults, bypasses, failures, ..Basis::default() }.conclude()
 }
 
 /// Whether the check, one of `checks`, makes the run inconclusive. An optional one does so only if no other check was
 /// decided: such a run has shown nothing.
 pub fn is_open(check: &CheckRow, checks: &[CheckRow]) -> bool {
-    // That nodes started again says nothing about their answers.
+    let judges_answers = |name: &str| checks::find(name).is_none_or(|check| !check.must_see.is_empty());
     let is_decided = |check: &CheckRow| {
-        check.mode != CheckMode::Reported && check.verdict != Verdict::Unknown && check.name != RECOVERY.name
+        check.mode != CheckMode::Reported && check.verdict != Verdict::Unknown && judges_answers(&check.name)
     };
     check.verdict == Verdict::Unknown
         && match check.mode {
@@ -176,7 +196,7 @@ fn is_aimless(fault: &FaultRow) -> bool {
     !fault.took_effect && fault.evidence.aimless == Some(true)
 }
 
-/// The faults that found no target, except those that were not required.
+/// The faults that found no target. Those that `[chaos]` drew are not required one by one, as long as others took effect.
 fn aimless(faults: &[FaultRow]) -> Vec<String> {
     let none_took = faults.iter().all(|fault| !fault.took_effect);
     let counted_on = |fault: &&FaultRow| none_took || fault.evidence.drawn != Some(true);
@@ -192,20 +212,16 @@ fn without_effect(fault: &FaultRow) -> String {
     format!("the fault \"{}\" at {at_s:.1} s did not take effect{why}", fault.label)
 }
 
-/// Bypasses matter only if there was a fault on links.
-fn breakages(faults: &[FaultRow], bypasses: &[BypassRow], failures: &[Failure]) -> Vec<String> {
-    let others = failures.iter().filter(|failure| !failure.slip);
-    let mut broken: Vec<String> = others.map(|failure| failure.what.clone()).collect();
-    broken.extend(faults.iter().filter(|fault| !fault.took_effect && !is_aimless(fault)).map(without_effect));
-    if let Some(fault) = faults.iter().find(|fault| is_link_fault(fault)) {
-        broken.extend(bypasses.iter().map(|bypass| {
-            format!(
-                "{} reached {} past its link (seen {} times), so \"{}\" did not hold",
-                bypass.from, bypass.to, bypass.seen, fault.label
-            )
-        }));
-    }
-    broken
+fn void((bypass, fault): (&BypassRow, &FaultRow)) -> String {
+    let BypassRow { from, to, seen } = bypass;
+    format!("{from} reached {to} past its link (seen {seen} times), so \"{}\" did not hold", fault.label)
+}
+
+fn ended_by_themselves(nodes: &[NodeRow]) -> Option<String> {
+    let ended = |node: &&NodeRow| node.exits.iter().any(|exit| !exit.expected && exit.limit.is_none());
+    let ended: Vec<&str> = nodes.iter().filter(ended).map(|node| &*node.id).collect();
+    let themselves = if ended.len() == 1 { "itself" } else { "themselves" };
+    (!ended.is_empty()).then(|| format!("{} ended by {themselves}", list(&ended)))
 }
 
 #[cfg(test)]
@@ -268,6 +284,18 @@ mod tests {
         let conclusion = conclude(&[check(Required, Invalid)], &[], &[], &[stopped]);
         assert_eq!((conclusion.verdict, conclusion.exit_code), (Unknown, 4));
         assert_eq!(conclusion.why, ["node B was stopped", "lww is violated"]);
+    }
+
+    #[test]
+    fn the_kind_of_a_failure_decides_and_not_its_wording() {
+        let code = |what: &str, client_program| {
+            let failure = Failure { what: what.into(), client_program, ..Failure::default() };
+            conclude(&[check(Required, Invalid)], &[], &[], &[failure]).exit_code
+        };
+        assert_eq!(
+            [code("the driver wrote nonsense", true), code("the client program is fine", false)],
+            [4, 1]
+        );
     }
 
     /// Compares all pairs of checks, in every mode and with every verdict, with and without a failure, with
@@ -370,13 +398,13 @@ mod tests {
     #[test]
     fn a_system_that_refuses_operations_is_not_valid() {
         let unserved = ["B did not serve 34 of 35 operations `write`".to_owned()];
-        let of = |verdict| conclude(&[check(Required, verdict)], &[], &[], &[]).if_served(&unserved);
+        let with = |check| Basis { checks: &[check], unserved: &unserved, ..Basis::default() }.conclude();
+        let of = |verdict| with(check(Required, verdict));
         let codes = VERDICTS.map(|verdict| (of(verdict).verdict, of(verdict).exit_code));
         assert_eq!(codes, [(Unknown, 3), (Unknown, 3), (Invalid, 1)]);
         assert_eq!(of(Unknown).why, [unserved[0].as_str(), "lww could not be decided: no write"]);
         assert_eq!(of(Invalid).why, ["lww is violated", unserved[0].as_str()]);
-        let served = conclude(&[check(Required, Valid)], &[], &[], &[]).if_served(&[]);
-        assert_eq!((served.verdict, served.why.len()), (Valid, 0));
+        assert_eq!(with(check(ExpectedToFail, Valid)).exit_code, 3);
     }
 
     #[test]

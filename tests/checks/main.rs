@@ -45,6 +45,7 @@ mod quorums;
 mod quorums_busy;
 mod reading;
 mod refusals;
+mod saboteurs;
 mod served;
 mod sets;
 mod sim;

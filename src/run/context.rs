@@ -9,12 +9,13 @@ use super::jail::Hosts;
 use super::machines::NodeMachines;
 use super::outages::Outages;
 use super::routed::Routing;
+use crate::check::End;
 use crate::client::program::Programs;
 use crate::cluster::{Cluster, CpuWaits};
 use crate::fault::world::Exit;
-use crate::history::Phase;
 use crate::history::nemesis::Event;
 use crate::history::recorder::Recorder;
+use crate::history::{Life, Phase};
 use crate::load::Targets;
 use crate::network::Network;
 use crate::report::progress::{Progress, RunEvent};
@@ -176,6 +177,7 @@ impl RunContext {
     pub fn start(self: &Arc<Self>, node: &str) -> Result<u32, String> {
         // First the links, as the node may be contacted as soon as it runs.
         self.network.node_up(node).map_err(|error| error.to_string())?;
+        self.targets.restarting(node);
         let pid = match &self.routing {
             Some(routing) => routing.start(&self.cluster, node)?,
             None => self.cluster.start(node).map_err(|error| error.to_string())?,
@@ -196,8 +198,10 @@ impl RunContext {
         if let Err(error) = self.network.node_down(node) {
             self.progress.event(&RunEvent::Warning(error.to_string()));
         }
-        self.routing.iter().filter(|_| !expected).for_each(|routing| routing.crashed(node, exit));
-        let log = if expected { Vec::new() } else { exit.log.clone() };
+        // A node that is asked to stop may crash while it does.
+        let ended =
+            Life { ended_ns: Some(0), expected, signal: exit.signal, code: exit.code, ..Life::default() };
+        let log = if End::of(&ended) == Some(End::Ordered) { Vec::new() } else { exit.log.clone() };
         self.recorder.nemesis(Some(node), &Event::Exit { exit: exit.how(), expected, log });
         let how = match (exit.signal, exit.code) {
             (Some(signal), _) => format!("signal {signal}"),

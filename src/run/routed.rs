@@ -1,16 +1,13 @@
 //! Nodes that speak Maelstrom's protocol: their slips, which end a run, and what is said of their messages in the end.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::OnceCell;
 
 use super::folder::Folder;
 use crate::client::maelstrom::RoutedNodes;
-use crate::client::program::Ended;
-use crate::cluster::{Cluster, ExitStatus, LoggedError};
-use crate::fault::world::Exit;
-use crate::history::Harm;
+use crate::cluster::Cluster;
 use crate::history::routed::{Goals, Routed};
 use crate::network::Network;
 use crate::network::router::{Journal, Slip};
@@ -20,8 +17,6 @@ use crate::workload::Workload;
 
 /// How many of a node's last log lines a slip shows.
 const LOG_LINES: usize = 5;
-/// How many are searched for the place of a crash in the program's own source.
-const TRACE_LINES: usize = 100;
 /// How long a node may take to write out its buffer once its input is closed.
 const FLUSHED_WITHIN: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(10);
@@ -31,11 +26,7 @@ pub struct Routing {
     /// Set when all nodes are up for the first time.
     pub(super) all_up: OnceCell<()>,
     goals: Goals,
-    /// Whether a node may end by itself, as its disk fails or its files are damaged.
-    may_end: bool,
     cuts_links: bool,
-    /// The slip that is a crash, if there was one.
-    crash: OnceLock<String>,
 }
 
 impl Routing {
@@ -52,7 +43,6 @@ impl Routing {
         if !spec.log.is_empty() {
             router.record_in(Journal::create(&folder.journal(), &spec.log, epoch)?);
         }
-        let harms = || workload.faults.iter().filter_map(|fault| Harm::of(fault.f));
         Ok(Some(Self {
             nodes: RoutedNodes::new(
                 router,
@@ -63,9 +53,7 @@ impl Routing {
             ),
             all_up: OnceCell::new(),
             goals: spec.goals,
-            may_end: workload.traced.disk || harms().any(|harm| harm != Harm::MovesClock),
             cuts_links: !workload.faults.is_empty(),
-            crash: OnceLock::new(),
         }))
     }
 
@@ -83,18 +71,6 @@ impl Routing {
         Ok(cluster.pid(node).unwrap_or_default())
     }
 
-    /// `node` has ended by itself. As in Maelstrom, that ends the run.
-    pub(super) fn crashed(&self, node: &str, exit: &Exit) {
-        if !self.may_end {
-            let how = ExitStatus { code: exit.code, signal: exit.signal }.to_string();
-            // Python frames the traces of a group of exceptions.
-            let log = exit.log.iter().map(|line| line.trim_start_matches([' ', '|']).to_owned()).collect();
-            let ended = Ended { how, log, ..Ended::default() };
-            let what = self.crash.get_or_init(|| format!("crashed ({})", ended.summary()));
-            self.nodes.router.blame(self.place(node), what.clone());
-        }
-    }
-
     pub(super) fn has_slipped(&self) -> bool {
         self.nodes.router.slip().is_some()
     }
@@ -102,18 +78,10 @@ impl Routing {
     /// The slip that explains the run, if there is one. Nothing may be asked of the nodes afterwards.
     pub fn conclude(&self, cluster: &Cluster) -> Option<Failure> {
         let slip = self.nodes.router.slip();
-        let is_crash = slip.as_ref().is_some_and(|slip| self.crash.get() == Some(&slip.what));
-        let Slip { node, what, is_of_limit } = self.unflushed(cluster).filter(|_| !is_crash).or(slip)?;
+        let Slip { node, what, is_of_limit } = self.unflushed(cluster).or(slip)?;
         let id = &self.nodes.ids[node];
         let (what, log) = (format!("{id} {what}"), cluster.log_tail(id, LOG_LINES));
-        // The report shows a crash with its log anyway.
-        Some(if is_crash {
-            let error = LoggedError::last_in(&cluster.log_tail(id, TRACE_LINES));
-            let place = error.and_then(|error| error.place).map(|place| format!(" at {place}"));
-            Failure { what: what + &place.unwrap_or_default(), ..Failure::default() }
-        } else {
-            Failure { what, node: Some(id.clone()), log, limit: None, slip: !is_of_limit }
-        })
+        Some(Failure { what, node: Some(id.clone()), log, limit: None, slip: !is_of_limit })
     }
 
     /// Closes the input of a node that waits for more although it has left most requests unanswered. A program then ends, and

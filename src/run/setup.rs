@@ -26,7 +26,7 @@ use crate::client::program::Programs;
 use crate::client::{Address, Console, NodeRoute, Protocol, Transport};
 use crate::cluster::console::Console as Listen;
 use crate::cluster::ports::{self, PortBlock};
-use crate::cluster::{Cluster, Launch, NodeEvent, NodeSpec, UNBUFFERED, files};
+use crate::cluster::{Cluster, Forbidden, Launch, NodeEvent, NodeSpec, UNBUFFERED, files};
 use crate::fault::CLIENTS;
 use crate::fault::world::Message;
 use crate::history::nemesis::{Event, Run};
@@ -206,6 +206,7 @@ fn assemble(
     let (outbox, events) = mpsc::channel();
     let launch = Launch { run_id: workload.name.clone(), epoch: recorder.clock(), program: None };
     let cluster = Cluster::launch(launch, specs, outbox).map_err(SetupError::harness)?;
+    forbid_in_logs(workload, &cluster, recorder);
     let shared = Arc::new(RunContext {
         cluster,
         machines: node_machines,
@@ -241,6 +242,18 @@ fn assemble(
         leaderless: None,
         notes,
     })
+}
+
+/// Has forbidden lines recorded by the threads that read the nodes' output, so that none is missed when the run ends.
+fn forbid_in_logs(workload: &Workload, cluster: &Cluster, recorder: &Arc<Recorder>) {
+    let patterns = &workload.cluster.forbid_in_log;
+    for id in workload.cluster.nodes.iter().filter(|_| !patterns.is_empty()) {
+        let (recorder, node) = (Arc::clone(recorder), id.clone());
+        let record = move |line| {
+            recorder.forbidden(&node, &line);
+        };
+        cluster.forbid_in_log(id, Forbidden { patterns: patterns.clone(), listener: Box::new(record) });
+    }
 }
 
 /// Checks the limit of open files: exceeding it during a run would look like a fault of the nodes.

@@ -19,7 +19,11 @@ impl ViolationKind {
     /// The kinds that made a run invalid, in the order of its checks, and of each check the worst first.
     pub fn all(results: &Results) -> Vec<Self> {
         let mut all = Vec::new();
-        for check in results.failing_checks().filter(|_| results.verdict == Verdict::Invalid) {
+        let mut failing: Vec<_> =
+            results.failing_checks().filter(|_| results.verdict == Verdict::Invalid).collect();
+        // Other checks miss a node that has crashed.
+        failing.sort_by_key(|check| !check.is_of_processes());
+        for check in failing {
             for violation in &check.violations {
                 let kind = ViolationKind { check: check.name.clone(), kind: violation.kind.clone() };
                 if !all.contains(&kind) {

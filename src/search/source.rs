@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 use super::paths;
+use crate::check::CheckMode;
 use crate::report::results::Results;
 use crate::workload::{Overrides, PlainWorkload, Workload, WorkloadErrors};
 
@@ -19,7 +20,7 @@ pub fn portable(workload: &Workload) -> PlainWorkload {
     paths::anchor(&mut plain.settings, &[workload.file.parent().unwrap_or(Path::new("")), Path::new(".")]);
     // A check that a fault implies must also judge the runs without that fault.
     if let Some(Value::Table(checks)) = plain.settings.get_mut("checks") {
-        for (name, _) in &workload.checks {
+        for (name, _) in workload.checks.iter().filter(|(_, mode)| *mode == CheckMode::Required) {
             checks.entry(name.as_str()).or_insert_with(|| "required".into());
         }
     }

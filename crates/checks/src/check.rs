@@ -16,6 +16,10 @@ pub struct Check {
     /// How it judges a recorded history for which no checks were named. `None`: not at all, because the history does not
     /// show that the system promises what it checks.
     pub default_mode: fn(&History) -> Option<CheckMode>,
+    /// What it judges.
+    pub subject: Subject,
+    /// Whether it is part of every run: as `optional`, unless `[checks]` names it. If it is `unknown`, so is the run.
+    pub is_of_every_run: bool,
     /// What it needs to see besides operations.
     pub needs: &'static [Need],
     /// Whether its violations are proofs however slow the machine was: it compares values and does not depend on time.
@@ -35,6 +39,15 @@ pub struct Check {
     pub plain: Option<&'static Registration>,
     /// If `check` judges each node by itself: the same promise to a client that changes nodes.
     pub across_nodes: Option<&'static PlainCheck>,
+}
+
+/// What a check judges.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// What the nodes answer, deliver or send.
+    Answers,
+    /// Whether they run, and what they log. Its `valid` says nothing about their answers.
+    Processes,
 }
 
 /// What a check needs to see. `harness try` looks whether a system shows it, and otherwise does not require the check.
@@ -102,6 +115,8 @@ impl Check {
         name: "",
         about: "",
         default_mode: |_| Some(CheckMode::Required),
+        subject: Subject::Answers,
+        is_of_every_run: false,
         needs: &[],
         timeless: false,
         of_whole_run: false,

@@ -24,10 +24,11 @@ pub mod start;
 use serde_json::{Map, Value as Json};
 
 pub use causes::{Cause, logged};
-pub use check::{Check, DetectedMistake, Measures, Need};
-pub use checks::{CHECKS, OF_OPERATIONS, RECOVERY, find, find_of_operations, names, needs};
+pub use check::{Check, DetectedMistake, Measures, Need, Subject};
+pub use checks::{CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_of_operations, names, needs};
 pub use decoded::DecodedHistory;
 pub use downtime::downtime;
+pub use facts::ends::{End, excuses_end};
 pub use facts::failover::hides_nodes;
 pub use facts::routed::operations as routed_operations;
 pub use findings::diagram::{DiagramEvent, space_time};

@@ -40,7 +40,16 @@ pub static BANK: Load = Load {
         let accounts = balances.as_object().into_iter().flatten();
         accounts.map(|(account, balance)| Value::Text(format!("{account}: {balance}").into())).collect()
     },
-    checks: &["availability", "served", "always-served", "recovery", "bank", "bank-total"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "bank",
+        "bank-total",
+    ],
     ..Load::DEFAULT
 };
 

@@ -26,6 +26,8 @@ pub static BROADCAST: Load = Load {
         "served",
         "always-served",
         "recovery",
+        "crashes",
+        "forbidden-lines",
         "total-order",
         "same-order",
         "causal-order",

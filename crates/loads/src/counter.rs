@@ -30,6 +30,8 @@ pub static COUNTER: Load = Load {
         "replies",
         "goals",
         "recovery",
+        "crashes",
+        "forbidden-lines",
         "linearizability",
         "counter",
         "counter-visible",

@@ -17,7 +17,17 @@ pub static ECHO: Load = Load {
     generator: |settings| Box::new(Caller { size: settings.size }),
     final_ops: |_, _| Vec::new(),
     replica: Replica::Nothing,
-    checks: &["availability", "served", "always-served", "replies", "goals", "recovery", "echo"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "replies",
+        "goals",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "echo",
+    ],
     describe,
     ..Load::DEFAULT
 };

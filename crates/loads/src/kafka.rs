@@ -53,6 +53,8 @@ pub static KAFKA: Load = Load {
         "replies",
         "goals",
         "recovery",
+        "crashes",
+        "forbidden-lines",
         "kafka",
         "committed-offsets",
         "committed-visible",

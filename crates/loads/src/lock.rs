@@ -26,7 +26,16 @@ pub static LOCK: Load = Load {
     always: &[&ACQUIRE, &RELEASE],
     generator: |settings| Box::new(Client { size: settings.size, last: None, releases_left: 0 }),
     replica: Replica::Nothing,
-    checks: &["availability", "served", "always-served", "recovery", "lock", "fencing"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "lock",
+        "fencing",
+    ],
     ..Load::DEFAULT
 };
 

@@ -21,7 +21,16 @@ pub static LOG: Load = Load {
     generator: |settings| Box::new(Publisher::new(settings)),
     final_ops: |topic, _| vec![Invoke::new(&HISTORY, topic, Value::Nil)],
     replica: Replica::Logs,
-    checks: &["leader", "availability", "served", "always-served", "recovery", "log"],
+    checks: &[
+        "leader",
+        "availability",
+        "served",
+        "always-served",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "log",
+    ],
     describe,
     ..Load::DEFAULT
 };

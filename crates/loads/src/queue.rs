@@ -25,6 +25,8 @@ pub static QUEUE: Load = Load {
         "served",
         "always-served",
         "recovery",
+        "crashes",
+        "forbidden-lines",
         "linearizability",
         "queue",
         "at-least-once",

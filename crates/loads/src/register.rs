@@ -69,6 +69,8 @@ pub static REGISTER: Load = Load {
         "replies",
         "goals",
         "recovery",
+        "crashes",
+        "forbidden-lines",
         "linearizability",
         "sequential",
         "causal-convergence",
@@ -89,6 +91,8 @@ pub static REGISTER: Load = Load {
             "replies",
             "goals",
             "recovery",
+            "crashes",
+            "forbidden-lines",
         ],
     )],
     ..Load::DEFAULT

@@ -35,6 +35,8 @@ pub static SET: Load = Load {
         "replies",
         "goals",
         "recovery",
+        "crashes",
+        "forbidden-lines",
         "linearizability",
         "set",
         "set-visible",

@@ -49,6 +49,8 @@ pub static TXN: Load = Load {
         "replies",
         "goals",
         "recovery",
+        "crashes",
+        "forbidden-lines",
         "strict-serializable",
         "strong-session-serializable",
         "serializable",

@@ -18,6 +18,16 @@ pub static UNIQUE_IDS: Load = Load {
     default_mix: &[(&GENERATE, 1)],
     keys: Keys::Absent,
     replica: Replica::Nothing,
-    checks: &["availability", "served", "always-served", "replies", "goals", "recovery", "unique-ids"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "replies",
+        "goals",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "unique-ids",
+    ],
     ..Load::DEFAULT
 };

@@ -191,7 +191,7 @@ fn node_rows(run: &Run) -> Vec<NodeRow> {
     for (node, lives) in &history.lives {
         let rows = lives
             .iter()
-            .filter_map(|life| exit_row(life, done_ns, machines::excuses_end(run, node, life)))
+            .filter_map(|life| exit_row(life, done_ns, checks::excuses_end(run, node, life)))
             .collect();
         exits.insert(node, rows);
     }

@@ -1,8 +1,7 @@
 //! What reports say of power losses, disks, damaged files and clocks.
 
-use checks::Run;
 use histories::history::machine::{LostBytes, MachineEvidence, Seen};
-use histories::history::{Durability, Fault, Harm, History, Impact, Life};
+use histories::history::{Durability, Fault, Harm, History, Impact};
 
 /// The evidence of one fault, without the values in lost bytes: only causes need them, and they are many.
 pub fn of_fault(all: &[MachineEvidence], fault: u64) -> Vec<MachineEvidence> {
@@ -15,23 +14,6 @@ pub fn of_fault(all: &[MachineEvidence], fault: u64) -> Vec<MachineEvidence> {
     }
     own.sort_by(|one, other| one.node.cmp(&other.node));
     own
-}
-
-/// Whether a process that ended by itself had met a failing disk or a damaged file.
-pub fn excuses_end(run: &Run, node: &str, life: &Life) -> bool {
-    let Some(ended_ns) = life.ended_ns.filter(|_| !life.expected && life.limit.is_none()) else {
-        return false;
-    };
-    run.machines.iter().filter(|evidence| evidence.node == node).any(|evidence| {
-        let fault = run.history.faults.iter().find(|fault| fault.id == evidence.of_fault);
-        fault.is_some_and(|fault| match evidence.seen {
-            Seen::CorruptFile { .. } => fault.began_ns < life.started_ns,
-            Seen::Disk { failed_syncs, refused_writes, .. } => {
-                failed_syncs + refused_writes > 0 && fault.overlaps(life.started_ns, ended_ns)
-            }
-            _ => false,
-        })
-    })
 }
 
 /// Whether a promise of disks was tested by a power loss. `None`: there is no such promise, or no node was ended.

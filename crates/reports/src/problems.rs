@@ -80,7 +80,7 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
     // Problems that make the run fail come first, and of these the ones from which others follow.
     problems.sort_by_key(|problem| {
         let is_root = problem.found.iter().any(|(_, violation)| ROOTS.contains(&&*violation.kind));
-        (!problem.mode.forbids_violations(), !is_root)
+        (!problem.mode.forbids_violations(), !problem.found[0].0.is_of_processes(), !is_root)
     });
     problems
 }

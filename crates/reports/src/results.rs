@@ -153,6 +153,16 @@ impl CheckRow {
         checks::find(&self.name).is_some_and(Check::is_of_messages)
     }
 
+    /// Whether it judges the nodes' processes rather than their answers.
+    pub fn is_of_processes(&self) -> bool {
+        checks::find(&self.name).is_some_and(|check| check.subject == checks::Subject::Processes)
+    }
+
+    /// See [`Check::is_of_every_run`].
+    pub(super) fn is_of_every_run(&self) -> bool {
+        checks::find(&self.name).is_some_and(|check| check.is_of_every_run)
+    }
+
     pub(super) fn measures(&self) -> Measures {
         checks::find(&self.name).map_or(Measures::Other, |check| check.measures)
     }

@@ -16,6 +16,7 @@ use super::style::{Paint, Style, one_line, shortened};
 use super::violations;
 use checks::{CheckMode, Verdict};
 use histories::history::Outcome;
+use histories::history::printed::{is_frame, last_panic};
 use histories::history::spelling::quoted;
 
 /// Maximum number of faults listed; those without effect come first.
@@ -355,12 +356,18 @@ fn exits(results: &Results, style: &Style, log_lines: usize) -> String {
             None => format!("{node} ended by itself at {at_s:.1} s: {}", how(exit)),
         };
         let _ = writeln!(out, "\n{}", style.paint(Paint::Bad, &style.wrap(&line, 2)));
-        out.push_str(&log(&exit.log, style, log_lines));
+        out.push_str(&log(without_stack(&exit.log), style, log_lines));
     }
     if exits.len() > shown {
         let _ = writeln!(out, "and {} more such ends", exits.len() - shown);
     }
     out
+}
+
+/// A log up to the lines that name its last panic, if a stack follows these: its end would crowd them out.
+fn without_stack(log: &[String]) -> &[String] {
+    let has_stack = |end: &usize| log[*end..].iter().any(|line| is_frame(line));
+    &log[..last_panic(log).map(|lines| lines.end).filter(has_stack).unwrap_or(log.len())]
 }
 
 fn how(exit: &ExitRow) -> String {
@@ -569,7 +576,7 @@ fn describe_valid(results: &Results) -> String {
     let is_open = |check: &&CheckRow| check.mode == CheckMode::Optional && check.verdict == Verdict::Unknown;
     let open = results.checks.iter().filter(is_open).map(|check| &*check.name);
     let open = named(" (optional, and not decided: ", open, ")");
-    // A program may rely on being started again, so that is no violation here.
+    // `crashes` has allowed it.
     let crashed = results.nodes.iter().filter(|node| node.exits.iter().any(|exit| exit.is_crash()));
     let after = " ended by itself: a grading counts that as a failure";
     let crashed = named(", but ", crashed.map(|node| &*node.id), after);

@@ -24,7 +24,7 @@
 
 use super::problems;
 use super::results::{BypassRow, CLIENT_PROGRAM, CheckRow, Failure, FaultRow, NodeRow, Results};
-use checks::{CheckMode, RECOVERY, Verdict, list};
+use checks::{CheckMode, Verdict, list};
 use histories::history::{Harm, Impact};
 
 /// Exit code: all required checks are valid.
@@ -131,12 +131,12 @@ pub fn conclude(
 pub fn is_open(check: &CheckRow, checks: &[CheckRow]) -> bool {
     // That nodes started again says nothing about their answers.
     let is_decided = |check: &CheckRow| {
-        check.mode != CheckMode::Reported && check.verdict != Verdict::Unknown && check.name != RECOVERY.name
+        check.mode != CheckMode::Reported && check.verdict != Verdict::Unknown && !check.is_of_processes()
     };
     check.verdict == Verdict::Unknown
         && match check.mode {
             CheckMode::Required | CheckMode::ExpectedToFail => true,
-            CheckMode::Optional => !checks.iter().any(is_decided),
+            CheckMode::Optional => check.is_of_every_run() || !checks.iter().any(is_decided),
             CheckMode::Reported => false,
         }
 }

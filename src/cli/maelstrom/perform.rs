@@ -135,7 +135,10 @@ impl Ending {
 }
 
 fn ending(results: &Results, interrupted: bool) -> Ending {
+    let has_crashed = results.nodes.iter().flat_map(|node| &node.exits).any(|exit| exit.is_crash());
     match results.verdict {
+        // Scripts expect Maelstrom's exit code for that.
+        _ if has_crashed && results.failures.is_empty() => Ending::Crashed,
         Verdict::Invalid => Ending::Judged(Verdict::Invalid),
         _ if interrupted => Ending::Interrupted,
         _ if !results.failures.is_empty() => Ending::Crashed,

@@ -148,6 +148,8 @@ pub fn workload(
         notes.push("a single node has no links, so there are no partitions".to_owned());
     }
 
+    // Maelstrom allows no node to end.
+    file.set("checks.crashes", "required");
     let mut goals = goals.to_vec();
     match settings.availability {
         Some(1.0) => file.set("checks.always-served", "required"),

@@ -20,15 +20,15 @@ pub struct Outcome {
 impl Outcome {
     pub fn of(workload: &PlainWorkload, trial: Trial) -> Self {
         let kinds = kinds(&trial);
-        let mut tried = Tried::default();
+        let (mut tried, mut has_looked) = (Tried::default(), false);
         let checks = trial.results.iter().flat_map(|results| &results.checks);
         for check in checks.filter(|check| check.mode == CheckMode::Required) {
             let is_decided =
                 check.verdict == Verdict::Valid || kinds.iter().any(|kind| kind.check == check.name);
             tried.checks.insert(check.name.clone(), u64::from(is_decided));
+            // A short run rarely decides all checks: that of elections needs a long time without faults.
+            has_looked |= is_decided && !check.is_of_processes();
         }
-        // A short run rarely decides all checks: that of elections needs a long time without faults.
-        let has_looked = tried.checks.values().any(|runs| *runs > 0);
         match &trial.results {
             Ok(_) if !kinds.is_empty() => tried.invalid = 1,
             Ok(results)
@@ -50,7 +50,7 @@ impl Outcome {
     }
 }
 
-/// Stands for a run that is invalid without a violation of a check, as when a node has crashed.
+/// Stands for a run that is invalid without a violation of a check, as when a node breaks Maelstrom's protocol.
 pub fn failure() -> ViolationKind {
     ViolationKind { check: "run".to_owned(), kind: "failure".to_owned() }
 }

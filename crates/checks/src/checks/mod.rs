@@ -3,8 +3,10 @@
 
 mod availability;
 mod convergence;
+mod crashes;
 mod durability;
 mod echo;
+mod forbidden_lines;
 mod goals;
 mod kafka;
 mod leader;
@@ -22,6 +24,7 @@ pub mod total_order;
 mod transactions;
 mod writes_follow_reads;
 
+pub use forbidden_lines::FORBIDDEN_LINES;
 pub use recovery::RECOVERY;
 
 use std::sync::LazyLock;
@@ -45,6 +48,8 @@ static OF_RUNS: &[&Check] = &[
     &served::SERVED,
     &served::ALWAYS_SERVED,
     &recovery::RECOVERY,
+    &crashes::CRASHES,
+    &forbidden_lines::FORBIDDEN_LINES,
     // For broadcasts and replicated logs.
     &total_order::TOTAL_ORDER,
     &total_order::SAME_ORDER,

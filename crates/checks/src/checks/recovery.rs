@@ -10,10 +10,12 @@
 //! nothing of its disk, or whose files were damaged, may refuse to start.
 
 use crate::causes::Cause;
+use crate::findings::last_words::last_words;
 use crate::findings::text::{at, ended, list, without_escapes};
-use crate::{Check, CheckMode, CheckResult, Run, Verdict, Violation, counts};
+use crate::{Check, CheckMode, CheckResult, Run, Subject, Verdict, Violation, counts};
 use histories::history::hash::FastSet;
 use histories::history::machine::{LostBytes, Seen};
+use histories::history::printed::last_panic;
 use histories::history::{Durability, Fault, Harm, History, Life, Op, Phase};
 
 /// A process that was ready for this long has started, whatever ended it, ns.
@@ -28,6 +30,7 @@ pub static RECOVERY: Check = Check {
         let has_lost_power = |node: &String| losses(history, node).next().is_some();
         history.contract.nodes.iter().any(has_lost_power).then_some(CheckMode::Required)
     },
+    subject: Subject::Processes,
     timeless: true,
     of_whole_run: true,
     counted: &[("power_losses", "time that a node lost its power", "times that a node lost its power")],
@@ -104,7 +107,11 @@ fn has_run(history: &History, node: &str, life: &Life) -> bool {
 }
 
 /// The power loss since which `node` has not run, and its last process. `None` also if it had failed to start before.
-fn stopped_by<'h>(history: &'h History, node: &'h str, lives: &'h [Life]) -> Option<(&'h Fault, &'h Life)> {
+pub(super) fn stopped_by<'h>(
+    history: &'h History,
+    node: &'h str,
+    lives: &'h [Life],
+) -> Option<(&'h Fault, &'h Life)> {
     let ran = lives.iter().rposition(|life| has_run(history, node, life))?;
     let loss = losses(history, node).find(|loss| loss.began_ns >= lives[ran].started_ns)?;
     let failed_before =
@@ -118,6 +125,7 @@ fn violation(run: &Run, node: &str, loss: &Fault, last: &Life) -> Violation {
         last.log.iter().map(String::as_str).filter(|line| !line.starts_with(char::is_whitespace)).collect();
     let tail = &lines[lines.len().saturating_sub(2 * NAMED)..];
     let log = match tail.is_empty() {
+        _ if last_panic(&last.log).is_some() => format!(" {}", last_words(run.history, node, last)),
         true => String::new(),
         false => format!(" Its log ends with: `{}`.", without_escapes(&tail.join(" ⏎ "))),
     };

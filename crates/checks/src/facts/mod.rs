@@ -43,6 +43,7 @@ mod build;
 pub mod caught_up;
 pub mod choices;
 pub mod deletes;
+pub mod ends;
 mod events;
 pub mod failover;
 pub mod final_answers;

@@ -3,6 +3,7 @@
 
 pub mod diagram;
 pub mod gone;
+pub mod last_words;
 pub mod messages;
 pub mod proofs;
 pub mod session;

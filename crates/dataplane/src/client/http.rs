@@ -40,8 +40,8 @@ const EXCERPT_BYTES: usize = 4 * 512;
 /// The address of a node. Clones share which of the candidates works.
 ///
 /// Some nodes take `localhost` to be `::1`, others listen only on their external address. All candidates are tried
-/// until one accepts a connection; from then on only that one is used, as another process may listen on the others
-/// later.
+/// until one accepts a connection; until the node is restarted only that one is used, as another process may listen on
+/// the others later.
 #[derive(Clone, Debug)]
 pub struct Address {
     /// Candidates, at least one; the most likely first.
@@ -76,6 +76,11 @@ impl Address {
     /// The node's own port, which may differ from the port of a link to it.
     pub fn port(&self) -> u16 {
         self.places[0].address.port()
+    }
+
+    /// Tries all candidates again: the node's next process may listen on another one.
+    pub(crate) fn forget(&self) {
+        self.known.store(0, Ordering::Relaxed);
     }
 
     /// Opens a new connection.

@@ -102,6 +102,13 @@ impl Targets {
         self.list.iter().position(at)
     }
 
+    /// `node` is about to be started, and may then listen on another of its addresses.
+    pub fn restarting(&self, node: &str) {
+        if let Some(NodeRoute::Net(address)) = self.place_of(node).map(|place| &self.list[place].way) {
+            address.forget();
+        }
+    }
+
     /// The node that the history names for a client's operation at the node with index `place`. Empty if the driver may have
     /// gone elsewhere: checks would blame a node for what another one did.
     pub(super) fn recorded_node(&self, place: usize) -> &str {

@@ -10,15 +10,19 @@
 //! Times are seconds since the start of the run, taken when the last byte of the line arrived: it may begin with a
 //! prompt that was printed long before. `out+` and `err+` continue a line that was split because of its length.
 
+mod forbidden;
 mod traces;
 
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 
+pub use forbidden::Forbidden;
+use forbidden::Search;
+use histories::history::printed::{PanicFinder, PanicLine};
 pub use traces::LoggedError;
 use traces::TraceParser;
 
@@ -76,6 +80,7 @@ pub struct Log {
     epoch: Instant,
     /// Receives the errors found in the output.
     listener: Option<Box<dyn Fn(LoggedError) + Send + Sync>>,
+    forbidden: OnceLock<Forbidden>,
     inner: Mutex<LogState>,
 }
 
@@ -99,6 +104,16 @@ struct LogState {
     next: u64,
     /// Formatted lines that have not been written yet.
     pending: Vec<u8>,
+    life: LifeLog,
+}
+
+/// What is known of the output of the node's current process.
+#[derive(Debug, Default)]
+struct LifeLog {
+    lines: usize,
+    panics: PanicFinder,
+    /// The lines that name its last panic, each with the number of lines before it.
+    panic: Vec<(usize, String)>,
 }
 
 impl Log {
@@ -117,13 +132,35 @@ impl Log {
             ring: VecDeque::new(),
             next: 0,
             pending: Vec::new(),
+            life: LifeLog::default(),
         };
-        Ok(Self { epoch, listener: None, inner: Mutex::new(inner) })
+        Ok(Self { epoch, listener: None, forbidden: OnceLock::new(), inner: Mutex::new(inner) })
     }
 
     /// Reports recognised errors in the output to `listener`.
     pub fn with_listener(self, listener: impl Fn(LoggedError) + Send + Sync + 'static) -> Self {
         Self { listener: Some(Box::new(listener)), ..self }
+    }
+
+    /// From now on, searches all output for forbidden lines. Only the first call has an effect.
+    pub fn forbid(&self, forbidden: Forbidden) {
+        self.forbidden.get_or_init(|| forbidden);
+    }
+
+    /// What follows is the output of a new process.
+    pub fn begin_life(&self) {
+        self.lock().life = LifeLog::default();
+    }
+
+    /// The last `count` lines of the current process, as by [`Log::tail`]. If its last panic is not among them, as before a long
+    /// stack, the lines that name it come first, and then `…`.
+    pub fn last_words(&self, count: usize) -> Vec<String> {
+        let inner = self.lock();
+        let tail = inner.tail(count.min(inner.life.lines));
+        let hidden = inner.life.lines - tail.len();
+        let earlier: Vec<_> = inner.life.panic.iter().filter(|(before, _)| *before < hidden).collect();
+        let gap = earlier.last().filter(|(before, _)| before + 1 < hidden).map(|_| "…".to_owned());
+        earlier.into_iter().map(|(_, line)| line.clone()).chain(gap).chain(tail).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, LogState> {
@@ -205,6 +242,15 @@ impl LogState {
             self.stats.dropped_bytes += cost;
         }
         self.keep(at_s, mark, &text);
+        let life = &mut self.life;
+        let said = if continued { PanicLine::Other } else { life.panics.line(&text) };
+        if said == PanicLine::Names {
+            life.panic.clear();
+        }
+        if said != PanicLine::Other {
+            life.panic.push((life.lines, printable(&text)));
+        }
+        life.lines += 1;
     }
 
     fn keep(&mut self, at_s: f64, mark: Mark, text: &str) {
@@ -219,13 +265,7 @@ impl LogState {
 
     fn tail(&self, count: usize) -> Vec<String> {
         let output = self.ring.iter().rev().filter(|line| line.mark != Mark::Harness);
-        let plain = |char| match char {
-            '\t' => ' ',
-            char if char.is_control() => '\u{fffd}',
-            char => char,
-        };
-        let mut tail: Vec<String> =
-            output.take(count).map(|line| line.text.chars().map(plain).collect()).collect();
+        let mut tail: Vec<String> = output.take(count).map(|line| printable(&line.text)).collect();
         tail.reverse();
         tail
     }
@@ -238,6 +278,16 @@ impl LogState {
     }
 }
 
+/// The beginning of a line, without control characters.
+fn printable(line: &str) -> String {
+    let plain = |char| match char {
+        '\t' => ' ',
+        char if char.is_control() => '\u{fffd}',
+        char => char,
+    };
+    line.chars().take(RING_CHARS).map(plain).collect()
+}
+
 /// Splits one output stream of one life of a node into lines.
 #[derive(Debug)]
 pub struct Lines {
@@ -247,17 +297,28 @@ pub struct Lines {
     last_at_s: f64,
     continued: bool,
     traces: TraceParser,
+    search: Search,
 }
 
 impl Lines {
     pub fn new(mark: Mark) -> Self {
-        Self { mark, partial: Vec::new(), last_at_s: 0.0, continued: false, traces: TraceParser::default() }
+        Self {
+            mark,
+            partial: Vec::new(),
+            last_at_s: 0.0,
+            continued: false,
+            traces: TraceParser::default(),
+            search: Search::default(),
+        }
     }
 
-    /// Searches a line for errors; of a split line only the first part.
-    fn find_errors(&mut self, log: &Log, at_s: f64, line: &[u8]) {
-        let Some(listener) = log.listener.as_ref().filter(|_| !self.continued) else { return };
+    /// Searches a line, or a part of one that `is_last` if the line ends with it. Errors are only looked for in the first part.
+    fn search(&mut self, log: &Log, at_s: f64, line: &[u8], is_last: bool) {
         let line = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(line));
+        if let Some(forbidden) = log.forbidden.get() {
+            self.search.part(forbidden, at_s, &line, is_last);
+        }
+        let Some(listener) = log.listener.as_ref().filter(|_| !self.continued) else { return };
         if let Some(error) = self.traces.line(at_s, &line) {
             listener(error);
         }
@@ -276,14 +337,14 @@ impl Lines {
             let consumed = piece.len() + usize::from(end.is_some());
             if end.is_some() && self.partial.is_empty() {
                 inner.take(at_s, self.mark, self.continued, piece);
-                self.find_errors(log, at_s, piece);
+                self.search(log, at_s, piece, true);
                 self.continued = false;
             } else {
                 self.partial.extend_from_slice(piece);
                 if end.is_some() || self.partial.len() == MAX_LINE_BYTES {
                     let line = std::mem::take(&mut self.partial);
                     inner.take(at_s, self.mark, self.continued, &line);
-                    self.find_errors(log, at_s, &line);
+                    self.search(log, at_s, &line, end.is_some());
                     self.continued = end.is_none();
                 }
             }
@@ -299,7 +360,7 @@ impl Lines {
             let mut inner = log.lock();
             inner.take(self.last_at_s, self.mark, self.continued, &line);
             inner.flush();
-            self.find_errors(log, self.last_at_s, &line);
+            self.search(log, self.last_at_s, &line, true);
         }
     }
 }

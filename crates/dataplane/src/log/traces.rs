@@ -31,14 +31,6 @@ pub struct LoggedError {
     pub place: Option<String>,
 }
 
-impl LoggedError {
-    /// The last error in `lines` of a log.
-    pub fn last_in(lines: &[String]) -> Option<Self> {
-        let mut parser = TraceParser::default();
-        lines.iter().filter_map(|line| parser.line(0.0, line)).last()
-    }
-}
-
 /// Parses the lines of one output stream of one life of a node.
 #[derive(Debug, Default)]
 pub(crate) struct TraceParser {

@@ -17,6 +17,7 @@ pub mod model;
 pub mod nemesis;
 mod open;
 pub mod oversized;
+pub mod printed;
 pub mod reader;
 pub mod recorder;
 pub mod refused;

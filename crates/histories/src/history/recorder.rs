@@ -24,6 +24,7 @@ use super::model::{Entry, Held};
 use super::nemesis::Event;
 pub use super::oversized::Deliverer;
 use super::oversized::{MAX_EVENT, Oversized};
+use super::printed::{FORBIDDEN, ForbiddenLine};
 use super::{Claim, Number, Outcome, Value, Version};
 
 /// A larger line buffer is freed after use; lines with snapshots may have megabytes.
@@ -292,6 +293,11 @@ impl Recorder {
     /// Records what a fault did to a node's machine.
     pub fn machine(&self, evidence: &MachineEvidence) -> u64 {
         self.of_harness(None, &serde_json::json!({ "f": machine::EVENT, "value": evidence }))
+    }
+
+    /// Records a line that `node` must not print.
+    pub fn forbidden(&self, node: &str, line: &ForbiddenLine) -> u64 {
+        self.of_harness(Some(node), &serde_json::json!({ "f": FORBIDDEN, "value": line }))
     }
 
     fn of_harness(&self, node: Option<&str>, event: &impl serde::Serialize) -> u64 {

@@ -25,7 +25,7 @@ use super::{
     ExitStatus, Launch, LogStats, NodeEvent, NodeSpec, NodeState, Signal, SignalEvidence, StopEvidence,
     UNBUFFERED, files, life, sleepers, stray, terminal, warden, watch,
 };
-use dataplane::log::Log;
+use dataplane::log::{Forbidden, Log};
 
 /// How long the warden may take to start, and to answer a start request. Far longer than a healthy machine needs.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
@@ -135,6 +135,7 @@ impl Cluster {
         *life = Life { stage: Stage::Starting, pid: life.pid, number, ..Life::default() };
         drop(life);
         let command = shell_words::join(&spec.argv);
+        known.log.begin_life();
         known.log.remark(&format!("starting: {command}"));
         let outcome = self.request_start(known, number, piped).and_then(|()| {
             let answered = |life: &Life| life.answer.is_some() || self.shared.check_open().is_err();
@@ -454,6 +455,13 @@ impl Cluster {
     /// The node's recent lines whose number is at least `number`, with the remarks of the harness.
     pub fn log_since(&self, node: &str, number: u64) -> Vec<super::LogLine> {
         self.shared.nodes.get(node).map(|node| node.log.since(number)).unwrap_or_default()
+    }
+
+    /// Searches all that the node prints from now on.
+    pub fn forbid_in_log(&self, node: &str, forbidden: Forbidden) {
+        if let Some(node) = self.shared.nodes.get(node) {
+            node.log.forbid(forbidden);
+        }
     }
 
     /// The amount of output of the node.

@@ -44,7 +44,7 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 pub use cpu_waits::CpuWaits;
-pub use dataplane::log::{LogLine, LogStats, LoggedError, MAX_LINE_BYTES, Mark, RING_LINES};
+pub use dataplane::log::{Forbidden, LogLine, LogStats, LoggedError, MAX_LINE_BYTES, Mark, RING_LINES};
 pub use error::{ClusterError, PortError};
 pub use handle::Cluster;
 pub use nix::sys::signal::Signal;
@@ -112,7 +112,7 @@ pub enum NodeEvent {
         asked: bool,
         /// Number of other processes of the node that still existed; 0 if `asked`.
         left_behind: usize,
-        /// Its last log lines, at most [`EXIT_LOG_LINES`].
+        /// The last [`EXIT_LOG_LINES`] lines of this process, after those that name an earlier panic.
         log_tail: Vec<String>,
     },
     /// A node tries to connect or send to one of the cluster's ports, possibly its own, at an address that is

@@ -105,7 +105,7 @@ fn finish_exit(shared: &ClusterState, id: &str, pid: Pid, status: ExitStatus, at
     };
     node.log.remark(&format!("ended, pid {pid}: {status}{rest}"));
     node.log.close_off();
-    let log_tail = node.log.tail(EXIT_LOG_LINES);
+    let log_tail = node.log.last_words(EXIT_LOG_LINES);
     // Fails only if the warden is gone, which the reading thread detects.
     let _ = shared.request(&Request::Collect { pid }, &[]);
     node.update(|life| life.stage = Stage::Ended(status));

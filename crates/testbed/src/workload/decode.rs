@@ -319,6 +319,12 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
             if let (Some(load), true) = (&load, protocol.is_some_and(|protocol| protocol.fails_over())) {
                 program::refuse_checks_of_nodes(&section, load);
             }
+            let is_unsearched = cluster.as_ref().is_some_and(|cluster| cluster.forbid_in_log.is_empty());
+            let asked = section.field(checks::FORBIDDEN_LINES.name);
+            if let Some(field) = asked.filter(|_| is_unsearched && sink.count() == 0) {
+                field
+                    .fail("has nothing to search for", "expected forbid-in-log = [\"^panic:\"] in [cluster]");
+            }
             sections::checks(&section, load.as_ref())
         });
 
@@ -351,6 +357,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     if workload.faults.iter().any(|fault| Harm::of(fault.f) == Some(Harm::LosesUnsynced)) {
         workload.imply_recovery(CheckMode::Required);
     }
+    workload.imply_checks_of_processes();
     if sink.count() == 0 {
         workload.resolved = resolved::resolved(&workload, root, workload_dir);
     }

@@ -92,6 +92,18 @@ impl Workload {
         }
     }
 
+    /// Adds the checks of every run, and the one that `forbid-in-log` asks for, unless the file gives them a mode.
+    fn imply_checks_of_processes(&mut self) {
+        let always = checks::CHECKS.iter().filter(|check| check.is_of_every_run);
+        let searched = !self.cluster.forbid_in_log.is_empty();
+        let of_logs = searched.then_some((checks::FORBIDDEN_LINES.name, CheckMode::Required));
+        for (implied, mode) in always.map(|check| (check.name, CheckMode::Optional)).chain(of_logs) {
+            if self.checks.iter().all(|(name, _)| name != implied) {
+                self.checks.push((implied.to_owned(), mode));
+            }
+        }
+    }
+
     /// A summary in one line: nodes, load, faults, checks and seed.
     pub fn summary(&self) -> String {
         let count = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
@@ -222,6 +234,8 @@ pub struct ClusterSpec {
     pub ready_within: Duration,
     /// `limits.log`: how much of a node's log is kept, in bytes.
     pub log_limit: u64,
+    /// `forbid-in-log`: what no line of a node's output may match.
+    pub forbid_in_log: Vec<regex::Regex>,
     /// `limits`: other resource limits of a node.
     pub limits: Limits,
     /// `uniform`: if a node delivers a message and crashes, the others must deliver it too.

@@ -10,10 +10,17 @@ use super::problem::Problem;
 use crate::history::machine::MachineEvidence;
 use crate::history::model::{Fault, History, Life, Logged, Starved};
 use crate::history::nemesis::{Edge, Event, Evidence, FaultChange};
+use crate::history::printed::{FORBIDDEN, ForbiddenLine};
 
 pub(super) fn add(history: &mut History, names: &mut Names, line: &RunLine) -> Result<(), Problem> {
     let time = line.time;
     let node = line.name("node", line.members.node, names)?;
+    if &*line.f == FORBIDDEN {
+        // Anything else is another tool's event of the same name.
+        let found = ForbiddenLine::deserialize(line.members.value.to_json()).ok().zip(node);
+        history.logged.extend(found.map(|(found, node)| found.logged_by(node)));
+        return Ok(());
+    }
     let Some(event) = event(&line.f, line.members.value.to_json())? else { return Ok(()) };
     match (event, node) {
         (Event::Run(run), _) => (history.contract, history.asked) = (run.contract, run.checks),

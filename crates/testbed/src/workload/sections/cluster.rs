@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use regex::Regex;
 use serde_json::json;
 
 use super::{is_plain_name, plain_name_schema, provision, size_schema, text_schema, truth_schema};
@@ -135,6 +136,11 @@ pub(in crate::workload) const KEYS: &[Key] = &[
         "folders that all nodes can write to, relative to the workload file; other changes are visible only to the node",
         || json!({ "type": "array", "items": { "type": "string" } }),
     ),
+    key(
+        "forbid-in-log",
+        "regular expressions, such as \"^panic:\"; a line of a node's output that matches one is a violation of `forbidden-lines`",
+        || json!({ "type": "array", "items": { "type": "string", "minLength": 1 } }),
+    ),
     key("limits", "what a node may use; one that exceeds `memory`, `processes`, `file` or `disk` is killed, and the run \
          ends with exit code 4", || table_schema(LIMITS, &[])).or("{}"),
 ];
@@ -164,6 +170,27 @@ fn limits(field: &Field<'_>) -> Option<(u64, Limits)> {
         disk: bytes("disk"),
     };
     Some((bytes("log")?, limits))
+}
+
+/// Reads `forbid-in-log`.
+fn patterns(field: &Field<'_>) -> Option<Vec<Regex>> {
+    let pattern = |item: &Field<'_>| {
+        let source = item.text()?;
+        if source.is_empty() {
+            item.fail(
+                "is empty, and so matches every line",
+                "expected a regular expression such as \"^panic:\"",
+            );
+        }
+        let refuse = |error: regex::Error| {
+            // The message has several lines; the last one is the reason.
+            let text = error.to_string();
+            let reason = text.lines().last().unwrap_or_default().trim().trim_start_matches("error: ");
+            item.fail("is not a regular expression", reason);
+        };
+        Regex::new(source).map_err(refuse).ok()
+    };
+    Some(field.items("regular expressions")?.iter().filter_map(pattern).collect())
 }
 
 fn reserved() -> Vec<&'static str> {
@@ -319,6 +346,7 @@ pub(in crate::workload) fn cluster(
         leader,
         ready_within: wait("ready-within").unwrap_or_default(),
         log_limit,
+        forbid_in_log: section.field("forbid-in-log").and_then(|field| patterns(&field)).unwrap_or_default(),
         limits,
         // Last, so that the other keys are validated too.
         nodes: nodes?,

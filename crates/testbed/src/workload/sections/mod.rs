@@ -110,8 +110,18 @@ pub(super) static CHECKS: LazyLock<Vec<Key>> = LazyLock::new(|| {
 });
 
 /// The checks that need not tell from a value which write it is of.
-const JUDGE_REPEATED_VALUES: [&str; 8] =
-    ["linearizability", "leader", "availability", "served", "always-served", "replies", "goals", "recovery"];
+const JUDGE_REPEATED_VALUES: [&str; 10] = [
+    "linearizability",
+    "leader",
+    "availability",
+    "served",
+    "always-served",
+    "replies",
+    "goals",
+    "recovery",
+    "crashes",
+    "forbidden-lines",
+];
 
 fn repeats_values(load: &LoadSpec) -> bool {
     load.inputs.values == Values::Small && load.kind.replica == Replica::Values

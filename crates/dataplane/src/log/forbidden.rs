@@ -1,0 +1,55 @@
+//! Lines that a node must not print. They are searched for as they arrive, since only a part of a log is kept.
+
+use histories::history::printed::{ForbiddenLine, without_colours};
+use regex::Regex;
+
+/// How much of the end of a part of a split line is searched again with the next part, in bytes.
+const OVERLAP_BYTES: usize = 1024;
+/// How much of a line is reported before the match, and from its start on, in bytes.
+const SHOWN_BYTES: usize = 256;
+
+/// The patterns, and who is told of a match.
+pub struct Forbidden {
+    pub patterns: Vec<Regex>,
+    pub listener: Box<dyn Fn(ForbiddenLine) + Send + Sync>,
+}
+
+/// Searches one output stream of one life of a node. Only the first match of each pattern is reported.
+#[derive(Debug, Default)]
+pub(super) struct Search {
+    /// The indices of the patterns that have matched.
+    matched: Vec<usize>,
+    /// The end of the previous part, if the line is split.
+    before: String,
+}
+
+impl Search {
+    /// Takes the next line, or a part of one, which `is_last` if the line ends with it.
+    pub(super) fn part(&mut self, forbidden: &Forbidden, at_s: f64, part: &str, is_last: bool) {
+        let mut text = without_colours(part);
+        // `^` and `$` must match only at the ends of the whole line: the search starts after the first character of a
+        // continued part, and an unfinished one gets a character that `.` does not match.
+        let from = self.before.chars().next().map_or(0, char::len_utf8);
+        if from > 0 {
+            text = (std::mem::take(&mut self.before) + &*text).into();
+        }
+        if !is_last {
+            self.before = text[boundary(&text, text.len().saturating_sub(OVERLAP_BYTES))..].to_owned();
+            text.to_mut().push('\n');
+        }
+        for (index, pattern) in forbidden.patterns.iter().enumerate() {
+            let Some(found) = pattern.find_at(&text, from).filter(|_| !self.matched.contains(&index)) else {
+                continue;
+            };
+            self.matched.push(index);
+            let start = boundary(&text, found.start().saturating_sub(SHOWN_BYTES));
+            let shown = text[start..boundary(&text, found.start() + SHOWN_BYTES)].trim_end().to_owned();
+            (forbidden.listener)(ForbiddenLine::new((at_s * 1e3) as u64, shown, pattern.as_str().to_owned()));
+        }
+    }
+}
+
+/// The last boundary of characters up to the byte `at`.
+fn boundary(text: &str, at: usize) -> usize {
+    (0..=at.min(text.len())).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0)
+}

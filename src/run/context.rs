@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::interrupt::Interrupt;
 use super::jail::Hosts;
 use super::machines::NodeMachines;
 use super::outages::Outages;
@@ -133,6 +134,8 @@ pub struct RunContext {
     pub runtime: tokio::runtime::Handle,
     /// How long a node may take to answer.
     pub ready_within: Duration,
+    /// Whether the run was asked to end.
+    pub interrupt: Interrupt,
 }
 
 impl RunContext {
@@ -190,6 +193,8 @@ impl RunContext {
 
     /// Records and displays the exit of a node's process.
     pub fn note_exit(&self, node: &str, exit: &Exit, expected: bool) {
+        // Schedulers such as Slurm send SIGTERM to the nodes as well as to the harness.
+        let expected = expected || self.interrupt.asked();
         self.readiness.ended(node);
         self.outages.note(&[node], false, Instant::now());
         if let Some(place) = self.targets.place_of(node) {

@@ -224,6 +224,7 @@ fn assemble(
         clients: workload.load.clients,
         runtime: runtime.handle().clone(),
         ready_within: workload.cluster.ready_within,
+        interrupt: options.interrupt.clone(),
     });
     let messages = MessageLog::start(&shared, &folder.messages()).map_err(SetupError::Folder)?;
     let waits = runtime.spawn(starved::watch(Arc::clone(&shared), ids.clone()));

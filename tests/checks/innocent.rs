@@ -312,7 +312,8 @@ fn keys_that_clients_did_not_write_are_ignored() {
 #[test]
 fn a_history_with_nothing_to_check_is_unknown() {
     let empty = history("disk").agree(&[]);
-    for check in CHECKS.iter().filter(|check| check.plain.is_none()) {
+    // That processes keep running shows without any operation.
+    for check in CHECKS.iter().filter(|check| check.plain.is_none() && !check.is_of_every_run) {
         let result = check.check(&empty.parse());
         assert_eq!(result.verdict, Verdict::Unknown, "{}", check.name);
         // It names a setting or a command that changes this.

@@ -13,6 +13,7 @@ mod common;
 mod convert;
 mod corpus;
 mod counted;
+mod crashes;
 mod direct;
 mod downtime;
 mod events;

@@ -2,7 +2,52 @@
 
 use harness::history::reader;
 
-use crate::support::{Spec, python};
+use crate::support::{Spec, check, python};
+
+/// B prints `first` in its first process, and runs `again` in the later ones. Only 1 KiB of its log is kept.
+fn restarted(first: &str, again: &str) -> Spec {
+    let script =
+        format!("if [ {{{{ id }}}} != B ]; then :; elif mkdir life 2>&-; then {first}; else {again}; fi");
+    let spec = Spec {
+        head: format!("sh -c '{script}; exec \"$@\"' sh {{{{ node }}}}"),
+        cluster: "limits = { log = \"1KiB\" }\nforbid-in-log = [\"^panic: old\"]",
+        load: "rate = 20\nduration = \"500ms\"",
+        settle: "100ms",
+        checks: "availability = \"reported\"",
+        ..Spec::new("restarted")
+    };
+    spec.fault("0s", "10ms", "kill = \"B\"")
+}
+
+#[test]
+fn an_abort_is_shown_with_its_panic_however_long_the_stack_and_a_forbidden_line_however_late() {
+    let spec =
+        restarted("seq 2000; echo panic: old", "echo panic: new; seq -f \" frame%g\" 2000; kill -ABRT $$");
+    let (lab, ended) = spec.run_with(&[]);
+    assert!(!ended.expect_code(1).stdout.contains("frame2000"), "{}", ended.stdout);
+    let results = lab.last_results();
+    let story = |name: &str| check(&results, name)["violations"][0]["story"].as_str().unwrap().to_owned();
+    assert!(story("crashes").ends_with("(SIGABRT). The last error in its log is `panic: new`."), "{results}");
+    assert!(story("forbidden-lines").starts_with("B printed `panic: old`"), "{results}");
+    assert!(std::fs::read_to_string(lab.folder().join("junit.xml")).unwrap().contains("panic: new"));
+}
+
+#[test]
+fn a_crash_is_not_explained_by_the_log_of_an_earlier_process() {
+    let results = restarted("echo panic: survived", "kill -ABRT $$").run().1.expect_code(1).json();
+    let story = check(&results, "crashes")["violations"][0]["story"].as_str().unwrap();
+    assert!(story.ends_with("It logged nothing."), "{story}");
+    assert_eq!(check(&results, "forbidden-lines")["verdict"], "valid");
+}
+
+#[test]
+fn a_node_may_listen_on_another_of_its_addresses_after_a_restart() {
+    let moved = restarted(":", "set -- \"$@\" --host {{ host }}");
+    let spec = Spec { checks: "convergence = \"optional\"", settle: "20s", ..moved };
+    let results = spec.run().1.json();
+    assert_eq!(check(&results, "crashes")["verdict"], "valid", "{results}");
+    assert_ne!(check(&results, "convergence")["verdict"], "invalid", "{results}");
+}
 
 #[test]
 #[ignore = "slow tier: needs python3"]
@@ -35,7 +80,8 @@ fn an_unexpected_exit_is_reported_and_the_heal_restarts_the_node() {
     let ended_ns = lives[0].ended_ns.unwrap();
     assert!(ended_ns < heal_ns && lives[1].started_ns >= heal_ns && lives[1].ready_ns.is_some(), "{lives:?}");
     assert!(history.final_snapshots().contains_key("B"));
-    ended.expect_code(0);
+    ended.expect_code(1);
+    assert_eq!(check(&results, "crashes")["violations"][0]["kind"], "ended");
 }
 
 #[test]

@@ -29,7 +29,7 @@ fn notes(results: &Json) -> String {
 fn a_node_that_never_syncs_survives_a_kill_but_not_a_power_loss() {
     let spec = writing("unsynced").bug("no-fsync");
     let killed = spec.clone().fault("1s", "100ms", "kill = \"all\"").run().1.expect_code(0).json();
-    assert!(killed["fsync_tested"] == false && killed["checks"].as_array().unwrap().len() == 1);
+    assert!(killed["fsync_tested"] == false && !killed["checks"].to_string().contains("recovery"));
     // What is not synced stays so across the kill.
     let both = spec.fault("500ms", "700ms", "kill = \"all\"").fault("1s", "100ms", "power-loss = \"all\"");
     let results = both.run().1.expect_code(1).json();

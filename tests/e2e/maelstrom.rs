@@ -101,7 +101,8 @@ fn an_unknown_destination_gets_a_sentence() {
 #[test]
 fn a_crash_gets_a_sentence_with_the_last_lines() {
     let ended = script(&format!("{INIT_OK}; read -r line; echo 'KeyError: 7' >&2; exit 3"));
-    expect(&ended, 255, "n0 crashed (exit code 3: KeyError: 7)");
+    expect(&ended, 255, "ended: n0; seen by crashes");
+    expect(&ended, 255, "KeyError: 7");
 }
 
 #[test]

@@ -175,6 +175,7 @@ fn values() {
             "nodes = [\"A\", \"B\", \"C\"]\nlimits = { log = 16 }",
             "nodes = [\"A\", \"B\", \"C\"]\nlimits = { log = \"16 stones\" }",
             "nodes = [\"A\", \"B\", \"C\"]\nready-within = \"1ms\"",
+            "nodes = [\"A\", \"B\", \"C\"]\nforbid-in-log = [\"panic(\", \"\"]",
         ],
     );
     page.edits(
@@ -188,7 +189,13 @@ fn values() {
     );
     page.edits(
         "convergence = \"required\"",
-        &["convergance = \"required\"", "convergence = \"requird\"", "convergence = true", ""],
+        &[
+            "convergance = \"required\"",
+            "convergence = \"requird\"",
+            "convergence = true",
+            "forbidden-lines = \"required\"",
+            "",
+        ],
     );
     let names: Vec<&str> = harness::check::CHECKS.iter().map(|check| check.name).collect();
     insta::assert_snapshot!("values", page.0.replace(&harness::check::list(&names), "(all of them)"));

@@ -311,7 +311,7 @@ fn overrides_override() {
     assert_eq!(workload.cluster.port, Some(9000));
     assert_eq!(workload.seed, 7);
     assert_eq!(workload.vars["node"], "/bin/sh -c true");
-    assert_eq!(workload.checks.len(), 2);
+    assert_eq!(workload.checks.len(), 3);
 }
 
 /// If the old leader returns before the election deadline, failover is not tested.

@@ -455,6 +455,25 @@ mod tests {
     }
 
     #[test]
+    fn a_pattern_matches_whole_lines_without_their_colours_however_they_are_split() {
+        let matches = |pattern: &str, output: &str| {
+            let (fixture, (sender, found)) = (fixture(0), std::sync::mpsc::channel());
+            let listener = Box::new(move |line| sender.send(line).unwrap());
+            fixture.log.forbid(Forbidden { patterns: vec![regex::Regex::new(pattern).unwrap()], listener });
+            let mut out = Lines::new(Mark::Out);
+            out.push(&fixture.log, output.as_bytes());
+            out.finish(&fixture.log);
+            found.try_iter().count()
+        };
+        let after = |bytes: usize| "x".repeat(bytes) + "panic: gap\n";
+        assert_eq!(matches("^panic:", "panic: 1\npanic: 2\n"), 1);
+        assert_eq!(matches("^panic: 1$", "ok\n\x1b[31mpanic:\x1b[0m 1"), 1);
+        assert_eq!(matches("^panic:", &after(MAX_LINE_BYTES)), 0);
+        assert_eq!(matches("x$", &after(MAX_LINE_BYTES)), 0);
+        assert_eq!(matches("panic: gap$", &after(MAX_LINE_BYTES - 3)), 1);
+    }
+
+    #[test]
     fn a_write_error_does_not_stop_reading_the_output() {
         let mut fixture = fixture(1000);
         let reader = File::open(&fixture.path).unwrap();

@@ -44,7 +44,16 @@ pub static BANK: Load = Load {
         let has_moved = |place| OPEN.input.member(op.output(), place) != Value::int(FIRST_BALANCE);
         *op.f == *READ.name && (0..ACCOUNTS.len()).any(has_moved)
     },
-    checks: &["availability", "served", "always-served", "recovery", "bank", "bank-total"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "bank",
+        "bank-total",
+    ],
     ..Load::DEFAULT
 };
 

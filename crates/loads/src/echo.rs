@@ -19,7 +19,17 @@ pub static ECHO: Load = Load {
     replica: Replica::Nothing,
     // Nothing is stored.
     shows_change: |_| true,
-    checks: &["availability", "served", "always-served", "replies", "goals", "recovery", "echo"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "replies",
+        "goals",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "echo",
+    ],
     describe,
     ..Load::DEFAULT
 };

@@ -28,7 +28,16 @@ pub static LOCK: Load = Load {
     replica: Replica::Nothing,
     // Nothing reads a lock. A system that forgets its holder lets the next client in, which the checks find.
     shows_change: |_| true,
-    checks: &["availability", "served", "always-served", "recovery", "lock", "fencing"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "lock",
+        "fencing",
+    ],
     ..Load::DEFAULT
 };
 

@@ -22,7 +22,16 @@ pub static LOG: Load = Load {
     final_ops: |topic, _| vec![Invoke::new(&HISTORY, topic, Value::Nil)],
     replica: Replica::Logs,
     shows_change: |op| !op.shown_entries().is_empty(),
-    checks: &["leader", "availability", "served", "always-served", "recovery", "log"],
+    checks: &[
+        "leader",
+        "availability",
+        "served",
+        "always-served",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "log",
+    ],
     describe,
     ..Load::DEFAULT
 };

@@ -74,6 +74,8 @@ pub static REGISTER: Load = Load {
         "replies",
         "goals",
         "recovery",
+        "crashes",
+        "forbidden-lines",
         "linearizability",
         "sequential",
         "causal-convergence",
@@ -94,6 +96,8 @@ pub static REGISTER: Load = Load {
             "replies",
             "goals",
             "recovery",
+            "crashes",
+            "forbidden-lines",
         ],
     )],
     ..Load::DEFAULT

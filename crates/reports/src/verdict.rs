@@ -149,14 +149,14 @@ pub fn conclude(
 /// Whether the check, one of `checks`, makes the run inconclusive. An optional one does so only if no other check was
 /// decided: such a run has shown nothing.
 pub fn is_open(check: &CheckRow, checks: &[CheckRow]) -> bool {
-    let judges_answers = |name: &str| checks::find(name).is_none_or(|check| !check.must_see.is_empty());
+    // That nodes ran says nothing about their answers.
     let is_decided = |check: &CheckRow| {
-        check.mode != CheckMode::Reported && check.verdict != Verdict::Unknown && judges_answers(&check.name)
+        check.mode != CheckMode::Reported && check.verdict != Verdict::Unknown && !check.is_of_processes()
     };
     check.verdict == Verdict::Unknown
         && match check.mode {
             CheckMode::Required | CheckMode::ExpectedToFail => true,
-            CheckMode::Optional => !checks.iter().any(is_decided),
+            CheckMode::Optional => check.is_of_every_run() || !checks.iter().any(is_decided),
             CheckMode::Reported => false,
         }
 }

@@ -98,7 +98,8 @@ pub struct Hosts {
     lockable: BTreeSet<PathBuf>,
     /// Notes for the report.
     notes: BTreeSet<String>,
-    held: Vec<(Host, PathBuf)>,
+    /// By node, each with its folder.
+    held: BTreeMap<String, (Host, PathBuf)>,
 }
 
 impl Hosts {
@@ -154,7 +155,7 @@ impl Hosts {
                 }
                 jail.machine.extend(host.paths());
                 jail.alone = true;
-                self.held.push((host, machine));
+                self.held.insert(home.name, (host, machine));
             }
             Err(error) => {
                 self.notes.insert(format!(
@@ -163,6 +164,11 @@ impl Hosts {
             }
         }
         Ok(())
+    }
+
+    /// Ends what the kernel keeps for a node that is down, as a reboot does.
+    pub fn reboot(&self, node: &str) -> io::Result<()> {
+        self.held.get(node).map_or(Ok(()), |(host, _)| host.reboot())
     }
 
     /// Determined for the first node only: all are started in the same way.
@@ -211,7 +217,7 @@ impl Hosts {
 
 impl Drop for Hosts {
     fn drop(&mut self) {
-        for (host, folder) in self.held.drain(..) {
+        for (host, folder) in std::mem::take(&mut self.held).into_values() {
             drop(host);
             sandbox::tidy(&folder);
         }

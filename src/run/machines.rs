@@ -9,7 +9,7 @@ use tracer::{Loss, LostFile, LostName, Traced, Tracer};
 
 use crate::cluster::NodeSpec;
 use crate::fault::files::{Damage, Root};
-use crate::history::machine::{LostBytes, Seen};
+use crate::history::machine::{Harm, LostBytes, Seen};
 use crate::history::sent::word_of;
 use crate::load::WrittenValues;
 use crate::sandbox;
@@ -152,6 +152,16 @@ impl NodeMachines {
             names: names.iter().take(MAX_LISTED).map(undone).collect(),
         })
     }
+}
+
+/// A note for the report, if a power loss cannot be a whole reboot.
+pub fn note_on_reboots(workload: &Workload, specs: &[NodeSpec]) -> Option<String> {
+    let loses_power = workload.faults.iter().any(|fault| Harm::of(fault.f) == Some(Harm::LosesUnsynced));
+    let is_shared = |spec: &NodeSpec| workload.cluster.nodes.contains(&spec.id) && !spec.jail.is_alone();
+    (loses_power && specs.iter().any(is_shared)).then(|| {
+        "the nodes had no namespaces of their own, so their `boot_id`, System V objects and message queues outlasted a power loss"
+            .to_owned()
+    })
 }
 
 /// The words of the written values that `bytes` has, as text or as binary numbers.

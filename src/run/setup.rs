@@ -202,7 +202,8 @@ fn assemble(
     progress.event(&RunEvent::Phase(Phase::Setup));
     let (mut specs, hosts) = specs(workload, options, folder, &ports, &network, &targets)?;
     let node_machines = NodeMachines::prepare(workload, &mut specs).map_err(SetupError::harness)?;
-    let notes = hosts.notes(workload);
+    let mut notes = hosts.notes(workload);
+    notes.extend(super::machines::note_on_reboots(workload, &specs));
     let (outbox, events) = mpsc::channel();
     let launch = Launch { run_id: workload.name.clone(), epoch: recorder.clock(), program: None };
     let cluster = Cluster::launch(launch, specs, outbox).map_err(SetupError::harness)?;

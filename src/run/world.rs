@@ -257,7 +257,11 @@ impl Machines for RealWorld {
         // Sending fails once the nemesis has ended.
         let reached =
             move |path: PathBuf| drop(nemesis.send(Message::ReachedSync { fault, node, path: shown(&path) }));
-        tracer.stall_at_sync(at.number, Box::new(matches), Box::new(reached));
+        tracer.stall_at_sync(fault, at.number, Box::new(matches), Box::new(reached));
+    }
+
+    fn remove_trap(&mut self, node: &str, fault: u64) {
+        self.tracer(node).into_iter().for_each(|tracer| tracer.remove_trap(fault));
     }
 
     fn release_syncs(&mut self, node: &str) {
@@ -265,7 +269,11 @@ impl Machines for RealWorld {
     }
 
     fn lose_power(&mut self, node: &str, torn: Option<u64>) -> Result<Seen, String> {
-        let RunContext { machines, targets, recorder, .. } = &*self.shared;
+        let RunContext { cluster, hosts, machines, targets, recorder, .. } = &*self.shared;
+        hosts
+            .reboot(node)
+            .map_err(|error| format!("the shared memory of {node} could not be ended: {error}"))?;
+        cluster.renew_boot_id(node).map_err(|error| error.to_string())?;
         machines.lose_power(node, torn, targets.written(), recorder.clock())
     }
 

@@ -57,6 +57,21 @@ fn a_power_loss_takes_what_was_not_synced_and_a_node_that_needs_it_does_not_star
 }
 
 #[test]
+#[ignore = "slow tier: needs user namespaces and ipcmk"]
+fn a_power_loss_is_a_reboot_and_a_kill_is_not() {
+    require("ipcmk");
+    let script = "echo $(cat /proc/sys/kernel/random/boot_id) $(ipcs | grep -c ^0x) >> boots; sync boots; ipcmk -M 1 -S 1 -Q";
+    let spec = Spec { load: "rate = 100\nduration = \"6s\"", ..after(script, writing("reboot")) };
+    let spec = spec.fault("1s", "10ms", "power-loss = \"B\"").fault("4s", "10ms", "kill = \"B\"");
+    let (lab, ended) = spec.run();
+    ended.expect_code(0);
+    let text = std::fs::read_to_string(lab.folder().join("nodes/B/boots")).unwrap();
+    let (ids, objects): (Vec<&str>, Vec<&str>) = text.lines().filter_map(|line| line.split_once(' ')).unzip();
+    assert_eq!(objects, ["0", "0", "3"]);
+    assert!(ids[0] != ids[1] && ids[1] == ids[2] && ids[0].len() == ids[1].len(), "{text}");
+}
+
+#[test]
 #[ignore = "slow tier: needs writes before a fault"]
 fn a_power_loss_waits_for_its_sync_and_says_if_none_comes() {
     let at_sync = |path: &str| {

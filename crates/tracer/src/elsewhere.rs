@@ -44,10 +44,15 @@ impl Tracer {
 
     pub fn stall_at_sync(
         &self,
+        _id: u64,
         _number: u64,
         _matches: Box<dyn Fn(&Path) -> bool + Send>,
         _reached: Box<dyn FnOnce(PathBuf) + Send>,
     ) {
+        match self.0 {}
+    }
+
+    pub fn remove_trap(&self, _id: u64) {
         match self.0 {}
     }
 

@@ -25,6 +25,7 @@ use super::{
     ExitStatus, Launch, LogStats, NodeEvent, NodeSpec, NodeState, Signal, SignalEvidence, StopEvidence,
     UNBUFFERED, files, life, sleepers, stray, terminal, warden, watch,
 };
+use crate::sandbox::Jail;
 use dataplane::log::Log;
 
 /// How long the warden may take to start, and to answer a start request. Far longer than a healthy machine needs.
@@ -132,7 +133,8 @@ impl Cluster {
             }
         };
         let number = if life.stage == Stage::Never { 0 } else { life.number + 1 };
-        *life = Life { stage: Stage::Starting, pid: life.pid, number, ..Life::default() };
+        let boot_id = life.boot_id.take();
+        *life = Life { stage: Stage::Starting, pid: life.pid, number, boot_id, ..Life::default() };
         drop(life);
         let command = shell_words::join(&spec.argv);
         known.log.remark(&format!("starting: {command}"));
@@ -184,13 +186,14 @@ impl Cluster {
         let heard = spec.console.clone().map(|console| (console, life));
         let drain = Drain::start(&spec.id, Arc::clone(&node.log), out, err, heard).map_err(failed)?;
         node.lock().drain = Some(drain);
+        let boot_id = node.lock().boot_id.clone();
         let start = Request::Start {
             node: spec.id.clone(),
             argv: spec.argv.clone(),
             env: environment(spec, &self.shared.mark, is_terminal),
             cwd: spec.cwd.clone().into_os_string(),
             links: spec.links.clone(),
-            jail: Box::new(spec.jail.clone()),
+            jail: Box::new(Jail { boot_id, ..spec.jail.clone() }),
             traced: spec.tracer.as_ref().map(|(_, traced)| *traced),
         };
         let (stdin, out_writer) = piped.unwrap_or((stdin, out_writer));
@@ -200,6 +203,17 @@ impl Cluster {
         let fds: Vec<_> = stdio.iter().chain(&entrance).map(OwnedFd::as_raw_fd).collect();
         let sent = self.shared.request(&start, &fds);
         sent.map_err(|_| self.shared.check_open().err().unwrap_or(ClusterError::WardenLost))
+    }
+
+    /// From its next start on, a node with a /proc of its own reads another `boot_id` there.
+    ///
+    /// # Errors
+    /// There is no such node, or the kernel gives no id.
+    pub fn renew_boot_id(&self, node: &str) -> Result<(), ClusterError> {
+        let id = std::fs::read_to_string("/proc/sys/kernel/random/uuid");
+        let id = id.map_err(|error| ClusterError::Io { node: node.to_owned(), error })?;
+        self.shared.node(node)?.lock().boot_id = Some(id);
+        Ok(())
     }
 
     /// Sends a signal to the node's process group, then to its processes outside the group.

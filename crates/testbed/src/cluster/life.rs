@@ -56,6 +56,8 @@ pub(crate) struct Life {
     pub(crate) drain: Option<Drain>,
     /// Number of earlier lives.
     pub(crate) number: u64,
+    /// The id of its machine's current boot, once that was rebooted.
+    pub(crate) boot_id: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -72,9 +72,11 @@ pub trait Machines: Send {
     fn stall_syncs(&mut self, node: &str);
     /// The same from one of its coming syncs on; [`Message::ReachedSync`] then reports it for the fault with this number.
     fn stall_at_sync(&mut self, node: &str, at: &AtSync, fault: u64);
-    /// Undoes both.
+    /// That fault waits no longer for a sync of `node`.
+    fn remove_trap(&mut self, node: &str, fault: u64);
+    /// Lets its syncs return again.
     fn release_syncs(&mut self, node: &str);
-    /// Takes from a node that is down what it has not synced. The error says why that failed.
+    /// Takes from a node that is down what it has not synced, and all else that a reboot ends. The error says why that failed.
     fn lose_power(&mut self, node: &str, torn: Option<u64>) -> Result<Seen, String>;
     /// Damages a file of a node that is down; `None`: it has no such file.
     fn damage(&mut self, node: &str, damage: &Damage) -> Result<Option<Seen>, String>;

@@ -25,7 +25,7 @@ pub fn enter(jail: &Jail, group: Option<&Group>, cwd: &Path) -> io::Result<()> {
     // All are opened before the first is joined, as the paths may be invalid in another mount namespace.
     spaces.iter().try_for_each(|space| nix::sched::setns(space, nix::sched::CloneFlags::empty()))?;
     if jail.is_alone() {
-        namespaces::enter(jail.room.as_ref(), limits)?;
+        namespaces::enter(jail, limits)?;
     }
     if !spaces.is_empty() || jail.is_alone() {
         // The old working directory still refers to the former mount.

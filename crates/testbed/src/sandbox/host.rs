@@ -17,7 +17,7 @@ use super::jail::WRITTEN;
 use super::mounts::{attach, clone_tree, hide, mount_at};
 use super::overlay::{WORK, cover, enter_root};
 use super::writable::{self, Mount};
-use super::{Host, HostConfig, cgroup, common_locks, separate};
+use super::{Host, HostConfig, cgroup, common_locks, reboot, separate};
 
 /// From linux/sched.h; missing in the nix crate. Linux 5.6.
 const CLONE_NEWTIME: CloneFlags = CloneFlags::from_bits_retain(libc::CLONE_NEWTIME);
@@ -81,9 +81,7 @@ fn mount_all(home: &HostConfig) -> io::Result<Vec<PathBuf>> {
 }
 
 fn attach_all(places: &[(OwnedFd, &PathBuf, bool)]) -> io::Result<()> {
-    let nothing: Option<&str> = None;
-    // Message queues are visible by name (mq_overview(7)).
-    let _ = mount(Some("mqueue"), "/dev/mqueue", Some("mqueue"), MsFlags::empty(), nothing);
+    reboot::show_queues();
     places.iter().try_for_each(|(tree, place, is_dir)| mount_at(tree, place, *is_dir))
 }
 

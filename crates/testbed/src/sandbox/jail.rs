@@ -41,6 +41,8 @@ pub struct Jail {
     pub own: Vec<PathBuf>,
     /// Whether it sees only its own processes. Always the case with a `room`.
     pub alone: bool,
+    /// What it reads as the id of the current boot, if it is alone; `None`: that of this machine.
+    pub boot_id: Option<String>,
     /// Resource limits.
     pub limits: Limits,
 }
@@ -81,6 +83,7 @@ pub struct HostConfig {
 /// A node's namespaces besides its network. They exist as long as this value, or a process in them.
 #[derive(Debug, Default)]
 pub struct Host {
+    /// The first two are those of mounts and of IPC.
     pub(super) spaces: Vec<File>,
     /// Prevent nodes from seeing each other's locks.
     pub(super) _locks: Vec<File>,

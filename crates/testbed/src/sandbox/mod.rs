@@ -51,6 +51,8 @@ mod namespaces;
 #[cfg(target_os = "linux")]
 mod overlay;
 pub mod reach;
+#[cfg(target_os = "linux")]
+mod reboot;
 pub mod run_network;
 #[cfg(target_os = "linux")]
 mod separate;
@@ -84,6 +86,14 @@ impl Host {
             let _ = home;
             Err(io::Error::new(io::ErrorKind::Unsupported, "only Linux has namespaces"))
         }
+    }
+
+    /// Ends its System V objects and POSIX message queues, as a reboot does. No process may be left in it.
+    pub fn reboot(&self) -> io::Result<()> {
+        #[cfg(target_os = "linux")]
+        return reboot::renew_ipc(self);
+        #[cfg(not(target_os = "linux"))]
+        Ok(())
     }
 }
 

@@ -30,7 +30,7 @@ use nix::unistd::{ForkResult, Gid, Pid, Uid, fork};
 
 use super::descriptors::close_all_but;
 use super::log::log_error;
-use super::{NodeView, reach, view};
+use super::{Jail, NodeView, reach, reboot, view};
 
 /// Upper bound of capability numbers; dropping an unknown capability fails harmlessly.
 const CAPABILITIES: libc::c_ulong = 64;
@@ -44,14 +44,15 @@ type GroupTrees = Vec<(OwnedFd, PathBuf)>;
 ///
 /// # Errors
 /// A namespace cannot be set up. In that case this returns in the keeper or the init, which must then exit.
-pub(super) fn enter(room: Option<&NodeView>, limits: GroupTrees) -> io::Result<()> {
+pub(super) fn enter(jail: &Jail, limits: GroupTrees) -> io::Result<()> {
+    let room = jail.room.as_ref();
     let (mapped, mut map) = io::pipe()?;
     let (status, tell) = io::pipe()?;
     ignore_signals();
     match fork_into_namespaces(room)? {
         None => {
             drop((map, status));
-            run_init(room, limits, mapped, tell)
+            run_init(jail, limits, mapped, tell)
         }
         Some(init) => {
             drop((mapped, tell));
@@ -110,11 +111,12 @@ fn map_ids(init: Pid, room: &NodeView) -> io::Result<()> {
 
 /// Runs the init, which forks the node.
 fn run_init(
-    room: Option<&NodeView>,
+    jail: &Jail,
     limits: GroupTrees,
     mut mapped: io::PipeReader,
     mut tell: io::PipeWriter,
 ) -> io::Result<()> {
+    let room = jail.room.as_ref();
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     // Fails at the end of the file: the keeper has died.
     mapped.read_exact(&mut [0])?;
@@ -126,6 +128,9 @@ fn run_init(
     match room {
         Some(room) => view::build(room, &limits)?,
         None => view::show_processes(),
+    }
+    if let Some(id) = &jail.boot_id {
+        reboot::show_boot_id(id).map_err(|error| log_error("cannot have a new boot_id", error))?;
     }
     // SAFETY: this process is single-threaded.
     match unsafe { fork() }? {

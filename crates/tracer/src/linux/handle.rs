@@ -69,17 +69,24 @@ impl Tracer {
     }
 
     /// Stalls from the sync with this number on, where 1 is the next. Only those count whose path `matches`; that of sync(2) is
-    /// `/`. Then `reached` gets the path, on a thread of its own. `matches` must not use this tracer.
+    /// `/`. Then `reached` gets the path, on a thread of its own. `matches` must not use this tracer. Several such traps can wait
+    /// at once, also across a power loss, each with an `id` of the caller's choice.
     pub fn stall_at_sync(
         &self,
+        id: u64,
         number: u64,
         matches: Box<dyn Fn(&Path) -> bool + Send>,
         reached: Box<dyn FnOnce(PathBuf) + Send>,
     ) {
-        let _ = self.order(move |tracer| tracer.drive.gate().stall_at(number, matches, reached));
+        let _ = self.order(move |tracer| tracer.drive.gate().stall_at(id, number, matches, reached));
     }
 
-    /// Undoes [`stall_syncs`](Self::stall_syncs) and [`stall_at_sync`](Self::stall_at_sync).
+    /// Undoes [`stall_at_sync`](Self::stall_at_sync), if that sync has not come yet.
+    pub fn remove_trap(&self, id: u64) {
+        let _ = self.order(move |tracer| tracer.drive.gate().remove_trap(id));
+    }
+
+    /// Ends the stall.
     pub fn release_syncs(&self) {
         let _ = self.order(|tracer| {
             tracer.drive.gate().release();

@@ -116,6 +116,7 @@ fn a_stall_begins_at_a_chosen_sync() {
     let puppet = node.puppet();
     let (tell, told) = mpsc::channel();
     node.tracer.stall_at_sync(
+        0,
         2,
         Box::new(|path| path.ends_with("wal")),
         Box::new(move |path| tell.send(path).unwrap()),
@@ -127,6 +128,42 @@ fn a_stall_begins_at_a_chosen_sync() {
     assert_eq!(told.recv_timeout(PATIENCE), Ok(node.path("wal")));
     node.cut();
     assert_eq!((puppet.next(), node.read("wal").unwrap()), (None, "1".into()));
+}
+
+#[test]
+fn traps_count_for_themselves_and_outlast_a_power_loss() {
+    let node = Node::new(DISK);
+    let (tell, told) = mpsc::channel();
+    for (id, number) in [(0, 2), (1, 1), (2, 1)] {
+        let tell = tell.clone();
+        node.tracer.stall_at_sync(id, number, Box::new(|_| true), Box::new(move |_| tell.send(id).unwrap()));
+    }
+    node.tracer.remove_trap(2);
+    drop(tell);
+    for id in [1, 0] {
+        let puppet = node.puppet();
+        puppet.send(&format!("call {SYS_fsync} {}", puppet.open("wal", 0)));
+        assert_eq!(told.recv_timeout(PATIENCE), Ok(id));
+        node.cut();
+    }
+    assert_eq!(told.recv_timeout(PATIENCE), Err(mpsc::RecvTimeoutError::Disconnected));
+}
+
+#[test]
+fn a_file_that_comes_back_has_its_attributes() {
+    let node = Node::new(DISK);
+    let puppet = node.puppet();
+    let fd = puppet.store("state", "1");
+    puppet.call(libc::SYS_fsetxattr, &format!("{fd} 'user.sum 'abc 3 0"));
+    puppet.call(libc::SYS_fchmod, &format!("{fd} {}", 0o440));
+    puppet.sync(fd);
+    puppet.call(SYS_unlink, "'state");
+    assert_eq!(node.cut().names, [LostName::Removed(node.path("state"))]);
+    assert_eq!(node.puppet().attempt(libc::SYS_getxattr, "'state 'user.sum 0 0"), 3);
+    assert_eq!(
+        std::os::unix::fs::MetadataExt::mode(&fs::metadata(node.path("state")).unwrap()) & 0o777,
+        0o440
+    );
 }
 
 #[test]

@@ -35,7 +35,12 @@ fn loses(way: &str, moment: Moment, torn: Option<u64>) -> bool {
     let (tell, reached) = mpsc::channel();
     let (Moment::Sync(count) | Moment::Records(count)) = moment;
     if let Moment::Sync(number) = moment {
-        node.tracer.stall_at_sync(number, Box::new(|_| true), Box::new(move |_| tell.send(()).unwrap_or(())));
+        node.tracer.stall_at_sync(
+            0,
+            number,
+            Box::new(|_| true),
+            Box::new(move |_| tell.send(()).unwrap_or(())),
+        );
     }
     let writer = node.start(programs::command(way));
     let mut acknowledged = Vec::new();

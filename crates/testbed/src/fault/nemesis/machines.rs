@@ -51,7 +51,10 @@ impl<W: World> Nemesis<W> {
         stalled.evidence.waited_ms = Some(stalled.evidence.waited_ms.unwrap_or(0) + waited);
         (stalled.awaits_sync, stalled.reached) = (false, Some(reached));
         if let Some(machines) = &mut self.machines {
-            self.schedule[fault].target.iter().for_each(|node| machines.stall_syncs(node));
+            for node in &self.schedule[fault].target {
+                machines.remove_trap(node, id);
+                machines.stall_syncs(node);
+            }
         }
         self.tasks.push(Reverse((now + STALL, Task::Strike(fault))));
     }
@@ -72,7 +75,10 @@ impl<W: World> Nemesis<W> {
         let syncs = self.syncs_of(fault) - stalled.syncs;
         self.stalled.remove(&fault);
         if let Some(machines) = &mut self.machines {
-            self.schedule[fault].target.iter().for_each(|node| machines.release_syncs(node));
+            for node in &self.schedule[fault].target {
+                machines.remove_trap(node, self.schedule[fault].id);
+                machines.release_syncs(node);
+            }
         }
         self.record_as_aimless(
             fault,

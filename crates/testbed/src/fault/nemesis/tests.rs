@@ -160,6 +160,7 @@ impl Machines for FakeWorld {
         let reached = Message::ReachedSync { fault, node: node.into(), path: "wal".into() };
         self.ends.as_ref().unwrap().send(reached).unwrap();
     }
+    fn remove_trap(&mut self, _: &str, _: u64) {}
     fn release_syncs(&mut self, node: &str) {
         self.say(format!("release {node}"));
     }

@@ -14,6 +14,7 @@ const MAX_DELAY: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// A stall that begins at a certain sync.
 struct Trap {
+    id: u64,
     /// How many matching syncs may still pass.
     passing: u64,
     matches: Matches,
@@ -23,7 +24,8 @@ struct Trap {
 /// `T` says what a sync will do.
 pub(in crate::linux) struct Gate<T> {
     is_stalled: bool,
-    trap: Option<Trap>,
+    /// Each counts for itself, and outlasts the power losses of the others.
+    traps: Vec<Trap>,
     delay: Duration,
     /// In the order of their arrival, each with its time.
     held: Vec<(Tid, Instant, T)>,
@@ -31,19 +33,23 @@ pub(in crate::linux) struct Gate<T> {
 
 impl<T> Gate<T> {
     pub(super) fn new() -> Self {
-        Self { is_stalled: false, trap: None, delay: Duration::ZERO, held: Vec::new() }
+        Self { is_stalled: false, traps: Vec::new(), delay: Duration::ZERO, held: Vec::new() }
     }
 
     pub(in crate::linux) fn stall(&mut self) {
         self.is_stalled = true;
     }
 
-    pub(in crate::linux) fn stall_at(&mut self, number: u64, matches: Matches, reached: Reached) {
-        self.trap = Some(Trap { passing: number.saturating_sub(1), matches, reached });
+    pub(in crate::linux) fn stall_at(&mut self, id: u64, number: u64, matches: Matches, reached: Reached) {
+        self.traps.push(Trap { id, passing: number.saturating_sub(1), matches, reached });
+    }
+
+    pub(in crate::linux) fn remove_trap(&mut self, id: u64) {
+        self.traps.retain(|trap| trap.id != id);
     }
 
     pub(in crate::linux) fn release(&mut self) {
-        (self.is_stalled, self.trap) = (false, None);
+        self.is_stalled = false;
     }
 
     /// Holds also for the syncs that are waiting, so that a disk which is healed is fast at once.
@@ -53,10 +59,11 @@ impl<T> Gate<T> {
 
     /// Gives the sync back if it need not wait.
     pub(super) fn arrive(&mut self, tid: Tid, path: &Path, sync: T) -> Option<T> {
-        if let Some(mut trap) = self.trap.take_if(|trap| (trap.matches)(path)) {
-            if trap.passing > 0 {
-                trap.passing -= 1;
-                self.trap = Some(trap);
+        for mut trap in std::mem::take(&mut self.traps) {
+            let matches = (trap.matches)(path);
+            if !matches || trap.passing > 0 {
+                trap.passing -= u64::from(matches);
+                self.traps.push(trap);
             } else {
                 self.is_stalled = true;
                 let path = path.to_owned();

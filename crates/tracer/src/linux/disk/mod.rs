@@ -30,15 +30,16 @@
 //!   Stores beyond that, and to a mapping that mprotect made writable, may survive. So may what an ioctl has cloned, and the
 //!   data of a file that the harness may not both read and write.
 //! - Permissions, owners, times and extended attributes are never undone. A removed file that comes back is a copy with the same
-//!   content, permissions, owner and time, and without extended attributes.
+//!   content, permissions, owner, time and extended attributes.
 //! - A file with the attribute `S` of chattr(1) loses no data. The attributes of folders and the mount option `dirsync` are not
 //!   looked at, so a program that relies on them for its names loses those.
 //! - Whatever changes the node's files without being traced must be followed by a checkpoint.
 //! - After a sync that failed, a later one makes the data durable. Linux may instead drop it for good (Rebello et al., "Can
 //!   Applications Recover from fsync Failures?", 2020). sync(2) cannot report an error, and so takes effect.
 //! - A full disk refuses a write whole. It lets the node fill holes and store to mappings, and statfs shows the real free space.
-//! - System V shared memory outlasts a power loss. The tracer does not keep the node's connections from being closed.
+//! - The tracer does not end System V objects, change the boot id, or keep the node's connections from being closed.
 
+mod attributes;
 mod calls;
 mod contents;
 mod drive;

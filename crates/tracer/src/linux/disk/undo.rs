@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 
+use super::attributes;
 use super::journal::{Change, Entry, Victim};
 use super::view::{Inode, Place, c_path};
 use crate::linux::system::checked;
@@ -80,6 +81,7 @@ impl Undone {
             if (made.uid(), made.gid()) != (about.uid(), about.gid()) {
                 fchown(&copy, Some(about.uid()), Some(about.gid()))?;
             }
+            attributes::copy(&victim.file, &copy)?;
             copy.set_permissions(about.permissions())?;
             copy.set_modified(about.modified()?)?;
             then().map(|()| Inode::of(&made))

@@ -149,8 +149,8 @@ fn of_results(path: &Path, folder: PathBuf) -> Result<LoadedRun, String> {
 
 /// Checks a history again, for runs that were killed and have no results.json.
 fn of_history(file: &Path, folder: PathBuf) -> Result<LoadedRun, String> {
-    let (mut history, machines) = reader::read_with_machines(file).map_err(|error| error.to_string())?;
-    let run = Run::prepared(&mut history).with_machines(&machines);
+    let (mut history, observed) = reader::read_observed(file).map_err(|error| error.to_string())?;
+    let run = Run::prepared(&mut history).with_observed(&observed);
     let checked = recorded::checks_of(&run);
     let (workload, seed) = named(file);
     let last_ns = run.history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns)).max().unwrap_or(0);

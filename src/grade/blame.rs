@@ -9,6 +9,8 @@
 //! | no operation was ever answered; a node bypassed its links | failed, all checks |
 //! | any of these, except a limit, or of the following on an overloaded machine | run again, alone; then undecided |
 //! | any of these, except a limit, while it shared fully used CPUs with other runs | run again, alone |
+//! | the harness was suspended | as on an overloaded machine |
+//! | a fault tested nothing, and no check failed | run again, alone; then undecided |
 //! | the harness failed, was killed, or took too long | undecided |
 //! | a fault did not take effect, or there was nothing to judge | undecided |
 //!
@@ -23,11 +25,10 @@ use super::record::{Blame, CheckMark, FoundViolation, Mark};
 use super::rubric::RubricItem;
 use super::run_unit::{RunEnd, RunOutcome};
 use crate::check::{self, CheckMode, Need, Verdict};
-use crate::report::problems;
 use crate::report::results::{CheckRow, ExitRow, Results, ViolationRow};
 use crate::report::style::{clean, one_line};
 use crate::report::verdict::{Conclusion, conclude};
-use crate::report::violations;
+use crate::report::{problems, untested, violations};
 
 /// If the run used at least this share of all CPU time, it caused the load itself.
 const OWN_LOAD: f64 = 0.7;
@@ -67,6 +68,8 @@ struct OwnFailure {
 /// Judges attempt `number` of a unit of `item`. `alone`: nothing else was running.
 pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) -> Judgement {
     let overload = attempt.machine.overload.as_deref().filter(|_| !(alone && is_own_load(attempt)));
+    let suspension = attempt.results.as_ref().and_then(|results| untested::suspension(results.suspended_ms));
+    let overload = suspension.as_deref().or(overload);
     // A thread that mostly sleeps still wakes up in time then, but a node that computes a lot falls behind.
     let crowded =
         (attempt.machine.saturated && !alone).then_some("it shared fully used CPUs with other runs");
@@ -109,6 +112,7 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
         undecided || checks.iter().any(|check| check.mark == Mark::Failed && !is_timeless(check));
     let crowded = crowded.filter(|_| may_be_slowness && own.as_ref().is_none_or(|own| !own.stopped));
     let again = overload.filter(|_| failed || undecided).or(crowded).map(str::to_owned).or(doubt);
+    let again = again.or_else(|| untested::reasons(&results.faults).into_iter().next().filter(|_| !failed));
     if let Some(overload) = overload {
         for check in checks.iter_mut().filter(|check| check.mark == Mark::Failed) {
             if !is_timeless(check) {

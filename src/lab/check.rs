@@ -78,7 +78,7 @@ fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String),
     let sent = session.shared().ok().and_then(|shared| shared.traffic.so_far(&shared.search_scope()).ok());
     let path = session.folder.join("history.jsonl");
     let file = File::open(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-    let (mut history, machines) = reader::read_with_machines_from(BufReader::new(file.take(length)), &path)
+    let (mut history, observed) = reader::read_observed_from(BufReader::new(file.take(length)), &path)
         .map_err(|error| error.to_string())?;
     history.sent = sent;
     let open = history.faults.iter_mut().filter(|fault| fault.ended_ns.is_none());
@@ -89,7 +89,7 @@ fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String),
         |name: &str| name != check::RECOVERY.name || (check::RECOVERY.default_mode)(&history).is_some();
     let asked = lab.workload().checks.iter().map(|(name, mode)| (name.as_str(), *mode));
     let asked: Vec<_> = asked.filter(|(name, _)| applies(name)).collect();
-    let run = check::Run::prepared(&mut history).with_machines(&machines);
+    let run = check::Run::prepared(&mut history).with_observed(&observed);
     let checked = check::judge(asked, &run);
     let results = Results::build(&run, checked, facts(lab, session, run.history));
     let page = page::render(&results, &RunFiles::read(&session.folder, &results, Some(&history)));

@@ -24,7 +24,7 @@ use crate::check::{self, Checked, Need};
 use crate::fault::nemesis::{Ineffective, Nemesis};
 use crate::fault::world::Message;
 use crate::history::nemesis::Event;
-use crate::history::{Phase, reader};
+use crate::history::{History, Phase, reader};
 use crate::load::{self, LoadClock, LoadStats, Plan, StatusWatch, Subscribers};
 use crate::loads::{Keys, Replica};
 use crate::report::build::RunFacts;
@@ -91,7 +91,7 @@ pub fn run_controlled(
     if interrupted {
         outcome.fail(INTERRUPTED);
     }
-    let (mut history, machines) = read_history(&folder, &mut outcome);
+    let (mut history, observed) = read_history(&folder, &mut outcome);
     limits::add_file_size_failures(&mut history, &workload.cluster.limits, &mut outcome.exceeded);
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
@@ -106,7 +106,7 @@ pub fn run_controlled(
     };
     let asked = workload.checks.iter().filter(|(name, _)| promised(name));
     let asked = asked.map(|(name, mode)| (name.as_str(), *mode));
-    let judged = check::Run::prepared(&mut history).with_machines(&machines);
+    let judged = check::Run::prepared(&mut history).with_observed(&observed);
     let checked = check::judge(asked, &judged);
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
@@ -376,8 +376,8 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     }
 }
 
-fn read_history(folder: &Folder, outcome: &mut Outcome) -> reader::WithMachines {
-    reader::read_with_machines(&folder.history()).unwrap_or_else(|error| {
+fn read_history(folder: &Folder, outcome: &mut Outcome) -> (History, reader::Observed) {
+    reader::read_observed(&folder.history()).unwrap_or_else(|error| {
         outcome.fail(format!("the history cannot be read back: {error}"));
         Default::default()
     })

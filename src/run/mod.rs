@@ -26,6 +26,7 @@ pub mod setup;
 pub mod stage;
 mod starved;
 pub mod steps;
+mod suspended;
 pub mod system;
 pub mod time_limit;
 pub mod world;

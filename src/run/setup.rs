@@ -19,6 +19,7 @@ use super::messages::MessageLog;
 use super::options::Options;
 use super::outages::Outages;
 use super::routed::Routing;
+use super::suspended::SuspensionWatch;
 use super::system::{Events, WARDEN_LOST, exit_of, note_error};
 pub use super::system::{SetupError, System};
 use super::{programs, provision, starved, steps};
@@ -151,6 +152,7 @@ fn assemble(
     recorder: &Arc<Recorder>,
     (addressing, machines): (Addressing, Option<Vec<Machine>>),
 ) -> Result<System, SetupError> {
+    let suspensions = SuspensionWatch::start(Arc::clone(recorder)).map_err(SetupError::harness)?;
     let ids = &workload.cluster.nodes;
     let count = u16::try_from(ids.len()).map_err(SetupError::harness)?;
     let offsets: Vec<u16> = workload.cluster.ports.iter().map(|(_, offset)| *offset).collect();
@@ -239,6 +241,7 @@ fn assemble(
         limits,
         messages,
         waits,
+        suspensions,
         leaderless: None,
         notes,
     })

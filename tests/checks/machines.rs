@@ -4,6 +4,8 @@ use std::path::Path;
 
 use harness::check::{CheckMode, CheckResult, Run, Verdict, judge};
 use harness::history::{Durability, reader};
+use harness::report::results::{Failure, Untested};
+use harness::report::{Results, RunFacts};
 
 use crate::build::{Build, history};
 use crate::events;
@@ -39,9 +41,9 @@ impl Build {
     }
 
     fn judged(&self, check: &str) -> CheckResult {
-        let (mut history, machines) =
-            reader::read_with_machines_from(self.text().as_bytes(), Path::new("h")).unwrap();
-        judge([(check, CheckMode::Required)], &Run::prepared(&mut history).with_machines(&machines))
+        let (mut history, observed) =
+            reader::read_observed_from(self.text().as_bytes(), Path::new("h")).unwrap();
+        judge([(check, CheckMode::Required)], &Run::prepared(&mut history).with_observed(&observed))
             .remove(0)
             .2
     }
@@ -190,4 +192,95 @@ fn a_node_that_a_failing_disk_ends_is_promised_no_more_than_a_killed_one() {
     let crashed = history("memory").exit("A", 550, false).start("A", 600);
     assert_eq!(crashed.parse().durability(), Durability::Disk);
     assert_eq!(crashed.harm("disk", "A", [500, 600]).parse().durability(), Durability::Memory);
+}
+
+#[test]
+fn a_node_whose_damaged_log_is_shorter_is_not_blamed_but_one_that_invents_a_value_is() {
+    let stopped = |f| written().harm(f, "A", [500, 600]).exit("A", 501, true).start("A", 600);
+    let forgets = |build: Build| build.read(2, "A", ("k7", None), "", [700, 710]);
+    let damaged = stopped("corrupt-file").ready("A", 610);
+    let refusing = stopped("corrupt-file").exit("A", 650, false).read(2, "B", ("k7", None), "", [700, 710]);
+    let lost_at = |ms: u64| {
+        let acknowledged = forgets(damaged.clone()).write(3, "A", ("k8", 1), "", [ms, ms + 10]);
+        acknowledged.read(3, "A", ("k8", None), "", [ms + 20, ms + 30])
+    };
+    for (why, build, verdict) in [
+        ("its log is shorter", forgets(damaged.clone()), Verdict::Unknown),
+        ("it was only killed", forgets(stopped("kill").ready("A", 610)), Verdict::Invalid),
+        ("the damaged node never ran again", refusing, Verdict::Invalid),
+        (
+            "nobody wrote that",
+            forgets(damaged.clone()).read(3, "A", ("k8", Some(9)), "", [800, 810]),
+            Verdict::Invalid,
+        ),
+        ("it lost a write before the damage", lost_at(400), Verdict::Invalid),
+        ("it lost a write after the damage", lost_at(800), Verdict::Invalid),
+    ] {
+        assert_eq!(build.judged("linearizability").verdict, verdict, "{why}");
+    }
+}
+
+impl Build {
+    fn suspended(self, [from, until]: [u64; 2]) -> Self {
+        self.event(until, "suspended", None, &format!(r#"{{"ms":{0},"watched_ms":{0}}}"#, until - from))
+    }
+
+    /// The results of a run without checks.
+    fn results(&self, failures: Vec<Failure>) -> Results {
+        let (mut history, observed) =
+            reader::read_observed_from(self.text().as_bytes(), Path::new("h")).unwrap();
+        let facts = RunFacts { failures, ..RunFacts::default() };
+        Results::build(&Run::prepared(&mut history).with_observed(&observed), Vec::new(), facts)
+    }
+
+    /// A loses its power, and nothing with it, after so many `writes`, of which all or none were before the load.
+    fn empty_power_loss(mut self, writes: u64, is_idle: bool) -> Self {
+        let evidence = format!(r#","evidence":{{"idle":{is_idle}}}"#);
+        self.events.extend(events::fault("power-loss", [500, 600], r#"["A"]"#, "power loss of A", &evidence));
+        let seen = format!(
+            r#"{{"of_fault":500,"node":"A","what":"power-loss","writes":{writes},"syncs":0,"files":[],"names":[]}}"#
+        );
+        self.event(502, "machine", None, &seen)
+    }
+}
+
+#[test]
+fn a_fault_that_tested_nothing_leaves_the_run_unknown() {
+    use Untested::*;
+    let paused = || written().harm("pause", "B", [300, 400]);
+    let in_memory = history("memory").write(1, "A", ("k7", 412), "1A", [310, 320]);
+    for (why, build, untested, code) in [
+        ("it met a write", paused(), None, 0),
+        ("the harness stood still in it", paused().suspended([330, 390]), Some(Suspended), 3),
+        ("it was overdue", paused().suspended([100, 299]), Some(Suspended), 3),
+        ("the harness stood still after it", paused().suspended([500, 900]), None, 0),
+        ("no operation ran", written().harm("pause", "B", [500, 600]), Some(NoLoad), 3),
+        ("another pause met a write", paused().harm("pause", "B", [500, 600]), Some(NoLoad), 0),
+        ("a kill tests earlier writes", written().harm("kill", "A", [500, 600]), None, 0),
+        ("there were none", written().harm("kill", "A", [100, 200]), Some(NoLoad), 3),
+        ("all was synced", written().empty_power_loss(3, false), None, 0),
+        ("no write was ever seen", history("disk").empty_power_loss(0, true), Some(Unwritten), 3),
+        ("the acknowledged write was not seen", written().empty_power_loss(3, true), Some(Unwritten), 3),
+        ("it tests the start", history("disk").empty_power_loss(3, true), None, 0),
+        ("no disk is promised", in_memory.empty_power_loss(0, true), None, 0),
+    ] {
+        let results = build.results(Vec::new());
+        assert_eq!((results.faults.last().unwrap().untested, results.exit_code), (untested, code), "{why}");
+    }
+}
+
+#[test]
+fn a_suspension_excuses_what_depends_on_time_and_nothing_else() {
+    let held = [("k7", 412, "1A")];
+    let lagging = written().read(2, "C", ("k7", None), "", [700, 710]).ends(&held, &held, &[]);
+    let suspended = lagging.clone().suspended([1100, 1300]);
+    assert_eq!(lagging.judged("convergence").verdict, Verdict::Invalid);
+    assert_eq!(suspended.judged("convergence").verdict, Verdict::Unknown);
+    assert_eq!(suspended.judged("linearizability").verdict, Verdict::Invalid);
+    let timed_out = || vec![Failure { what: "node B never became ready".into(), ..Failure::default() }];
+    let results = suspended.results(timed_out());
+    assert_eq!(
+        (results.exit_code, results.suspended_ms, lagging.results(timed_out()).exit_code),
+        (3, 200, 4)
+    );
 }

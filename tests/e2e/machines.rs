@@ -162,3 +162,20 @@ fn only_the_nodes_of_a_workload_with_such_a_fault_are_traced_and_none_outlives_t
         lab.nothing_left();
     }
 }
+
+#[test]
+#[ignore = "slow tier: the harness is stopped for some seconds"]
+fn a_fault_during_which_the_harness_was_stopped_has_tested_nothing() {
+    let spec = Spec { load: "rate = 60\nduration = \"4s\"", ..Spec::new("suspended") };
+    let lab = spec.fault("0s", "1h", "partition = { isolate = \"A\" }").lab();
+    let mut running = lab.start(&["--json", "--quiet"]);
+    let history = || std::fs::read_to_string(lab.results().join("suspended/latest/history.jsonl"));
+    running.until("the fault begins", || history().is_ok_and(|text| text.contains("\"edge\":\"begin\"")));
+    running.signal(Signal::SIGSTOP);
+    // time itself is tested
+    std::thread::sleep(std::time::Duration::from_secs(5));
+    running.signal(Signal::SIGCONT);
+    let results = running.wait().expect_code(3).json();
+    assert_eq!(results["faults"][0]["untested"], "suspended");
+    assert!(results["suspended_ms"].as_u64() > Some(4000), "{results}");
+}

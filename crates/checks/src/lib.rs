@@ -12,6 +12,7 @@ mod check;
 mod checks;
 mod decoded;
 mod downtime;
+mod excuses;
 mod facts;
 mod findings;
 mod judge;

@@ -4,15 +4,19 @@ use std::cell::OnceCell;
 
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
-use histories::history::History;
 use histories::history::calls::Calls;
 use histories::history::machine::MachineEvidence;
+use histories::history::reader::Observed;
+use histories::history::suspended::Suspension;
+use histories::history::{History, Phase};
 
 /// A history, and what several checks need to know of it. That is computed when first needed, once for all of them.
 pub struct Run<'h> {
     pub history: &'h History,
     /// What faults did to the nodes' machines.
     pub machines: &'h [MachineEvidence],
+    /// When the harness stood still, before the last answer was in.
+    pub suspensions: &'h [Suspension],
     facts: OnceCell<Facts<'h>>,
     finals: OnceCell<Result<Finals<'h>, String>>,
     calls: OnceCell<Option<Calls>>,
@@ -23,6 +27,7 @@ impl<'h> Run<'h> {
         Run {
             history,
             machines: &[],
+            suspensions: &[],
             facts: OnceCell::new(),
             finals: OnceCell::new(),
             calls: OnceCell::new(),
@@ -37,8 +42,15 @@ impl<'h> Run<'h> {
         Self::new(history)
     }
 
-    pub fn with_machines(self, machines: &'h [MachineEvidence]) -> Self {
-        Self { machines, ..self }
+    pub fn with_observed(self, observed: &'h Observed) -> Self {
+        let done_ns = self.history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
+        let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);
+        Self { machines: &observed.machines, suspensions: &observed.suspensions[..count], ..self }
+    }
+
+    /// How long the harness stood still in all.
+    pub fn suspended_ms(&self) -> u64 {
+        self.suspensions.iter().map(|suspension| suspension.ms).fold(0, u64::saturating_add)
     }
 
     pub(crate) fn facts(&self) -> &Facts<'h> {

@@ -7,7 +7,7 @@ use super::results::{
 };
 pub use super::run_facts::RunFacts;
 use super::verdict::conclude;
-use super::{load, machines, power, violation_row};
+use super::{load, machines, power, untested, violation_row};
 use checks::{CheckMode, Checked, Run, Verdict, downtime, hides_nodes, unserved};
 use histories::history::{Fault, History, Life, Op, Phase};
 
@@ -23,8 +23,14 @@ impl Results {
         let mut checks: Vec<CheckRow> =
             checks.into_iter().map(|checked| check_row(history, checked)).collect();
         let starved = starved(history);
-        if starved.is_some_and(|(_, percent)| percent >= OVERLOADED_PERCENT) {
-            checks.iter_mut().for_each(excuse_missing_anomaly);
+        let suspension = untested::suspension(run.suspended_ms());
+        if let Some(suspension) = &suspension {
+            checks
+                .iter_mut()
+                .for_each(|check| excuse_missing_anomaly(check, &format!("{suspension}: run it again")));
+        } else if starved.is_some_and(|(_, percent)| percent >= OVERLOADED_PERCENT) {
+            let busy = "this machine was too busy to show one: run it again when it is less so";
+            checks.iter_mut().for_each(|check| excuse_missing_anomaly(check, busy));
         }
         let client_ops: Vec<&Op> = client_ops(history).collect();
         let faults: Vec<FaultRow> =
@@ -38,14 +44,17 @@ impl Results {
         let nodes = node_rows(run);
         let conclusion =
             conclude(&checks, &faults, &bypasses, &facts.failures).if_served(&unserved).if_running(&nodes);
+        let conclusion = conclusion.if_awake(suspension.as_deref());
         let power = power::row(run, &checks);
         let load = load::row(history, &client_ops, &facts);
+        let fsync_tested = machines::is_fsync_tested(history, &faults);
         let mut notes = machines::notes(history);
         notes.extend(facts.notes.iter().cloned());
         if history.torn {
             notes.push("the last line of the history is incomplete and was ignored".to_owned());
         }
         notes.extend(starved.filter(|(_, percent)| *percent >= STARVED_PERCENT).map(busy_note));
+        notes.extend(suspension.clone().filter(|suspension| !conclusion.why.contains(suspension)));
         notes.extend(history.remarks.iter().cloned());
         Results {
             schema: SCHEMA,
@@ -86,7 +95,8 @@ impl Results {
                 .map(|(phase, began_ns)| PhaseRow { phase: *phase, began_ms: began_ns / 1_000_000 })
                 .collect(),
             power,
-            fsync_tested: machines::is_fsync_tested(history),
+            fsync_tested,
+            suspended_ms: run.suspended_ms(),
             bypasses,
             notes,
             workload: facts.workload,
@@ -97,7 +107,8 @@ impl Results {
             rerun: facts.rerun,
             folder: facts.folder,
             not_understood: facts.not_understood,
-            downtime: downtime(history, &unserved),
+            // Nothing works while the harness stands still.
+            downtime: if suspension.is_some() { Vec::new() } else { downtime(history, &unserved) },
             unserved,
             failures: facts.failures,
             isolation: facts.isolation,
@@ -139,10 +150,10 @@ fn busy_note((node, percent): (Option<&str>, u64)) -> String {
 }
 
 /// An expected anomaly may depend on timing.
-fn excuse_missing_anomaly(check: &mut CheckRow) {
+fn excuse_missing_anomaly(check: &mut CheckRow, but: &str) {
     if (check.mode, check.verdict) == (CheckMode::ExpectedToFail, Verdict::Valid) {
         check.verdict = Verdict::Unknown;
-        check.reason = Some("no violation was found, but this machine was too busy to show one: run it again when it is less so".into());
+        check.reason = Some(format!("no violation was found, but {but}"));
     }
 }
 
@@ -180,6 +191,7 @@ fn fault_row(run: &Run, client_ops: &[&Op], fault: &Fault) -> FaultRow {
         evidence: fault.evidence.clone(),
         machines: machines::of_fault(run.machines, fault.id),
         overlapping_ops: client_ops.iter().filter(overlapping).count() as u64,
+        untested: untested::of(run, client_ops, fault),
     }
 }
 

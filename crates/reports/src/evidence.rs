@@ -104,7 +104,8 @@ fn counted(name: &str, count: u64) -> String {
 /// Formats the evidence that a fault took effect: `B ended by signal 9 (pid 4012)`, `A seen stopped`, `4
 /// links: 812 bytes held`.
 pub fn describe_fault(fault: &FaultRow) -> String {
-    let mut phrases: Vec<String> = fault.machines.iter().filter_map(machines::describe).collect();
+    let mut phrases = Vec::from_iter(fault.untested.map(|why| format!("tested nothing: {}", why.words())));
+    phrases.extend(fault.machines.iter().filter_map(machines::describe));
     phrases.extend(Some(describe_evidence(&fault.evidence)).filter(|rest| !rest.is_empty()));
     phrases.join("; ")
 }

@@ -1,5 +1,6 @@
 //! What reports say of power losses, disks, damaged files and clocks.
 
+use super::results::FaultRow;
 use checks::Run;
 use histories::history::machine::{LostBytes, MachineEvidence, Seen};
 use histories::history::{Durability, Fault, Harm, History, Impact, Life};
@@ -35,10 +36,11 @@ pub fn excuses_end(run: &Run, node: &str, life: &Life) -> bool {
 }
 
 /// Whether a promise of disks was tested by a power loss. `None`: there is no such promise, or no node was ended.
-pub fn is_fsync_tested(history: &History) -> Option<bool> {
+pub fn is_fsync_tested(history: &History, faults: &[FaultRow]) -> Option<bool> {
     let is_crash = |fault: &Fault| fault.took_effect && fault.does(&[Impact::EndsProcess]);
-    (history.contract.durability == Durability::Disk && history.faults.iter().any(is_crash))
-        .then(|| was_harmed(history, Harm::LosesUnsynced))
+    (history.contract.durability == Durability::Disk && history.faults.iter().any(is_crash)).then(|| {
+        faults.iter().any(|fault| fault.has_tested() && Harm::of(&fault.f) == Some(Harm::LosesUnsynced))
+    })
 }
 
 fn was_harmed(history: &History, harm: Harm) -> bool {
@@ -57,7 +59,7 @@ pub fn notes(history: &History) -> Vec<String> {
     if history.contract.durability == Durability::Disk && was_harmed(history, Harm::DamagesFiles) {
         notes.push(
             "a node may refuse to run with a damaged file, and what only restarted nodes had may be lost, as with `durability = \
-             \"replicated\"`; checks such as `linearizability` still demand every acknowledged write",
+             \"replicated\"`; checks such as `linearizability` are unknown if what they find reaches across the damage",
         );
     }
     notes.into_iter().map(str::to_owned).collect()

@@ -88,6 +88,9 @@ pub struct Results {
     /// Whether nodes that promise durability on disk lost their power, and were not only killed; absent if none was ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fsync_tested: Option<bool>,
+    /// How long the harness stood still, because it was stopped or its machine slept, ms.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub suspended_ms: u64,
     /// The start of each phase, in order.
     #[serde(default)]
     pub phases: Vec<PhaseRow>,
@@ -115,6 +118,10 @@ pub struct Results {
     /// Versions of the harness and its environment.
     #[serde(default)]
     pub versions: Versions,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -294,9 +301,39 @@ pub struct FaultRow {
     pub machines: Vec<MachineEvidence>,
     /// Number of client operations in progress at some time during the fault.
     pub overlapping_ops: u64,
+    /// Why it tested nothing, if so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub untested: Option<Untested>,
+}
+
+/// Why a fault tested nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Untested {
+    /// The harness stood still while it was due or in force.
+    Suspended,
+    /// No operation ran meanwhile.
+    NoLoad,
+    /// It is a power loss, and the tracer had seen nothing that it could have taken.
+    Unwritten,
+}
+
+impl Untested {
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Suspended => "the harness was suspended",
+            Self::NoLoad => "no operation ran meanwhile",
+            Self::Unwritten => "no write to a file was seen under the load",
+        }
+    }
 }
 
 impl FaultRow {
+    /// Whether it took effect and could have brought out a bug.
+    pub fn has_tested(&self) -> bool {
+        self.took_effect && self.untested.is_none()
+    }
+
     /// Whether it is unknown if it took effect: the evidence is collected when a fault ends, and the run ended first.
     pub fn is_unobserved(&self) -> bool {
         !self.took_effect && self.ended_ms.is_none() && self.evidence.why_not.is_none()

@@ -283,7 +283,7 @@ fn faults(results: &Results, style: &Style) -> String {
     let hidden = listed.len().saturating_sub(SHOWN_FAULTS);
     if hidden > 0 {
         // A stable sort: faults without effect first, otherwise in order of time.
-        listed.sort_by_key(|fault| fault.took_effect);
+        listed.sort_by_key(|fault| fault.has_tested());
         listed.truncate(SHOWN_FAULTS);
     }
     let rows: Vec<Vec<String>> = listed.iter().map(|fault| fault_cells(fault).to_vec()).collect();
@@ -315,7 +315,8 @@ fn faults_in_a_line(results: &Results, style: &Style) -> String {
     let lines = [
         list_faults(|fault| !fault.took_effect && !fault.is_unobserved(), "did NOT take effect"),
         list_faults(FaultRow::is_unobserved, "still in force at the end"),
-        list_faults(|fault| fault.took_effect, "took effect"),
+        list_faults(|fault| fault.took_effect && !fault.has_tested(), "tested nothing"),
+        list_faults(FaultRow::has_tested, "took effect"),
     ];
     let lines: String = lines.into_iter().flatten().collect();
     if lines.is_empty() { lines } else { format!("\n{lines}") }
@@ -551,7 +552,7 @@ fn describe_valid(results: &Results) -> String {
         2 => "both required checks held".to_owned(),
         count => format!("all {count} required checks held"),
     };
-    let took = results.faults.iter().filter(|fault| fault.took_effect).count();
+    let took = results.faults.iter().filter(|fault| fault.has_tested()).count();
     let faults = match results.faults.len() {
         0 => "; no fault was injected".to_owned(),
         // A fault drawn by `[chaos]` may not apply to the program.

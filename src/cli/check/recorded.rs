@@ -31,13 +31,13 @@ pub(super) fn on_history(
     style: &Style,
 ) -> Result<History, String> {
     let content = BufReader::with_capacity(1 << 18, file.read()?);
-    let (mut history, machines) =
-        reader::read_with_machines_from(content, file.name()).map_err(|error| error.to_string())?;
+    let (mut history, observed) =
+        reader::read_observed_from(content, file.name()).map_err(|error| error.to_string())?;
     history.sent = SentWrites::beside(file.name());
     if let Some(durability) = args.durability.as_deref().and_then(Durability::from_name) {
         history.contract.durability = durability;
     }
-    let run = Run::prepared(&mut history).with_machines(&machines);
+    let run = Run::prepared(&mut history).with_observed(&observed);
     let checked = judge_all(plan(names, run.history), &run);
     let pictures = pictures(run.history, &checked, style);
     let results = Results::build(&run, checked.clone(), beside(file.name()));

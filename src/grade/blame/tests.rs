@@ -295,3 +295,20 @@ fn a_failure_on_fully_used_cpus_counts_only_if_it_needs_no_clock() {
     assert!(!again(["valid", "valid"], false) && !again(["valid", "invalid"], false));
     assert!(!again(["invalid", "valid"], true));
 }
+
+#[test]
+fn a_run_whose_fault_tested_nothing_earns_no_points_and_is_repeated() {
+    let run = |verdicts, why: &str, suspended_ms: u64| {
+        attempt(Some(results(verdicts, |run| {
+            run["suspended_ms"] = json!(suspended_ms);
+            run["faults"] = json!([{"f": "partition", "target": "A|B", "label": "partition A | B", "began_ms": 9000,
+                                    "ended_ms": 9001, "took_effect": true, "overlapping_ops": 0, "untested": why}]);
+        })))
+    };
+    let suspended = run(["valid", "valid"], "suspended", 12_000);
+    assert_eq!(judged(&suspended, 1, true), "U U again: the harness was suspended for 12.0 s");
+    assert_eq!(judged(&suspended, ATTEMPTS, true), "U U");
+    assert_eq!(judge(&item(), &suspended, ATTEMPTS, true).blame, Blame::Machine);
+    assert!(judged(&run(["valid", "valid"], "no-load", 0), 1, true).starts_with("U U again: the fault"));
+    assert_eq!(judged(&run(["invalid", "valid"], "no-load", 0), 1, true), "F U");
+}

@@ -28,7 +28,8 @@ impl Outcome {
             tried.checks.insert(check.name.clone(), u64::from(is_decided));
         }
         // A short run rarely decides all checks: that of elections needs a long time without faults.
-        let has_looked = tried.checks.values().any(|runs| *runs > 0);
+        let is_awake = trial.results.as_ref().is_ok_and(|results| results.suspended_ms == 0);
+        let has_looked = is_awake && tried.checks.values().any(|runs| *runs > 0);
         match &trial.results {
             Ok(_) if !kinds.is_empty() => tried.invalid = 1,
             Ok(results)

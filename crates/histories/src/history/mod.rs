@@ -24,6 +24,7 @@ pub mod routed;
 pub mod sent;
 pub mod spelling;
 pub mod starved;
+pub mod suspended;
 mod syntax;
 pub mod transactions;
 

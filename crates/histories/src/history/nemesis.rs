@@ -167,13 +167,13 @@ pub struct Evidence {
     /// The affected links.
     #[serde(skip_serializing_if = "Links::is_empty")]
     pub links: Links,
-    /// Whether no data met a fault on links.
+    /// Whether no data met a fault on links. Of a power loss: whether none of its nodes had written or synced under the load.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle: Option<bool>,
     /// Whether it found no target or write in time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub aimless: Option<bool>,
-    /// If it found none: whether it was drawn by `[chaos]`, and so was not required.
+    /// Whether it was drawn by `[chaos]`, and so was not required.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drawn: Option<bool>,
     /// Why it is considered ineffective.

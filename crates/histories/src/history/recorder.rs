@@ -294,6 +294,11 @@ impl Recorder {
         self.of_harness(None, &serde_json::json!({ "f": machine::EVENT, "value": evidence }))
     }
 
+    /// Records that the harness has stood still until now.
+    pub fn suspended(&self, suspension: &super::suspended::Suspension) -> u64 {
+        self.of_harness(None, &serde_json::json!({ "f": super::suspended::EVENT, "value": suspension }))
+    }
+
     fn of_harness(&self, node: Option<&str>, event: &impl serde::Serialize) -> u64 {
         // These are rare, so the library may format them, outside the lock.
         let event = serde_json::to_string(event).unwrap_or_default();

@@ -31,6 +31,8 @@ mod watch;
 const STOPPED_WITHIN: Duration = Duration::from_secs(2);
 /// How long the end of a process may take to be reported on a busy machine.
 const REPORTED_WITHIN: Duration = Duration::from_secs(20);
+/// A fault that has been due for this long when the load ends was missed. One that is due later had no time to last anyway.
+const MISSED_AFTER: Duration = Duration::from_millis(250);
 /// How long a node may take to end after SIGTERM before it receives SIGKILL.
 pub const STOP_GRACE: Duration = Duration::from_secs(2);
 
@@ -124,6 +126,8 @@ pub struct Nemesis<W> {
     world: W,
     /// `None`: faults on machines have no effect, and say so.
     machines: Option<Box<dyn Machines>>,
+    /// By node, what its tracer had counted when the load began.
+    counted_before: BTreeMap<String, tracer::Counts>,
     schedule: Vec<ScheduledFault>,
     tasks: BinaryHeap<Reverse<(Duration, Task)>>,
     nodes: Vec<NodeUnderFault>,
@@ -155,6 +159,7 @@ impl<W: World> Nemesis<W> {
         let mut nemesis = Self {
             world,
             machines: None,
+            counted_before: BTreeMap::new(),
             stalled: BTreeMap::new(),
             schedule: Vec::new(),
             tasks: BinaryHeap::new(),
@@ -179,7 +184,9 @@ impl<W: World> Nemesis<W> {
 
     /// Gives it access to the nodes' machines.
     pub fn with_machines(self, machines: Box<dyn Machines>) -> Self {
-        Self { machines: Some(machines), ..self }
+        let counted_before =
+            self.nodes.iter().map(|node| (node.name.clone(), machines.counts(&node.name))).collect();
+        Self { machines: Some(machines), counted_before, ..self }
     }
 
     fn add(&mut self, fault: ScheduledFault) {
@@ -293,6 +300,7 @@ impl<W: World> Nemesis<W> {
             links_before.insert(link, before);
         }
         evidence.links = Links::Named(links_before.keys().cloned().collect());
+        evidence.drawn = self.schedule[fault].drawn.then_some(true);
         // Recorded before it is applied, so that its consequences are not recorded before their cause.
         self.record(fault, Edge::Begin, None, evidence.clone());
         let state = ActiveFault { links_before, evidence, machines, ..ActiveFault::default() };
@@ -469,6 +477,19 @@ impl<W: World> Nemesis<W> {
         for fault in self.stalled.keys().copied().collect::<Vec<_>>() {
             self.end_stall(fault, now);
         }
+        for Reverse((due, task)) in self.tasks.clone().into_sorted_vec().into_iter().rev() {
+            // Messages come before tasks, so the heal may overtake a fault when the harness has stood still.
+            if let Task::Begin(fault) = task
+                && due + MISSED_AFTER <= now
+                && !self.waiting.contains_key(&fault)
+            {
+                self.following.remove(&fault);
+                self.record_as_aimless(
+                    fault,
+                    "the load was over before the harness could begin it".to_owned(),
+                );
+            }
+        }
         self.tasks.retain(|Reverse((_, task))| matches!(task, Task::Escalate(..)));
         for fault in self.in_force.keys().copied().collect::<Vec<_>>() {
             self.end(fault, now);
@@ -605,7 +626,7 @@ impl<W: World> Nemesis<W> {
         }
         evidence.signalled.retain(|node, _| !state.evidence.exits.contains_key(node));
         evidence.cycles = Some(state.turns / 2).filter(|_| state.turns > 0);
-        evidence.idle = Some(crossing == 0).filter(|_| !links.is_empty());
+        evidence.idle = if links.is_empty() { evidence.idle } else { Some(crossing == 0) };
         evidence.links = Links::Counted(links);
         (evidence, failing)
     }

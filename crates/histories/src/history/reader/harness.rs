@@ -10,6 +10,7 @@ use super::problem::Problem;
 use crate::history::machine::MachineEvidence;
 use crate::history::model::{Fault, History, Life, Logged, Starved};
 use crate::history::nemesis::{Edge, Event, Evidence, FaultChange};
+use crate::history::suspended::Suspension;
 
 pub(super) fn add(history: &mut History, names: &mut Names, line: &RunLine) -> Result<(), Problem> {
     let time = line.time;
@@ -69,6 +70,12 @@ pub(super) fn add(history: &mut History, names: &mut Names, line: &RunLine) -> R
 /// `None`: it is another tool's event of the same name, which is ignored like all unknown ones.
 pub(super) fn machine_evidence(line: &RunLine) -> Option<MachineEvidence> {
     MachineEvidence::deserialize(line.members.value.to_json()).ok()
+}
+
+/// `None`: as for [`machine_evidence`].
+pub(super) fn suspension(line: &RunLine) -> Option<Suspension> {
+    let suspension = Suspension::deserialize(line.members.value.to_json()).ok()?;
+    Some(Suspension { ended_ns: line.time, ..suspension })
 }
 
 /// The process of `node` that ended.

@@ -25,6 +25,7 @@ pub use self::problem::{MAX_LINE, Problem, ReadError};
 use super::machine::{self, MachineEvidence};
 use super::model::History;
 use super::sent::SentWrites;
+use super::suspended::{self, Suspension};
 use super::syntax::bytes::Bytes;
 use super::syntax::decode::decoded;
 use super::syntax::line::Line;
@@ -42,20 +43,40 @@ pub fn read_from(source: impl BufRead, name: &Path) -> Result<History, ReadError
 /// A history, and what its faults did to the machines of its nodes.
 pub type WithMachines = (History, Vec<MachineEvidence>);
 
-/// As [`read`], with the evidence that a [`History`] has no place for.
+/// All that the harness has recorded and a [`History`] has no place for.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Observed {
+    /// What faults did to the machines of nodes.
+    pub machines: Vec<MachineEvidence>,
+    /// When the harness stood still, in order.
+    pub suspensions: Vec<Suspension>,
+}
+
+/// As [`read`], with what faults did to machines.
 pub fn read_with_machines(path: &Path) -> Result<WithMachines, ReadError> {
-    let at = |problem| ReadError { file: path.into(), line: None, problem };
-    let mut file = File::open(path).map_err(|error| at(Problem::Io(error)))?;
-    let (history, machines) = read_lines(&mut file, path)?;
-    Ok((History { sent: SentWrites::beside(path), ..history }, machines))
+    read_observed(path).map(|(history, observed)| (history, observed.machines))
 }
 
 /// As [`read_from`], with that evidence.
-pub fn read_with_machines_from(mut source: impl BufRead, name: &Path) -> Result<WithMachines, ReadError> {
+pub fn read_with_machines_from(source: impl BufRead, name: &Path) -> Result<WithMachines, ReadError> {
+    read_observed_from(source, name).map(|(history, observed)| (history, observed.machines))
+}
+
+/// As [`read`], with all else that the harness has observed.
+pub fn read_observed(path: &Path) -> Result<(History, Observed), ReadError> {
+    let at = |problem| ReadError { file: path.into(), line: None, problem };
+    let mut file = File::open(path).map_err(|error| at(Problem::Io(error)))?;
+    let (history, observed) = read_lines(&mut file, path)?;
+    Ok((History { sent: SentWrites::beside(path), ..history }, observed))
+}
+
+/// As [`read_from`], with the same.
+pub fn read_observed_from(mut source: impl BufRead, name: &Path) -> Result<(History, Observed), ReadError> {
     read_lines(&mut source, name)
 }
 
-fn read_lines(source: &mut dyn Read, name: &Path) -> Result<WithMachines, ReadError> {
+fn read_lines(source: &mut dyn Read, name: &Path) -> Result<(History, Observed), ReadError> {
     let at = |line, problem| ReadError { file: name.into(), line: Some(line), problem };
     let mut bytes = Bytes::new(decoded(source).map_err(|error| at(1, Problem::Io(error)))?);
     bytes.look_ahead();
@@ -83,7 +104,7 @@ fn read_lines(source: &mut dyn Read, name: &Path) -> Result<WithMachines, ReadEr
 #[derive(Default)]
 struct Reader {
     history: History,
-    machines: Vec<MachineEvidence>,
+    observed: Observed,
     names: Names,
     operations: Operations,
     /// The index and the time of the last event.
@@ -93,7 +114,7 @@ struct Reader {
 impl Reader {
     /// Adds the event on a line, which `is_whole` if it has a line break.
     fn add(&mut self, text: &[u8], is_whole: bool) -> Result<(), Problem> {
-        let Reader { history, machines, names, operations, last } = self;
+        let Reader { history, observed, names, operations, last } = self;
         let padding = text.iter().rev().take_while(|byte| !is_whole && **byte == 0).count();
         history.torn = padding > 0;
         let text = &text[..text.len() - padding];
@@ -117,7 +138,11 @@ impl Reader {
         }
         match (line.process, line.outcome) {
             (Process::Nemesis, _) if &*line.f == machine::EVENT => {
-                machines.extend(harness::machine_evidence(line));
+                observed.machines.extend(harness::machine_evidence(line));
+                Ok(())
+            }
+            (Process::Nemesis, _) if &*line.f == suspended::EVENT => {
+                observed.suspensions.extend(harness::suspension(line));
                 Ok(())
             }
             (Process::Nemesis, _) => harness::add(history, names, line),
@@ -129,10 +154,10 @@ impl Reader {
         }
     }
 
-    fn finish(self) -> WithMachines {
-        let Reader { mut history, machines, names, operations, .. } = self;
+    fn finish(self) -> (History, Observed) {
+        let Reader { mut history, observed, names, operations, .. } = self;
         drop(names);
         operations.versions.finish(&mut history);
-        (history, machines)
+        (history, observed)
     }
 }

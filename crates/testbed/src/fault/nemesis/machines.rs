@@ -60,7 +60,9 @@ impl<W: World> Nemesis<W> {
     }
 
     pub(super) fn strike(&mut self, fault: usize, now: Duration) {
-        if let Some(Stalled { evidence, reached, .. }) = self.stalled.remove(&fault) {
+        if let Some(Stalled { mut evidence, reached, .. }) = self.stalled.remove(&fault) {
+            let is_idle = |node: &String| !self.has_used_its_disk(node);
+            evidence.idle = self.schedule[fault].target.iter().all(is_idle).then_some(true);
             self.put_in_force(fault, evidence, MachineFault { reached, ..MachineFault::default() }, now);
         }
     }
@@ -84,6 +86,13 @@ impl<W: World> Nemesis<W> {
             fault,
             format!("that sync did not come in {waited_s:.1} s, in which its nodes made {syncs} in all"),
         );
+    }
+
+    /// Whether the tracer has seen a write or a sync of `node` since the load began. Of a mapped file it sees only syncs.
+    fn has_used_its_disk(&self, node: &str) -> bool {
+        let calls = |counts: &Counts| counts.writes + counts.syncs;
+        let now = self.machines.as_ref().map(|machines| calls(&machines.counts(node)));
+        now > self.counted_before.get(node).map(calls)
     }
 
     /// How often the nodes of a fault have synced so far.

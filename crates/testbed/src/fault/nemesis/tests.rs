@@ -426,6 +426,17 @@ fn faults_without_a_duration_are_lifted_by_the_heal() {
 }
 
 #[test]
+fn a_fault_that_the_heal_overtakes_is_recorded_if_it_was_long_due() {
+    let schedule = vec![fault("missed", 1000, Some(2000), pause()), fault("later", 3_600_000, None, pause())];
+    let (outbox, inbox) = mpsc::channel();
+    outbox.send(Message::Heal(mpsc::channel().0)).unwrap();
+    outbox.send(Message::Leave).unwrap();
+    let epoch = Instant::now().checked_sub(Duration::from_secs(5)).unwrap();
+    let (ineffective, _) = Nemesis::new(FakeWorld::default(), schedule, &[]).run(epoch, &inbox);
+    assert_eq!(ineffective.iter().map(|fault| &*fault.label).collect::<Vec<_>>(), ["missed"]);
+}
+
+#[test]
 fn the_heal_waits_for_nodes_that_are_still_ending() {
     let world = FakeWorld { deaf: true, ..FakeWorld::default() };
     let (outbox, inbox) = mpsc::channel();

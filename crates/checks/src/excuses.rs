@@ -1,0 +1,109 @@
+//! Violations that the harness may have caused itself: by standing still, or by damaging a file. They leave a check `unknown`.
+
+use histories::history::{Fault, Harm, History, Life, Op};
+
+use crate::findings::text::at;
+use crate::{Check, CheckResult, DecodedHistory, Need, Run, Verdict, Violation};
+
+/// For how long after a suspension nodes may still be electing, reconnecting and catching up, ns.
+const AFTERMATH_NS: u64 = 10_000_000_000;
+/// How many operations are judged again in all, in the search for a violation that no damage explains.
+const MAX_JUDGED_AGAIN: usize = 2_000_000;
+
+/// Takes from the result of `check` the violations that are not the nodes' fault.
+pub fn apply(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
+    after_suspension(run, check, after_damage(run.history, check, result))
+}
+
+/// While the harness stands still so do all links and clients, but the nodes' clocks and all deadlines go on. A check that depends
+/// on time therefore proves nothing by what was under way then or was still to be seen.
+fn after_suspension(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
+    let Some(last) = run.suspensions.last().filter(|_| !check.timeless) else { return result };
+    let clear_ns = last.ended_ns.saturating_add(AFTERMATH_NS);
+    without(result, |violation| {
+        let first_ns = ops(run.history, violation).map(|op| op.invoked_ns).min().unwrap_or(0);
+        (first_ns < clear_ns).then(|| {
+            format!(
+                "what it found may be due to the harness, which was suspended until {}; run it again",
+                at(last.ended_ns)
+            )
+        })
+    })
+}
+
+/// A node cannot tell a damaged end of its log from a torn one, so it may go on without what it had acknowledged. Checks of
+/// operations know nothing of nodes, and take that for a violation. What nobody wrote is proved without an earlier operation.
+fn after_damage(history: &History, check: &Check, mut result: CheckResult) -> CheckResult {
+    let damages: Vec<&Fault> = history.faults.iter().filter(|fault| was_survived(history, fault)).collect();
+    if damages.is_empty() || check.plain.is_none() && !check.needs.contains(&Need::FinalReads) {
+        return result;
+    }
+    let excuse = |violation: &Violation| {
+        let damage = damages.iter().find(|damage| spans(history, violation, damage))?;
+        Some(format!(
+            "what it found reaches across \"{}\" at {}, after which a node may lack what it had; without that fault it is judged",
+            damage.label,
+            at(damage.began_ns)
+        ))
+    };
+    let first = without(result.clone(), excuse);
+    // A check may show only its first violation, which must not hide one of another key.
+    let (mut rest, mut judged) = (None, 0);
+    while result.verdict == Verdict::Invalid && judged < MAX_JUDGED_AGAIN {
+        let keys: Vec<String> =
+            result.violations.iter().filter_map(|violation| violation.key.clone()).collect();
+        let left = without(result, excuse);
+        if left.verdict == Verdict::Invalid {
+            return CheckResult { evidence: first.evidence, ..left };
+        }
+        let rest: &mut History = rest.get_or_insert_with(|| history.clone());
+        let count = rest.ops.len();
+        rest.ops.retain(|op| !keys.iter().any(|key| op.key.as_deref() == Some(key.as_str())));
+        if rest.ops.len() == count {
+            break;
+        }
+        judged += count;
+        result = DecodedHistory::new(rest).of(&Run::new(rest)).judge(check);
+    }
+    first
+}
+
+/// Whether `fault` damaged a file of a node that then ran again. One that refuses to is no more than killed.
+fn was_survived(history: &History, fault: &Fault) -> bool {
+    let ran = |life: &Life| {
+        life.started_ns > fault.began_ns
+            && (life.ready_ns.is_some() || life.ended_ns.is_none() || life.expected)
+    };
+    !fault.did_nothing()
+        && history
+            .lives
+            .iter()
+            .any(|(node, lives)| fault.harms(node, Harm::DamagesFiles) && lives.iter().any(ran))
+}
+
+/// Whether one operation of the proof began before the damage was done, and another one ended after it.
+fn spans(history: &History, violation: &Violation, damage: &Fault) -> bool {
+    let is_before = |op: &Op| op.invoked_ns <= damage.ended_ns.unwrap_or(u64::MAX);
+    // The proof of a wrong sum is all additions, of which it names none.
+    let follows = |later: &Op| {
+        violation.kind == "no-such-sum"
+            || ops(history, violation).any(|op| op.index != later.index && is_before(op))
+    };
+    let is_after = |op: &&Op| op.returned_ns.is_some_and(|returned_ns| returned_ns >= damage.began_ns);
+    ops(history, violation).filter(is_after).any(follows)
+}
+
+fn ops<'h>(history: &'h History, violation: &'h Violation) -> impl Iterator<Item = &'h Op> {
+    violation.ops.iter().filter_map(|index| history.op(*index))
+}
+
+/// Without the violations that have an `excuse`. If none is left, the first excuse is why the result is `unknown`.
+fn without(mut result: CheckResult, excuse: impl Fn(&Violation) -> Option<String>) -> CheckResult {
+    let Some(reason) = result.violations.iter().find_map(&excuse) else { return result };
+    result.violations.retain(|violation| excuse(violation).is_none());
+    result.violations_total = result.violations.len() as u64;
+    if result.violations.is_empty() {
+        (result.verdict, result.reason) = (Verdict::Unknown, Some(reason));
+    }
+    result
+}

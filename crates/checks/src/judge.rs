@@ -37,6 +37,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
             }
             (Some(check), None) => catch_panic(name, || {
                 let result = session_view.confirm(check, understood.judge(check));
+                let result = crate::excuses::apply(run, check, result);
                 with_observed_causes(run, saw_faults(history, check, saw_the_end(history, check, result)))
             })
             .unwrap_or_else(CheckResult::unknown),

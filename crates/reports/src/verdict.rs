@@ -7,7 +7,7 @@
 //! | a node was stopped because of a limit of `[cluster.limits]` | unknown | 4 |
 //! | a required check proved a violation, or a node broke Maelstrom's protocol during the load | invalid | 1 |
 //! | a fault did not take effect, a link was bypassed, or the harness failed otherwise | unknown | 4 |
-//! | a fault on the leader or its followers found no target | unknown | 3 |
+//! | a fault on the leader or its followers found no target, or a fault [tested nothing](super::untested) | unknown | 3 |
 //! | a check that was expected to fail is valid | invalid | 1 |
 //! | a required check, or one that was expected to fail, is unknown | unknown | 3 |
 //! | nodes did not serve most operations of a kind although no fault was in force | unknown | 3 |
@@ -60,6 +60,16 @@ impl Conclusion {
         self
     }
 
+    /// Makes a `suspension` of the harness the first reason of an unknown verdict. Any time limit may have passed in it, so
+    /// nothing is known to be broken.
+    pub fn if_awake(mut self, suspension: Option<&str>) -> Self {
+        if let Some(suspension) = suspension.filter(|_| self.verdict == Verdict::Unknown) {
+            self.exit_code = EXIT_UNKNOWN;
+            self.why.insert(0, suspension.to_owned());
+        }
+        self
+    }
+
     /// Makes the nodes that ended by themselves the first reason of an unknown verdict.
     pub fn if_running(mut self, nodes: &[NodeRow]) -> Self {
         let ended = |node: &&NodeRow| node.exits.iter().any(|exit| !exit.expected && exit.limit.is_none());
@@ -96,7 +106,7 @@ pub fn conclude(
     let slips = failures.iter().filter(|failure| failure.slip).map(|failure| failure.what.clone());
     let violated: Vec<String> = slips.chain(violated(checks)).collect();
     let broken = breakages(faults, bypasses, failures);
-    let aimless = aimless(faults);
+    let aimless = [super::untested::reasons(faults), aimless(faults)].concat();
     let absent: Vec<String> =
         of(checks, CheckMode::ExpectedToFail, Verdict::Valid).map(missing_anomaly).collect();
     let open: Vec<String> = checks.iter().filter(|check| is_open(check, checks)).map(unknown).collect();
@@ -239,6 +249,7 @@ mod tests {
             evidence: Evidence::default(),
             machines: Vec::new(),
             overlapping_ops: 0,
+            untested: None,
         }
     }
 

@@ -198,7 +198,7 @@ fn a_node_that_a_failing_disk_ends_is_promised_no_more_than_a_killed_one() {
 fn a_node_whose_damaged_log_is_shorter_is_not_blamed_but_one_that_invents_a_value_is() {
     let stopped = |f| written().harm(f, "A", [500, 600]).exit("A", 501, true).start("A", 600);
     let forgets = |build: Build| build.read(2, "A", ("k7", None), "", [700, 710]);
-    let damaged = stopped("corrupt-file").ready("A", 610);
+    let damaged = stopped("corrupt-file").ready("A", 610).write(4, "A", ("k9", 5), "", [100, 110]);
     let refusing = stopped("corrupt-file").exit("A", 650, false).read(2, "B", ("k7", None), "", [700, 710]);
     let lost_at = |ms: u64| {
         let acknowledged = forgets(damaged.clone()).write(3, "A", ("k8", 1), "", [ms, ms + 10]);

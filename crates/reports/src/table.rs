@@ -134,7 +134,8 @@ fn head(results: &Results, style: &Style) -> ReportPart {
         }
     };
     // A node that has broken the protocol explains it already.
-    if let Some(slow) = too_slow(load).filter(|_| !results.failures.iter().any(|failure| failure.slip)) {
+    let was_stopped = results.suspended_ms > 0 || results.failures.iter().any(|failure| failure.slip);
+    if let Some(slow) = too_slow(load).filter(|_| !was_stopped) {
         line(&style.paint(Paint::Doubt, &style.wrap(&slow, 2)));
     }
     if let Some(row) = results.messages.filter(|row| row.of_servers > 0 && row.operations > 0) {

@@ -57,6 +57,21 @@ fn a_power_loss_takes_what_was_not_synced_and_a_node_that_needs_it_does_not_star
 }
 
 #[test]
+#[ignore = "slow tier: needs user namespaces and ipcmk"]
+fn a_power_loss_is_a_reboot_and_a_kill_is_not() {
+    require("ipcmk");
+    let script = "echo $(cat /proc/sys/kernel/random/boot_id) $(ipcs | grep -c ^0x) >> boots; sync boots; ipcmk -M 1 -S 1 -Q";
+    let spec = Spec { load: "rate = 100\nduration = \"6s\"", ..after(script, writing("reboot")) };
+    let spec = spec.fault("1s", "10ms", "power-loss = \"B\"").fault("4s", "10ms", "kill = \"B\"");
+    let (lab, ended) = spec.run();
+    ended.expect_code(0);
+    let text = std::fs::read_to_string(lab.folder().join("nodes/B/boots")).unwrap();
+    let (ids, objects): (Vec<&str>, Vec<&str>) = text.lines().filter_map(|line| line.split_once(' ')).unzip();
+    assert_eq!(objects, ["0", "0", "3"]);
+    assert!(ids[0] != ids[1] && ids[1] == ids[2] && ids[0].len() == ids[1].len(), "{text}");
+}
+
+#[test]
 #[ignore = "slow tier: needs writes before a fault"]
 fn a_power_loss_waits_for_its_sync_and_says_if_none_comes() {
     let at_sync = |path: &str| {
@@ -146,4 +161,21 @@ fn only_the_nodes_of_a_workload_with_such_a_fault_are_traced_and_none_outlives_t
         running.wait();
         lab.nothing_left();
     }
+}
+
+#[test]
+#[ignore = "slow tier: the harness is stopped for some seconds"]
+fn a_fault_during_which_the_harness_was_stopped_has_tested_nothing() {
+    let spec = Spec { load: "rate = 60\nduration = \"4s\"", ..Spec::new("suspended") };
+    let lab = spec.fault("0s", "1h", "partition = { isolate = \"A\" }").lab();
+    let mut running = lab.start(&["--json", "--quiet"]);
+    let history = || std::fs::read_to_string(lab.results().join("suspended/latest/history.jsonl"));
+    running.until("the fault begins", || history().is_ok_and(|text| text.contains("\"edge\":\"begin\"")));
+    running.signal(Signal::SIGSTOP);
+    // time itself is tested
+    std::thread::sleep(std::time::Duration::from_secs(5));
+    running.signal(Signal::SIGCONT);
+    let results = running.wait().expect_code(3).json();
+    assert_eq!(results["faults"][0]["untested"], "suspended");
+    assert!(results["suspended_ms"].as_u64() > Some(4000), "{results}");
 }

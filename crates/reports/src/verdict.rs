@@ -2,7 +2,7 @@
 //!
 //! Everything that keeps a run from being valid is a [`Ground`]. The first of them, in the order of that type, decides.
 
-use super::problems;
+use super::{problems, untested};
 use super::results::{BypassRow, CheckRow, Failure, FaultRow, NodeRow, Results};
 use checks::{CheckMode, Verdict, list};
 use histories::history::{Harm, Impact};
@@ -78,6 +78,8 @@ pub struct Basis<'r> {
     /// See [`checks::unserved`].
     pub unserved: &'r [String],
     pub nodes: &'r [NodeRow],
+    /// How long the harness stood still, ms.
+    pub suspended_ms: u64,
 }
 
 impl<'r> Basis<'r> {
@@ -88,7 +90,10 @@ impl<'r> Basis<'r> {
             grounds.first().map_or((Verdict::Valid, EXIT_VALID), |(ground, _)| ground.outcome());
         // That is the likely reason why too little was seen.
         let ended = ended_by_themselves(self.nodes).filter(|_| exit_code == EXIT_UNKNOWN);
-        let why = ended.into_iter().chain(grounds.into_iter().map(|(_, sentence)| sentence)).collect();
+        // Any time limit may have passed in a suspension, so nothing is known to be broken.
+        let suspension = untested::suspension(self.suspended_ms).filter(|_| verdict == Verdict::Unknown);
+        let exit_code = if suspension.is_some() { EXIT_UNKNOWN } else { exit_code };
+        let why = suspension.into_iter().chain(ended).chain(grounds.into_iter().map(|(_, sentence)| sentence)).collect();
         Conclusion { verdict, exit_code, why }
     }
 
@@ -106,7 +111,7 @@ impl<'r> Basis<'r> {
         let others = [
             (Ground::Violated, violated(checks)),
             (Ground::Broken, idle.map(without_effect).chain(self.bypassed().map(void)).collect()),
-            (Ground::Untested, aimless(faults)),
+            (Ground::Untested, [untested::reasons(faults), aimless(faults)].concat()),
             (Ground::Unserved, self.unserved.to_vec()),
             (Ground::NoAnomaly, absent.map(missing_anomaly).collect()),
             (Ground::Undecided, checks.iter().filter(|check| is_open(check, checks)).map(unknown).collect()),
@@ -119,13 +124,13 @@ impl<'r> Basis<'r> {
 
 /// Everything besides the checks that affects the verdict of a run.
 pub fn beside_checks(results: &Results) -> Vec<String> {
-    Basis { checks: &[], nodes: &[], ..results.basis() }.conclude().why
+    Basis { checks: &[], nodes: &[], suspended_ms: 0, ..results.basis() }.conclude().why
 }
 
 impl Results {
     pub fn basis(&self) -> Basis<'_> {
         let Results { checks, faults, bypasses, failures, unserved, nodes, .. } = self;
-        Basis { checks, faults, bypasses, failures, unserved, nodes }
+        Basis { checks, faults, bypasses, failures, unserved, nodes, suspended_ms: self.suspended_ms }
     }
 
     /// Adds a failure that occurred after the verdict, and updates the verdict accordingly.
@@ -255,6 +260,7 @@ mod tests {
             evidence: Evidence::default(),
             machines: Vec::new(),
             overlapping_ops: 0,
+            untested: None,
         }
     }
 

@@ -51,13 +51,18 @@ impl<W: World> Nemesis<W> {
         stalled.evidence.waited_ms = Some(stalled.evidence.waited_ms.unwrap_or(0) + waited);
         (stalled.awaits_sync, stalled.reached) = (false, Some(reached));
         if let Some(machines) = &mut self.machines {
-            self.schedule[fault].target.iter().for_each(|node| machines.stall_syncs(node));
+            for node in &self.schedule[fault].target {
+                machines.remove_trap(node, id);
+                machines.stall_syncs(node);
+            }
         }
         self.tasks.push(Reverse((now + STALL, Task::Strike(fault))));
     }
 
     pub(super) fn strike(&mut self, fault: usize, now: Duration) {
-        if let Some(Stalled { evidence, reached, .. }) = self.stalled.remove(&fault) {
+        if let Some(Stalled { mut evidence, reached, .. }) = self.stalled.remove(&fault) {
+            let is_idle = |node: &String| !self.has_used_its_disk(node);
+            evidence.idle = self.schedule[fault].target.iter().all(is_idle).then_some(true);
             self.put_in_force(fault, evidence, MachineFault { reached, ..MachineFault::default() }, now);
         }
     }
@@ -72,12 +77,22 @@ impl<W: World> Nemesis<W> {
         let syncs = self.syncs_of(fault) - stalled.syncs;
         self.stalled.remove(&fault);
         if let Some(machines) = &mut self.machines {
-            self.schedule[fault].target.iter().for_each(|node| machines.release_syncs(node));
+            for node in &self.schedule[fault].target {
+                machines.remove_trap(node, self.schedule[fault].id);
+                machines.release_syncs(node);
+            }
         }
         self.record_as_aimless(
             fault,
             format!("that sync did not come in {waited_s:.1} s, in which its nodes made {syncs} in all"),
         );
+    }
+
+    /// Whether the tracer has seen a write or a sync of `node` since the load began. Of a mapped file it sees only syncs.
+    fn has_used_its_disk(&self, node: &str) -> bool {
+        let calls = |counts: &Counts| counts.writes + counts.syncs;
+        let now = self.machines.as_ref().map(|machines| calls(&machines.counts(node)));
+        now > self.counted_before.get(node).map(calls)
     }
 
     /// How often the nodes of a fault have synced so far.

@@ -160,6 +160,7 @@ impl Machines for FakeWorld {
         let reached = Message::ReachedSync { fault, node: node.into(), path: "wal".into() };
         self.ends.as_ref().unwrap().send(reached).unwrap();
     }
+    fn remove_trap(&mut self, _: &str, _: u64) {}
     fn release_syncs(&mut self, node: &str) {
         self.say(format!("release {node}"));
     }
@@ -422,6 +423,17 @@ fn a_pause_lasts_until_a_process_was_seen_stopped() {
 fn faults_without_a_duration_are_lifted_by_the_heal() {
     let (said, _) = play(vec![fault("kill", 1, None, down(HowDown::Kill))], false);
     assert_eq!(said[said.len() - 2..], ["start B", "kill end true"]);
+}
+
+#[test]
+fn a_fault_that_the_heal_overtakes_is_recorded_if_it_was_long_due() {
+    let schedule = vec![fault("missed", 1000, Some(2000), pause()), fault("later", 3_600_000, None, pause())];
+    let (outbox, inbox) = mpsc::channel();
+    outbox.send(Message::Heal(mpsc::channel().0)).unwrap();
+    outbox.send(Message::Leave).unwrap();
+    let epoch = Instant::now().checked_sub(Duration::from_secs(5)).unwrap();
+    let (ineffective, _) = Nemesis::new(FakeWorld::default(), schedule, &[]).run(epoch, &inbox);
+    assert_eq!(ineffective.iter().map(|fault| &*fault.label).collect::<Vec<_>>(), ["missed"]);
 }
 
 #[test]

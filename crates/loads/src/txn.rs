@@ -52,6 +52,8 @@ pub static TXN: Load = Load {
         "strict-serializable",
         "strong-session-serializable",
         "serializable",
+        "strong-snapshot-isolation",
+        "strong-session-snapshot-isolation",
         "snapshot-isolation",
         "repeatable-read",
         "read-atomic",

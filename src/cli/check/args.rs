@@ -36,7 +36,8 @@ then names the option that decides.
 
 Transactions of reads, writes and appends are placed on the ladder of isolation levels: strict-serializable > \
 strong-session-serializable > serializable > snapshot-isolation > read-atomic > read-committed > read-uncommitted; \
-serializable > repeatable-read > read-committed. The exit code is that of strict-serializable; --level asks for another \
+serializable > repeatable-read > read-committed; strict-serializable > strong-snapshot-isolation > \
+strong-session-snapshot-isolation > snapshot-isolation. The exit code is that of strict-serializable; --level asks for another \
 one. If a value is written or appended to a key twice, or with --model multi-register, they are placed on the strength ladder, \
 where linearizability means strict serializability, and sequential means strong session serializability.
 
@@ -50,7 +51,8 @@ pub struct Args {
     #[arg(long, value_name = "NAME", num_args = 1..)]
     pub(super) check: Vec<String>,
     /// The isolation level that transactions must have: strict-serializable, strong-session-serializable, serializable,
-    /// snapshot-isolation, repeatable-read, read-atomic, read-committed or read-uncommitted
+    /// strong-snapshot-isolation, strong-session-snapshot-isolation, snapshot-isolation, repeatable-read, read-atomic,
+    /// read-committed or read-uncommitted
     #[arg(long, value_name = "L", conflicts_with_all = ["check", "model", "ladder", "durability"])]
     pub(super) level: Vec<Level>,
     /// What to assume of the order of a register's versions, in transactions: wfr-keys, sequential-keys,

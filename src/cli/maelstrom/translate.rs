@@ -18,11 +18,13 @@ const RECOVERY: &str = "10s";
 const NO_RATE: f64 = 1e-9;
 
 /// The isolation levels that are checked, each with other names for it, and with those of stronger models that are not checked.
-const LEVELS: [(&str, &[&str], &[&str]); 8] = [
+const LEVELS: [(&str, &[&str], &[&str]); 10] = [
     ("strict-serializable", &["strong-serializable", "strict-1SR", "PL-SS"], &[]),
     ("strong-session-serializable", &[], &[]),
     ("serializable", &["conflict-serializable", "PL-3"], &[]),
-    ("snapshot-isolation", &["PL-SI"], &["strong-snapshot-isolation", "strong-session-snapshot-isolation"]),
+    ("strong-snapshot-isolation", &[], &[]),
+    ("strong-session-snapshot-isolation", &[], &[]),
+    ("snapshot-isolation", &["PL-SI"], &[]),
     ("repeatable-read", &["PL-2.99"], &[]),
     ("read-atomic", &[], &["causal-cerone", "parallel-snapshot-isolation", "prefix"]),
     (

@@ -47,12 +47,12 @@ const EXAMPLES: [(&str, &str, &[Level], &str); 18] = {
             "a x 1 | a y 1 | r x [1], r y [] | r x [], r y [1]",
         ),
         ("write skew", "G2-item", &[RepeatableRead], "r x [], a y 1 | r y [], a x 1"),
-        ("forgotten write", "G-single-process", &[Level::StrongSessionSerializable], "a x 1 ; r x []"),
-        ("stale read", "G-single-realtime", &[Level::StrictSerializable], "a x 1 ; r y [] | r x []"),
+        ("forgotten write", "G-single-process", &[Level::StrongSessionSnapshotIsolation], "a x 1 ; r x []"),
+        ("stale read", "G-single-realtime", &[Level::StrongSnapshotIsolation], "a x 1 ; r y [] | r x []"),
         (
             "stale register",
             "G-single-realtime",
-            &[Level::StrictSerializable],
+            &[Level::StrongSnapshotIsolation],
             "w x 1 ; w x 2 ; r y nil | r x 1",
         ),
     ]

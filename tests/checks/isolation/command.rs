@@ -26,7 +26,7 @@ fn a_level_is_judged_and_its_cycle_drawn() {
 fn without_a_level_the_ladder_shows_the_strongest() {
     let said = checked(&edn(WRITE_SKEW), &["--json"]);
     let report: Json = serde_json::from_str(&said.out).unwrap();
-    assert_eq!((said.code, &report["strongest"]), (1, &json!(["snapshot-isolation"])));
+    assert_eq!((said.code, &report["strongest"]), (1, &json!(["strong-snapshot-isolation"])));
     assert_eq!(report["ladder"][0]["check"]["violations"][0]["ops"], json!([0, 1]));
 }
 

@@ -40,7 +40,7 @@ fn every_shared_history_has_the_levels_that_it_is_known_to_have() {
         }
         let (file, is_assumed) = (cell("file"), cell("options") != "-");
         let history = read(&std::fs::read_to_string(folder.join(file)).unwrap());
-        for level in Level::ALL.into_iter().filter(|level| *level != Level::ReadAtomic) {
+        for level in Level::ALL {
             let given = INITIAL.iter().find(|(name, _)| *name == file);
             let initial = given.map_or(Initial::Default, |(_, values)| values.parse().unwrap());
             let assumed = cell("options").split(' ').filter(|_| is_assumed).map(|name| name.parse().unwrap());
@@ -48,7 +48,12 @@ fn every_shared_history_has_the_levels_that_it_is_known_to_have() {
                 Options::new(initial, assumed.collect(), Budget::new(Duration::from_secs(60), 1 << 30));
             let result = judge(&history, level, &options).unwrap();
             let lists = |column: &str| cell(column).split(' ').any(|name| name == level.name());
-            let elle = cell(if level == Level::StrictSerializable { "valid" } else { level.name() });
+            let elle = match level {
+                Level::StrictSerializable => cell("valid"),
+                Level::ReadAtomic => continue,
+                _ if names.contains(&level.name()) => cell(level.name()),
+                _ => "",
+            };
             let known = match elle {
                 _ if lists("holds") && !is_assumed => Verdict::Valid,
                 _ if lists("violated") => Verdict::Invalid,

@@ -26,7 +26,7 @@ fn simulated(simulation: &Simulation) -> Transactions {
 fn a_store_has_its_level_and_no_stronger_one(size: Size) {
     for (store, own, stronger) in [
         (Store::Serial, Level::StrictSerializable, None),
-        (Store::Snapshot, Level::SnapshotIsolation, Some((Level::Serializable, "G2-item"))),
+        (Store::Snapshot, Level::StrongSnapshotIsolation, Some((Level::Serializable, "G2-item"))),
         (Store::ReadCommitted, Level::ReadCommitted, Some((Level::SnapshotIsolation, "G-single"))),
     ] {
         for (seed, registers) in (0..size.pick(1, 10)).flat_map(|seed| [(seed, false), (seed, true)]) {

@@ -98,16 +98,25 @@ impl Small {
         let is_newest = |key: usize, found: &[u32], own: &[u32]| {
             (0..=own.len()).any(|count| self.view(key, before, &own[..count]) == found)
         };
+        let has_snapshot = |must_have: &dyn Fn(&&Txn) -> bool| {
+            let conflicts = |other: &&Txn| (0..self.keys).any(|key| other.writes(key) && txn.writes(key));
+            (0..=at).any(|start| {
+                sees(&order[..start])
+                    && !order[start..at].iter().any(conflicts)
+                    && !order[start..].iter().any(must_have)
+            })
+        };
         match level {
             Level::StrictSerializable => sees(before) && !after.iter().any(had_ended),
             Level::StrongSessionSerializable => {
                 sees(before) && !after.iter().any(|other| had_ended(other) && other.process == txn.process)
             }
             Level::Serializable => sees(before),
-            Level::SnapshotIsolation => (0..=at).any(|start| {
-                let conflicts = |other: &&Txn| (0..self.keys).any(|key| other.writes(key) && txn.writes(key));
-                sees(&order[..start]) && !order[start..at].iter().any(conflicts)
-            }),
+            Level::StrongSnapshotIsolation => has_snapshot(&had_ended),
+            Level::StrongSessionSnapshotIsolation => {
+                has_snapshot(&|other| had_ended(other) && other.process == txn.process)
+            }
+            Level::SnapshotIsolation => has_snapshot(&|_| false),
             Level::RepeatableRead => reads.iter().all(|(key, found, own)| is_newest(*key, found, own)),
             Level::ReadAtomic => self.reads_atomically(txn, before),
             Level::ReadCommitted => reads.iter().all(|(key, found, own)| {

@@ -31,6 +31,10 @@ checks! {
     STRONG_SESSION_SERIALIZABLE = StrongSessionSerializable:
         "Transactions take effect one at a time, those of each client in its order.",
     SERIALIZABLE = Serializable: "Transactions take effect one at a time, in some order.",
+    STRONG_SNAPSHOT_ISOLATION = StrongSnapshotIsolation:
+        "Snapshot isolation, where each snapshot has all transactions that had completed before it was taken.",
+    STRONG_SESSION_SNAPSHOT_ISOLATION = StrongSessionSnapshotIsolation:
+        "Snapshot isolation, where each snapshot has the earlier transactions of its client.",
     SNAPSHOT_ISOLATION = SnapshotIsolation:
         "Each transaction reads from one snapshot, and of two concurrent ones that write the same key at most one commits.",
     REPEATABLE_READ = RepeatableRead: "No key that a transaction has read is changed by another before it commits.",

@@ -7,7 +7,7 @@
 
 use super::graph::{Edges, Graph};
 use super::groups::NONE;
-use super::level::Rules;
+use super::level::{Order, Rules};
 use super::observed::{INITIAL, Observed};
 use super::versions::{Fact, Versions};
 use crate::history::Outcome;
@@ -43,10 +43,10 @@ pub(super) fn graph(observed: &Observed<'_>, versions: &Versions, rules: Rules, 
     if rules.has_rw() {
         add_missed_open_versions(observed, versions, &mut edges);
     }
-    match rules {
-        Rules::Sessions => add_sessions(observed, &mut edges),
-        Rules::Time => add_time(observed, &mut edges),
-        _ => {}
+    match rules.order() {
+        Some(Order::Process) => add_sessions(observed, &mut edges),
+        Some(Order::Realtime) => add_time(observed, &mut edges),
+        None => {}
     }
     edges.finish()
 }

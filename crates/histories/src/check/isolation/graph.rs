@@ -55,7 +55,7 @@ pub(super) struct Edges {
 
 impl Edges {
     pub(super) fn new(txns: usize, rules: Rules) -> Self {
-        let shape = Shape { txns: txns as u32, split: u32::from(rules == Rules::Snapshot) };
+        let shape = Shape { txns: txns as u32, split: u32::from(rules.has_snapshots()) };
         let pairs = (0..shape.txns * shape.split).map(|txn| (shape.begin(txn), shape.commit(txn))).collect();
         Edges { shape, vertices: shape.begin(shape.txns), pairs }
     }

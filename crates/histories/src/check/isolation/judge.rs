@@ -4,7 +4,7 @@ use serde_json::{Map, json};
 
 use super::dependencies;
 use super::findings::Kind;
-use super::level::{Level, Rules};
+use super::level::{Level, Order, Rules};
 use super::links::Links;
 use super::observed::{INITIAL, Observed};
 use super::options::{Assumption, Options};
@@ -62,7 +62,7 @@ impl<'a> Judge<'a> {
     /// A verdict that depends on how the file's events are ordered is `unknown`.
     pub(super) fn in_each_order(&mut self, level: Level, budget: Budget) -> Result<PlainResult, String> {
         let result = self.level(level, budget);
-        let uses_time = level == Level::StrictSerializable
+        let uses_time = level.rules().0.order() == Some(Order::Realtime)
             || self.options.assumptions.contains(&Assumption::LinearizableKeys);
         if uses_time && result.verdict != Verdict::Unknown {
             for (other, why) in &self.observed.history.other_orders {
@@ -154,7 +154,7 @@ impl<'a> Judge<'a> {
                     }
                 }
                 // Where the data alone have a cycle, those with time add nothing.
-                if cycles.is_empty() || own < Rules::Sessions {
+                if cycles.is_empty() || own.order().is_none() {
                     cycles.push(last);
                 }
                 let mut kinds = Vec::new();

@@ -18,12 +18,18 @@ pub enum Level {
     ReadAtomic,
     ReadCommitted,
     ReadUncommitted,
+    /// Snapshot isolation in which a snapshot has every transaction that had completed before (Daudjee and Salem 2006).
+    StrongSnapshotIsolation,
+    /// The same only for the earlier transactions of its own client.
+    StrongSessionSnapshotIsolation,
 }
 
 crate::named!(Level {
     StrictSerializable = "strict-serializable",
     StrongSessionSerializable = "strong-session-serializable",
     Serializable = "serializable",
+    StrongSnapshotIsolation = "strong-snapshot-isolation",
+    StrongSessionSnapshotIsolation = "strong-session-snapshot-isolation",
     SnapshotIsolation = "snapshot-isolation",
     RepeatableRead = "repeatable-read",
     ReadAtomic = "read-atomic",
@@ -43,9 +49,11 @@ impl Level {
     /// Whether each history at this level is also at the `other` one.
     pub fn implies(self, other: Level) -> bool {
         let next: &[Level] = match self {
-            Level::StrictSerializable => &[Level::StrongSessionSerializable],
-            Level::StrongSessionSerializable => &[Level::Serializable],
+            Level::StrictSerializable => &[Level::StrongSessionSerializable, Level::StrongSnapshotIsolation],
+            Level::StrongSessionSerializable => &[Level::Serializable, Level::StrongSessionSnapshotIsolation],
             Level::Serializable => &[Level::SnapshotIsolation, Level::RepeatableRead],
+            Level::StrongSnapshotIsolation => &[Level::StrongSessionSnapshotIsolation],
+            Level::StrongSessionSnapshotIsolation => &[Level::SnapshotIsolation],
             Level::SnapshotIsolation => &[Level::ReadAtomic],
             Level::RepeatableRead | Level::ReadAtomic => &[Level::ReadCommitted],
             Level::ReadCommitted => &[Level::ReadUncommitted],
@@ -56,11 +64,15 @@ impl Level {
 
     /// The rules that define the level, and the weaker ones, whose cycles are worse anomalies, worst first.
     pub(super) fn rules(self) -> (Rules, &'static [Rules]) {
-        use Rules::{Atomic, Reads, Serial, Sessions, Snapshot, Time, Writes};
+        use Rules::{
+            Atomic, Reads, Serial, Sessions, Snapshot, SnapshotSessions, SnapshotTime, Time, Writes,
+        };
         match self {
             Level::StrictSerializable => (Time, &[Writes, Reads, Snapshot, Serial]),
             Level::StrongSessionSerializable => (Sessions, &[Writes, Reads, Snapshot, Serial]),
             Level::Serializable | Level::RepeatableRead => (Serial, &[Writes, Reads, Snapshot]),
+            Level::StrongSnapshotIsolation => (SnapshotTime, &[Writes, Reads, Snapshot]),
+            Level::StrongSessionSnapshotIsolation => (SnapshotSessions, &[Writes, Reads, Snapshot]),
             Level::SnapshotIsolation => (Snapshot, &[Writes, Reads]),
             Level::ReadAtomic => (Atomic, &[Writes, Reads]),
             Level::ReadCommitted => (Reads, &[Writes]),
@@ -80,6 +92,10 @@ pub(super) enum Rules {
     Atomic,
     /// ww, wr and rw, but no rw directly after another.
     Snapshot,
+    /// These and the order of each process.
+    SnapshotSessions,
+    /// These and the order in time.
+    SnapshotTime,
     /// ww, wr and rw.
     Serial,
     /// These and the order of each process.
@@ -88,7 +104,27 @@ pub(super) enum Rules {
     Time,
 }
 
+/// An order of transactions that clients know without reading.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Order {
+    Process,
+    Realtime,
+}
+
 impl Rules {
+    /// Whether a transaction reads at its beginning and writes at its commit, instead of doing all at one moment.
+    pub(super) fn has_snapshots(self) -> bool {
+        matches!(self, Rules::Snapshot | Rules::SnapshotSessions | Rules::SnapshotTime)
+    }
+
+    pub(super) fn order(self) -> Option<Order> {
+        match self {
+            Rules::Sessions | Rules::SnapshotSessions => Some(Order::Process),
+            Rules::Time | Rules::SnapshotTime => Some(Order::Realtime),
+            _ => None,
+        }
+    }
+
     pub(super) fn has_wr(self) -> bool {
         self >= Rules::Reads
     }

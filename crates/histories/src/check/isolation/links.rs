@@ -3,7 +3,7 @@
 
 use super::findings::{told, who};
 use super::groups::NONE;
-use super::level::Rules;
+use super::level::{Order, Rules};
 use super::observed::{INITIAL, Observed, STRAY};
 use super::versions::{Fact, Why};
 use crate::history::Outcome;
@@ -68,9 +68,9 @@ impl<'a> Links<'a> {
         let (steps, txns) = (self.observed.steps, [one, other]);
         let [first, second] = txns.map(|txn| &self.observed.history.calls[txn as usize]);
         let has_ended = first.outcome == Outcome::Ok && first.ret < second.invoke;
-        let of_time = match self.rules {
-            Rules::Sessions if has_ended && first.process == second.process => Some(Dependency::Process),
-            Rules::Time if has_ended => Some(Dependency::Realtime),
+        let of_time = match self.rules.order() {
+            Some(Order::Process) if has_ended && first.process == second.process => Some(Dependency::Process),
+            Some(Order::Realtime) if has_ended => Some(Dependency::Realtime),
             _ => None,
         };
         // Some transactions write or read all keys.

@@ -4,6 +4,9 @@
 //! strict-serializable ─► strong-session-serializable ─► serializable ─┬► snapshot-isolation ─► read-atomic ─┐
 //!                                                                     └► repeatable-read ───────────────────┤
 //!                                                                     read-uncommitted ◄─ read-committed ◄──┘
+//!
+//! strict-serializable ─► strong-snapshot-isolation ─┬► strong-session-snapshot-isolation ─► snapshot-isolation
+//!                      strong-session-serializable ─┘
 //! ```
 //!
 //! The definitions are Adya's (1999), and the inference of dependencies from what clients saw is that of Elle (Kingsbury and
@@ -50,7 +53,8 @@ mod versions;
 
 pub use checks::{
     READ_ATOMIC, READ_COMMITTED, READ_UNCOMMITTED, REPEATABLE_READ, SERIALIZABLE, SNAPSHOT_ISOLATION,
-    STRICT_SERIALIZABLE, STRONG_SESSION_SERIALIZABLE,
+    STRICT_SERIALIZABLE, STRONG_SESSION_SERIALIZABLE, STRONG_SESSION_SNAPSHOT_ISOLATION,
+    STRONG_SNAPSHOT_ISOLATION,
 };
 pub use judge::{UNORDERED_WRITES, judge};
 pub use ladder::ladder;

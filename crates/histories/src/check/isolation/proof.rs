@@ -2,7 +2,7 @@
 
 use super::findings::{Kind, violation};
 use super::graph::Edges;
-use super::level::Rules;
+use super::level::{Order, Rules};
 use super::links::{Dependency, Link, Links};
 use super::versions::Why;
 use crate::check::plain::PlainViolation;
@@ -73,7 +73,7 @@ fn shortened(links: &Links<'_>, ring: &[u32]) -> Option<(Vec<u32>, bool)> {
     for (txn, next) in hops(ring) {
         let shortcut = kept.last().and_then(|before| links.between(*before, next));
         // With snapshots, a new rw might come to stand beside another.
-        let is_safe = |link: Link<'_>| links.rules != Rules::Snapshot || link.dependency != Dependency::Rw;
+        let is_safe = |link: Link<'_>| !links.rules.has_snapshots() || link.dependency != Dependency::Rw;
         if ring.len() <= MAX_COMPARED || !shortcut.is_some_and(is_safe) {
             kept.push(txn);
         }
@@ -119,9 +119,9 @@ fn named(links: &Links<'_>, cycle: &[Link<'_>], keys: &[u32]) -> (&'static str, 
     };
     // An order that was deduced under these rules need not hold under weaker ones, so the cycle may not have the name of
     // an anomaly that those forbid.
-    let column = match links.rules {
-        Rules::Sessions if is_deduced || count(Process) > 0 => 1,
-        Rules::Time if is_deduced || count(Realtime) > 0 => 2,
+    let column = match links.rules.order() {
+        Some(Order::Process) if is_deduced || count(Process) > 0 => 1,
+        Some(Order::Realtime) if is_deduced || count(Realtime) > 0 => 2,
         _ => 0,
     };
     let mildest = if links.rules == Rules::Serial { 4 } else { 2 + usize::from(may_be_milder) };

@@ -97,7 +97,7 @@ impl Versions {
     /// The keys whose open versions must be put in an order before the rules are known to hold. Nobody read those of a
     /// list, so in a serial execution any order will do; but with snapshots their writers must not overlap.
     pub(super) fn contested(&self, observed: &Observed<'_>, rules: Rules) -> Vec<u32> {
-        let matters = |key: u32| rules == Rules::Snapshot || observed.steps.keys[key as usize].is_register;
+        let matters = |key: u32| rules.has_snapshots() || observed.steps.keys[key as usize].is_register;
         let keys = 0..self.open.count() as u32;
         keys.filter(|key| rules.has_rw() && self.open.get(*key).len() > 1 && matters(*key)).collect()
     }

@@ -46,6 +46,8 @@ pub const REGISTRY: &[Registration] = &[
     of_transactions(&isolation::STRICT_SERIALIZABLE),
     of_transactions(&isolation::STRONG_SESSION_SERIALIZABLE),
     of_transactions(&isolation::SERIALIZABLE),
+    of_transactions(&isolation::STRONG_SNAPSHOT_ISOLATION),
+    of_transactions(&isolation::STRONG_SESSION_SNAPSHOT_ISOLATION),
     of_transactions(&isolation::SNAPSHOT_ISOLATION),
     of_transactions(&isolation::REPEATABLE_READ),
     of_transactions(&isolation::READ_ATOMIC),

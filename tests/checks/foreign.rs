@@ -142,9 +142,8 @@ fn the_model_and_its_initial_state_can_be_chosen() {
     assert!(said.out.contains("With --initial y=5 it is linearizable."), "{}", said.out);
     assert!(said.out.contains("another;\n  initial values nil"), "{}", said.out);
     assert_eq!(checked(&txn, &["--initial", "x=0,y=5"]).code, 0);
-    let said = checked(&txn, &["--initial", "5"]);
-    assert_eq!(said.code, 2, "{}", said.out);
-    assert!(said.err.contains("needs an initial value a register, as in x=0,y=0"), "{}", said.err);
+    assert_eq!(checked(&txn, &["--initial", "5"]).code, 0);
+    assert_eq!(checked(&txn, &["--initial", "0"]).code, 1);
 }
 
 #[test]

@@ -41,6 +41,7 @@ mod oracle;
 mod partial_logs;
 mod past_links;
 mod power;
+mod proofs;
 mod quorums;
 mod quorums_busy;
 mod reading;

@@ -22,7 +22,8 @@ const MAX_CANDIDATES: usize = 4;
 /// An initial state, formatted as for `--initial`, that makes a non-linearizable history linearizable. `None` if the
 /// initial state was given or no candidate works.
 pub fn suggest(calls: &Calls, question: &CheckOptions) -> Option<String> {
-    let model = question.model.filter(|_| question.initial == Initial::Default)?;
+    let model =
+        question.model.filter(|_| question.initial == Initial::Default && !question.budget.is_over())?;
     let candidates = match model {
         Model::Register | Model::CasRegister | Model::EtcdCasRegister => values(calls),
         Model::MultiRegister => registers(calls),

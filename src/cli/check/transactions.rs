@@ -76,7 +76,9 @@ pub(super) fn judge(args: &Args, file: &Input, format: Option<Format>) -> Result
         if let Some(why) = doubt.filter(|_| levels.verdict == Verdict::Unknown) {
             judged.more.insert("note".into(), json!(why));
         }
-        let may_hint = history.len() <= MAX_HINTED || strongest.is_some_and(has_garbage);
+        let may_hint = history.has_registers()
+            && !options.budget.is_over()
+            && (history.len() <= MAX_HINTED || strongest.is_some_and(has_garbage));
         if levels.verdict == Verdict::Invalid && may_hint && assumed.is_empty() {
             Foreign::read(args, file, format)?.add_start(&mut judged, &style);
         }

@@ -9,7 +9,7 @@ use harness::check::isolation::{Level, picture};
 use super::{judged, kinds, read};
 
 /// A name, the anomaly, the weakest levels that forbid it, and the history for [`edn`].
-const EXAMPLES: [(&str, &str, &[Level], &str); 18] = {
+const EXAMPLES: [(&str, &str, &[Level], &str); 19] = {
     use Level::{ReadAtomic, ReadCommitted, ReadUncommitted, RepeatableRead, SnapshotIsolation};
     [
         ("dirty write", "G0", &[ReadUncommitted], "a x 1, a y 1 | a x 2, a y 2 ; r x [1 2], r y [2 1]"),
@@ -49,6 +49,7 @@ const EXAMPLES: [(&str, &str, &[Level], &str); 18] = {
         ("write skew", "G2-item", &[RepeatableRead], "r x [], a y 1 | r y [], a x 1"),
         ("forgotten write", "G-single-process", &[Level::StrongSessionSnapshotIsolation], "a x 1 ; r x []"),
         ("stale read", "G-single-realtime", &[Level::StrongSnapshotIsolation], "a x 1 ; r y [] | r x []"),
+        ("lost commits", "lost-commit", &[Level::StrongSnapshotIsolation], "a x 1 ; a x 2 ; r y [] | r x []"),
         (
             "stale register",
             "G-single-realtime",

@@ -55,7 +55,34 @@ fn registers_may_begin_with_other_values() {
     let said = checked(&history, &[]).out;
     assert!(said.contains("garbage-read") && said.contains("With --initial x=0"), "{said}");
     assert_eq!(checked(&history, &["--initial", "0"]).code, 0);
-    assert_eq!(checked(&history, &["--level", "serializable", "--initial", "x=1"]).code, 2);
+    assert_eq!(checked(&history, &["--level", "serializable", "--initial", "x=1"]).code, 1);
+    assert_eq!(checked(&edn("a x 1 ; r x [1]"), &["--initial", "0"]).code, 2);
+}
+
+#[test]
+fn the_initial_value_may_be_written_again() {
+    for (rounds, code) in [
+        ("r x 0, w x 1 ; w x 0 ; r x 0", 0),
+        ("w x 1 ; r x 0 ; w x 0", 1),
+        // A value that is written twice takes the history to the strength ladder.
+        ("r x 0, w x 0 ; w x 1 ; w x 0 ; r x 0, r y 0", 0),
+        ("w x 0 ; w x 0 ; w x 1 ; r x 0", 1),
+    ] {
+        let said = checked(&edn(rounds), &["--initial", "0"]);
+        assert_eq!(said.code, code, "{rounds}: {}{}", said.out, said.err);
+    }
+}
+
+/// No time is measured: work that is quadratic in the steps takes minutes.
+#[test]
+fn giant_transactions_are_judged() {
+    let steps = |step: &dyn Fn(u32) -> String| (1..=10_000).map(step).collect::<Vec<_>>().join(", ");
+    let wide = [steps(&|key| format!("a k{key} 1")), steps(&|key| format!("r k{key} [1]"))];
+    let deep = [steps(&|value| format!("a x {value}")), steps(&|_| "r x []".to_owned())];
+    for [writes, reads] in [wide, deep] {
+        let said = checked(&edn(&format!("a y 1, {writes} ; r y [], {reads}")), &["--json"]);
+        assert_eq!(said.code, 1, "{}", said.err);
+    }
 }
 
 #[test]

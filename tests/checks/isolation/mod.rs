@@ -4,6 +4,7 @@ mod anomalies;
 mod command;
 mod corpus;
 mod long;
+mod lost;
 mod oracle;
 mod small;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use harness::check::Verdict;
-use harness::check::isolation::{Level, Options, ladder};
+use harness::check::isolation::{Level, Options, judge, ladder};
 use harness::check::plain::{self, CheckOptions};
 use harness::history::{Outcome, import};
 use harness::seed::Rng;
@@ -13,7 +13,11 @@ use super::oracle::{Small, Step, Txn};
 use super::{judged, kinds, read};
 use crate::tiers::{Size, in_both_tiers};
 
-in_both_tiers!(lists_are_judged_as_defined, registers_are_judged_as_defined);
+in_both_tiers!(
+    lists_are_judged_as_defined,
+    registers_are_judged_as_defined,
+    a_read_of_an_initial_value_that_is_also_written_may_have_found_either
+);
 
 fn lists_are_judged_as_defined(size: Size) {
     compare(false, size);
@@ -58,6 +62,47 @@ fn compare(registers: bool, size: Size) {
             "{seen:?}"
         );
     }
+}
+
+fn a_read_of_an_initial_value_that_is_also_written_may_have_found_either(size: Size) {
+    let mut rng = Rng::new(1, "initial");
+    let mut refuted_both_ways = 0;
+    for _ in 0..size.pick(200, 5_000) {
+        let small = random(&mut rng, true, 4);
+        let Some(&value) = small.txns.iter().flat_map(|txn| txn.written(0, 4)).collect::<Vec<_>>().first()
+        else {
+            continue;
+        };
+        // Each bit of `written` says of one read of nil or the value whether it finds the value.
+        let with = |mut written: u32| {
+            let (mut other, mut reads) = (small.clone(), 0);
+            for step in other.txns.iter_mut().flat_map(|txn| &mut txn.steps) {
+                if let Step::Read { key: 0, found } = step
+                    && found.iter().all(|found| *found == value)
+                {
+                    *found = if written & 1 == 1 { vec![value] } else { Vec::new() };
+                    (written, reads) = (written >> 1, reads + 1);
+                }
+            }
+            (other, reads)
+        };
+        let (shown, reads) = with(u32::MAX);
+        let (text, mut options) = (written(&shown), Options::default());
+        options.initial = format!("0={value}").parse().unwrap();
+        for level in Level::ALL {
+            let result = judge(&read(&text), level, &options).unwrap();
+            let is_allowed = (0..1_u32 << reads).any(|written| with(written).0.allows(level));
+            assert_eq!(
+                result.verdict != Verdict::Invalid,
+                is_allowed,
+                "{level} from {value}: {result:#?}\n{text}"
+            );
+            assert!(result.verdict != Verdict::Unknown || result.evidence["reads"] == 0, "{result:#?}");
+            refuted_both_ways +=
+                result.proofs.iter().filter(|proof| proof.story.contains("whichever")).count();
+        }
+    }
+    assert!(refuted_both_ways > 0);
 }
 
 /// Transactions that mostly read from some state of one order of commits, and now and then find anything.

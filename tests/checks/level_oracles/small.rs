@@ -136,7 +136,10 @@ pub fn compact(ops: &[Op]) -> Calls {
 pub fn relaxed(ops: &[Op], kept: &[u32]) -> Vec<Op> {
     let relax = |(at, op): (usize, &Op)| match kept.contains(&(at as u32)) {
         true => *op,
-        false => Op { outcome: Outcome::Info, ret: OPEN, ..*op },
+        false => {
+            let what = if op.what == What::Read { What::Read } else { What::Write };
+            Op { what, outcome: Outcome::Info, ret: OPEN, ..*op }
+        }
     };
     ops.iter().enumerate().map(relax).collect()
 }

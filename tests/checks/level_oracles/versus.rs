@@ -10,6 +10,7 @@ use harness::seed::Rng;
 
 use crate::level_oracles::oracle::{self, Guarantee};
 use crate::level_oracles::small::{Op, Shape, What, compact, draw, relaxed};
+use crate::proofs::is_read_by;
 use crate::tiers::{Size, in_both_tiers};
 
 fn many(size: Size) -> u64 {
@@ -54,7 +55,8 @@ fn compare(check: &str, shape: Shape, cases: u64, legal: &dyn Fn(&[Op]) -> bool)
         for proof in &answer.proofs {
             assert!(proof.minimal, "{check} {case}: {proof:#?} of {ops:#?}");
             assert!(!legal(&relaxed(&ops, &proof.ops)), "{check} {case}, no proof: {proof:#?} of {ops:#?}");
-            for needless in &proof.ops {
+            // A proof also has the writes of what it reads, whether or not their outcomes matter.
+            for needless in proof.ops.iter().filter(|op| !is_read_by(&compact(&ops), **op, &proof.ops)) {
                 let without: Vec<u32> = proof.ops.iter().copied().filter(|op| op != needless).collect();
                 assert!(
                     legal(&relaxed(&ops, &without)),

@@ -13,7 +13,7 @@ use harness::check::Verdict;
 use harness::check::generate::{GeneratorConfig, generate};
 use harness::check::linearizability::{Options, judge};
 use harness::check::models::{Initial, Model};
-use harness::history::calls::{Call, Calls, OPEN, ValueId};
+use harness::history::calls::{Call, Calls, OPEN};
 use harness::history::{Outcome, Value};
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
@@ -332,6 +332,9 @@ fn relaxed(history: &[Small], kept: &[u32]) -> Vec<Small> {
         if !kept.contains(&(at as u32)) {
             op.outcome = Outcome::Info;
             op.ret = OPEN;
+            if op.f == "cas" {
+                (op.f, op.input) = ("write", op.input.items().unwrap().last().unwrap());
+            }
         }
         op
     };
@@ -494,12 +497,8 @@ fn search_mutex(size: Size) {
 /// The calls with everything outside `kept` relaxed.
 fn relaxed_calls(calls: &Calls, kept: &[u32]) -> Calls {
     let mut relaxed = calls.clone();
-    for (at, call) in relaxed.calls.iter_mut().enumerate() {
-        if !kept.contains(&(at as u32)) {
-            call.outcome = Outcome::Info;
-            call.ret = OPEN;
-            call.output = ValueId::NIL;
-        }
+    for at in (0..calls.calls.len()).filter(|at| !kept.contains(&(*at as u32))) {
+        crate::proofs::relax(&mut relaxed, at);
     }
     relaxed
 }

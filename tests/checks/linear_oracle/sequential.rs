@@ -13,6 +13,7 @@ use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 
 use super::{Plain, Small, State, apply, compact, draws, history, initial, put_plainly, relaxed, start};
+use crate::proofs::is_read_by;
 use crate::tiers::{Size, in_both_tiers, seeded};
 
 /// Operations of at most two keys, each with its process.
@@ -135,7 +136,8 @@ fn compare(size: Size, model: Model) {
                 proof,
                 sessions
             );
-            for needless in &proof.ops {
+            // A proof also has the writes of what it reads, whether or not their outcomes matter.
+            for needless in proof.ops.iter().filter(|op| !is_read_by(&sessions.calls(), **op, &proof.ops)) {
                 let rest: Vec<u32> = proof.ops.iter().copied().filter(|op| op != needless).collect();
                 prop_assert!(
                     sessions.relaxed(&rest).legal(model),

@@ -18,6 +18,8 @@ pub(super) const NONE: u32 = u32::MAX;
 pub(super) const ANY: u32 = u32::MAX - 1;
 /// Maximum size of the memo tables; they are cleared when full.
 const MAX_MEMO: usize = 1 << 20;
+/// From this size of a state on, a step costs far more than a look at the clock.
+const LARGE_STATE_BYTES: usize = 1 << 16;
 
 /// An operation as input of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +56,8 @@ pub(super) trait Machine {
     /// The state as text.
     fn show(&self, state: u32) -> String;
     fn bytes(&self) -> usize;
+    /// Whether steps are so slow that a search has to check its limits after each.
+    fn has_large_states(&self) -> bool;
     /// Removes all other states and renumbers these in place.
     fn keep_only(&mut self, live: &mut dyn Iterator<Item = &mut u32>);
     /// Merges states that none of these calls can distinguish.
@@ -61,8 +65,8 @@ pub(super) trait Machine {
     /// # Errors
     /// As [`Machine::item`].
     fn learn(&mut self, calls: &Calls, order: &[u32]) -> Result<(), String>;
-    /// Converts a call to an item; `None` if it is irrelevant. If `relaxed`, its result is ignored and its outcome
-    /// unknown.
+    /// Converts a call to an item; `None` if it is irrelevant. If `relaxed`, its result and its
+    /// [condition](Spec::unconditional) are ignored and its outcome is unknown.
     fn item(&mut self, calls: &Calls, call: u32, relaxed: bool) -> Result<Option<SearchOp>, String>;
     /// Removes operations of unknown outcome that no other operation could have observed.
     fn prune(&self, items: &mut Vec<SearchOp>);
@@ -99,6 +103,7 @@ pub(super) struct Interned<S: Spec> {
     needs: FastMap<u32, Rc<[u32]>>,
     may_restore: FastMap<u64, bool>,
     heap: usize,
+    has_large_states: bool,
 }
 
 impl<S: Spec> Interned<S> {
@@ -115,6 +120,7 @@ impl<S: Spec> Interned<S> {
             needs: FastMap::default(),
             may_restore: FastMap::default(),
             heap: 0,
+            has_large_states: false,
         }
     }
 
@@ -123,7 +129,9 @@ impl<S: Spec> Interned<S> {
             Entry::Occupied(known) => *known.get(),
             Entry::Vacant(new) => {
                 // Stored twice: in the list and as the map's key.
-                self.heap += 2 * (self.spec.heap_bytes(new.key()) + size_of::<S::State>() + 16);
+                let bytes = self.spec.heap_bytes(new.key());
+                self.heap += 2 * (bytes + size_of::<S::State>() + 16);
+                self.has_large_states |= bytes >= LARGE_STATE_BYTES;
                 self.states.push(new.key().clone());
                 *new.insert(self.states.len() as u32 - 1)
             }
@@ -148,7 +156,8 @@ impl<S: Spec> Interned<S> {
         let record = u128::from(call.input.raw())
             | u128::from(output) << 32
             | u128::from(call.f) << 64
-            | (outcome as u128) << 80;
+            | (outcome as u128) << 80
+            | u128::from(relaxed) << 88;
         if let Some(known) = self.decoded.get(&record) {
             return Ok(*known);
         }
@@ -162,6 +171,7 @@ impl<S: Spec> Interned<S> {
         };
         let known = match meaning {
             Meaning::Must(op) => Some((self.kind(op), true)),
+            Meaning::May(op) if relaxed => Some((self.kind(self.spec.unconditional(op)), false)),
             Meaning::May(op) => Some((self.kind(op), false)),
             Meaning::Nothing => None,
         };
@@ -246,6 +256,10 @@ impl<S: Spec> Machine for Interned<S> {
 
     fn bytes(&self) -> usize {
         self.heap + self.memo.capacity() * 16
+    }
+
+    fn has_large_states(&self) -> bool {
+        self.has_large_states
     }
 
     fn keep_only(&mut self, live: &mut dyn Iterator<Item = &mut u32>) {

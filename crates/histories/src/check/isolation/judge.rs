@@ -2,11 +2,13 @@
 
 use serde_json::{Map, json};
 
+use super::ambiguous::Chooser;
 use super::dependencies;
 use super::findings::Kind;
 use super::level::{Level, Order, Rules};
 use super::links::Links;
-use super::observed::{INITIAL, Observed};
+use super::lost::Loss;
+use super::observed::{Choices, INITIAL, Observed};
 use super::options::{Assumption, Options};
 use super::proof::{self, FRACTURED_READ, G2_ITEM};
 use super::search::{self, Failure};
@@ -25,7 +27,7 @@ const UNPROVEN: &str = "a cycle was found, but not its proof; this is a bug of t
 /// Decides whether some execution at `level` could have given the history.
 ///
 /// [`PlainViolation::ops`] are indices of transactions, and [`picture`](super::picture) draws a cycle. `total` counts each
-/// anomaly without a cycle once for a key, and the cycles that are shown: one of each kind.
+/// anomaly without a cycle once for a key, each lost commit, and the cycles that are shown: one of each kind.
 ///
 /// # Errors
 /// If the initial values do not fit the history.
@@ -48,25 +50,32 @@ pub(super) struct Judge<'a> {
     options: &'a Options,
     observed: Observed<'a>,
     versions: Versions,
+    loss: Option<Loss>,
     /// By the rules, and whether there was a search.
     decided: FastMap<(Rules, bool), Decision>,
 }
 
 impl<'a> Judge<'a> {
     pub(super) fn new(history: &'a Transactions, options: &'a Options) -> Result<Self, String> {
-        let mut observed = Observed::new(history, &options.initial)?;
+        Judge::with(history, options, &Choices::default())
+    }
+
+    fn with(history: &'a Transactions, options: &'a Options, choices: &Choices) -> Result<Self, String> {
+        let mut observed = Observed::new(history, &options.initial, choices)?;
         let versions = Versions::new(&mut observed, &options.assumptions);
-        Ok(Judge { options, observed, versions, decided: FastMap::default() })
+        let loss = Loss::find(&observed);
+        Ok(Judge { options, observed, versions, loss, decided: FastMap::default() })
     }
 
     /// A verdict that depends on how the file's events are ordered is `unknown`.
     pub(super) fn in_each_order(&mut self, level: Level, budget: Budget) -> Result<PlainResult, String> {
-        let result = self.level(level, budget);
+        let result = self.with_any_choices(level, budget)?;
         let uses_time = level.rules().0.order() == Some(Order::Realtime)
             || self.options.assumptions.contains(&Assumption::LinearizableKeys);
         if uses_time && result.verdict != Verdict::Unknown {
             for (other, why) in &self.observed.history.other_orders {
-                if Judge::new(other, self.options)?.level(level, budget).verdict != result.verdict {
+                if Judge::new(other, self.options)?.with_any_choices(level, budget)?.verdict != result.verdict
+                {
                     return Ok(PlainResult { evidence: result.evidence, ..PlainResult::unknown(*why) });
                 }
             }
@@ -74,17 +83,38 @@ impl<'a> Judge<'a> {
         Ok(result)
     }
 
+    fn with_any_choices(&mut self, level: Level, budget: Budget) -> Result<PlainResult, String> {
+        let result = self.level(level, budget);
+        let (history, options, reads) = (self.observed.history, self.options, &self.observed.ambiguous);
+        if reads.is_empty() || result.verdict != Verdict::Valid {
+            return Ok(result);
+        }
+        let judge = |choices: &Choices| Ok(Judge::with(history, options, choices)?.level(level, budget));
+        Chooser { history, reads, judge: &judge, budget }.complete(&mut Choices::default())
+    }
+
     fn level(&mut self, level: Level, budget: Budget) -> PlainResult {
         let (mut proofs, mut total) = self.observed.findings.against(level);
+        let forbids_loss = level.rules().0.order() == Some(Order::Realtime);
+        if let Some(loss) = self.loss.as_ref().filter(|_| forbids_loss) {
+            proofs.insert(0, loss.proof(&self.observed));
+            total += loss.txns.len() as u64;
+        }
         let (cycles, undecided) = self.cycles(level, proofs.is_empty(), budget);
         for cycle in cycles {
             // The two transactions of a lost update each missed the other, but that is no write skew.
             let is_lost =
                 |known: &PlainViolation| known.kind == Kind::LostUpdate.name() && known.key == cycle.key;
             if cycle.kind != G2_ITEM || !proofs.iter().any(is_lost) {
-                total += 1;
+                // A lost commit has been counted already.
+                let lost = self.loss.as_ref().filter(|_| forbids_loss).map_or(&[][..], |loss| &loss.txns);
+                total += u64::from(cycle.ops.iter().all(|txn| lost.binary_search(txn).is_err()));
                 proofs.push(cycle);
             }
+        }
+        total = total.max(proofs.len() as u64);
+        if let (Some(loss), Some(first), false) = (&self.loss, proofs.first_mut(), forbids_loss) {
+            first.story += &format!(". {}", loss.aside());
         }
         // The first of each kind comes before the second of any.
         let (mut firsts, mut others): (Vec<PlainViolation>, Vec<PlainViolation>) = Default::default();
@@ -106,8 +136,10 @@ impl<'a> Judge<'a> {
             None => (Verdict::Valid, self.caveat(level).map(str::to_owned)),
         };
         let keys = observed.steps.keys.len();
-        let evidence =
+        let mut evidence =
             counts([("transactions", committed as u64), ("reads", reads as u64), ("keys", keys as u64)]);
+        evidence
+            .extend(self.loss.as_ref().map(|loss| ("never_seen_again".to_owned(), json!(loss.txns.len()))));
         let assumed: Vec<&str> = options.assumptions.iter().map(Assumption::name).collect();
         let stats: Map<_, _> =
             (!assumed.is_empty()).then(|| ("assumptions".to_owned(), json!(assumed))).into_iter().collect();

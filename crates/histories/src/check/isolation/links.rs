@@ -65,7 +65,7 @@ impl<'a> Links<'a> {
         if one == other {
             return None;
         }
-        let (steps, txns) = (self.observed.steps, [one, other]);
+        let txns = [one, other];
         let [first, second] = txns.map(|txn| &self.observed.history.calls[txn as usize]);
         let has_ended = first.outcome == Outcome::Ok && first.ret < second.invoke;
         let of_time = match self.rules.order() {
@@ -74,11 +74,11 @@ impl<'a> Links<'a> {
             _ => None,
         };
         // Some transactions write or read all keys.
-        let by_key = &sorted(steps.of(other).map(|to| (steps.get(to).key, to)));
-        let pairs = steps.of(one).flat_map(|from| {
-            let key = steps.get(from).key;
-            let rest = &by_key[by_key.partition_point(|(known, _)| *known < key)..];
-            rest.iter().take_while(move |(known, _)| *known == key).map(move |(_, to)| [from, *to])
+        let by_key = &self.deciding_steps(other);
+        let pairs = self.deciding_steps(one).into_iter().flat_map(|(key, is_write, from)| {
+            // Two reads have no dependency.
+            let rest = &by_key[by_key.partition_point(|step| *step < (key, !is_write, 0))..];
+            rest.iter().take_while(move |(known, ..)| *known == key).map(move |(.., to)| [from, *to])
         });
         let of_data = pairs.filter_map(|pair| {
             self.of_steps(pair).map(|(dependency, fact)| Link { dependency, txns, steps: Some(pair), fact })
@@ -87,9 +87,29 @@ impl<'a> Links<'a> {
         let is_deduced =
             |link: &Link<'_>| link.fact.is_some_and(|fact| matches!(fact.why, Why::Forced { .. }));
         // A deduced ww would hide the plainer reason from which it was deduced.
-        of_data
-            .chain(of_time)
-            .min_by_key(|link| (link.dependency == Dependency::Rw, is_deduced(link), link.dependency))
+        of_data.chain(of_time).min_by_key(|link| {
+            (link.dependency == Dependency::Rw, is_deduced(link), link.dependency, link.steps)
+        })
+    }
+
+    /// The steps of a transaction, each after its key and whether it writes, in that order. Of the writes of a key only the
+    /// version and the two outermost in the list are kept: they have all dependencies that the others have.
+    fn deciding_steps(&self, txn: u32) -> Vec<(u32, bool, u32)> {
+        let steps = self.observed.steps;
+        let keyed = |step: u32| (steps.get(step).key, steps.get(step).action.written().is_some(), step);
+        let all = sorted(steps.of(txn).map(keyed));
+        let place = |(.., write): &&(u32, bool, u32)| self.observed.place[*write as usize];
+        let mut kept = Vec::with_capacity(all.len());
+        for alike in all.chunk_by(|one, next| (one.0, one.1) == (next.0, next.1)) {
+            if alike[0].1 && alike.len() > 3 {
+                let placed = alike.iter().filter(|write| place(write) != STRAY);
+                let ends = [placed.clone().min_by_key(place), placed.max_by_key(place), alike.last()];
+                kept.extend(ends.into_iter().flatten().copied());
+            } else {
+                kept.extend_from_slice(alike);
+            }
+        }
+        kept
     }
 
     /// The dependency between two steps on one key.
@@ -199,8 +219,8 @@ impl<'a> Links<'a> {
     fn plain_reason(&self, fact: &Fact, txns: &[u32]) -> Option<(String, Vec<u32>)> {
         let observed = self.observed;
         let earlier = observed.txn(fact.earlier);
-        let reads = txns.iter().flat_map(|txn| observed.steps.of(*txn));
-        let reads = reads.filter(|read| observed.source[*read as usize] == fact.later);
+        let finds_later = |read: &u32| observed.source[*read as usize] == fact.later;
+        let reads = txns.iter().filter_map(|txn| observed.steps.of(*txn).find(finds_later));
         std::iter::once(fact.later).chain(reads).find_map(|step| {
             let link = self.between(earlier, observed.txn(step))?;
             (link.dependency != Dependency::Rw && link.fact.is_none()).then(|| {

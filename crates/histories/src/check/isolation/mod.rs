@@ -35,6 +35,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod ambiguous;
 mod checks;
 mod dependencies;
 mod findings;
@@ -45,6 +46,7 @@ mod judge;
 mod ladder;
 mod level;
 mod links;
+mod lost;
 mod observed;
 mod options;
 mod proof;

@@ -6,7 +6,7 @@ use super::groups::{Groups, NONE};
 use crate::check::models::Initial;
 use crate::history::Outcome;
 use crate::history::calls::ValueId;
-use crate::history::hash::FastSet;
+use crate::history::hash::{FastMap, FastSet};
 use crate::history::transactions::Transactions;
 use crate::history::transactions::steps::{Action, Step, Steps};
 
@@ -16,6 +16,17 @@ pub(super) const INITIAL: u32 = u32::MAX - 1;
 pub(super) const UNSEEN: u32 = u32::MAX - 1;
 /// The place of an element that is only in reads which contradict the longest. Nothing is inferred from it.
 pub(super) const STRAY: u32 = u32::MAX - 2;
+
+/// A read of a register's initial value, which another transaction also wrote to it.
+#[derive(Clone, Copy)]
+pub(super) struct AmbiguousRead {
+    pub(super) step: u32,
+    pub(super) writer: u32,
+    pub(super) is_likely_initial: bool,
+}
+
+/// By step of an [`AmbiguousRead`]: whether it is taken to have found the initial state.
+pub(super) type Choices = FastMap<u32, bool>;
 
 pub(super) struct Observed<'a> {
     pub(super) history: &'a Transactions,
@@ -36,6 +47,8 @@ pub(super) struct Observed<'a> {
     /// Pairs of a register's version and the write of a transaction that had read it. Only the first for each version:
     /// a second one is a lost update.
     pub(super) updates: Vec<(u32, u32)>,
+    /// Those without a choice. They have no source.
+    pub(super) ambiguous: Vec<AmbiguousRead>,
     pub(super) findings: Findings,
 }
 
@@ -57,7 +70,11 @@ impl Own {
 impl<'a> Observed<'a> {
     /// # Errors
     /// If the initial values do not fit the history.
-    pub(super) fn new(history: &'a Transactions, initial: &Initial) -> Result<Self, String> {
+    pub(super) fn new(
+        history: &'a Transactions,
+        initial: &Initial,
+        choices: &Choices,
+    ) -> Result<Self, String> {
         let steps: &Steps = &history.steps;
         let initial = initial_values(steps, initial)?;
         let mut observed = Observed {
@@ -70,12 +87,13 @@ impl<'a> Observed<'a> {
             order: Groups::default(),
             longest: vec![NONE; steps.keys.len()],
             updates: Vec::new(),
+            ambiguous: Vec::new(),
             findings: Findings::default(),
         };
         let earlier = observed.link_writes();
         observed.order_lists(&earlier);
         drop(earlier);
-        observed.follow_transactions(&initial);
+        observed.follow_transactions(&initial, choices);
         Ok(observed)
     }
 
@@ -218,7 +236,7 @@ impl<'a> Observed<'a> {
     }
 
     /// Fills `source` and `updates`, and compares each read with what its transaction did before.
-    fn follow_transactions(&mut self, initial: &[Option<ValueId>]) {
+    fn follow_transactions(&mut self, initial: &[Option<ValueId>], choices: &Choices) {
         let (history, steps) = (self.history, self.steps);
         let mut owns = vec![Own::NOTHING; steps.keys.len()];
         // For each write, and then for each key's initial state: a read of it that was followed by a write.
@@ -246,7 +264,7 @@ impl<'a> Observed<'a> {
                     (None, Action::Stray(_)) => self.stray(at),
                     // The key is no list, so its elements have been found to be garbage.
                     (None, Action::Prefix(_)) => NONE,
-                    (None, _) => self.source_of_value(at, initial[key as usize], own),
+                    (None, _) => self.source_of_value(at, initial[key as usize], own, choices),
                 };
                 if source == NONE {
                     continue;
@@ -329,13 +347,29 @@ impl<'a> Observed<'a> {
         }
     }
 
-    fn source_of_value(&mut self, read: u32, initial: Option<ValueId>, own: &Own) -> u32 {
+    fn source_of_value(&mut self, read: u32, initial: Option<ValueId>, own: &Own, choices: &Choices) -> u32 {
         let (history, steps) = (self.history, self.steps);
         let Step { key, action, .. } = steps.get(read);
         let value = if let Action::Value(value) = action { value } else { ValueId::NIL };
         let write = steps.write_of(key, value).filter(|_| steps.keys[key as usize].is_register);
         if own.write != NONE && write != Some(own.write) {
             self.overlooked(read, own.write);
+        }
+        if let Some(write) = write.filter(|_| initial == Some(value)) {
+            let writer = self.txn(write);
+            let is_initial = match choices.get(&read) {
+                _ if writer == own.txn => write > read,
+                _ if self.outcome(write) == Outcome::Fail => true,
+                Some(is_initial) => *is_initial,
+                None => {
+                    let is_likely_initial = history.calls[writer as usize].ret > history.position(own.txn);
+                    self.ambiguous.push(AmbiguousRead { step: read, writer, is_likely_initial });
+                    return NONE;
+                }
+            };
+            if is_initial {
+                return INITIAL;
+            }
         }
         match write {
             None if initial == Some(value) => INITIAL,
@@ -402,19 +436,13 @@ fn initial_values(steps: &Steps, initial: &Initial) -> Result<Vec<Option<ValueId
             values.push(Some(ValueId::NIL));
             continue;
         };
-        let (name, value) = (steps.show_key(id), steps.values.find(given));
         if key.is_list {
+            let name = steps.show_key(id);
             return Err(format!(
                 "{name} is a list, which begins empty: expected initial values of registers only"
             ));
         }
-        if value.is_some_and(|value| steps.write_of(id, value).is_some()) {
-            return Err(format!(
-                "the initial value {given} is also written to {name}: expected each value once for a key, so that a \
-                 read shows who wrote it"
-            ));
-        }
-        values.push(value);
+        values.push(steps.values.find(given));
     }
     Ok(values)
 }

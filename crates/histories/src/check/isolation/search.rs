@@ -362,13 +362,16 @@ impl Search<'_> {
     fn retract(&mut self, first: u32, is_void: impl Fn(&Grounds) -> bool) {
         let void = self.choices.range(first..).filter(|(_, (_, grounds))| is_void(grounds));
         let void: Vec<u32> = void.map(|(id, _)| *id).collect();
+        let mut left = FastSet::default();
         for id in void {
             let Some((pair, grounds)) = self.choices.remove(&id) else { continue };
             self.bytes -= grounds.bytes();
             self.chosen.remove(&pair);
-            for (from, _) in self.edges(pair) {
-                self.added.entry(from).or_default().retain(|(_, choice)| *choice != id);
-            }
+            left.extend(self.edges(pair).into_iter().map(|(from, _)| from));
+        }
+        // Once for each vertex: that of a giant transaction has an edge for each of its keys.
+        for from in left {
+            self.added.entry(from).or_default().retain(|(_, choice)| self.choices.contains_key(choice));
         }
     }
 }

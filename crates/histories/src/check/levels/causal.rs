@@ -213,7 +213,7 @@ fn proof(
         Pattern::ThinAir => calls.keys[calls.calls[found.calls[0] as usize].key as usize].clone(),
         _ => calls.keys[found.key as usize].clone(),
     };
-    PlainViolation {
+    let proof = PlainViolation {
         kind: found.pattern.name(),
         key,
         ops: by_invocation(calls, ops),
@@ -221,7 +221,8 @@ fn proof(
         context,
         states: Vec::new(),
         story: story(calls, accesses, found),
-    }
+    };
+    prover.with_sources(proof, |ops| prover.proves(ops, &bad))
 }
 
 /// Sorts by invocation and removes duplicates.

@@ -251,7 +251,7 @@ impl SessionSearch<'_> {
         if !alone {
             story.push_str(premise(guarantee));
         }
-        self.proofs.push(PlainViolation {
+        let proof = PlainViolation {
             kind: kind(guarantee),
             key: self.calls.keys.get(key as usize).cloned().unwrap_or(Value::Nil),
             ops: sorted_ops,
@@ -259,7 +259,9 @@ impl SessionSearch<'_> {
             context,
             states: Vec::new(),
             story,
-        });
+        };
+        let is_proof = |ops: &[u32]| self.prover.proves(ops, &|sessions| broken(sessions, keys, guarantee));
+        self.proofs.push(self.prover.with_sources(proof, is_proof));
     }
 
     /// Whether the operations do not violate the premise by themselves.
@@ -269,7 +271,7 @@ impl SessionSearch<'_> {
             _ => {
                 let keys = self.calls.keys.len();
                 let reads = |sessions: &Sessions| broken_alone(sessions, keys, Guarantee::MonotonicReads);
-                !self.prover.proves(ops, &reads)
+                !self.prover.proves(&self.prover.with_deciding_writes(ops), &reads)
             }
         }
     }

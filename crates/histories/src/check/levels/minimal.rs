@@ -2,13 +2,14 @@
 //!
 //! A set of operations is a **proof** if the history stays illegal when every operation outside the set is *relaxed*:
 //! its result is ignored and its outcome unknown, so that it may have taken effect at any time after its invocation, or
-//! never. For registers, only the relaxed writes whose values the set reads remain relevant (including failed writes,
+//! never; a compare-and-set is relaxed to a write. For registers, only the relaxed writes whose values the set reads remain relevant (including failed writes,
 //! which may have taken effect once relaxed). So each attempt examines only a few operations, however long the history.
 
 use std::cell::OnceCell;
 use std::time::Instant;
 
 use super::registers::{Access, Accesses, Sessions, arrange};
+use crate::check::plain::PlainViolation;
 use crate::history::Outcome;
 use crate::history::hash::FastSet;
 
@@ -49,23 +50,14 @@ impl<'a> Prover<'a> {
 
     /// The history with everything outside `kept` (ascending) relaxed, without operations that are then irrelevant.
     fn relaxed(&self, kept: &[u32]) -> Vec<Access> {
-        let mut present: FastSet<u32> = kept.iter().copied().collect();
-        let mut unseen: Vec<u32> = kept.to_vec();
-        while let Some(at) = unseen.pop() {
-            for writer in self.writers_of(&self.accesses.list[at as usize]) {
-                if present.insert(*writer) {
-                    unseen.push(*writer);
-                }
-            }
-        }
-        let mut present: Vec<u32> = present.into_iter().collect();
-        present.sort_unstable();
+        let writers = kept.iter().flat_map(|at| self.writers_of(&self.accesses.list[*at as usize]));
+        let present: FastSet<u32> = writers.chain(kept).copied().collect();
         let relax = |at: u32| {
             let access = self.accesses.list[at as usize];
             let as_it_was = kept.binary_search(&at).is_ok();
-            if as_it_was { access } else { Access { outcome: Outcome::Info, ..access } }
+            if as_it_was { access } else { Access { outcome: Outcome::Info, read: None, ..access } }
         };
-        present.into_iter().map(relax).collect()
+        crate::sorted(present).into_iter().map(relax).collect()
     }
 
     /// Whether `kept` proves that the history is `bad`, whichever writes its ambiguous reads return.
@@ -104,7 +96,7 @@ impl<'a> Prover<'a> {
     /// `calls` is no proof.
     pub(super) fn prove(&self, calls: &[u32], bad: &dyn Fn(&Sessions) -> bool) -> Option<(Vec<u32>, bool)> {
         let set: Vec<u32> =
-            self.with_failed_writes(calls).iter().filter_map(|call| self.access_of(*call)).collect();
+            self.with_deciding_writes(calls).iter().filter_map(|call| self.access_of(*call)).collect();
         if !self.is_proof(&set, bad) {
             return None;
         }
@@ -112,15 +104,60 @@ impl<'a> Prover<'a> {
         Some((set.into_iter().map(|at| self.accesses.list[at as usize].call).collect(), minimal))
     }
 
-    /// These calls and the failed writes of the values they read, ascending: relaxed, these writes may have taken
-    /// effect.
-    pub(super) fn with_failed_writes(&self, calls: &[u32]) -> Vec<u32> {
-        let accesses = calls.iter().filter_map(|call| self.access_of(*call));
-        let failed = accesses
-            .flat_map(|at| self.writers_of(&self.accesses.list[at as usize]))
-            .map(|at| &self.accesses.list[*at as usize])
-            .filter(|access| access.outcome == Outcome::Fail);
-        crate::sorted(failed.map(|access| access.call).chain(calls.iter().copied()))
+    /// These calls, and those writes of the values they read that would allow more if they were relaxed: the failed ones,
+    /// and the compare-and-sets with what these read in turn. Ascending.
+    pub(super) fn with_deciding_writes(&self, calls: &[u32]) -> Vec<u32> {
+        let list = &self.accesses.list;
+        let mut all = calls.to_vec();
+        let mut readers: Vec<u32> = calls.iter().filter_map(|call| self.access_of(*call)).collect();
+        let mut followed = FastSet::default();
+        while let Some(reader) = readers.pop().map(|at| &list[at as usize]) {
+            if !followed.insert((reader.key, reader.read)) {
+                continue;
+            }
+            for at in self.writers_of(reader) {
+                let writer = &list[*at as usize];
+                if writer.outcome == Outcome::Fail || writer.read.is_some() {
+                    all.push(writer.call);
+                    readers.push(*at);
+                }
+            }
+        }
+        crate::sorted(all)
+    }
+
+    /// The write of the value that a call read, if only one can be.
+    fn source(&self, call: u32) -> Option<u32> {
+        let list = &self.accesses.list;
+        let reader = &list[self.access_of(call)? as usize];
+        let writers = self.writers_of(reader).iter().map(|at| &list[*at as usize]);
+        let mut writers = writers.filter(|writer| writer.outcome != Outcome::Fail);
+        let only = writers.next().filter(|_| writers.next().is_none())?;
+        let is_known = reader.outcome != Outcome::Fail && reader.read != self.accesses.initial;
+        (is_known && only.call != call).then_some(only.call)
+    }
+
+    /// Adds to a proof the writes of what it reads: without real time, the contradiction rests on the sessions in which they
+    /// were made. Operations that these make needless become context.
+    pub(super) fn with_sources(
+        &self,
+        mut proof: PlainViolation,
+        mut is_proof: impl FnMut(&[u32]) -> bool,
+    ) -> PlainViolation {
+        let sources = |ops: &[u32]| crate::sorted(ops.iter().filter_map(|call| self.source(*call)));
+        let mut ops = crate::sorted([sources(&proof.ops), proof.ops.clone()].concat());
+        let has_grown = ops.len() > proof.ops.len();
+        while has_grown && proof.minimal {
+            proof.minimal = ops.len() <= ALWAYS_MINIMISED || Instant::now() < self.deadline;
+            let read = sources(&ops);
+            let without = |spare: &u32| ops.iter().copied().filter(|call| call != spare).collect::<Vec<_>>();
+            let mut fewer = ops.iter().filter(|call| proof.minimal && !read.contains(call)).map(without);
+            let Some(fewer) = fewer.find(|fewer| is_proof(fewer)) else { break };
+            ops = fewer;
+        }
+        let others = proof.context.iter().chain(&proof.ops).copied();
+        let context = crate::sorted(others.filter(|call| ops.binary_search(call).is_err()));
+        PlainViolation { ops, context, ..proof }
     }
 
     /// Writes whose values the proof reads but which do not belong to it.

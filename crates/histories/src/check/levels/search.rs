@@ -361,7 +361,7 @@ impl<'m> OrderSearch<'m> {
                 return given_up("the search for an order needs too much memory");
             }
             // Check the time rarely, so that small histories are searched completely even on a busy machine.
-            if visited.len().is_multiple_of(512) && budget.is_over() {
+            if (visited.len().is_multiple_of(512) || self.machine.has_large_states()) && budget.is_over() {
                 return given_up("the search for an order takes too long");
             }
             loop {

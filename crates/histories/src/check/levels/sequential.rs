@@ -75,12 +75,20 @@ fn judge(calls: &Calls, question: &CheckOptions) -> Result<PlainResult, String> 
     }
     let mut searcher = Searcher::new(calls, model, &question.initial)?;
     let mut hints = Hints::default();
-    if MODELS.contains(&model) {
-        let accesses = Accesses::new(calls, question)?;
-        match necessary_conditions(calls, question, &accesses, &mut searcher) {
+    let accesses = MODELS.contains(&model).then(|| Accesses::new(calls, question)).transpose()?;
+    let invalid = |answer: PlainResult, proof: PlainViolation, searcher: &mut Searcher<'_>| {
+        let proof = match &accesses {
+            Some(accesses) => Prover::new(accesses, budget.within(MAX_TIME).end())
+                .with_sources(proof, |ops| is_proof(searcher, ops) == Some(true)),
+            None => proof,
+        };
+        PlainResult { verdict: Verdict::Invalid, proofs: vec![proof], total: 1, ..answer }
+    };
+    if let Some(accesses) = &accesses {
+        match necessary_conditions(calls, question, accesses, &mut searcher) {
             Ok(None) => return Ok(answer),
             Ok(Some(known)) => hints = known,
-            Err(proof) => return Ok(invalid(answer, *proof)),
+            Err(proof) => return Ok(invalid(answer, *proof, &mut searcher)),
         }
     }
     match searcher.search(None, &hints, &budget.within(MAX_SEARCH_TIME)) {
@@ -94,7 +102,7 @@ fn judge(calls: &Calls, question: &CheckOptions) -> Result<PlainResult, String> 
                 &budget,
                 "no order of the operations agrees with all their results",
             );
-            Ok(invalid(answer, proof))
+            Ok(invalid(answer, proof, &mut searcher))
         }
         SearchResult::GivenUp(why) => {
             Ok(PlainResult { verdict: Verdict::Unknown, reason: Some(why), ..answer })
@@ -109,10 +117,6 @@ fn evidence(calls: &Calls, model: Model) -> Map<String, Json> {
     let (keys, processes, reads) =
         (keys.len() as u64, processes.len() as u64, observations(calls, model) as u64);
     counts([("keys", keys), ("sessions", processes), ("operations", ok), ("reads", reads)])
-}
-
-fn invalid(answer: PlainResult, proof: PlainViolation) -> PlainResult {
-    PlainResult { verdict: Verdict::Invalid, proofs: vec![proof], total: 1, ..answer }
 }
 
 /// Checks necessary conditions. Returns hints for the search, or `None` if an order was found; or the proof that there
@@ -137,7 +141,7 @@ fn necessary_conditions(
             ),
         };
         let prover = Prover::new(accesses, question.budget.within(MAX_TIME).end());
-        let set = prover.with_failed_writes(&with_witnesses(calls, &sessions, &found.calls));
+        let set = prover.with_deciding_writes(&with_witnesses(calls, &sessions, &found.calls));
         let mut proof = minimal_proof(calls, set, searcher, &question.budget, &story);
         let context = found.chain.iter().copied().filter(|call| !proof.ops.contains(call));
         proof.context.extend(context);
@@ -166,6 +170,15 @@ fn necessary_conditions(
     Err(Box::new(minimal_proof(calls, set, searcher, &question.budget, &story)))
 }
 
+/// Whether there is no order if all but `kept` are relaxed; `None` if that was not decided in time.
+fn is_proof(searcher: &mut Searcher<'_>, kept: &[u32]) -> Option<bool> {
+    match searcher.search(Some(kept), &Hints::default(), &Budget::new(STEP_TIME, 256 << 20)) {
+        SearchResult::Ordered => Some(false),
+        SearchResult::None => Some(true),
+        SearchResult::GivenUp(_) => None,
+    }
+}
+
 /// Reduces the proof `set` to a minimal one.
 fn minimal_proof(
     calls: &Calls,
@@ -175,13 +188,7 @@ fn minimal_proof(
     story: &str,
 ) -> PlainViolation {
     let deadline = budget.within(MAX_TIME).end();
-    let step = || Budget::new(STEP_TIME, 256 << 20);
-    let is_proof = |kept: &[u32]| match searcher.search(Some(kept), &Hints::default(), &step()) {
-        SearchResult::Ordered => Some(false),
-        SearchResult::None => Some(true),
-        SearchResult::GivenUp(_) => None,
-    };
-    let (ops, minimal) = minimise(set, deadline, is_proof);
+    let (ops, minimal) = minimise(set, deadline, |kept| is_proof(searcher, kept));
     let keys: Vec<u32> = ops.iter().map(|call| calls.calls[*call as usize].key).collect();
     let one = keys.first().copied().filter(|first| keys.iter().all(|key| key == first));
     PlainViolation {

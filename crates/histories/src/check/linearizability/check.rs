@@ -3,6 +3,7 @@
 use serde_json::{Map, Value as Json};
 
 use super::judgement::KIND;
+use super::lost::lost_writes;
 use super::{Failure, Judgement, Options, judge};
 use crate::check::Verdict;
 use crate::check::counts;
@@ -23,7 +24,16 @@ pub static LINEARIZABILITY: PlainCheck = PlainCheck {
         };
         let mut options = Options::new(model, question.initial.clone());
         options.budget = question.budget;
-        Ok(answer(calls, model, judge(calls, &options)?))
+        let mut result = answer(calls, model, judge(calls, &options)?);
+        // A single write that a read misses is told by the proof.
+        if let Some(proof) = result.proofs.first_mut()
+            && let lost @ 2.. = lost_writes(calls, model, &question.initial)
+        {
+            proof.story += &format!(
+                ". In all, {lost} acknowledged writes are lost: the last reads of their keys found older values"
+            );
+        }
+        Ok(result)
     },
 };
 

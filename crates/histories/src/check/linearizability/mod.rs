@@ -8,6 +8,7 @@
 mod check;
 mod judgement;
 mod lookahead;
+mod lost;
 mod open;
 mod options;
 mod proof;
@@ -155,10 +156,13 @@ impl Round<'_> {
             }
             Ok(done)
         };
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let enough =
-            if self.proven.is_some() { cores } else { self.calls.calls.len() / CALLS_PER_THREAD + 1 };
-        let threads = cores.min(keys.len()).min(enough);
+            if self.proven.is_some() { usize::MAX } else { self.calls.calls.len() / CALLS_PER_THREAD + 1 };
+        // Asking for the cores reads files, which takes longer than judging a small history.
+        let threads = match keys.len().min(enough) {
+            ..2 => 1,
+            wanted => std::thread::available_parallelism().map_or(1, usize::from).min(wanted),
+        };
         if threads < 2 {
             return work();
         }

@@ -2,7 +2,8 @@
 //!
 //! A set of operations is a **proof** if the history stays illegal when every operation outside the set is *relaxed*:
 //! its result is ignored and its outcome unknown, so that it may have taken effect at any time after its invocation, or
-//! never. It is **minimal** if relaxing any one of the set makes the history legal. Removing operations instead would
+//! never. A compare-and-set is relaxed to a write, so that it is in the proof if the contradiction rests on its comparison.
+//! The set is **minimal** if relaxing any one of the set makes the history legal. Removing operations instead would
 //! prove nothing: a read without its write looks like a phantom.
 //!
 //! The algorithms provide a first proof: the operations at the four ends of two conflicting zones, or everything before

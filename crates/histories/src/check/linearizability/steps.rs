@@ -19,6 +19,8 @@ use crate::history::hash::FastMap;
 
 /// Maximum number of steps between configurations.
 const MAX_STEPS: usize = 200_000;
+/// The same where each step copies a large state.
+const MAX_LARGE_STEPS: usize = 16;
 
 /// Operations that certainly took effect are tracked as bits of a word.
 const MAX_CERTAIN: usize = 64;
@@ -173,7 +175,7 @@ impl<'a> StateTracker<'a> {
                     self.reach(state, kind, (done, used), &mut queue);
                 }
             }
-            if self.steps_taken > MAX_STEPS {
+            if self.steps_taken > if self.machine.has_large_states() { MAX_LARGE_STEPS } else { MAX_STEPS } {
                 return None;
             }
         }

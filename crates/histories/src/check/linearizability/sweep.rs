@@ -529,7 +529,7 @@ impl<'a, const W: usize> Sweep<'a, W> {
         if work > self.max_work {
             return Err(Abort::OutOfWork);
         }
-        if work < self.next_check {
+        if work < self.next_check && !self.machine.has_large_states() {
             return Ok(());
         }
         self.next_check = work + WORK_PER_CHECK;

@@ -137,6 +137,12 @@ pub trait Spec: Sync {
     /// If the model does not know the operation or its value.
     fn decode(&self, raw: RawOp<'_>) -> Result<Meaning<Self::Op>, String>;
 
+    /// The effect of `op` without its condition on the state; it must be possible wherever `op` is, with the same result. A
+    /// proof may assume no more of the operations that it leaves out.
+    fn unconditional(&self, op: Self::Op) -> Self::Op {
+        op
+    }
+
     /// For each operation: whether it can be ignored if its outcome is unknown, because no other operation can tell
     /// whether it took effect. `ops` are all distinct operations on the object.
     fn unobserved(&self, ops: &[Self::Op]) -> Vec<bool> {

@@ -12,6 +12,8 @@ use crate::history::{Outcome, Value};
 #[derive(Clone, Debug)]
 pub struct MultiRegister {
     initial: BTreeMap<Arc<str>, Content>,
+    /// What the registers hold that `initial` does not name. A state has only those that differ from it.
+    default: Content,
     /// Everything that was read, by register; `None` if unknown.
     seen: Option<BTreeSet<(Arc<str>, Content)>>,
 }
@@ -68,28 +70,28 @@ pub enum MicroOp {
 }
 
 impl MultiRegister {
-    /// Registers that `initial` does not name are empty.
+    /// A single `initial` value is that of all registers. Otherwise those that it does not name are empty.
     ///
     /// # Errors
-    /// If `initial` is a single value other than nil.
+    /// None: every initial value fits.
     pub fn new(initial: &Initial) -> Result<Self, String> {
+        let default =
+            Content::new(if let Initial::Value(value) = initial { value.clone() } else { Value::Nil });
         let initial = match initial {
-            Initial::Default | Initial::Value(Value::Nil) => BTreeMap::new(),
+            Initial::Default | Initial::Value(_) => BTreeMap::new(),
             Initial::Registers(registers) => {
                 registers.iter().map(|(name, value)| (name.clone(), Content::new(value.clone()))).collect()
             }
-            Initial::Value(value) => {
-                return Err(format!(
-                    "the model `multi-register` needs an initial value a register, as in x=0,y=0; found {value}"
-                ));
-            }
         };
-        Ok(MultiRegister { initial, seen: None })
+        Ok(MultiRegister { initial, default, seen: None })
+    }
+
+    fn held<'a>(&'a self, state: &'a <Self as Spec>::State, name: &str) -> &'a Content {
+        state.get(name).unwrap_or(&self.default)
     }
 
     fn put(&self, state: &mut <Self as Spec>::State, name: &Arc<str>, held: Content) {
-        // Unwritten and empty registers are the same state.
-        if held == Content::List("".into()) {
+        if held == self.default {
             state.remove(name);
             return;
         }
@@ -110,23 +112,24 @@ enum MicroOpKind {
     Append,
 }
 
-/// The operations of a transaction: kind, register, value.
-fn parts(value: &Value) -> Option<Vec<(MicroOpKind, Arc<str>, Value)>> {
-    let part = |part: &Value| {
-        let [f, register, value] = <[Value; 3]>::try_from(items(part)?).ok()?;
-        let name: Arc<str> = match register {
-            Value::Text(name) => name,
-            other => other.to_string().into(),
-        };
-        let Value::Text(f) = f else { return None };
-        let kind = match &*f {
-            "read" | "r" => MicroOpKind::Read,
-            "write" | "w" => MicroOpKind::Write,
-            "append" => MicroOpKind::Append,
-            _ => return None,
-        };
-        Some((kind, name, value))
+/// One operation of a transaction: kind, register, value.
+fn part(part: &Value) -> Option<(MicroOpKind, Arc<str>, Value)> {
+    let [f, register, value] = <[Value; 3]>::try_from(items(part)?).ok()?;
+    let name: Arc<str> = match register {
+        Value::Text(name) => name,
+        other => other.to_string().into(),
     };
+    let Value::Text(f) = f else { return None };
+    let kind = match &*f {
+        "read" | "r" => MicroOpKind::Read,
+        "write" | "w" => MicroOpKind::Write,
+        "append" => MicroOpKind::Append,
+        _ => return None,
+    };
+    Some((kind, name, value))
+}
+
+fn parts(value: &Value) -> Option<Vec<(MicroOpKind, Arc<str>, Value)>> {
     items(value)?.iter().map(part).collect()
 }
 
@@ -134,12 +137,11 @@ fn parts(value: &Value) -> Option<Vec<(MicroOpKind, Arc<str>, Value)>> {
 /// an initial list cannot be requested.
 pub fn first_read(answer: &Value) -> Vec<(Arc<str>, Value)> {
     let mut first: Vec<(Arc<str>, Value)> = Vec::new();
-    let mut touched: Vec<Arc<str>> = Vec::new();
+    let mut touched = BTreeSet::new();
     for (kind, name, value) in parts(answer).into_iter().flatten() {
-        if touched.contains(&name) {
+        if !touched.insert(name.clone()) {
             continue;
         }
-        touched.push(name.clone());
         if kind == MicroOpKind::Read && !value.is_nil() && items(&value).is_none() {
             first.push((name, value));
         }
@@ -160,12 +162,14 @@ pub(super) fn is_transaction(value: &Value) -> bool {
 
 /// The values read by a completed transaction; nil if a register was empty.
 pub fn read(answer: &Value) -> impl Iterator<Item = Value> + use<> {
-    let parts = parts(answer).into_iter().flatten();
+    // Most callers want only the first, so the others are not parsed.
+    let parts = items(answer).into_iter().flatten().map_while(|step| part(&step));
     parts.filter(|(kind, ..)| *kind == MicroOpKind::Read).map(|(_, _, found)| found)
 }
 
 impl Spec for MultiRegister {
     type State = BTreeMap<Arc<str>, Content>;
+    /// By register, so that the steps on one are found quickly in a giant transaction.
     type Op = Vec<MicroOp>;
 
     const MERGES_STATES: bool = true;
@@ -180,14 +184,11 @@ impl Spec for MultiRegister {
         let mut next = state.clone();
         for micro in op {
             match micro {
-                MicroOp::Read(name, found) if !holds(&next, name, found) => return None,
+                MicroOp::Read(name, found) if self.held(&next, name) != found => return None,
                 MicroOp::Read(..) => {}
                 MicroOp::Write(name, held) => self.put(&mut next, name, held.clone()),
                 MicroOp::Append(name, element) => {
-                    let append = match next.get(name) {
-                        Some(held) => held.append(element)?,
-                        None => Content::List(element.clone()),
-                    };
+                    let append = self.held(&next, name).append(element)?;
                     self.put(&mut next, name, append);
                 }
             }
@@ -209,16 +210,15 @@ impl Spec for MultiRegister {
 
     /// Reads of registers that the transaction had not changed before.
     fn needs(&self, op: &Self::Op) -> Vec<Self::Op> {
-        let is_first = |at: usize| !op[..at].iter().any(|before| name_of(before) == name_of(&op[at]));
+        let is_first = |at: usize| at == 0 || name_of(&op[at - 1]) != name_of(&op[at]);
         let reads = (0..op.len()).filter(|at| matches!(op[*at], MicroOp::Read(..)) && is_first(*at));
         reads.map(|at| vec![op[at].clone()]).collect()
     }
 
     /// A register can be overwritten, a list only grows.
     fn is_lost(&self, state: &Self::State, need: &Self::Op) -> bool {
-        need.iter().any(|micro| match (micro, state.get(name_of(micro))) {
-            (MicroOp::Read(_, found), Some(held)) => !held.is_prefix_of(found),
-            (MicroOp::Read(_, found), None) => !matches!(found, Content::List(_)),
+        need.iter().any(|micro| match micro {
+            MicroOp::Read(name, found) => !self.held(state, name).is_prefix_of(found),
             _ => false,
         })
     }
@@ -226,7 +226,8 @@ impl Spec for MultiRegister {
     fn may_restore(&self, op: &Self::Op, need: &Self::Op) -> bool {
         let [MicroOp::Read(name, found)] = need.as_slice() else { return true };
         let mut left: Option<Content> = None;
-        for micro in op.iter().filter(|micro| name_of(micro) == name) {
+        let rest = &op[op.partition_point(|micro| name_of(micro) < name)..];
+        for micro in rest.iter().take_while(|micro| name_of(micro) == name) {
             match micro {
                 MicroOp::Read(..) => {}
                 MicroOp::Write(_, held) => left = Some(held.clone()),
@@ -252,7 +253,15 @@ impl Spec for MultiRegister {
             MicroOpKind::Write => Some(MicroOp::Write(name, Content::new(value))),
             MicroOpKind::Append => Some(MicroOp::Append(name, element(&value).into())),
         };
-        let op: Vec<MicroOp> = parts.into_iter().filter_map(micro).collect();
+        if let (Some((_, name, _)), Content::Value(_)) =
+            (parts.iter().find(|(kind, ..)| *kind == MicroOpKind::Append), &self.default)
+        {
+            return Err(format!(
+                "{name} is a list, which begins empty: expected initial values of registers only, as in x=0,y=0"
+            ));
+        }
+        let mut op: Vec<MicroOp> = parts.into_iter().filter_map(micro).collect();
+        op.sort_by(|one, other| name_of(one).cmp(name_of(other)));
         Ok(if op.is_empty() { Meaning::Nothing } else { raw.effect(op) })
     }
 
@@ -263,7 +272,8 @@ impl Spec for MultiRegister {
 
     fn show(&self, state: &Self::State) -> String {
         if state.is_empty() {
-            return "all nil".to_owned();
+            let all = if let Content::Value(value) = &self.default { show(value) } else { "nil".to_owned() };
+            return format!("all {all}");
         }
         let held = |held: &Content| match held {
             Content::Value(value) => show(value),
@@ -279,11 +289,4 @@ impl Spec for MultiRegister {
 fn name_of(micro: &MicroOp) -> &Arc<str> {
     let (MicroOp::Read(name, _) | MicroOp::Write(name, _) | MicroOp::Append(name, _)) = micro;
     name
-}
-
-fn holds(state: &BTreeMap<Arc<str>, Content>, name: &Arc<str>, found: &Content) -> bool {
-    match state.get(name) {
-        Some(held) => held == found,
-        None => matches!(found, Content::List(elements) if elements.is_empty()),
-    }
 }

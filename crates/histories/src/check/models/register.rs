@@ -110,6 +110,13 @@ impl Spec for Register {
         })
     }
 
+    fn unconditional(&self, op: RegisterOp) -> RegisterOp {
+        match op {
+            RegisterOp::Cas(_, to) => RegisterOp::Write(to),
+            other => other,
+        }
+    }
+
     /// A write of unknown outcome whose value was never read can be removed from any legal order: no operation between
     /// it and the next write observed the register. This does not hold if an operation observed which value the
     /// register did *not* hold.

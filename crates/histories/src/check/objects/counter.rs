@@ -15,7 +15,7 @@
 //! Additions of unknown outcome leave room between the bounds. Final reads within them have **diverged** if they differ,
 //! and the lower one began after some read had shown more, so that a late addition does not explain it. This is judged
 //! only for counters that never decrease. A final read is **no-such-sum** if no subset of these additions yields it, as in
-//! Maelstrom's `pn-counter` checker. Its proof is all additions, so it names only the read.
+//! Maelstrom's `pn-counter` checker. Its proof is the read and all additions that it may include.
 //!
 //! **Sound** for every counter whose reads include what was acknowledged before they began, and with final reads for
 //! every one that had settled by then. Additions of unknown outcome remain possible forever; failed additions and
@@ -221,8 +221,7 @@ impl Bounds {
             call(read).process,
             call(earlier).process
         );
-        let mut proof = proof(calls, "diverged", key, vec![earlier, read], story);
-        proof.context.extend((ahead != earlier).then_some(ahead));
+        let proof = proof(calls, "diverged", key, crate::sorted([earlier, ahead, read]), story);
         violations.add(behind.count() as u64, proof);
     }
 
@@ -256,7 +255,14 @@ impl Bounds {
              unknown outcome makes up the difference",
             calls.calls[read as usize].process
         );
-        let proof = PlainViolation { minimal: false, ..proof(calls, "no-such-sum", key, vec![read], story) };
+        let may_be_included = |index: &u32| {
+            let call = &calls.calls[*index as usize];
+            let meaning = model.decode(Lookup::new(calls).raw(call));
+            call.invoke < calls.calls[read as usize].ret
+                && matches!(meaning, Ok(Meaning::Must(CounterOp::Add(_)) | Meaning::May(CounterOp::Add(_))))
+        };
+        let ops = order.iter().copied().filter(may_be_included).chain([read]).collect();
+        let proof = PlainViolation { minimal: false, ..proof(calls, "no-such-sum", key, ops, story) };
         violations.add(1 + wrong.count() as u64, proof);
     }
 

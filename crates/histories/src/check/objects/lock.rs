@@ -240,7 +240,17 @@ fn judge_tokens(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> 
                     "p{first} had acquired the lock with the token {high}, yet p{second} acquired it afterwards with the smaller token {low}"
                 ),
             };
-            violations.add(clashes.len() as u64, proof(calls, "old-token", key, vec![earlier, later], story));
+            // A holder may get its token again, unless it has released the lock or got another token in between.
+            let ends_hold = |grant: &Grant| {
+                let is_between =
+                    (earlier..later).contains(&grant.acquire) && call(grant.acquire).process == first;
+                let has_other_token = call(grant.acquire).output != call(earlier).output;
+                has_other_token.then_some(grant.acquire).or(grant.release).filter(|_| is_between)
+            };
+            let end =
+                (first == second && high == low).then(|| lock.grants.iter().find_map(ends_hold)).flatten();
+            let ops = [earlier, later].into_iter().chain(end).collect();
+            violations.add(clashes.len() as u64, proof(calls, "old-token", key, ops, story));
         }
 
         fenced += overtaken(calls, &accepted, &refused).len() as u64;

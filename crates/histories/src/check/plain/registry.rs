@@ -56,11 +56,20 @@ pub const REGISTRY: &[Registration] = &[
 ];
 
 const fn of_transactions(check: &'static PlainCheck) -> Registration {
-    Registration { timeless: true, is_mutual: isolation::is_cycle, ..Registration::of(check) }
+    Registration {
+        timeless: true,
+        is_mutual: isolation::is_cycle,
+        counted: &[("never_seen_again", "commit never seen again", "commits never seen again")],
+        ..Registration::of(check)
+    }
 }
 
 const fn of_counters(check: &'static PlainCheck) -> Registration {
-    Registration { updates: &["add", "increment", "decrement", "inc", "dec"], ..Registration::of(check) }
+    Registration {
+        updates: &["add", "increment", "decrement", "inc", "dec"],
+        is_mutual: |kind| kind == "diverged",
+        ..Registration::of(check)
+    }
 }
 
 const fn of_queues(check: &'static PlainCheck) -> Registration {

@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 use super::decode::Decoder;
 use super::steps::{Action, Step, Steps};
 use crate::history::calls::{Call, Calls, ValueId};
+use crate::history::hash::FastSet;
 use crate::history::syntax::strings::Dialect;
 use crate::history::{Outcome, Value};
 
@@ -20,6 +21,8 @@ pub struct Transactions {
     /// The same transactions in each other order of events that the file may mean, with what is open.
     pub(crate) other_orders: Vec<(Transactions, &'static str)>,
     notes: Vec<String>,
+    /// As [`Calls::final_reads`].
+    final_reads: FastSet<u32>,
 }
 
 impl Transactions {
@@ -48,14 +51,15 @@ impl Transactions {
             steps,
             other_orders: Vec::new(),
             notes: calls.notes.clone(),
+            final_reads: calls.final_reads.clone(),
         })
     }
 
     /// From calls whose inputs are the ids that the decoder of `steps` gave.
     pub(crate) fn of_decoded(calls: Calls, steps: Arc<Steps>) -> Self {
-        let Calls { mut calls, notes, .. } = calls;
+        let Calls { mut calls, notes, final_reads, .. } = calls;
         calls.sort_unstable_by_key(|call| call.input);
-        Transactions { calls, steps, other_orders: Vec::new(), notes }
+        Transactions { calls, steps, other_orders: Vec::new(), notes, final_reads }
     }
 
     /// The number of transactions, whatever their outcome.
@@ -71,6 +75,11 @@ impl Transactions {
     pub fn has_registers(&self) -> bool {
         let is_value = |step: &Step| matches!(step.action, Action::Write(_) | Action::Value(_));
         self.steps.all.iter().any(is_value)
+    }
+
+    /// Whether the system had been given time to settle before this transaction.
+    pub(crate) fn is_final(&self, txn: u32) -> bool {
+        self.final_reads.contains(&self.position(txn))
     }
 
     /// Warnings from reading the history, as sentences.

@@ -5,11 +5,14 @@ import sys
 from typing import Any
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 Json = dict[str, Any]
 
 node = json.loads(input())["nodes"][0]
-server = redis.Redis(node["host"], node["port"], socket_timeout=1, decode_responses=True)
+# After a timeout, redis-py would send a write again, and the first attempt could take effect after the `ok`.
+server = redis.Redis(node["host"], node["port"], socket_timeout=1, decode_responses=True, retry=Retry(NoBackoff(), 0))
 
 
 def perform(request: Json) -> Json:

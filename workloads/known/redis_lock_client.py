@@ -7,6 +7,8 @@ import uuid
 from typing import Any
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 Json = dict[str, Any]
 
@@ -14,7 +16,8 @@ RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('del', KEYS[
 
 lease = int(sys.argv[1])
 node = json.loads(input())["nodes"][0]
-server = redis.Redis(node["host"], node["port"], socket_timeout=1)
+# After a timeout, redis-py would send SET again, and find the lock held by its own first attempt.
+server = redis.Redis(node["host"], node["port"], socket_timeout=1, retry=Retry(NoBackoff(), 0))
 owner = uuid.uuid4().hex
 valid_until: dict[str, float] = {}
 

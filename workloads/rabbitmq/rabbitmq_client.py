@@ -1,10 +1,11 @@
-"""A client program for RabbitMQ's streams and quorum queues. Its argument is Python that prepares each `channel`.
+"""A client program for RabbitMQ's streams and quorum queues. Its argument is Python that prepares a `channel` to publish.
 
 Pika's calls have no timeout. The harness restarts a program that hangs, which also gives back what it had not acknowledged.
 """
 
 import json
 import sys
+import uuid
 from contextlib import suppress
 from typing import Any
 
@@ -14,6 +15,8 @@ from pika.exceptions import AMQPError
 Json = dict[str, Any]
 
 ERRORS = (AMQPError, pika.adapters.utils.connection_workflow.AMQPConnectorException, OSError)
+# No message of a client begins so.
+MARKER = "#end "
 
 nodes = {node["id"]: node for node in json.loads(input())["nodes"]}
 channels: dict[str, Any] = {}
@@ -23,21 +26,29 @@ def connect(node: Json) -> Any:
     # Pika sends heartbeats only during calls, and a program may be idle for long.
     channel = pika.BlockingConnection(pika.ConnectionParameters(node["host"], node["port"], heartbeat=0)).channel()
     channel.basic_qos(prefetch_count=1000)
-    exec(sys.argv[1], {"channel": channel})  # noqa: S102 (a variable of the workload)
     return channel
 
 
 def history(node: Json, stream: str) -> list[Json]:
+    """AMQP does not tell where a stream ends, and silence may be a slow node. So this appends a marker, and reads up to it."""
     # Pika rejects messages that arrive as a consumer ends, for which a stream closes the connection. So this has its own.
-    channel, entries = connect(node), []
-    for method, properties, body in channel.consume(stream, arguments={"x-stream-offset": "first"}, inactivity_timeout=0.3):
-        if method is None:
-            break
-        channel.basic_ack(method.delivery_tag)
-        entries.append({"value": body.decode(), "offset": properties.headers["x-stream-offset"]})
-    with suppress(*ERRORS):
-        channel.connection.close()
-    return entries
+    channel, marker = connect(node), f"{MARKER}{uuid.uuid4()}"
+    entries: list[Json] = []
+    try:
+        channel.basic_publish("", stream, marker)
+        for method, properties, body in channel.consume(stream, arguments={"x-stream-offset": "first"}, inactivity_timeout=1):
+            if method is None:
+                break
+            channel.basic_ack(method.delivery_tag)
+            message = body.decode()
+            if message == marker:
+                return entries
+            if not message.startswith(MARKER):
+                entries.append({"value": message, "offset": properties.headers["x-stream-offset"]})
+        raise TimeoutError("the stream fell silent before its end")
+    finally:
+        with suppress(*ERRORS):
+            channel.connection.close()
 
 
 def dequeue(channel: Any, queue: str) -> Any:
@@ -52,7 +63,9 @@ def perform(request: Json) -> Json:
     name, f, value = request["node"], request["f"], None
     if name not in channels:
         try:
-            channels[name] = connect(nodes[name])
+            channel = connect(nodes[name])
+            exec(sys.argv[1], {"channel": channel})  # noqa: S102 (a variable of the workload)
+            channels[name] = channel
         except ERRORS as error:
             return {"type": "fail", "error": repr(error)}
     try:

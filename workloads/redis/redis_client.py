@@ -6,20 +6,23 @@ from functools import cache
 from typing import Any
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 from redis.sentinel import MasterNotFoundError, Sentinel
 
 Json = dict[str, Any]
 
-TIMEOUTS = {"socket_timeout": 0.8, "socket_connect_timeout": 0.3}
+# By default, redis-py sends a command again after a timeout, and reports only how the last attempt ended.
+OPTIONS: Json = {"socket_timeout": 0.8, "socket_connect_timeout": 0.3, "retry": Retry(NoBackoff(), 0)}
 
 replicas = int(sys.argv[1])
 nodes = {node["id"]: node for node in json.loads(input())["nodes"]}
-sentinels = Sentinel([(node["host"], node["ports"]["sentinel"]) for node in nodes.values()], sentinel_kwargs=TIMEOUTS)
+sentinels = Sentinel([(node["host"], node["ports"]["sentinel"]) for node in nodes.values()], sentinel_kwargs=OPTIONS)
 
 
 @cache
 def server(host: str, port: int) -> Any:
-    return redis.Redis(host, port, decode_responses=True, **TIMEOUTS)
+    return redis.Redis(host, port, decode_responses=True, **OPTIONS)
 
 
 def is_ready(node: Json) -> bool:

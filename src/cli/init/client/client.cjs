@@ -1,7 +1,7 @@
 // A client program for harness: one request on each line of standard input, one answer on standard output.
 const readline = require("node:readline");
 
-// Put your driver here. This one asks the bundled store. Time out before `client.timeout` does.
+// Put your driver here, with its retries off. This one asks the bundled store. Time out before `client.timeout` does.
 async function perform({ host, port }, { f, key, value }) {
   const url = `http://${host}:${port}`;
   const signal = AbortSignal.timeout(1000);

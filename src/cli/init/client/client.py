@@ -7,7 +7,7 @@ from typing import Any
 
 
 def perform(node: dict[str, Any], request: dict[str, Any]) -> dict[str, Any]:
-    """Put your driver here. This one asks the bundled store. Time out before `client.timeout` does."""
+    """Put your driver here, with its retries off. This one asks the bundled store. Time out before `client.timeout` does."""
     http = HTTPConnection(node["host"], node["port"], timeout=1)
     if request["f"] == "write":
         http.request("POST", "/put", json.dumps({"key": request["key"], "value": request["value"]}))

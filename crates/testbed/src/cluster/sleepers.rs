@@ -47,11 +47,16 @@ pub fn longest_sleep(pid: Pid, longest: Duration) -> Option<Duration> {
     threads.sort_by_key(|path| path.file_name().and_then(|name| name.to_str()?.parse::<Pid>().ok()));
     let name = |thread: &std::path::PathBuf| std::fs::read_to_string(thread.join("comm")).unwrap_or_default();
     // Until version 22 of Node.js the thread for delayed tasks of the runtime had no name. It is the first after the main one.
-    if threads.len() > 1 && threads.first().is_some_and(|main| name(main).trim() == "node") {
+    // It runs an event loop, unlike a sleeping thread of some other program that is called `node`.
+    let wait = |thread: &std::path::PathBuf| std::fs::read_to_string(thread.join("syscall")).ok();
+    if let [main, first, ..] = &threads[..]
+        && name(main).trim() == "node"
+        && wait(first).is_some_and(|wait| linux::is_epoll(&wait))
+    {
         threads.remove(1);
     }
     threads.retain(|thread| !RUNTIME_THREADS.contains(&name(thread).trim()));
-    let waits = threads.iter().filter_map(|thread| std::fs::read_to_string(thread.join("syscall")).ok());
+    let waits = threads.iter().filter_map(wait);
     waits.filter_map(|wait| linux::sleep(&wait, read)).filter(|sleep| *sleep <= longest).max()
 }
 
@@ -119,6 +124,16 @@ mod linux {
                 let now = Duration::from(clock_gettime(clock).ok()?);
                 Some(time(seconds, parts, NANOS)?.saturating_sub(now))
             }
+        }
+    }
+
+    /// Whether such a line shows a wait of an event loop.
+    pub fn is_epoll(line: &str) -> bool {
+        match line.split_ascii_whitespace().next().and_then(|call| call.parse::<libc::c_long>().ok()) {
+            Some(libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2) => true,
+            #[cfg(target_arch = "x86_64")]
+            Some(libc::SYS_epoll_wait) => true,
+            _ => false,
         }
     }
 

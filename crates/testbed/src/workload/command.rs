@@ -64,13 +64,25 @@ pub fn check_script(
     bases: &[&Path],
     finds: impl Fn(&str) -> bool,
 ) -> Result<(), CommandError> {
-    const INTERPRETERS: &[&str] =
-        &["python", "python3", "pypy3", "node", "ruby", "perl", "bash", "sh", "php", "lua"];
+    /// Each without its version, and with the extensions of its scripts.
+    const INTERPRETERS: [(&str, &[&str]); 9] = [
+        ("python", &["py"]),
+        ("pypy", &["py"]),
+        ("node", &["js", "cjs", "mjs", "ts"]),
+        ("ruby", &["rb"]),
+        ("perl", &["pl"]),
+        ("bash", &["sh"]),
+        ("sh", &["sh"]),
+        ("php", &["php"]),
+        ("lua", &["lua"]),
+    ];
     let [program, script, ..] = argv else { return Ok(()) };
     let name = Path::new(program).file_name().and_then(OsStr::to_str).unwrap_or_default();
-    if !INTERPRETERS.contains(&name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.'))
-        && !INTERPRETERS.contains(&name)
-    {
+    let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    let Some((_, extensions)) = INTERPRETERS.iter().find(|(known, _)| *known == name) else { return Ok(()) };
+    // A program that is named by its path may be the user's own, such as `./node`.
+    let extension = Path::new(script).extension().and_then(OsStr::to_str).unwrap_or_default();
+    if program.contains('/') && !extensions.contains(&extension) {
         return Ok(());
     }
     // After an option it is unclear which word is the script.
@@ -229,6 +241,13 @@ mod tests {
         let error = check_script(&argv("nod.py"), &[folder.path()], none).unwrap_err();
         assert_eq!(error.hint.as_deref(), Some("did you mean `node.py`?"));
         assert!(check_script(&argv("-m"), &[folder.path()], none).is_ok());
+    }
+
+    #[test]
+    fn a_program_of_the_user_is_no_interpreter_for_its_name() {
+        let is_taken = |words: [&str; 2]| check_script(&words.map(String::from), &[], |_| false).is_ok();
+        assert!(is_taken(["./node", "fast"]) && is_taken(["/go/bin/node2", "127.0.0.1"]));
+        assert!(!is_taken(["node", "server"]) && !is_taken(["/usr/bin/node", "server.js"]));
     }
 
     #[test]

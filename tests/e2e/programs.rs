@@ -100,6 +100,13 @@ cases!(a_correct_program {
     with_one_process_for_all => works(&["client.shared=true", "client.failover=true"], 1),
 });
 
+#[test]
+fn subscribers_are_refused() {
+    let log = ["load.kind=log", "checks={log='required'}", "load.subscribers=2"];
+    let ended = run(&lab(":", ":"), &log);
+    assert!(ended.expect_code(2).stderr.contains("a client program cannot subscribe"), "{}", ended.stderr);
+}
+
 fn is_told(before: &str, each: &str, sets: &[&str], expected: &str) {
     let lab = lab(before, each);
     // The mistake ends the run long before its load would.
@@ -119,6 +126,7 @@ cases!(a_mistake_is_told {
     an_unknown_id => is_told(":", "id=99", &[], "no request had the id 99"),
     a_wrong_type => is_told(":", "say '\"type\":\"done\"'; continue", &[], "as its `type`"),
     no_list => is_told(":", "say '\"type\":\"ok\"'; continue", &[], "expected a list"),
+    rows => is_told(":", "value=[$value]", &[], "as it was written, not `[1"),
     a_flood => is_told(":", "cat /dev/zero", &[], "more than 16 MiB without a line end"),
 });
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use serde_json_borrow::Value as Json;
 
+use crate::network::wide;
 use histories::history::model::Held;
 use histories::history::recorder::{Answered, Completion};
 use histories::history::{Claim, Entry, Number, Outcome, Value, Version};
@@ -230,7 +231,14 @@ pub(super) fn number_of(json: &Json) -> Option<Number> {
 
 pub(super) fn to_value(json: &Json, kind: ValueKind) -> Value {
     match kind {
-        ValueKind::Number => number_of(json).map_or_else(|| Value::from_json(&json.into()), Value::Number),
+        ValueKind::Number => match number_of(json) {
+            // As a float it would equal its neighbours.
+            Some(Number::Float(_)) if text_of(json).is_some_and(|text| wide::exceeds_i64(text.trim())) => {
+                to_value(json, ValueKind::Text)
+            }
+            Some(number) => Value::Number(number),
+            None => Value::from_json(&json.into()),
+        },
         ValueKind::Text => match text_of(json) {
             // The values of the load are whole numbers.
             Some(text) => match text.parse::<i64>().ok().filter(|number| number.to_string() == text) {

@@ -165,6 +165,16 @@ impl Protocol {
         self.transport
     }
 
+    /// Whether a client program performs the operations.
+    pub fn is_program(&self) -> bool {
+        self.is_program
+    }
+
+    /// Whether clients can subscribe to a topic, and are sent its messages.
+    pub fn can_subscribe(&self) -> bool {
+        self.has("subscribe") && self.delivers()
+    }
+
     /// Whether it has a pattern for delivered messages.
     pub fn delivers(&self) -> bool {
         self.deliver.is_some()

@@ -121,7 +121,7 @@ impl Targets {
 
     /// Whether the protocol supports subscriptions.
     pub fn can_subscribe(&self) -> bool {
-        self.protocol.has("subscribe") && self.protocol.delivers()
+        self.protocol.can_subscribe()
     }
 
     /// Counts that `op` is about to be sent to the node with index `place`. `at`: its scheduled time.

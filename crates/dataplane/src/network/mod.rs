@@ -37,6 +37,7 @@ mod sockets;
 mod state;
 mod tcp;
 mod udp;
+pub(crate) mod wide;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

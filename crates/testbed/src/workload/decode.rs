@@ -257,6 +257,9 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         protocol = client.program_protocol(load);
     }
     let protocol = protocol.as_deref();
+    if let (Some(section), Some(load), Some(protocol)) = (&load_section, &load, protocol) {
+        load::check_subscribers(section, load, protocol);
+    }
     if let (Some(load), Some(protocol), true) =
         (&mut load, protocol, cluster.as_ref().is_some_and(|cluster| cluster.leader.is_some()))
     {

@@ -4,10 +4,12 @@ use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use regex::Regex;
+use serde::Deserialize as _;
 use serde_json_borrow::Value as Json;
 
 use super::place::{Place, find, member};
 use super::text_of;
+use crate::network::wide;
 
 /// Maximum depth of an answer's JSON. Parsers allow 128, and the files of a run put a value into several more levels.
 pub(super) const DEEPEST: usize = 64;
@@ -24,7 +26,7 @@ pub(in crate::client) struct Body<'a> {
 impl<'a> Body<'a> {
     pub fn new(bytes: &'a [u8]) -> Self {
         let text = std::str::from_utf8(bytes).ok();
-        let json: Option<Json> = text.and_then(|text| serde_json::from_str(text).ok());
+        let json: Option<Json> = text.and_then(parse);
         let is_too_deep = json.as_ref().is_some_and(|json| is_deeper(json, DEEPEST));
         Self { bytes, text, json: json.filter(|_| !is_too_deep), is_too_deep }
     }
@@ -61,10 +63,36 @@ impl<'a> Body<'a> {
     }
 }
 
+fn parse(text: &str) -> Option<Json<'_>> {
+    let json = serde_json::from_str(text).ok()?;
+    match wide::as_strings(text.as_bytes()) {
+        Cow::Borrowed(_) => Some(json),
+        // From a reader, the result borrows nothing.
+        Cow::Owned(bytes) => Json::deserialize(&mut serde_json::Deserializer::from_reader(&bytes[..])).ok(),
+    }
+}
+
 fn is_deeper(json: &Json, levels: usize) -> bool {
     match json {
         Json::Array(list) => levels == 0 || list.iter().any(|json| is_deeper(json, levels - 1)),
         Json::Object(map) => levels == 0 || map.values().any(|json| is_deeper(json, levels - 1)),
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::answer::{ValueKind, to_value};
+
+    #[test]
+    fn a_long_integer_keeps_its_digits_whatever_values_are_taken_for() {
+        for digits in ["18446744073709551615", "1208925819614629174706177"] {
+            let text = format!(r#"{{"id": {digits}}}"#);
+            let json = Body::new(text.as_bytes()).json.unwrap();
+            for kind in [ValueKind::Number, ValueKind::Text, ValueKind::Json] {
+                assert_eq!(to_value(json.get("id"), kind).plain(), digits);
+            }
+        }
     }
 }

@@ -5,6 +5,7 @@
 use serde_json::{Map, Value as Json, json};
 
 use crate::network::router::quoted;
+use crate::network::wide;
 use histories::history::Value;
 use loads::OpSpec;
 
@@ -102,7 +103,12 @@ impl Dialect {
 
     /// Whether it has a request for this operation of its load.
     pub fn has(self, f: &str) -> bool {
-        self.question(f, "", &Value::Nil).is_some()
+        self.request_type(f).is_some()
+    }
+
+    /// The `type` of that request.
+    pub fn request_type(self, f: &str) -> Option<&'static str> {
+        self.question(f, "", &Value::Nil).map(|question| question.r#type)
     }
 
     pub(super) fn question(self, f: &str, key: &str, input: &Value) -> Option<Question> {
@@ -197,7 +203,7 @@ impl Question {
 
     /// The output in a successful reply that has all it must have and, as Maelstrom demands, nothing else.
     pub fn output_of(&self, body: &str) -> Result<Option<Json>, Reply> {
-        let mut body: Json = serde_json::from_str(body)
+        let mut body: Json = serde_json::from_slice(&wide::as_strings(body.as_bytes()))
             .map_err(|error| Reply::Malformed(format!("its JSON cannot be read: {error}")))?;
         if body["type"] == "error" {
             return Err(error(&body));

@@ -9,8 +9,9 @@ use serde_json::Value as Json;
 use crate::client::answer::{Answer, Purpose};
 use crate::client::protocol::Operation;
 use crate::client::request::Request;
+use crate::network::wide;
 use histories::history::{Claim, Entry, Number, Outcome, Value, Version};
-use loads::Shape;
+use loads::{OpSpec, Shape};
 
 /// The most characters of a line that a message quotes.
 const QUOTED_CHARS: usize = 200;
@@ -77,7 +78,8 @@ pub(super) fn parse(line: &[u8]) -> Result<Option<(u64, Json)>, String> {
         return Ok(None);
     }
     let wrong = |why: &str| format!("printed {}, {why}", quoted(line));
-    let Some(json) = serde_json::from_slice::<Json>(line).ok().filter(Json::is_object) else {
+    let Some(json) = serde_json::from_slice::<Json>(&wide::as_strings(line)).ok().filter(Json::is_object)
+    else {
         return Err(wrong(
             "which is not a JSON object: standard output is for answers, one on each line; print all else to standard error",
         ));
@@ -136,6 +138,12 @@ fn done(
             Some(version(given).ok_or("expected a number or {\"ts\":9,\"origin\":\"n1\"} as its `version`")?)
         }
     };
+    if let Some(row) = operation.spec.into_iter().flat_map(|op| stored(op, value)).find(|it| is_wrapped(it)) {
+        return Err(format!(
+            "expected a number or a text as it was written, not {}: take it out of the driver's row or object, and decode bytes",
+            quoted(row.to_string().as_bytes())
+        ));
+    }
     let output = match (operation.spec.map_or(Shape::Nothing, |op| op.output), value.as_array()) {
         (Shape::Nothing, _) => request.value.clone(),
         // Taken for an empty list, anything else would show that everything is lost.
@@ -160,6 +168,46 @@ fn done(
         _ => Value::from_json(&with_numbers(value)),
     };
     Ok(Answer::ok(output, version))
+}
+
+/// The parts of `output` that stand for single values which clients have written.
+fn stored<'j>(op: &OpSpec, output: &'j Json) -> Vec<&'j Json> {
+    let items = |json: &'j Json| json.as_array().into_iter().flatten();
+    let members = || output.as_object().into_iter().flat_map(|members| members.values());
+    match op.output {
+        // What has neither a key nor an input is made up by the system, as an id is, and may have any form.
+        Shape::Value if op.has_key || op.has_input() => vec![output],
+        Shape::List => items(output).collect(),
+        Shape::Map => members().collect(),
+        Shape::Log => items(output).map(|entry| entry.get("value").unwrap_or(entry)).collect(),
+        Shape::Polled => members().flat_map(items).map(|pair| &pair[1]).collect(),
+        // Whether a read may be a list depends on the style, which `Shape::check` knows.
+        Shape::Steps => {
+            let values = items(output).map(|step| &step[2]);
+            values
+                .flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice))
+                .collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Whether `json` is what a driver makes of a value: a row, a document, or Python's text for a row or for bytes. Clients write
+/// none of these, so a check would find the value lost and a phantom in its place.
+fn is_wrapped(json: &Json) -> bool {
+    const MARKS: [(&str, &str); 3] = [("b'", "'"), ("(", ",)"), ("[", "]")];
+    match json {
+        Json::Null | Json::Number(_) => false,
+        // A damaged value may be any text, and is for the checks to judge.
+        Json::String(text) => MARKS
+            .iter()
+            .filter_map(|(open, close)| text.strip_prefix(open)?.strip_suffix(close))
+            .any(|inner| {
+                !inner.is_empty()
+                    && inner.chars().all(|letter| letter.is_ascii_alphanumeric() || "'. ".contains(letter))
+            }),
+        Json::Bool(_) | Json::Array(_) | Json::Object(_) => true,
+    }
 }
 
 /// Many stores return the number 17 as the text "17". Other texts stay as they are: "017" and "1e3" may be ids.
@@ -280,9 +328,8 @@ mod tests {
 
     #[test]
     fn texts_are_numbers_only_if_nothing_is_lost() {
-        let answer =
-            meaning("set", "read", &json!({"type": "ok", "value": ["17", 18, "017", "1e3", {"0": "5"}]}));
-        assert_eq!(answer.unwrap().value.to_json(), json!([17, 18, "017", "1e3", {"0": 5}]));
+        let answer = meaning("set", "read", &json!({"type": "ok", "value": ["17", 18, "017", "1e3"]}));
+        assert_eq!(answer.unwrap().value.to_json(), json!([17, 18, "017", "1e3"]));
         let answer =
             meaning("register", "read", &json!({"type": "ok", "value": null, "version": 9})).unwrap();
         assert_eq!((answer.value, answer.version.unwrap().to_json()), (Value::Nil, json!({"ts": 9})));
@@ -315,6 +362,44 @@ mod tests {
         ] {
             assert!(output(kind, f, given).unwrap_err().contains("`value`"), "{kind}");
         }
+    }
+
+    #[test]
+    fn a_value_that_is_still_in_its_row_is_a_mistake_in_every_load() {
+        let outputs = |one: Json| {
+            [
+                ("register", "read", json!(one)),
+                ("queue", "dequeue", json!(one)),
+                ("echo", "echo", json!(one)),
+                ("set", "read", json!([16, one])),
+                ("bank", "read", json!({"0": one})),
+                ("log", "history", json!([one])),
+                ("log", "history", json!([{"value": one, "offset": 0}])),
+                ("kafka", "poll", json!({"k1": [[0, one]]})),
+                ("txn", "txn", json!([["r", "k1", [one]]])),
+            ]
+        };
+        let is_told = |(kind, f, value): (&str, &str, Json)| {
+            let answer = meaning(kind, f, &json!({"type": "ok", "value": value}));
+            answer.is_err_and(|expected| expected.contains("as it was written"))
+        };
+        for row in [json!([17]), json!({"v": 17}), json!(true), json!("b'17'"), json!("(17,)"), json!("[17]")]
+        {
+            assert_eq!(outputs(row.clone()).map(is_told), [true; 9], "{row}");
+            assert!(!is_told(("unique-ids", "generate", row)));
+        }
+        for value in [json!(17), json!("apple"), json!("1\u{0}7"), Json::Null] {
+            assert_eq!(outputs(value.clone()).map(is_told), [false; 9], "{value}");
+        }
+    }
+
+    #[test]
+    fn a_long_id_keeps_its_digits() {
+        let (_, json) = parse(br#"{"id":7,"type":"ok","value":1208925819614629174706177}"#).unwrap().unwrap();
+        assert_eq!(
+            meaning("unique-ids", "generate", &json).unwrap().value.plain(),
+            "1208925819614629174706177"
+        );
     }
 
     #[test]

@@ -42,6 +42,13 @@ struct Usual<'a> {
     _id: Option<i64>,
 }
 
+/// The body of any message as it was printed: parsed and written again, it would have its long integers rounded.
+#[derive(Deserialize)]
+struct Verbatim<'a> {
+    #[serde(borrow)]
+    body: &'a RawValue,
+}
+
 /// Reads whole lines, without the end of the last one.
 pub(super) fn read(lines: &[u8]) -> Printed<'_> {
     let mut printed = Printed::default();
@@ -76,6 +83,7 @@ fn unusual(line: &[u8], printed: &mut Printed<'_>) -> Result<(), String> {
                 Some("printed several messages on one line, as threads without a lock do".to_owned())
         }
     }
+    let mut verbatim = serde_json::Deserializer::from_slice(line).into_iter::<Verbatim<'_>>();
     for value in values {
         let wrong = |member: &str, expected: &str| {
             let found =
@@ -96,7 +104,11 @@ fn unusual(line: &[u8], printed: &mut Printed<'_>) -> Result<(), String> {
             let other = quoted(other.as_bytes());
             printed.remark = Some(format!("sent a message with {other} beside `src`, `dest` and `body`"));
         }
-        printed.messages.push(Envelope { src, dest, body: body.to_string().into() });
+        let body = verbatim
+            .next()
+            .and_then(Result::ok)
+            .map_or_else(|| body.to_string(), |it| it.body.get().to_owned());
+        printed.messages.push(Envelope { src, dest, body: body.into() });
     }
     Ok(())
 }
@@ -152,6 +164,13 @@ mod tests {
         let lines = format!("{MESSAGE}{MESSAGE}\n");
         let printed = read(lines.as_bytes());
         assert_eq!((printed.messages.len(), printed.remark.is_some(), printed.slip), (2, true, None));
+    }
+
+    #[test]
+    fn a_body_is_passed_on_as_it_was_printed() {
+        let body = r#"{"id":1208925819614629174706177}"#;
+        let line = format!(r#"{MESSAGE}{{"src":"n0","dest":"n1","body":{body},"more":1}}"#);
+        assert_eq!(read(line.as_bytes()).messages[1].body, body);
     }
 
     #[test]

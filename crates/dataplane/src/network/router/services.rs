@@ -11,6 +11,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::envelope::quoted;
+use crate::network::wide;
 use histories::history::Value;
 use histories::history::hash::FastMap;
 use histories::seed::Rng;
@@ -33,8 +34,8 @@ struct Request<'a> {
     r#type: String,
     #[serde(borrow)]
     msg_id: Option<&'a RawValue>,
-    #[serde(default)]
-    key: serde_json::Value,
+    #[serde(borrow)]
+    key: Option<&'a RawValue>,
     #[serde(borrow)]
     value: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -49,8 +50,11 @@ fn text(json: Option<&RawValue>) -> &str {
     json.map_or("null", RawValue::get)
 }
 
+fn parsed(json: &str) -> Option<Value> {
+    serde_json::from_slice(&wide::as_strings(json.as_bytes())).ok().map(|json| Value::from_json(&json))
+}
+
 fn is_same(one: &str, other: &str) -> bool {
-    let parsed = |text| serde_json::from_str(text).ok().map(|json| Value::from_json(&json));
     one == other || parsed(one).is_some_and(|one| Some(one) == parsed(other))
 }
 
@@ -122,7 +126,7 @@ impl Services {
     ) -> Result<String, String> {
         let ignored = || format!("sent {service} {}, which it does not know and ignores", quoted(body));
         let request: Request<'_> = serde_json::from_slice(body).map_err(|_| ignored())?;
-        let key = Value::from_json(&request.key);
+        let key = parsed(text(request.key)).ok_or_else(ignored)?;
         let is_known = ["read", "write", "cas"].contains(&request.r#type.as_str());
         let members = match service {
             "lin-tso" if request.r#type == "ts" => {

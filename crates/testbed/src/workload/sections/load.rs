@@ -283,6 +283,20 @@ pub(in crate::workload) fn load(
     })
 }
 
+/// Reports subscribers that are asked for although `protocol` has none: a run without them would pass for one with them.
+pub(in crate::workload) fn check_subscribers(section: &Section<'_>, load: &LoadSpec, protocol: &Protocol) {
+    let is_unmet = load.subscribers > 0 && !protocol.can_subscribe();
+    let Some(field) = section.field("subscribers").filter(|_| is_unmet) else { return };
+    let lacking = match protocol.is_program() {
+        true => "a client program cannot subscribe, as it only answers requests".to_owned(),
+        false => format!("the protocol {} cannot subscribe", protocol.name()),
+    };
+    field.fail(
+        format!("is {}, but {lacking}", load.subscribers),
+        "expected no `subscribers`, or a protocol file with `[subscribe]` and `deliver`",
+    );
+}
+
 /// The time in which each key gets its turns, in whole milliseconds, if the load limits them.
 fn usual_rotate(
     kind: Option<&Load>,

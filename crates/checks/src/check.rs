@@ -56,6 +56,8 @@ pub enum Need {
     FinalStates,
     /// Reads at every node after the load, until it has shown all that was acknowledged ([`loads::CatchUp`]).
     FinalReads,
+    /// Final reads that are repeated until all nodes answer alike.
+    SameReads,
     /// Who leads. Only this can be judged if nobody ever led.
     Roles,
     /// What nodes answer when they are asked for their status during the run.

@@ -40,7 +40,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
                 with_observed_causes(run, saw_faults(history, check, saw_the_end(history, check, result)))
             })
             .unwrap_or_else(CheckResult::unknown),
-            (None, _) => CheckResult::unknown("this version of the harness has no such check"),
+            (None, _) => CheckResult::unknown(crate::unchecked::reason(name)),
         };
         (name.to_owned(), mode, result)
     };

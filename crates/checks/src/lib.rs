@@ -20,6 +20,7 @@ pub mod power;
 mod run;
 mod service;
 pub mod start;
+mod unchecked;
 
 use serde_json::{Map, Value as Json};
 
@@ -39,6 +40,7 @@ pub use histories::check::{
 pub use judge::{Checked, judge};
 pub use run::Run;
 pub use service::unserved;
+pub use unchecked::weaker_level;
 
 /// How a check's verdict affects the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

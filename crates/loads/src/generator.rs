@@ -3,6 +3,7 @@
 //! The schedule says when a client acts and at which node, and draws an operation and a key from the seed. The load's
 //! generator makes an invocation of that. It sees how each one ended, so it may do something else than was drawn.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -123,6 +124,14 @@ pub trait CatchUp: Debug + Send {
 
     /// The number of keys of which something is missing.
     fn missing(&self) -> u64;
+
+    /// What the node has last shown under each key, if nodes can be compared by that.
+    fn shown(&self) -> Option<&BTreeMap<Arc<str>, Vec<Value>>> {
+        None
+    }
+
+    /// Makes `key` missing again, as another node shows something else there.
+    fn read_again(&mut self, _key: &Arc<str>) {}
 }
 
 /// Writes unique values. A read that follows a write reads the same key, where a client can tell what it must see.

@@ -54,6 +54,7 @@ pub static KAFKA: Load = Load {
         "goals",
         "recovery",
         "kafka",
+        "listed-offsets",
         "committed-offsets",
         "committed-visible",
     ],

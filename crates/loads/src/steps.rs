@@ -54,6 +54,15 @@ impl Step {
         self.action != Action::Read
     }
 
+    /// The elements of a list that was read, or else its value, if it has one.
+    pub fn values(&self) -> Vec<Value> {
+        match self.value.items() {
+            Some(elements) => elements.collect(),
+            None if self.value.is_nil() => Vec::new(),
+            None => vec![self.value.clone()],
+        }
+    }
+
     /// The steps in `list`; `None` if it is anything else than a list of steps.
     pub fn all(list: &Value) -> Option<Vec<Step>> {
         let step = |item: Value| {

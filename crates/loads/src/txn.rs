@@ -1,7 +1,7 @@
 //! `txn`: transactions that read and change a few keys each (Kingsbury and Alvaro, "Elle: Inferring Isolation Anomalies from
 //! Experimental Observations", 2020).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use histories::history::{Op, Outcome, Value};
@@ -41,7 +41,7 @@ pub static TXN: Load = Load {
     final_ops: |key, _| vec![Invoke::new(&TRANSACT, key, Step::list(&[Step::read(key)]))],
     catch_up: Some(|settings| Box::new(Reader::new(settings))),
     replica: Replica::Nothing,
-    parts: |output| Step::all(output).unwrap_or_default().iter().flat_map(values).collect(),
+    parts: |output| Step::all(output).unwrap_or_default().iter().flat_map(Step::values).collect(),
     checks: &[
         "availability",
         "served",
@@ -59,6 +59,7 @@ pub static TXN: Load = Load {
         "read-uncommitted",
         "own-writes",
         "replication",
+        "same-reads",
     ],
     describe,
     ..Load::DEFAULT
@@ -142,19 +143,27 @@ impl Generator for Client {
 struct Reader {
     style: Style,
     steps: usize,
-    unseen: BTreeMap<Arc<str>, Vec<Value>>,
+    acknowledged: BTreeMap<Arc<str>, Vec<Value>>,
+    unseen: BTreeSet<Arc<str>>,
+    shown: BTreeMap<Arc<str>, Vec<Value>>,
 }
 
 impl Reader {
     fn new(settings: &Settings) -> Self {
-        let unseen = settings.common.lock().acknowledged.clone();
-        Self { style: settings.style, steps: settings.inputs.steps as usize, unseen }
+        let acknowledged = settings.common.lock().acknowledged.clone();
+        Self {
+            style: settings.style,
+            steps: settings.inputs.steps as usize,
+            unseen: acknowledged.keys().cloned().collect(),
+            acknowledged,
+            shown: BTreeMap::new(),
+        }
     }
 }
 
 impl CatchUp for Reader {
     fn round(&self) -> Vec<Invoke> {
-        let reads: Vec<Step> = self.unseen.keys().map(Step::read).collect();
+        let reads: Vec<Step> = self.unseen.iter().map(Step::read).collect();
         reads
             .chunks(self.steps)
             .map(|reads| Invoke::new(&TRANSACT, &reads[0].key, Step::list(reads)))
@@ -163,14 +172,15 @@ impl CatchUp for Reader {
 
     fn answered(&mut self, _: &Invoke, output: &Value) -> Option<Invoke> {
         for read in Step::all(output)? {
-            let shown = values(&read);
+            let shown = read.values();
             let is_whole = |written: &Vec<Value>| match self.style {
                 Style::Append => written.iter().all(|element| shown.contains(element)),
                 Style::Register => !shown.is_empty(),
             };
-            if self.unseen.get(&read.key).is_some_and(is_whole) {
+            if self.acknowledged.get(&read.key).is_some_and(is_whole) {
                 self.unseen.remove(&read.key);
             }
+            self.shown.insert(read.key, shown);
         }
         None
     }
@@ -178,14 +188,13 @@ impl CatchUp for Reader {
     fn missing(&self) -> u64 {
         self.unseen.len() as u64
     }
-}
 
-/// The elements of a list that was read, or else the value of the step, if it has one.
-fn values(step: &Step) -> Vec<Value> {
-    match step.value.items() {
-        Some(elements) => elements.collect(),
-        None if step.value.is_nil() => Vec::new(),
-        None => vec![step.value.clone()],
+    fn shown(&self) -> Option<&BTreeMap<Arc<str>, Vec<Value>>> {
+        Some(&self.shown)
+    }
+
+    fn read_again(&mut self, key: &Arc<str>) {
+        self.unseen.insert(Arc::clone(key));
     }
 }
 
@@ -201,8 +210,8 @@ fn describe(op: &Op, beside: &[&Op]) -> Value {
         let Step { action, key, value } = step;
         if value.items().is_some() {
             let of_key = all.iter().filter(|other| other.key == *key && !other.writes());
-            let lists: Vec<Vec<Value>> = of_key.map(values).collect();
-            format!("{action} {key} ({})", ELEMENTS.show(&values(step), &lists).plain())
+            let lists: Vec<Vec<Value>> = of_key.map(Step::values).collect();
+            format!("{action} {key} ({})", ELEMENTS.show(&step.values(), &lists).plain())
         } else if step.writes() || op.is_ok() {
             format!("{action} {key} {}", value.plain())
         } else {
@@ -214,8 +223,6 @@ fn describe(op: &Op, beside: &[&Op]) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
 
     fn drawn(style: Style) -> Vec<Vec<Step>> {

@@ -7,7 +7,7 @@ use super::results::{
 };
 pub use super::run_facts::RunFacts;
 use super::verdict::conclude;
-use super::{load, machines, power, violation_row};
+use super::{load, machines, power, settled, violation_row};
 use checks::{CheckMode, Checked, Run, Verdict, downtime, hides_nodes, unserved};
 use histories::history::{Fault, History, Life, Op, Phase};
 
@@ -26,6 +26,7 @@ impl Results {
         if starved.is_some_and(|(_, percent)| percent >= OVERLOADED_PERCENT) {
             checks.iter_mut().for_each(excuse_missing_anomaly);
         }
+        let compared = settled::were_compared(history, &checks);
         let client_ops: Vec<&Op> = client_ops(history).collect();
         let faults: Vec<FaultRow> =
             history.faults.iter().map(|fault| fault_row(run, &client_ops, fault)).collect();
@@ -77,6 +78,7 @@ impl Results {
                 promised: history.contract.settle_promised,
                 // Through a driver that chooses the node, no replicas were compared.
                 converged_ms: history.converged_ms.filter(|_| !hides_nodes(history)),
+                compared: Some(compared),
                 after_ms: facts.settle_after_ms,
                 end: history.settled,
             },

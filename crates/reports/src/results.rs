@@ -407,6 +407,9 @@ pub struct SettleRow {
     pub promised: bool,
     /// Time to converge, ms after the heal; `null`: they had not converged at the end of the run.
     pub converged_ms: Option<u64>,
+    /// Whether what several nodes hold was read and compared; `null`: the results are of an earlier version.
+    #[serde(default)]
+    pub compared: Option<bool>,
     /// The wait before the replicas were read (`settle.after`), ms; `null`: they were watched from the heal on.
     #[serde(default)]
     pub after_ms: Option<u64>,

@@ -2,12 +2,29 @@
 
 use super::evidence::{self, number};
 use super::results::{CheckRow, Results};
-use checks::{Measures, Verdict};
+use checks::{Measures, Need, Verdict};
 use histories::history::model::Agreement;
+use histories::history::{History, Phase};
 use loads::Replica;
 
 /// Reading the state of all nodes usually takes less.
 const SLOW_LOOK_MS: u64 = 1_000;
+
+/// Whether the settle phase compared what several nodes hold. Otherwise it only waited for all that was acknowledged.
+pub(super) fn were_compared(history: &History, checks: &[CheckRow]) -> bool {
+    let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
+    let answered = history.ops.iter().filter(|op| op.invoked_ns >= settle_ns && op.is_ok());
+    let shown = answered.filter(|op| op.is_load() || op.snapshot.is_some());
+    let are_several = histories::sorted(shown.filter_map(|op| op.node.as_ref())).len() > 1;
+    match loads::of(history).replica {
+        Replica::Answers | Replica::Values | Replica::Logs => are_several,
+        Replica::Deliveries => history.contract.nodes.len() > 1,
+        Replica::Drained => false,
+        Replica::Nothing => {
+            are_several && checks.iter().any(|check| checks::needs(&check.name, Need::SameReads))
+        }
+    }
+}
 
 /// When the replicas converged, or why the run stopped waiting. Not shown for group communication, where the
 /// members that remain need not have all messages.
@@ -29,6 +46,7 @@ pub(super) fn settled(results: &Results) -> Option<String> {
         let after = evidence::duration(ms as f64);
         // Nodes that query each other can agree although their replicas differ.
         let agreed = match settle.end.is_some_and(|end| end.asks_others) {
+            _ if settle.compared == Some(false) => "Nothing that was acknowledged was missing",
             true => "All nodes answered the same",
             false => "The replicas agreed",
         };
@@ -59,6 +77,9 @@ pub(super) fn settled(results: &Results) -> Option<String> {
                     if keys == 1 { "key" } else { "keys" }
                 ),
                 None => {
+                    let looks_for_losses = |check: &CheckRow| {
+                        check.reads(Replica::Answers) || checks::needs(&check.name, Need::FinalReads)
+                    };
                     let what = match (end.missing, log) {
                         (0, _) => "Not every replica could be read at the end",
                         (_, Some(log)) if log.stats.contains_key("only_order_differs") => {
@@ -66,7 +87,7 @@ pub(super) fn settled(results: &Results) -> Option<String> {
                         }
                         // They may be equal and lack the same message, or show only a part.
                         (_, Some(_)) => "Not every log and subscriber showed all messages in the end",
-                        (_, None) if results.checks.iter().any(|check| check.reads(Replica::Answers)) => {
+                        (_, None) if results.checks.iter().any(looks_for_losses) => {
                             "In the end the nodes differed, or lacked what had been acknowledged or read"
                         }
                         (_, None) => "The replicas never agreed",

@@ -1,5 +1,7 @@
 //! Settling of loads that know what was acknowledged, and read at each node until it has shown all of that.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -21,7 +23,12 @@ struct NodeReader {
     parts: u64,
 }
 
-pub(super) async fn settle(waiting: &SettleWait<'_, impl Fn() -> bool>, plan: &Plan) -> Option<Settled> {
+/// `compares`: whether the nodes must also show the same.
+pub(super) async fn settle(
+    waiting: &SettleWait<'_, impl Fn() -> bool>,
+    plan: &Plan,
+    compares: bool,
+) -> Option<Settled> {
     let probers = waiting.probers().into_iter().take(waiting.shared.targets.separate_nodes());
     let mut readers: Vec<NodeReader> =
         probers.filter_map(|prober| Some(NodeReader { prober, reads: plan.catch_up()?, parts: 0 })).collect();
@@ -32,6 +39,11 @@ pub(super) async fn settle(waiting: &SettleWait<'_, impl Fn() -> bool>, plan: &P
         // What a node has shown is not asked for again, so all answers are recorded.
         .until(POLL, async |_| {
             let answered = join_all(readers.iter_mut().map(|reader| reader.round(&is_over))).await;
+            if compares {
+                for key in differing(&readers) {
+                    readers.iter_mut().for_each(|reader| reader.reads.read_again(&key));
+                }
+            }
             Observation {
                 silent: answered.iter().filter(|answered| !**answered).count() as u64,
                 missing: readers.iter().map(|reader| reader.reads.missing()).sum(),
@@ -39,6 +51,14 @@ pub(super) async fn settle(waiting: &SettleWait<'_, impl Fn() -> bool>, plan: &P
             }
         })
         .await
+}
+
+/// The keys under which not all nodes have shown the same. Any of them may be the one that lags, so all are read again.
+fn differing(readers: &[NodeReader]) -> BTreeSet<Arc<str>> {
+    let all: Vec<_> = readers.iter().filter_map(|reader| reader.reads.shown()).collect();
+    let shown = all.iter().flat_map(|shown| shown.iter());
+    let differing = shown.filter(|(key, values)| all.iter().any(|other| other.get(*key) != Some(*values)));
+    differing.map(|(key, _)| Arc::clone(key)).collect()
 }
 
 impl NodeReader {

@@ -4,6 +4,7 @@ mod answers;
 mod caught_up;
 mod deliveries;
 mod drained;
+mod final_look;
 mod logs;
 mod timer;
 mod values;
@@ -15,6 +16,7 @@ pub(super) use self::deliveries::delivered;
 pub(super) use self::values::written_keys;
 use self::wait::{POLL, SettleWait};
 use super::context::RunContext;
+use crate::check::{self, Need};
 use crate::history::model::Settled;
 use crate::load::{Plan, Subscribers};
 use crate::loads::Replica;
@@ -30,7 +32,10 @@ pub async fn settle(
 ) -> Option<Settled> {
     let waiting = SettleWait { settle: workload.settle, nodes: &workload.cluster.nodes, shared, cut_short };
     match workload.load.kind.replica {
-        Replica::Nothing => caught_up::settle(&waiting, plan).await,
+        Replica::Nothing => {
+            let compares = workload.checks.iter().any(|(name, _)| check::needs(name, Need::SameReads));
+            caught_up::settle(&waiting, plan, compares).await
+        }
         Replica::Answers => {
             answers::settle(&waiting, workload.load.kind, &plan.final_ops(&written_keys(shared, plan))).await
         }

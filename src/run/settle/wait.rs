@@ -4,13 +4,13 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::{Duration, Instant};
 
+use super::final_look::FinalLook;
 use super::timer::{LONGEST_RETRY, Observation, Processes, SettleTimer};
 use crate::cluster::CpuWaits;
 use crate::history::model::{Agreement, Settled};
 use crate::load::Prober;
 use crate::report::{RunEvent, Unsettled};
 use crate::run::context::RunContext;
-use crate::run::time_limit;
 use crate::workload::Settle;
 
 /// The shortest pause between two reads of the replicas' state.
@@ -23,8 +23,6 @@ const LONGEST_POLL: Duration = Duration::from_secs(5);
 const MAX_RECORDED_RATE: f64 = 5e5;
 /// A pause is extended up to this to keep to that rate. If that is not enough, polls in between are not recorded.
 const LONGEST_RATE_PAUSE: Duration = Duration::from_secs(1);
-/// With `settle.after`: how often the nodes are read at most, while one does not answer.
-const FINAL_ATTEMPTS: u32 = 3;
 /// The most replicated writes that are remembered.
 const MAX_SEEN: usize = 1 << 20;
 
@@ -50,6 +48,7 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
         let retried_by = self.shared.outages.retried_by();
         let not_before = retried_by.map_or(Duration::ZERO, |moment| moment.saturating_duration_since(began));
         let mut settle_timer = SettleTimer::new(self.settle.within, self.settle.at_most, not_before);
+        let mut final_look = self.settle.after.map(|after| FinalLook::new(after, &nodes));
         let mut sent = PassedOn::default();
         let damaged = self.shared.machines.damaged();
         let mut record_from = Duration::ZERO;
@@ -60,7 +59,6 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
             }
             tokio::time::sleep(left.min(POLL)).await;
         }
-        let mut looks = 0;
         loop {
             let (asked, recorded) = (began.elapsed(), self.shared.recorder.written().bytes);
             let is_recorded = asked >= record_from;
@@ -74,22 +72,12 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
             sent.sent(self.shared);
             seen.passed_on += sent.count;
             let now = began.elapsed();
-            looks += 1;
-            let how = match self.settle.after {
+            let how = match &mut final_look {
                 None => settle_timer.judge(seen, now, &nodes),
-                Some(_) if seen.silent == 0 && seen.missing == 0 => Some(Agreement::Agreed),
-                Some(_) if (self.cut_short)() => None,
-                // Nodes that had to wait for a CPU get that time as well, unless it was only a little.
-                Some(after)
-                    if !time_limit::is_over(
-                        after * 9 / 10,
-                        now,
-                        nodes.cpu_waits().longest_since(&waits_before),
-                    ) =>
-                {
-                    None
-                }
-                Some(_) => (seen.silent == 0 || looks >= FINAL_ATTEMPTS).then_some(Agreement::Stuck),
+                // A look that was cut short has not seen everything.
+                Some(last) => last
+                    .judge(seen, now, &nodes)
+                    .filter(|how| *how == Agreement::Agreed || !(self.cut_short)()),
             };
             if let Some(how) = how {
                 if !is_recorded {

@@ -76,6 +76,8 @@ fn only_the_last_list_of_a_node_shows_that_a_commit_is_lost() {
         [judged("committed-offsets", &ops), judged("committed-offsets", &ops[..3])],
         ["valid", "lost-commit"]
     );
+    assert_eq!(judged("listed-offsets", &ops[..3]), "valid");
+    assert_eq!(judged("listed-offsets", &[commit(10, 5), list(20, "A", Some(6))]), "never-committed");
     // The later commit may have replaced the earlier one.
     assert_eq!(judged("committed-offsets", &[&ops[..3], &[commit(20, 0)]].concat()), "valid");
 }

@@ -1,8 +1,9 @@
-//! `own-writes` and `replication`.
+//! `own-writes`, `replication` and `same-reads`.
 
 use serde_json::{Value as Json, json};
 
-use super::{Asked, judged, ok};
+use super::{Asked, found, judged, ok, with};
+use crate::build::history;
 
 pub(super) fn txn(ms: u64, node: &'static str, steps: Json) -> Asked {
     let unanswered = |step: &Json| if step[0] == "r" { json!(["r", step[1], null]) } else { step.clone() };
@@ -53,4 +54,33 @@ fn in_the_end_each_node_has_each_append_and_some_value_of_each_register() {
     assert_eq!(ended("append", json!([1, 2, 3]), json!([2, 1])), "valid");
     assert_eq!(ended("append", json!([1, 2]), json!([1, 3])), "not-replicated");
     assert_eq!(ended("append", json!([1]), json!([1, 2])), "lost");
+}
+
+#[test]
+fn in_the_end_all_nodes_read_the_same() {
+    let ops = |action: &str, at_a: Json, at_b: Json| {
+        [
+            txn(10, "A", json!([[action, "k1", 1]])),
+            txn(20, "B", json!([[action, "k1", 2]])),
+            txn(1010, "A", json!([["r", "k1", at_a]])),
+            txn(1020, "B", json!([["r", "k1", null]])),
+            txn(1030, "B", json!([["r", "k1", at_b]])),
+        ]
+    };
+    let ended = |action, at_a, at_b| judged("same-reads", &ops(action, at_a, at_b));
+    assert_eq!([ended("w", json!(1), json!(1)), ended("append", json!([1, 2]), json!([1, 2]))], ["valid"; 2]);
+    assert_eq!(
+        [ended("w", json!(2), json!(1)), ended("append", json!([1, 2]), json!([2, 1]))],
+        ["diverged"; 2]
+    );
+
+    let differing = ops("w", json!(2), json!(1));
+    assert_eq!(judged("same-reads", &differing[..3]), "unknown");
+    let killed = history("memory").restart("B", 100, 200).event(210, "ready", Some("B"), "{}");
+    assert_eq!(found(&with(killed, &differing).judge("same-reads")), "unknown");
+    let end = r#"{"how":"moving","missing":1,"took_ms":36000,"unchanged_ms":0,"starved_ms":30000}"#;
+    let waited = r#"{"waited_ms":900,"watched_ms":1000}"#;
+    let starved =
+        history("disk").event(1005, "starved", Some("B"), waited).event(90_000, "settled", None, end);
+    assert!(with(starved, &differing).judge("same-reads").reason.unwrap().contains("waiting for a CPU"));
 }

@@ -52,11 +52,13 @@ static OF_RUNS: &[&Check] = &[
     &total_order::FIFO_ORDER,
     &log::LOG,
     &kafka::KAFKA,
+    &kafka::LISTED_OFFSETS,
     &kafka::COMMITTED_OFFSETS,
     &kafka::COMMITTED_VISIBLE,
     // For other loads.
     &transactions::OWN_WRITES,
     &transactions::REPLICATION,
+    &transactions::SAME_READS,
     &echo::ECHO,
     // For nodes that speak Maelstrom's protocol.
     &replies::REPLIES,

@@ -19,6 +19,7 @@ use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::{at, duration};
 use crate::service::follows;
 use crate::{Check, CheckResult, Run, counts};
+use histories::history::model::Agreement;
 use histories::history::starved::counted;
 use histories::history::{History, Impact, Op, Outcome, Phase};
 
@@ -81,6 +82,9 @@ fn served(run: &Run) -> CheckResult {
         }
     }
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
+    // Requests wait behind the backlog of a starved node.
+    let is_catching_up =
+        !history.starved.is_empty() && history.settled.is_some_and(|end| end.how == Agreement::Moving);
     for (node, ops) in grouped(history.ops.iter().filter(|op| op.is_load() && op.returned_ns.is_some()), node)
     {
         let waiting = ops.iter().rev().take_while(|op| !op.is_ok() && has_waited(op) && is_calm(op)).count();
@@ -88,7 +92,9 @@ fn served(run: &Run) -> CheckResult {
             && let Some(silent_ns) = last.returned_ns.map(|ns| ns.saturating_sub(first.invoked_ns))
             && silent_ns >= STOPPED_NS
         {
-            if running_ns(history, first.invoked_ns, first.invoked_ns + silent_ns) < STOPPED_NS {
+            if is_catching_up
+                || running_ns(history, first.invoked_ns, first.invoked_ns + silent_ns) < STOPPED_NS
+            {
                 proofs.doubt(format!("{node} left its last {waiting} requests waiting, {BUSY}"));
                 continue;
             }

@@ -1,12 +1,13 @@
-//! `own-writes` and `replication`: what users expect of transactions, although the weak isolation levels do not demand it.
+//! `own-writes`, `replication` and `same-reads`: what users expect of transactions, although the weak isolation levels do not demand it.
 //! At `read-committed`, a store may keep each write to itself, and even hide it from the transaction that made it.
 //!
 //! **Definition.** `own-writes`: once a transaction has written a key, it reads its last write there, or a list that ends with
 //! its appends. `replication`: in the end every node shows every acknowledged append, and some value for every register with
 //! an acknowledged write. Which value is left open, as nothing orders concurrent writes at these levels.
+//! `same-reads`: in the end all nodes show the same value or list under every key with an acknowledged write.
 //!
-//! **Soundness.** The first compares a transaction with itself. The second uses only the last reads after the nodes have
-//! stopped changing, and excuses what `durability` allows.
+//! **Soundness.** The first compares a transaction with itself. The others use only the last reads after the nodes have
+//! stopped changing, and excuse what `durability` allows.
 //!
 //! **Complexity.** Linear in the steps, apart from maps by key.
 
@@ -38,6 +39,14 @@ pub static REPLICATION: Check = Check {
     of_whole_run: true,
     check: replication,
     ..Check::DEFAULT
+};
+
+pub static SAME_READS: Check = Check {
+    name: "same-reads",
+    about: "In the end, all nodes read the same under each key that was written.",
+    needs: &[Need::FinalReads, Need::SameReads],
+    check: same_reads,
+    ..REPLICATION
 };
 
 fn committed(history: &History) -> impl Iterator<Item = (&Op, Vec<Step>)> {
@@ -90,20 +99,32 @@ fn own_writes(run: &Run) -> CheckResult {
     proofs.conclude(counts([("own_reads", reads)]))
 }
 
-fn replication(run: &Run) -> CheckResult {
-    let (history, mut proofs) = (run.history, Proofs::new(run.history));
+/// The committed writes of the load, by key.
+fn written(history: &History) -> BTreeMap<Arc<str>, Vec<(&Op, Step)>> {
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
-    let mut written: BTreeMap<Arc<str>, Vec<(&Op, Step)>> = BTreeMap::new();
+    let mut written: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (op, steps) in committed(history).filter(|(op, _)| op.invoked_ns < settle_ns) {
         for step in steps.into_iter().filter(Step::writes) {
             written.entry(Arc::clone(&step.key)).or_default().push((op, step));
         }
     }
-    let steps = |list: &Value| Step::all(list).unwrap_or_default();
-    let finals = LastReads::new(history, |op| steps(op.input()).into_iter().map(|step| step.key).collect());
+    written
+}
+
+fn last_reads(history: &History) -> LastReads<'_> {
+    LastReads::new(history, |op| Step::all(op.input()).into_iter().flatten().map(|step| step.key).collect())
+}
+
+/// A final read with its step on `key`.
+fn step_on<'h>(key: &str, op: &'h Op) -> Option<(&'h Op, Step)> {
+    Some((op, Step::all(op.output())?.into_iter().find(|step| *step.key == *key)?))
+}
+
+fn replication(run: &Run) -> CheckResult {
+    let mut proofs = Proofs::new(run.history);
+    let (written, finals) = (written(run.history), last_reads(run.history));
     for (key, writes) in &written {
-        for op in finals.of(key, &mut proofs) {
-            let Some(read) = steps(op.output()).into_iter().find(|step| step.key == *key) else { continue };
+        for (op, read) in finals.of(key, &mut proofs).into_iter().filter_map(|op| step_on(key, op)) {
             let list = elements(&read.value);
             let is_missing = |(_, write): &&(&Op, Step)| match write.action {
                 Action::Append => !list.contains(&write.value),
@@ -125,8 +146,43 @@ fn replication(run: &Run) -> CheckResult {
             }
         }
     }
-    if written.is_empty() {
+    conclude(proofs, written.len(), &finals)
+}
+
+fn same_reads(run: &Run) -> CheckResult {
+    let mut proofs = Proofs::new(run.history);
+    let (written, finals) = (written(run.history), last_reads(run.history));
+    for (key, writes) in &written {
+        let reads: Vec<_> =
+            finals.of(key, &mut proofs).into_iter().filter_map(|op| step_on(key, op)).collect();
+        let Some(((one, read), others)) = reads.split_first() else { continue };
+        let Some((other, differing)) = others.iter().find(|(_, it)| it.values() != read.values()) else {
+            continue;
+        };
+        // A killed node may have forgotten any write of the key, so the first one counts.
+        let Some((first, _)) = writes.first() else { continue };
+        if finals.proves(first, one, &mut proofs) && finals.proves(first, other, &mut proofs) {
+            proofs.add(("diverged", Some(key)), &[one, other], &[], || {
+                format!(
+                    "In the end, at {}, {} reads {} under {key} and {} reads {}, after the nodes had time to agree.",
+                    at(one.invoked_ns.max(other.invoked_ns)),
+                    node(one),
+                    shown(read),
+                    node(other),
+                    shown(differing)
+                )
+            });
+        }
+    }
+    if finals.count() == 1 {
+        proofs.doubt("only one node was read, so there was nothing to compare");
+    }
+    conclude(proofs, written.len(), &finals)
+}
+
+fn conclude(mut proofs: Proofs<'_>, keys: usize, finals: &LastReads<'_>) -> CheckResult {
+    if keys == 0 {
         proofs.doubt("no `txn` with a write has committed, so none could have been missed");
     }
-    proofs.conclude(counts([("keys", written.len() as u64), ("replicas", finals.count())]))
+    proofs.conclude(counts([("keys", keys as u64), ("replicas", finals.count())]))
 }

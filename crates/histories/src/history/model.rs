@@ -488,6 +488,11 @@ impl History {
         let took_s = |settled: Settled| settled.took_ms as f64 / 1e3;
         self.settled.and_then(|settled| match settled.how {
             Agreement::Agreed | Agreement::Stuck => None,
+            Agreement::Moving if !self.starved.is_empty() => Some(format!(
+                "the nodes were still catching up after {:.0} s, and had been kept waiting for a CPU; run it again when less else \
+                 runs, or set a longer at-most or after in [settle]",
+                took_s(settled)
+            )),
             Agreement::Moving => Some(format!(
                 "the nodes had not agreed after {:.0} s, but were not done either; to wait longer, set at-most in [settle]",
                 took_s(settled)

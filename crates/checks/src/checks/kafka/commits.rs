@@ -1,11 +1,11 @@
-//! `committed-offsets` and `committed-visible`: the offsets that nodes list are those that consumers have committed.
+//! `listed-offsets`, `committed-offsets` and `committed-visible`: nodes list the offsets that consumers have committed.
 //!
-//! **Definition.** `committed-offsets`: a listed offset is one that a client had tried to commit for that key, and in the end
-//! every node lists one for each key with an acknowledged commit. `committed-visible`: a list has no lower offset than a
-//! commit that was acknowledged before it began, unless the lower one may have been committed after that.
+//! **Definition.** `listed-offsets`: a listed offset is one that a client had tried to commit for that key. `committed-offsets`:
+//! besides, in the end every node lists one for each key with an acknowledged commit. `committed-visible`: a list has no lower
+//! offset than a commit that was acknowledged before it began, unless the lower one may have been committed after that.
 //!
-//! **Soundness.** The first lets lists lag. Both let a node keep the highest commit or, as Kafka does, the last. Programs list 0
-//! or -1 for a key without a commit, and leave out a 0, so all these mean the same here.
+//! **Soundness.** The first two let lists lag. All let a node keep the highest commit or, as Kafka does, the last. Programs list
+//! 0 or -1 for a key without a commit, and leave out a 0, so all these mean the same here.
 //!
 //! **Complexity.** O(n log n) in the keys of all commits and lists.
 
@@ -26,6 +26,14 @@ pub static COMMITTED_OFFSETS: Check = Check {
     needs: &[Need::FinalReads],
     check: |run| judge(run, committed_offsets),
     ..Check::DEFAULT
+};
+
+pub static LISTED_OFFSETS: Check = Check {
+    name: "listed-offsets",
+    about: "Nodes list only offsets that were committed.",
+    timeless: true,
+    check: |run| judge(run, listed_offsets),
+    ..COMMITTED_OFFSETS
 };
 
 pub static COMMITTED_VISIBLE: Check = Check {
@@ -89,7 +97,7 @@ fn story(key: &str, (offset, commit): (i64, &Op), list: &Op) -> String {
     )
 }
 
-fn committed_offsets(history: &History, commits: &Commits<'_>, lists: &Lists<'_>, proofs: &mut Proofs<'_>) {
+fn listed_offsets(_: &History, commits: &Commits<'_>, lists: &Lists<'_>, proofs: &mut Proofs<'_>) {
     for (list, listed) in lists {
         for (key, offset) in listed.iter().filter(|(_, offset)| **offset > 0) {
             let mut own = commits.get(key).into_iter().flatten();
@@ -103,6 +111,10 @@ fn committed_offsets(history: &History, commits: &Commits<'_>, lists: &Lists<'_>
             }
         }
     }
+}
+
+fn committed_offsets(history: &History, commits: &Commits<'_>, lists: &Lists<'_>, proofs: &mut Proofs<'_>) {
+    listed_offsets(history, commits, lists, proofs);
     let finals = LastReads::new(history, asked);
     for (key, own) in commits.iter().filter(|(_, own)| own.iter().all(|(offset, _)| *offset > 0)) {
         let Some(&(offset, commit)) = own.iter().find(|(_, commit)| commit.is_ok()) else { continue };

@@ -3,5 +3,5 @@
 mod commits;
 mod messages;
 
-pub use commits::{COMMITTED_OFFSETS, COMMITTED_VISIBLE};
+pub use commits::{COMMITTED_OFFSETS, COMMITTED_VISIBLE, LISTED_OFFSETS};
 pub use messages::KAFKA;

@@ -49,12 +49,52 @@ fn through_a_link_it_is_maelstrom_and_leaves_the_files_that_scripts_read() {
     let read = |name: &str| fs::read_to_string(lab.dir.path().join("store/latest").join(name)).unwrap();
     let results = read("results.edn");
     assert!(results.ends_with("\n :valid? true}\n") && results.contains(":msgs-per-op "), "{results}");
+    assert!(ended.stdout.contains(&results) && results.contains(":by-f {:cas {"), "{}", ended.stdout);
     clojure_reader::edn::read_string(&results).unwrap();
     assert!(
         read("history.edn").contains(":type :ok, :f :write") && read("node-logs/n1.log").contains("starting")
     );
     maelstrom(&lab, harness(), &["validate", "store/latest/workload.toml"]).expect_code(0);
     lab.nothing_left();
+}
+
+#[test]
+fn a_model_that_is_checked_only_in_part_does_not_pass() {
+    let lab = Lab::new("txn-list-append");
+    let flags = "maelstrom test -w txn-list-append --node-count 1 --time-limit 1 --rate 100 --host-network \
+                 --consistency-models cursor-stability node maelstrom txn-list-append --bin";
+    let ended = maelstrom(&lab, harness(), &flags.split(' ').chain([harness()]).collect::<Vec<_>>());
+    expect(&ended, 2, "name `read-committed` instead");
+    expect(&ended, 2, "the nodes shared this machine's network, as the workload says");
+    assert!(!said(&ended).contains("replicas agreed"));
+}
+
+#[test]
+fn replicas_agree_only_if_their_final_reads_were_compared() {
+    let lab = Lab::new("maelstrom-txn-rw-register");
+    for (name, is_compared) in [("maelstrom/txn-rw-register", true), ("maelstrom/txn-list-append", false)] {
+        let results = lab.start_file(name.as_ref(), &SHORT).wait().json();
+        assert_eq!(results["settle"]["compared"], is_compared, "{results}");
+        assert!(results["settle"]["converged_ms"].is_u64(), "{results}");
+    }
+}
+
+#[test]
+fn ids_of_more_than_64_bits_differ() {
+    let lab = Lab::new("unique-ids");
+    let node = format!(
+        r#"read -r line; {INIT_OK}; n=100000
+while read -r line; do
+    client=${{line#*\"src\":}} asked=${{line##*:}} n=$((n + 1))
+    body="\"type\":\"generate_ok\",\"in_reply_to\":${{asked%??}},\"id\":1208925819614629174$n"
+    echo "{{\"src\":\"n0\",\"dest\":${{client%%,*}},\"body\":{{$body}}}}"
+done"#
+    );
+    fs::write(lab.dir.path().join("node.sh"), node).unwrap();
+    let flags = "maelstrom test -w unique-ids --node-count 1 --time-limit 1 --rate 100 --bin sh node.sh";
+    expect(&maelstrom(&lab, harness(), &flags.split(' ').collect::<Vec<_>>()), 0, ":duplicated-count 0");
+    let history = fs::read_to_string(lab.dir.path().join("store/latest/history.edn")).unwrap();
+    assert!(history.contains("1208925819614629174100001"));
 }
 
 #[test]

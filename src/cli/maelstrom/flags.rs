@@ -24,6 +24,9 @@ pub struct Program {
     /// Take warnings for violations
     #[arg(long)]
     pub strict: bool,
+    /// Let the nodes use this machine's network, to reach a server on it or beyond
+    #[arg(long)]
+    pub host_network: bool,
     /// The seed of all random choices
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=i64::MAX as u64))]
     pub seed: Option<u64>,

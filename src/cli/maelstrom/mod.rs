@@ -4,6 +4,7 @@ mod flags;
 pub(super) mod glomers;
 mod nemesis;
 mod perform;
+mod results_map;
 mod store;
 mod translate;
 

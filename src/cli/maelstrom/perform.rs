@@ -6,11 +6,14 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
 use super::flags::{Program, Settings};
+use super::results_map;
 use super::store::{self, STORE};
 use super::translate::{self, Translated};
 use crate::check::{CheckMode, Verdict};
 use crate::cli::run::{command, print};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED};
+use crate::client::maelstrom::Dialect;
+use crate::history::reader;
 use crate::machine;
 use crate::report::problems;
 use crate::report::progress::ProgressMode;
@@ -44,7 +47,9 @@ impl<'a> Tester<'a> {
     /// Must be called before there is a second thread.
     pub fn new(program: &'a Program) -> Result<Self, Ending> {
         // If private networks are not permitted, the run reports that.
-        let _ = machine::prepare();
+        if !program.host_network {
+            let _ = machine::prepare();
+        }
         let interrupt = Interrupt::install().map_err(|error| {
             eprintln!("error: cannot listen for signals: {error}");
             Ending::Crashed
@@ -72,7 +77,7 @@ impl<'a> Tester<'a> {
             isolation: None,
             hidden: Vec::new(),
         };
-        match engine::run(&workload, &options).and_then(|finished| self.report(finished)) {
+        match engine::run(&workload, &options).and_then(|finished| self.report(finished, settings.workload)) {
             Ok(ending) => ending,
             Err(error) => {
                 eprintln!("error: {error}");
@@ -82,16 +87,25 @@ impl<'a> Tester<'a> {
     }
 
     fn workload(&self, settings: &Settings, goals: &[(&str, toml::Value)]) -> Result<Workload, String> {
-        let Translated { text, notes } = translate::workload(settings, self.program, goals, self.seed)?;
+        let Translated { text, notes, unchecked } =
+            translate::workload(settings, self.program, goals, self.seed)?;
         notes.iter().for_each(|note| eprintln!("note: {note}"));
         // Nobody has written the file, so its lines would help nobody.
-        Workload::parse(&text, Path::new("workload.toml"), &Overrides::default()).map_err(|errors| {
-            let each = errors.list.iter().map(|problem| format!("{} ({})", problem.title, problem.label));
-            format!("these flags make no workload: {}", each.collect::<Vec<_>>().join("; "))
-        })
+        let mut workload = Workload::parse(&text, Path::new("workload.toml"), &Overrides::default())
+            .map_err(|errors| {
+                let each = errors.list.iter().map(|problem| format!("{} ({})", problem.title, problem.label));
+                format!("these flags make no workload: {}", each.collect::<Vec<_>>().join("; "))
+            })?;
+        // A name without a check is `unknown`, so the weaker level can fail the test but not pass it.
+        workload.checks.extend(unchecked.into_iter().map(|model| (model, CheckMode::Required)));
+        Ok(workload)
     }
 
-    fn report(&self, Finished { folder, mut results, interrupted }: Finished) -> std::io::Result<Ending> {
+    fn report(
+        &self,
+        Finished { folder, mut results, interrupted }: Finished,
+        dialect: Dialect,
+    ) -> std::io::Result<Ending> {
         let saved = Path::new(results.folder.as_deref().unwrap_or_default())
             .join("workload.toml")
             .display()
@@ -106,13 +120,16 @@ impl<'a> Tester<'a> {
         }
         show(&folder.journal(), "net");
         let ending = ending(&results, interrupted);
+        let verdict = if let Ending::Judged(verdict) = ending { verdict } else { Verdict::Unknown };
+        // A history that cannot be read is among the failures of the results.
+        let (history, _) = reader::read_with_machines(&folder.history()).unwrap_or_default();
+        let map = results_map::render(&results, verdict, (&history, dialect));
         let text = |style: &Style| {
             let report = table::render(&results, style, self.program.verbose);
-            format!("{report}{}{}", warnings(&results, style), closing_line(ending))
+            // The map comes first, so that the verdict and its reasons stay on the screen.
+            format!("{map}\n{report}{}{}", warnings(&results, style), closing_line(ending))
         };
-        let verdict = if let Ending::Judged(verdict) = ending { verdict } else { Verdict::Unknown };
-        let stored =
-            store::complete(&folder, &results, verdict, &text(&Style::decide(false, None, |_| None)));
+        let stored = store::complete(&folder, &results, &map, &text(&Style::decide(false, None, |_| None)));
         print(&text(&Style::stdout()));
         stored
             .map(|()| ending)
@@ -157,7 +174,7 @@ fn closing_line(ending: Ending) -> &'static str {
 fn warnings(results: &Results, style: &Style) -> String {
     let warn = |problem: &problems::Problem<'_>| {
         let text = format!(
-            "warning: {}. The model that was asked for permits this; --strict does not.",
+            "warning: {}. The model that was checked permits this; --strict does not.",
             problem.title()
         );
         format!("\n{}\n", style.paint(Paint::Doubt, &style.wrap(&text, 2)))

@@ -8,6 +8,7 @@ use toml::{Table, Value};
 
 use super::flags::{Concurrency, Nemesis, Program, Settings};
 use super::nemesis;
+use crate::check::weaker_level;
 use crate::client::maelstrom::Dialect;
 use crate::document::{built_in, did_you_mean, list};
 use crate::workload::find_command;
@@ -17,36 +18,26 @@ const RECOVERY: &str = "10s";
 /// The rate that stands for none. In a workload, 0 is as fast as possible.
 const NO_RATE: f64 = 1e-9;
 
-/// The isolation levels that are checked, each with other names for it, and with those of stronger models that are not checked.
-const LEVELS: [(&str, &[&str], &[&str]); 8] = [
-    ("strict-serializable", &["strong-serializable", "strict-1SR", "PL-SS"], &[]),
-    ("strong-session-serializable", &[], &[]),
-    ("serializable", &["conflict-serializable", "PL-3"], &[]),
-    ("snapshot-isolation", &["PL-SI"], &["strong-snapshot-isolation", "strong-session-snapshot-isolation"]),
-    ("repeatable-read", &["PL-2.99"], &[]),
-    ("read-atomic", &[], &["causal-cerone", "parallel-snapshot-isolation", "prefix"]),
-    (
-        "read-committed",
-        &["PL-2"],
-        &[
-            "consistent-view",
-            "cursor-stability",
-            "forward-consistent-view",
-            "monotonic-atomic-view",
-            "monotonic-snapshot-read",
-            "monotonic-view",
-            "strong-read-committed",
-            "strong-session-read-committed",
-            "update-serializable",
-        ],
-    ),
-    ("read-uncommitted", &["PL-1"], &["strong-read-uncommitted", "strong-session-read-uncommitted"]),
+/// The isolation levels that are checked, each with other names for it.
+const LEVELS: [(&str, &[&str]); 10] = [
+    ("strict-serializable", &["strong-serializable", "strict-1SR", "PL-SS"]),
+    ("strong-session-serializable", &[]),
+    ("serializable", &["conflict-serializable", "PL-3"]),
+    ("strong-snapshot-isolation", &[]),
+    ("strong-session-snapshot-isolation", &[]),
+    ("snapshot-isolation", &["PL-SI"]),
+    ("repeatable-read", &["PL-2.99"]),
+    ("read-atomic", &[]),
+    ("read-committed", &["PL-2"]),
+    ("read-uncommitted", &["PL-1"]),
 ];
 
 /// The text of a workload, and what the user should know of the translation.
 pub struct Translated {
     pub text: String,
     pub notes: Vec<String>,
+    /// The models that were asked for, and of which the workload checks only a weaker level.
+    pub unchecked: Vec<String>,
 }
 
 struct Document(Table);
@@ -93,6 +84,9 @@ pub fn workload(
         false => file.set("vars.node", command),
     }
     file.set("cluster.nodes", nodes.clone());
+    if program.host_network {
+        file.set("cluster.host-network", true);
+    }
     if settings.nemesis.contains(&Nemesis::Kill) {
         file.set("cluster.durability", "memory");
     }
@@ -131,9 +125,18 @@ pub fn workload(
     if dialect == Dialect::TxnRwRegister {
         file.set("maelstrom.zero-is-null", !program.strict);
     }
+    if dialect == Dialect::Kafka {
+        // Maelstrom passes a node that lists no commits.
+        file.set("checks.listed-offsets", "optional");
+        file.set("checks.committed-offsets", "reported");
+    }
+    let mut unchecked = Vec::new();
     if has_transactions {
         file.set("load.steps", settings.max_txn_length);
-        let levels = settings.consistency_models.iter().map(|model| level(model.trim(), &mut notes));
+        let models = || settings.consistency_models.iter().map(|model| model.trim());
+        unchecked =
+            histories::sorted(models().filter(|model| weaker_level(model).is_some()).map(str::to_owned));
+        let levels = models().map(level);
         let levels: Table =
             levels.map(|level| Ok((level?.to_owned(), "required".into()))).collect::<Result<_, String>>()?;
         for checks in file.checks() {
@@ -161,7 +164,7 @@ pub fn workload(
     modes
         .filter(|mode| program.strict && mode.as_str() == Some("reported"))
         .for_each(|mode| *mode = "optional".into());
-    Ok(Translated { text: file.0.to_string(), notes })
+    Ok(Translated { text: file.0.to_string(), notes, unchecked })
 }
 
 fn nodes(settings: &Settings) -> Result<Vec<String>, String> {
@@ -225,17 +228,13 @@ fn flaw_of_script(name: &str, start: &str) -> Option<String> {
     ))
 }
 
-/// The check for a consistency model.
-fn level(model: &str, notes: &mut Vec<String>) -> Result<&'static str, String> {
-    for (level, same, stronger) in LEVELS {
-        if stronger.contains(&model) {
-            notes.push(format!("of {model}, only what it has in common with {level} is checked"));
-        }
-        if level == model || same.contains(&model) || stronger.contains(&model) {
-            return Ok(level);
-        }
+/// The check for a consistency model, or for as much of it as can be checked.
+fn level(model: &str) -> Result<&'static str, String> {
+    let own = LEVELS.iter().find(|(level, same)| *level == model || same.contains(&model));
+    if let Some(level) = own.map(|(level, _)| *level).or_else(|| weaker_level(model)) {
+        return Ok(level);
     }
-    let names = LEVELS.map(|(level, ..)| level);
+    let names = LEVELS.map(|(level, _)| level);
     let expected = did_you_mean(model, names, &format!("expected {}", list(&names, "or")));
     Err(format!("--consistency-models: there is no model {model:?}; {expected}"))
 }

@@ -22,6 +22,7 @@ mod run;
 mod seen;
 mod service;
 pub mod start;
+mod unchecked;
 
 use serde_json::{Map, Value as Json};
 
@@ -43,6 +44,7 @@ pub use judge::{Checked, judge};
 pub use run::Run;
 pub use seen::Sight;
 pub use service::unserved;
+pub use unchecked::weaker_level;
 
 /// How a check's verdict affects the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

@@ -57,6 +57,7 @@ pub static KAFKA: Load = Load {
         "crashes",
         "forbidden-lines",
         "kafka",
+        "listed-offsets",
         "committed-offsets",
         "committed-visible",
     ],

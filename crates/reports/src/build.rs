@@ -7,7 +7,7 @@ use super::results::{
 };
 pub use super::run_facts::RunFacts;
 use super::verdict::Basis;
-use super::{load, machines, power, untested, violation_row};
+use super::{load, machines, power, settled, untested, violation_row};
 use checks::{CheckMode, Checked, Run, Verdict, downtime, hides_nodes, unserved};
 use histories::history::{Fault, History, Life, Op, Phase};
 
@@ -32,6 +32,7 @@ impl Results {
             let busy = "this machine was too busy to show one: run it again when it is less so";
             checks.iter_mut().for_each(|check| excuse_missing_anomaly(check, busy));
         }
+        let compared = settled::were_compared(history, &checks);
         let client_ops: Vec<&Op> = client_ops(history).collect();
         let faults: Vec<FaultRow> =
             history.faults.iter().map(|fault| fault_row(run, &client_ops, fault)).collect();
@@ -93,6 +94,7 @@ impl Results {
                 promised: history.contract.settle_promised,
                 // Through a driver that chooses the node, no replicas were compared.
                 converged_ms: history.converged_ms.filter(|_| !hides_nodes(history)),
+                compared: Some(compared),
                 after_ms: facts.settle_after_ms,
                 end: history.settled,
             },

@@ -181,10 +181,10 @@ fn objects_are_checked_in_addition_to_the_ladder() {
     assert!(said.out.ends_with("\nverdict: invalid\n"), "{}", said.out);
     assert_eq!(checked(&set("[1 1]"), &["--check", "linearizability"]).code, 0, "asked for the order alone");
     assert_eq!(checked(&set("[1]"), &[]).code, 0);
-    // That no element was missed does not show that the order is right.
+    // No read could have missed the element.
     let unread = edn(&[(1, "read", "nil", "[]"), (0, "add", "1", "1")]);
     assert_eq!(checked(&unread, &["--check", "set"]).code, 3);
-    assert_eq!(checked(&unread, &["--model", "set"]).code, 0);
+    assert_eq!(checked(&unread, &["--model", "set"]).code, 3);
 
     let queue = edn(&[(0, "enqueue", "1", "1"), (1, "dequeue", "nil", "1"), (1, "dequeue", "nil", "1")]);
     let said = checked(&queue, &[]);

@@ -53,8 +53,28 @@ fn through_a_link_it_is_maelstrom_and_leaves_the_files_that_scripts_read() {
     assert!(
         read("history.edn").contains(":type :ok, :f :write") && read("node-logs/n1.log").contains("starting")
     );
+    expect(&maelstrom(&lab, harness(), &["check", "store/latest/history.edn"]), 0, "replies");
     maelstrom(&lab, harness(), &["validate", "store/latest/workload.toml"]).expect_code(0);
     lab.nothing_left();
+}
+
+#[test]
+fn the_edn_of_each_workload_gets_the_verdicts_of_its_run() {
+    let verdicts = |results: &serde_json::Value| {
+        let row = |check: &serde_json::Value| format!("{} {}", check["name"], check["verdict"]);
+        (results["verdict"].clone(), histories::sorted(results["checks"].as_array().unwrap().iter().map(row)))
+    };
+    for name in harness::client::maelstrom::Dialect::NAMES {
+        let lab = Lab::new(&format!("maelstrom-{name}"));
+        let flags =
+            [&SHORT[..], &["--set=load.duration=300ms", "--set=fault=[]", "--set=settle.after=0s"]].concat();
+        let results = lab.start_file(format!("maelstrom/{name}").as_ref(), &flags).wait().json();
+        let (history, edn) = (lab.history(), lab.folder().join("history.edn"));
+        let [history, edn] = [history.to_str().unwrap(), edn.to_str().unwrap()];
+        maelstrom(&lab, harness(), &["convert", history, "--to", "edn", "-o", edn]).expect_code(0);
+        let again = maelstrom(&lab, harness(), &["check", edn, "--json"]).json();
+        assert_eq!(verdicts(&again), verdicts(&results), "{name}");
+    }
 }
 
 #[test]

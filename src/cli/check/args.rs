@@ -22,7 +22,8 @@ writes-follow-reads; \
 linearizability > eventual. The exit code is then that of the strongest level, linearizability; --check NAME asks for \
 another one. Sets, counters and queues are also checked for violations that do not depend on the order, such as an \
 element listed twice; these count too. Ids (generate) are only checked by unique-ids, Maelstrom's broadcasts by set, \
-transfers by bank, and a lock that guards writes by fencing, or by lock if it has no tokens.
+transfers by bank, and a lock that guards writes by fencing, or by lock if it has no tokens. Maelstrom's echo and kafka \
+have the checks of these names. Maelstrom's counters and sets promise only their final reads, which --eventual judges.
 
 Few finite histories prove that replicas converge: eventual is valid if it follows from linearizability or if all reads \
 after the last write agree, invalid if a read returned a value that was never written, else unknown.
@@ -31,7 +32,7 @@ Without --model, the model is inferred from the operations: read, write: registe
 logs); get, put, append: kv-append; enqueue, dequeue: queue; acquire, release: mutex; txn: \
 multi-register; add: set or counter, by the values read.
 
-The verdict is unknown if no read completed, or if it depends on something that the file does not show; the reason \
+The verdict is unknown if no read follows an update that took effect, or if it depends on something that the file does not show; the reason \
 then names the option that decides.
 
 Transactions of reads, writes and appends are placed on the ladder of isolation levels: strict-serializable > \
@@ -71,6 +72,9 @@ pub struct Args {
     /// What orders the events of another tool's history: file or time [default: what the file shows]
     #[arg(long, value_name = "O")]
     pub(super) order: Option<Order>,
+    /// Judge only the final reads of a counter, a set or a broadcast, whose replicas may lag until then
+    #[arg(long, conflicts_with_all = ["level", "assume", "ladder"])]
+    pub(super) eventual: bool,
     /// Also show the strength ladder for histories recorded by harness
     #[arg(long)]
     pub(super) ladder: bool,

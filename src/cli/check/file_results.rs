@@ -15,6 +15,12 @@ pub(super) struct FileResults {
     pub(super) more: Map<String, Json>,
 }
 
+impl Default for FileResults {
+    fn default() -> Self {
+        FileResults { verdict: Verdict::Valid, text: String::new(), checks: Vec::new(), more: Map::new() }
+    }
+}
+
 /// One check in the output of `--json`. `model` is `None` for a check that has no such field.
 pub(super) fn check_json(name: &str, mode: CheckMode, model: Option<Json>, result: &CheckResult) -> Json {
     let fields = [

@@ -40,6 +40,12 @@ impl Foreign {
         Ok(Foreign { name, format, operations: Operations::new(calls, readings, format, asked) })
     }
 
+    /// The same file with its final reads alone, and their check; `None` if it is of no counter, set or broadcast.
+    pub(super) fn with_final_reads_only(&self) -> Option<(Self, &'static Check)> {
+        let (operations, check) = self.operations.with_final_reads_only()?;
+        Some((Foreign { name: self.name.clone(), format: self.format, operations }, check))
+    }
+
     /// Applies what the recorded history knows about these operations.
     pub(super) fn follow(&mut self, history: &History) {
         self.operations.calls.follow(history);

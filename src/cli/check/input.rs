@@ -2,11 +2,11 @@
 
 use std::cell::{Cell, RefCell};
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, BufWriter, Read};
 use std::os::unix::fs::{FileExt as _, FileTypeExt as _};
 use std::path::{Path, PathBuf};
 
-use crate::history::import;
+use crate::history::{export, import};
 
 /// The most that is read from a pipe: some five million operations.
 const MAX_PIPED: u64 = 1 << 30;
@@ -31,6 +31,8 @@ pub(in crate::cli) fn history_file(path: &Path) -> Result<PathBuf, String> {
 pub(super) struct Input {
     name: PathBuf,
     pipe: Option<Pipe>,
+    /// Whether it was [restored](Input::restored_run) from EDN.
+    is_restored: bool,
 }
 
 impl Input {
@@ -39,18 +41,38 @@ impl Input {
         let failed = |error| unreadable(path, &error);
         if path.as_os_str() == "-" {
             let pipe = Some(Pipe::new(io::stdin(), MAX_PIPED).map_err(failed)?);
-            return Ok(Self { name: "standard input".into(), pipe });
+            return Ok(Self { name: "standard input".into(), pipe, is_restored: false });
         }
         let is_pipe = path.metadata().is_ok_and(|file| {
             let kind = file.file_type();
             kind.is_fifo() || kind.is_char_device() || kind.is_socket()
         });
         let pipe = is_pipe.then(|| Pipe::new(File::open(path)?, MAX_PIPED)).transpose().map_err(failed)?;
-        Ok(Self { name: history_file(path)?, pipe })
+        Ok(Self { name: history_file(path)?, pipe, is_restored: false })
     }
 
     pub(super) fn name(&self) -> &Path {
         &self.name
+    }
+
+    /// The run's history as it was recorded, if this is all of it in EDN.
+    pub(super) fn restored_run(&self) -> Result<Option<Self>, String> {
+        let failed =
+            |error| format!("{}: cannot be copied to a temporary file: {error}", self.name.display());
+        let open = || tempfile::tempfile().map(BufWriter::new);
+        let Some(copy) = export::restore_run(self.read()?, &self.name, open).map_err(failed)? else {
+            return Ok(None);
+        };
+        let pipe = copy.into_inner().map_err(io::Error::from).and_then(Pipe::of_copy).map_err(failed)?;
+        Ok(Some(Self { name: self.name.clone(), pipe: Some(pipe), is_restored: true }))
+    }
+
+    /// The file beside which a run has its other files. Its `history.edn` stands for its `history.jsonl`.
+    pub(super) fn recorded_as(&self) -> PathBuf {
+        match self.is_restored && self.name.ends_with("history.edn") {
+            true => self.name.with_file_name(HISTORIES[0]),
+            false => self.name.clone(),
+        }
     }
 
     /// The text, from the beginning.
@@ -84,6 +106,12 @@ impl Pipe {
             copied: Cell::new(0),
             limit,
         })
+    }
+
+    /// One that was read to its end.
+    fn of_copy(copy: File) -> io::Result<Self> {
+        let limit = copy.metadata()?.len();
+        Ok(Pipe { source: RefCell::new(Box::new(io::empty())), copy, copied: Cell::new(limit), limit })
     }
 }
 

@@ -5,6 +5,7 @@
 //! The kind is detected from the content.
 
 mod args;
+mod eventual;
 mod file_results;
 mod foreign;
 pub(super) mod input;
@@ -15,7 +16,7 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
 
-use serde_json::{Map, json};
+use serde_json::json;
 
 pub use self::args::Args;
 use self::file_results::FileResults;
@@ -68,10 +69,29 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     let format = args.format.or(sniffed);
     let is_run = ours && format == Some(Format::Jsonl);
     let modelled = args.model.is_some() || args.initial.is_some();
+    let may_be_run = !modelled && !args.needs_transactions() && args.order.is_none();
+    if matches!(format, Some(Format::JepsenEdn | Format::PorcupineKv))
+        && may_be_run
+        && let Some(run) = file.restored_run()?
+    {
+        let mut args = args.clone();
+        args.format = None;
+        return judge(&args, &run);
+    }
+    if args.durability.is_some() && !is_run {
+        return Err(format!(
+            "{}: --durability is for histories recorded by harness; this one has no crashes",
+            file.name().display()
+        ));
+    }
+    if args.eventual {
+        return eventual::judge(args, file, format, is_run && !modelled);
+    }
     let (mut of_operations, mut of_history) = (Vec::new(), Vec::new());
     for name in &args.check {
         let judges_the_run = is_run && !modelled && check::find(name).is_some();
-        match check::find_of_operations(name).filter(|_| !judges_the_run) {
+        let find = if is_run { check::find_of_operations } else { check::operations::find };
+        match find(name).filter(|_| !judges_the_run) {
             Some(check) => of_operations.push(check),
             None => of_history.push(name.clone()),
         }
@@ -83,11 +103,6 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
             "{name}: `{check}` needs a history recorded by harness: this one has operations only, no nodes, versions or faults; \
              checks of operations: {}",
             OF_OPERATIONS.iter().map(|check| check.name).collect::<Vec<_>>().join(", ")
-        ));
-    }
-    if args.durability.is_some() && !is_run {
-        return Err(format!(
-            "{name}: --durability is for histories recorded by harness; this one has no crashes"
         ));
     }
     let may_be_transactions = of_operations.is_empty() && args.model.is_none();
@@ -105,8 +120,7 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     }
 
     let style = Style::stdout();
-    let mut judged =
-        FileResults { verdict: Verdict::Valid, text: String::new(), checks: Vec::new(), more: Map::new() };
+    let mut judged = FileResults::default();
     let history = match is_run && (args.check.is_empty() || !of_history.is_empty()) {
         true => Some(recorded::on_history(args, file, &of_history, &mut judged, &style)?),
         false => None,
@@ -141,6 +155,7 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     }
     if !is_run {
         foreign.add_start(&mut judged, &style);
+        eventual::add_hint(&foreign, &mut judged, &style);
     }
     Ok(judged)
 }

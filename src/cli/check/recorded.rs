@@ -33,14 +33,14 @@ pub(super) fn on_history(
     let content = BufReader::with_capacity(1 << 18, file.read()?);
     let (mut history, machines) =
         reader::read_with_machines_from(content, file.name()).map_err(|error| error.to_string())?;
-    history.sent = SentWrites::beside(file.name());
+    history.sent = SentWrites::beside(&file.recorded_as());
     if let Some(durability) = args.durability.as_deref().and_then(Durability::from_name) {
         history.contract.durability = durability;
     }
     let run = Run::prepared(&mut history).with_machines(&machines);
     let checked = judge_all(plan(names, run.history), &run);
     let pictures = pictures(run.history, &checked, style);
-    let results = Results::build(&run, checked.clone(), beside(file.name()));
+    let results = Results::build(&run, checked.clone(), beside(&file.recorded_as()));
     // The results have the final verdicts, but their violations are prepared for display.
     let json = |(row, (_, _, found)): (&CheckRow, Checked)| {
         let result = CheckResult { verdict: row.verdict, reason: row.reason.clone(), ..found };

@@ -75,7 +75,7 @@ fn bad_input_is_refused_with_its_line() {
         (edn("w x 1 ; w x 1"), ":3: 1 is written to x twice"),
         (edn("w x 1 ; a x 2"), ":3: x is written and appended to"),
         (edn("a x 1 ; cas x 2"), ":3: expected a step of r, w or append, found \"cas\""),
-        (good.replace("[:r :x nil]", "[:r :x]"), ":3: expected a step [function key value]"),
+        (good.replace("[:r :x [1]]", "[:r :x]"), ":4: expected a step [function key value]"),
         (good.replace("[:r :x [1]]", "[:r :y [1]]"), ":4: step 1 differs from its invocation"),
         (good.replace("[[:r :x [1]]]", "[]"), ":4: expected as many steps as were invoked, 1, found 0"),
         ("{:process 0, :type :invoke, :f :read, :value nil}".to_owned(), ":1: expected a transaction"),

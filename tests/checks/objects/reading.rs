@@ -254,7 +254,7 @@ fn without_open_the_first_read_shows_the_bank() {
         story(&less),
         "p1 read balances that add up to 7, which is 3 less than the 10 in p0's first read; transfers only move money"
     );
-    assert!(refused("bank", &[read("[1 2 3]")]).contains("a map of account to balance"));
+    assert!(refused("bank", &[read("7")]).contains("a map of account to balance"));
     assert!(refused("bank", &[read("{0 1.5}")]).contains("a whole number, found 1.5"));
 }
 

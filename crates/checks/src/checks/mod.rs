@@ -4,9 +4,9 @@
 mod availability;
 mod convergence;
 mod durability;
-mod echo;
+pub(crate) mod echo;
 mod goals;
-mod kafka;
+pub(crate) mod kafka;
 mod leader;
 mod log;
 mod lww;

@@ -1,13 +1,13 @@
 //! Keeps verdicts from resting on a guess. Where a history may have another meaning, it is judged with that one too, and
 //! a verdict that changes is `unknown`. So is `valid` if the history has nothing that could have been wrong.
 
+use super::blind;
 use crate::Verdict;
 use crate::ladder::{self, Ladder, LevelResult};
-use crate::linearizability::observations;
 use crate::models::{Ambiguity, Model};
 use crate::plain::{self, CheckOptions, PlainCheck, PlainResult};
 use histories::history::calls::{Call, Calls, OPEN, ValueId};
-use histories::history::import::OtherReading;
+use histories::history::import::{OtherReading, with_final_reads_only};
 use histories::history::{Outcome, Value};
 
 const FAILED_CAS: &str = "what a failed compare-and-set means decides here: it saw another value (--model \
@@ -87,19 +87,25 @@ impl Doubts {
     /// Adds the other readings of the file, and finds whether the history has anything to judge.
     pub(super) fn of_file(&mut self, calls: &Calls, model: Option<Model>, readings: Vec<OtherReading>) {
         let stricter = self.others.iter().find_map(|doubt| doubt.model);
-        self.blind = if calls.calls.iter().all(|call| call.outcome != Outcome::Ok) {
-            Some("no operation succeeded: nothing could have been found")
-        } else if stricter.or(model).is_some_and(|model| observations(calls, model) == 0) {
-            Some("no completed read: nothing could have been found")
-        } else {
-            None
-        };
+        self.blind = blind::why(calls, stricter.or(model));
         for OtherReading { mut calls, why, .. } in readings {
             if self.only_false_observes {
                 calls = without_unexplained_failures(&calls).unwrap_or(calls);
             }
             self.others.push(Doubt { calls: Some(calls), model: None, overturns: None, why });
         }
+    }
+
+    /// The history with its final reads alone, and the reasons to distrust a verdict on that.
+    pub(super) fn of_final_reads(&self, calls: &Calls) -> (Calls, Doubts) {
+        let (calls, other) = with_final_reads_only(calls);
+        let reduced = |doubt: &Doubt| {
+            Some(Doubt { calls: Some(with_final_reads_only(doubt.calls.as_ref()?).0), ..*doubt })
+        };
+        let mut doubts =
+            Doubts { others: self.others.iter().filter_map(reduced).collect(), ..Doubts::default() };
+        doubts.of_file(&calls, None, Vec::from_iter(other));
+        (calls, doubts)
     }
 
     /// Why the verdict `found` of one check cannot be trusted.

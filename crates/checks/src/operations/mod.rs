@@ -1,7 +1,9 @@
 //! Judges a history that consists only of operations, such as one of Jepsen's, with the checks of [`OF_OPERATIONS`](crate::OF_OPERATIONS).
 
+mod blind;
 mod doubts;
 mod judged;
+mod maelstrom;
 pub(crate) mod result;
 pub mod transactions;
 
@@ -10,9 +12,15 @@ pub use self::judged::{Judged, Levels, Rung};
 pub use self::result::picture;
 use crate::models::Model;
 use crate::plain::{self, CheckOptions};
-use crate::{Check, CheckResult, find_of_operations, ladder};
+use crate::{Check, CheckResult, find_of_operations, ladder, objects};
+use histories::history::Outcome;
 use histories::history::calls::Calls;
 use histories::history::import::{Format, OtherReading};
+
+/// The check that judges operations alone under this name: a plain one, or that of Maelstrom's `echo` or `kafka`.
+pub fn find(name: &str) -> Option<&'static Check> {
+    find_of_operations(name).or_else(|| crate::find(maelstrom::find(name)?.name))
+}
 
 /// A history of operations, with its model and the other meanings that it may have.
 pub struct Operations {
@@ -40,6 +48,9 @@ impl Operations {
                 .map(|inferred| doubts.of_inferred(&mut calls, inferred.model, inferred.ambiguity)),
         };
         doubts.of_file(&calls, model.clone().ok(), readings);
+        let unserved = blind::never_served(&calls);
+        let note = unserved.map(|(f, count)| format!("none of {count} operations `{f}` succeeded"));
+        calls.notes.extend(note);
         let chosen = asked.model;
         let options = CheckOptions { model: model.clone().ok(), ..asked };
         Operations { calls, model, chosen, options, doubts }
@@ -50,7 +61,7 @@ impl Operations {
     /// # Errors
     /// The check cannot judge this history.
     pub fn judge(&self, check: &'static Check) -> Result<Judged, String> {
-        let Some(plain) = check.plain.map(|plain| plain.check) else {
+        let Some(plain) = check.plain.map(|plain| plain.check).or_else(|| maelstrom::find(check.name)) else {
             return Err(format!("`{}` needs a history recorded by harness", check.name));
         };
         let mut options = self.options.clone();
@@ -103,6 +114,23 @@ impl Operations {
 
     /// The check for these operations, if they have a check but no model.
     pub fn check_without_model(&self) -> Option<&'static Check> {
-        find_of_operations(self.model.as_ref().err().and_then(|_| plain::without_model(&self.calls))?.name)
+        self.model.as_ref().err()?;
+        find(plain::without_model(&self.calls).or_else(|| maelstrom::of(&self.calls))?.name)
+    }
+
+    /// The history without the reads that are not final, and the check for that. `None` unless it is of a counter, a set or
+    /// a broadcast.
+    pub fn with_final_reads_only(&self) -> Option<(Operations, &'static Check)> {
+        let check = self.check_of_object().or_else(|| self.check_without_model());
+        let check = check.filter(|check| [objects::SET.name, objects::COUNTER.name].contains(&check.name))?;
+        let (mut calls, doubts) = self.doubts.of_final_reads(&self.calls);
+        let is_marked = !self.calls.final_reads.is_empty();
+        let finals = calls.calls.iter().filter(|call| calls.final_reads.contains(&call.invoke));
+        let count = finals.filter(|call| call.outcome == Outcome::Ok).count();
+        let which =
+            if is_marked { "those that are marked" } else { "the last of each client, after all updates" };
+        calls.notes.push(format!("only final reads are judged, which are {which}; {count} completed"));
+        let (model, options) = (self.model.clone(), self.options.clone());
+        Some((Operations { calls, model, chosen: self.chosen, options, doubts }, check))
     }
 }

@@ -1,5 +1,6 @@
 //! Judges a history of transactions by its isolation levels.
 
+use super::blind::NOTHING_WRITTEN;
 use super::judged::{Judged, Levels, Rung};
 use super::result::of_transactions;
 use crate::isolation::{self, Level, Options};
@@ -26,7 +27,11 @@ pub fn levels(history: &Transactions, options: &Options) -> Result<Levels, Strin
     let mut rungs: Vec<Rung> = Vec::new();
     for rung in catch_panic("of isolation", || isolation::ladder(history, options))?? {
         let judged = rung.answer.and_then(|answer| judged(history, rung.name, answer, options));
-        rungs.push(Rung { name: rung.name, verdict: rung.verdict, implied_by: rung.implied_by, judged });
+        let rung = Rung { name: rung.name, verdict: rung.verdict, implied_by: rung.implied_by, judged };
+        rungs.push(match is_blind(history, rung.verdict) {
+            true => Rung { verdict: Verdict::Unknown, implied_by: None, ..rung },
+            false => rung,
+        });
     }
     let is_strongest = |rung: &&Rung| rung.verdict == Verdict::Valid && rung.implied_by.is_none();
     Ok(Levels {
@@ -47,7 +52,15 @@ fn to_show(rungs: &[Rung]) -> Option<&Judged> {
     violated.find(|judged| judged.result.violations.iter().any(|violation| violation.kind == worst))
 }
 
-fn judged(history: &Transactions, name: &str, answer: PlainResult, options: &Options) -> Option<Judged> {
+/// Whether the verdict is `valid` only because there was nothing to read.
+fn is_blind(history: &Transactions, verdict: Verdict) -> bool {
+    verdict == Verdict::Valid && !history.shows_a_write()
+}
+
+fn judged(history: &Transactions, name: &str, mut answer: PlainResult, options: &Options) -> Option<Judged> {
+    if is_blind(history, answer.verdict) {
+        (answer.verdict, answer.reason) = (Verdict::Unknown, Some(NOTHING_WRITTEN.to_owned()));
+    }
     let options = CheckOptions {
         model: Some(Model::MultiRegister),
         initial: options.initial.clone(),

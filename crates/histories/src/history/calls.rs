@@ -147,6 +147,7 @@ pub struct Calls {
     /// The invocations, by position, that the test marked as final: it had given the system time to settle.
     pub final_reads: FastSet<u32>,
     expects_final_reads: bool,
+    pub(super) has_errors: bool,
     /// For each call, the position of its invocation, and the times of that and of its completion. Empty unless a check
     /// can use them.
     times_ns: Vec<(u32, [i64; 2])>,
@@ -183,14 +184,19 @@ impl Calls {
         self.expects_final_reads = true;
     }
 
+    /// Whether the file that it was read from has an error for some operation that failed.
+    pub fn has_errors(&self) -> bool {
+        self.has_errors
+    }
+
     pub(crate) fn expects_final_reads(&self) -> bool {
         self.expects_final_reads
     }
 
-    /// Keeps the times of each call, which `of` gets with its index. Only the checks of sets use them, so histories
-    /// without additions do not pay for them.
+    /// Keeps the times of each call, which `of` gets with its index. Only the checks of sets, counters and logs use
+    /// them, so other histories do not pay for them.
     pub(super) fn keep_times(&mut self, of: impl Fn(usize, &Call) -> Option<[i64; 2]>) {
-        if self.functions.iter().any(|name| matches!(&**name, "add" | "broadcast")) {
+        if self.functions.iter().any(|name| matches!(&**name, "add" | "broadcast" | "assign")) {
             let each = self.calls.iter().enumerate().map(|(at, call)| Some((call.invoke, of(at, call)?)));
             self.times_ns = each.collect::<Option<_>>().unwrap_or_default();
         }
@@ -200,8 +206,8 @@ impl Calls {
         !self.times_ns.is_empty()
     }
 
-    /// The times of the invocation and the completion of an `ok` call, if they were kept.
-    pub(crate) fn times_ns(&self, call: &Call) -> Option<[i64; 2]> {
+    /// The times of the invocation and the completion of an `ok` call. They are kept for sets, counters and logs.
+    pub fn times_ns(&self, call: &Call) -> Option<[i64; 2]> {
         let at = self.times_ns.binary_search_by_key(&call.invoke, |(invoke, _)| *invoke).ok()?;
         Some(self.times_ns[at].1)
     }

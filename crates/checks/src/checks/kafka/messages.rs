@@ -13,6 +13,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use serde_json::{Map, Value as Json};
+
 use crate::facts::caught_up::LastReads;
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::at;
@@ -49,13 +51,34 @@ struct Log<'h> {
 struct Part<'h> {
     op: &'h Op,
     key: Arc<str>,
-    /// `None`: it had not asked for this key.
+    /// `None`: it had not asked for this key, or it is not known from where.
     from: Option<i64>,
     messages: Vec<(i64, Value)>,
 }
 
 fn check(run: &Run) -> CheckResult {
     let (history, mut proofs) = (run.history, Proofs::new(run.history));
+    let (logs, evidence) = logs(history, &mut proofs);
+    let finals = LastReads::new(history, |op| match &*op.f {
+        "poll" => offsets(op.input()).unwrap_or_default().into_keys().collect(),
+        _ => Vec::new(),
+    });
+    for (key, log) in logs.iter().filter(|(_, log)| !log.acknowledged.is_empty()) {
+        log.must_be_kept(key, &finals, &mut proofs);
+    }
+    proofs.conclude(evidence)
+}
+
+/// Finds all violations but losses, which need final reads. Returns how much there was to judge.
+pub fn judge_answers(history: &History, proofs: &mut Proofs<'_>) -> Map<String, Json> {
+    logs(history, proofs).1
+}
+
+/// The logs that the answers must fit, and how much there was to judge.
+fn logs<'h>(
+    history: &'h History,
+    proofs: &mut Proofs<'_>,
+) -> (BTreeMap<Arc<str>, Log<'h>>, Map<String, Json>) {
     let mut logs: BTreeMap<Arc<str>, Log> = BTreeMap::new();
     let sends =
         || history.ops.iter().filter(|op| &*op.f == "send").filter_map(|op| Some((op, op.key.as_ref()?)));
@@ -64,36 +87,28 @@ fn check(run: &Run) -> CheckResult {
     }
     for (op, key) in sends().filter(|(op, _)| op.is_ok()) {
         match offset(op.output()) {
-            Some(offset) => {
-                logs.entry(Arc::clone(key)).or_default().acknowledge(key, offset, op, &mut proofs)
-            }
+            Some(offset) => logs.entry(Arc::clone(key)).or_default().acknowledge(key, offset, op, proofs),
             None => proofs.doubt(format!("a `send` was answered with {}, which is no offset", op.output())),
         }
     }
-    let parts = parts(history, &mut proofs);
+    let parts = parts(history, proofs);
     for part in &parts {
         let log = logs.entry(Arc::clone(&part.key)).or_default();
         for (offset, message) in &part.messages {
-            log.must_be_sent(&part.key, message, part.op, &mut proofs);
-            log.place(&part.key, (*offset, message), part.op, &mut proofs);
+            log.must_be_sent(&part.key, message, part.op, proofs);
+            log.place(&part.key, (*offset, message), part.op, proofs);
         }
     }
     for part in &parts {
-        logs[&part.key].must_be_whole(part, &mut proofs);
-    }
-    let finals = LastReads::new(history, |op| match &*op.f {
-        "poll" => offsets(op.input()).unwrap_or_default().into_keys().collect(),
-        _ => Vec::new(),
-    });
-    for (key, log) in logs.iter().filter(|(_, log)| !log.acknowledged.is_empty()) {
-        log.must_be_kept(key, &finals, &mut proofs);
+        logs[&part.key].must_be_whole(part, proofs);
     }
     let acknowledged = logs.values().map(|log| log.acknowledged.len() as u64).sum();
     if acknowledged == 0 {
         proofs.doubt("no `send` was acknowledged, so no message could have been missed");
     }
     let polled = parts.iter().map(|part| part.messages.len() as u64).sum();
-    proofs.conclude(counts([("keys", logs.len() as u64), ("messages", acknowledged), ("polled", polled)]))
+    let evidence = counts([("keys", logs.len() as u64), ("messages", acknowledged), ("polled", polled)]);
+    (logs, evidence)
 }
 
 /// The parts of all answers to polls that have messages.
@@ -180,7 +195,7 @@ impl<'h> Log<'h> {
         let [(first, _), ..] = messages[..] else { return };
         let asked = || match from {
             Some(from) => format!("{} was polled for {key} from offset {from}", node(op)),
-            None => format!("{} was polled for other logs than {key}", node(op)),
+            None => format!("{} answered a poll with messages of {key}", node(op)),
         };
         if let Some(pair) = messages.windows(2).find(|pair| pair[0].0 >= pair[1].0) {
             return proofs.add(("out-of-order", Some(key)), &[op], &[], || {

@@ -4,4 +4,4 @@ mod commits;
 mod messages;
 
 pub use commits::{COMMITTED_OFFSETS, COMMITTED_VISIBLE};
-pub use messages::KAFKA;
+pub use messages::{KAFKA, judge_answers};

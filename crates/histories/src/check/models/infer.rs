@@ -174,9 +174,10 @@ fn by_names(used: &[&str], calls: &Calls) -> Result<Model, String> {
 }
 
 fn set_or_counter(calls: &Calls, list: &str) -> Result<Model, String> {
-    let (mut lists, mut numbers) = (false, false);
+    let (mut lists, mut numbers, mut is_read) = (false, false, false);
     for call in calls.calls.iter().filter(|call| call.outcome == Outcome::Ok) {
         let read = calls.functions.get(usize::from(call.f)).is_some_and(|name| &**name != "add");
+        is_read |= read;
         if !read || call.output == ValueId::NIL {
             continue;
         }
@@ -187,6 +188,8 @@ fn set_or_counter(calls: &Calls, list: &str) -> Result<Model, String> {
     match (lists, numbers) {
         (true, false) => Ok(Model::Set),
         (false, true) => Ok(Model::Counter),
+        // Nothing was observed, so both give the same verdict, and a set takes any element.
+        _ if !is_read => Ok(Model::Set),
         _ => Err(which(list, &[Model::Set, Model::Counter])),
     }
 }

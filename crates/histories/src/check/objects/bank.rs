@@ -1,7 +1,7 @@
 //! `bank`: transfers neither make nor lose money, and overdraw no account. `bank-total` allows negative balances.
 //!
-//! After Jepsen's `bank` checker. A `read` returns a map of account to balance, and each read is judged by itself. It
-//! counts as the first of these violations that it has:
+//! After Jepsen's `bank` checker. A `read` returns a map of account to balance, or a list of the balances of the accounts 0, 1, 2 ….
+//! Each read is judged by itself, and counts as the first of these violations that it has:
 //!
 //! - **lost**: a final read shows no accounts at all, although the bank was opened.
 //! - **unexpected-account**: it shows an account that the bank does not have.
@@ -304,7 +304,7 @@ fn first_whole_read(calls: &Calls, reads: &[u32]) -> Result<(Option<u32>, Balanc
 }
 
 fn is_empty(shown: &Value) -> bool {
-    shown.is_nil() || matches!(shown, Value::Json(text) if &**text == "{}")
+    shown.is_nil() || matches!(shown, Value::Json(text) if matches!(&**text, "{}" | "[]"))
 }
 
 fn balances(f: &str, value: &Value) -> Result<Balances, String> {
@@ -314,9 +314,19 @@ fn balances(f: &str, value: &Value) -> Result<Balances, String> {
             .into_iter()
             .map(|(name, value)| Ok((name, balance(&Value::from_json(&value))?)))
             .collect(),
-        _ => {
-            Err(format!("`{f}` of a bank has a map of account to balance; this history has {}", show(value)))
+        Json::Array(items) => {
+            let account = |(at, item): (usize, &Json)| match item.as_array().map(Vec::as_slice) {
+                Some([name, value]) => {
+                    Ok((Value::from_json(name).plain(), balance(&Value::from_json(value))?))
+                }
+                _ => Ok((at.to_string(), balance(&Value::from_json(item))?)),
+            };
+            items.iter().enumerate().map(account).collect()
         }
+        _ => Err(format!(
+            "`{f}` of a bank has a map of account to balance, or a list of balances; this history has {}",
+            show(value)
+        )),
     }
 }
 

@@ -12,6 +12,8 @@ use crate::history::import::ReadEvent;
 pub(super) enum Keys {
     /// `[key value]`, Jepsen's `independent` tuples.
     Tuples,
+    /// In a field `:key`, which other tools ignore. A run's only key is kept like that.
+    Field,
     /// Not at all, because there is at most one.
     None,
 }
@@ -35,6 +37,10 @@ pub(super) fn event(seen: &ReadEvent<'_>, keys: Keys, out: &mut String) {
     }
     if tuple {
         out.push(']');
+    }
+    if keys == Keys::Field && !seen.key.is_nil() {
+        out.push_str(", :key ");
+        value(&seen.key.to_json(), out);
     }
     for (at, (field, what)) in seen.more.iter().enumerate() {
         // EDN maps must not have duplicate keys; the last one counts, as in JSON.

@@ -11,7 +11,7 @@ mod jsonl;
 mod time;
 
 use std::collections::BTreeSet;
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::Path;
 use std::str::FromStr;
 
@@ -19,7 +19,7 @@ use serde_json::Value as Json;
 
 use self::edn::Keys;
 use super::calls::Calls;
-use super::import::{self, ImportError, Options};
+use super::import::{self, ImportError, Options, ReadEvent};
 
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +66,12 @@ pub fn convert<W: Write>(
     target: Target,
     open: impl FnOnce() -> io::Result<W>,
 ) -> Result<Converted, ImportError> {
-    let (keys, only) = keys(&import::read(path, options)?);
+    let calls = import::read(path, options)?;
+    let (keys, only) = keys(&calls);
+    // Pairs that were first taken for keys and values have turned out to be elements.
+    let has_pairs = calls.keys.len() > 1 && calls.calls.iter().all(|call| call.key == 0);
+    let options = Options { keyed: options.keyed.or(has_pairs.then_some(false)), ..options };
+    drop(calls);
     let mut out = open().map_err(ImportError::Refused)?;
     let mut converted = Converted::default();
     if target == Target::Edn && keys == Keys::None {
@@ -75,7 +80,7 @@ pub fn convert<W: Write>(
     let mut ours = None;
     let mut line = String::new();
     import::read_watched(path, options, &mut |seen| {
-        let ours = *ours.get_or_insert(seen.process == "nemesis" && seen.f == "run");
+        let ours = *ours.get_or_insert(begins_a_run(&seen));
         if ours && target == Target::Edn && seen.f == "snapshot" {
             converted.snapshots_left_out += 1;
             return Ok(());
@@ -84,6 +89,7 @@ pub fn convert<W: Write>(
         converted.without_time += u64::from(seen.time.is_none());
         line.clear();
         match target {
+            Target::Edn if ours && keys == Keys::None => edn::event(&seen, Keys::Field, &mut line),
             Target::Edn => edn::event(&seen, keys, &mut line),
             Target::Jsonl => jsonl::event(&seen, &mut line),
         }
@@ -92,6 +98,44 @@ pub fn convert<W: Write>(
     })?;
     out.flush().map_err(ImportError::Refused)?;
     Ok(converted)
+}
+
+fn begins_a_run(seen: &ReadEvent<'_>) -> bool {
+    seen.process == "nemesis" && seen.f == "run"
+}
+
+/// Converts the EDN of a recorded run back to JSON lines, which go to the output that `open` returns. `path` is only for
+/// messages.
+///
+/// The result is `None` if `input` is another history, cannot be read, or has lost something in [`convert`]: snapshots, or the
+/// keys of deliveries.
+///
+/// # Errors
+/// Those of the output.
+pub fn restore_run<W: Write>(
+    input: impl Read,
+    path: &Path,
+    mut open: impl FnMut() -> io::Result<W>,
+) -> io::Result<Option<W>> {
+    let (mut out, mut line, mut next, mut is_whole) = (None, String::new(), 0, true);
+    let read = import::read_watched_from(input, path, Options::default(), &mut |seen| {
+        let is_ours = next > 0 || begins_a_run(&seen) && seen.value.get("nodes").is_some();
+        is_whole = is_ours && seen.position == next && seen.process != "node";
+        if !is_whole {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
+        next += 1;
+        line.clear();
+        jsonl::event(&seen, &mut line);
+        line.push('\n');
+        let opened = out.take().map_or_else(&mut open, Ok)?;
+        out.insert(opened).write_all(line.as_bytes())
+    });
+    match read {
+        Ok(_) => Ok(out),
+        Err(ImportError::Refused(error)) if is_whole => Err(error),
+        Err(_) => Ok(None),
+    }
 }
 
 /// How to write keys, and the only key if it is left out.

@@ -5,9 +5,10 @@ use serde_json::Value as Json;
 use super::event::{Actor, Event, EventType, NO_FUNCTION};
 use super::order::Time;
 use super::pairing::Pairing;
+use super::steps::steps;
 use crate::history::syntax::error::ParseError;
 use crate::history::syntax::strings::text;
-use crate::history::{Outcome, Value};
+use crate::history::{Number, Outcome, Value};
 
 /// How a format spells names, for messages.
 #[derive(Clone, Copy)]
@@ -67,7 +68,7 @@ impl Field {
             b"time" => Field::Time,
             b"index" => Field::Index,
             b"error" | b"exception" => Field::Error,
-            b"final?" | b"final" => Field::Final,
+            b"final?" | b"final" | b"seek-to-beginning?" => Field::Final,
             _ => Field::Other,
         }
     }
@@ -119,7 +120,11 @@ impl Draft {
             (Field::Value, value) => self.value = value,
             (Field::Other, _) | (_, Json::Null) => {}
             (Field::Process, process) => {
-                self.number = process.as_u64().and_then(|number| u32::try_from(number).ok());
+                // Data frames write whole numbers as `3.0`.
+                self.number = match Number::from_json(&process) {
+                    Some(Number::Int(number)) => u32::try_from(number).ok(),
+                    _ => None,
+                };
                 self.name = self.number.is_none().then(|| Box::new(process));
             }
             (Field::Type | Field::F, Json::String(name)) => self.set_name(field, name.as_bytes(), pairing),
@@ -156,7 +161,10 @@ impl Draft {
         })?;
         let actor = match (self.number, self.name.as_deref()) {
             (Some(process), _) => Actor::Numbered(process),
-            (None, None) => return Err(missing("process")),
+            (None, None) => {
+                let process = pairing.unnamed_process(kind == Some(EventType::Invoke), &self.value);
+                Actor::Numbered(process.ok_or_else(|| missing("process"))?)
+            }
             (None, Some(Json::Number(number))) if !number.is_u64() => {
                 return Err(malformed(format!(
                     "expected a process number from 0, or a name, found {number}"
@@ -166,6 +174,11 @@ impl Draft {
             (None, Some(name)) => Actor::Named(name),
         };
         let is_client = !matches!(actor, Actor::Other(_));
+        if pairing.has_no_processes && is_client && self.has_process() {
+            return Err(malformed(
+                "the first transaction has no process: expected one for each or for none".into(),
+            ));
+        }
         let value_is_used = !matches!(kind, Some(EventType::Done(Outcome::Fail | Outcome::Info)));
         if let Some(flaw) = self.flaw.take().filter(|_| is_client && value_is_used) {
             return Err(flaw);
@@ -182,7 +195,7 @@ impl Draft {
             (None, Some(odd)) if pairing.watched() => pairing.function(odd.to_string().as_bytes()),
             // Elle does not look at the function of a transaction. A completion has that of its invocation.
             (None, None) if is_client && kind == EventType::Invoke => {
-                match pairing.has_scanned() || is_transaction(&self.value) {
+                match pairing.has_scanned() || steps(&self.value).is_some() {
                     true => pairing.function(b"txn"),
                     false => return Err(missing("f")),
                 }
@@ -198,11 +211,4 @@ impl Draft {
 
 fn is_nemesis(process: &Json) -> bool {
     process == "nemesis" || process.to_string().to_ascii_lowercase().contains("nemesis")
-}
-
-/// Whether the value is `[[:r :x nil] [:w :y 2] …]`, perhaps with a key before it.
-fn is_transaction(value: &Json) -> bool {
-    let is_part = |part: &Json| part.as_array().is_some_and(|part| part.len() == 3 && part[0].is_string());
-    let has_parts = |value: &Json| value.as_array().is_some_and(|parts| parts.iter().all(is_part));
-    has_parts(value) || value.as_array().is_some_and(|pair| pair.len() == 2 && has_parts(&pair[1]))
 }

@@ -16,19 +16,23 @@
 //! operations. Whatever is not used is counted in [`Calls::notes`]. Values may be
 //! `[key value]`, as written by Jepsen's `independent`. This is decided by the first invocation, since a read of a
 //! plain register has the value `nil`, and one with a key `[key nil]`. An operation without a completion has an
-//! unknown outcome.
+//! unknown outcome. Transactions may come without invocations and without processes, as Elle takes them.
 
 mod clients;
 mod draft;
 mod echo;
 mod edn;
 mod event;
+mod finals;
 mod json;
 mod log;
 mod order;
 mod outcomes;
 mod pairing;
 mod reading;
+mod steps;
+mod tuples;
+mod uninvoked;
 
 use std::fs::File;
 use std::io::Read;
@@ -36,6 +40,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 
+pub use self::finals::with_final_reads_only;
 pub use self::order::Order;
 use self::pairing::Pairing;
 pub use self::pairing::{ReadEvent, Watch};
@@ -211,7 +216,16 @@ pub fn read(path: &Path, options: Options) -> Result<Calls, ImportError> {
 /// # Errors
 /// As [`read()`]; and [`ImportError::Refused`] with an error of `watch`.
 pub fn read_watched(path: &Path, options: Options, watch: &mut Watch<'_>) -> Result<Calls, ImportError> {
-    pair(open(path)?, path, options, None, Some(watch), None).map(|(calls, _)| calls)
+    read_watched_from(open(path)?, path, options, watch)
+}
+
+pub(super) fn read_watched_from(
+    input: impl Read,
+    path: &Path,
+    options: Options,
+    watch: &mut Watch<'_>,
+) -> Result<Calls, ImportError> {
+    pair(input, path, options, None, Some(watch), None).map(|(calls, _)| calls)
 }
 
 fn open(path: &Path) -> Result<File, ImportError> {

@@ -8,6 +8,8 @@ use super::event::{Actor, Event, EventType, NO_FUNCTION};
 use super::order::{Order, Time, Times};
 use super::outcomes::{failure_of_cas, is_refusal};
 use super::reading::OtherReading;
+use super::steps::{steps, with_reads_of_nil};
+use super::tuples::Tuples;
 use crate::history::calls::{Call, Calls, OPEN, ValueId};
 use crate::history::model::{returns_input, single_copy_name};
 use crate::history::open::{Invoked, OpenOps, Unpaired};
@@ -57,14 +59,6 @@ struct Newest {
     client: u64,
 }
 
-/// Whether values are `[key value]`, decided by the first operation that is not ambiguous.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Keyed {
-    Undecided,
-    No,
-    Yes { since: u64 },
-}
-
 /// Builds [`Calls`] from events in the order of their recording.
 pub(super) struct Pairing<'a> {
     pub(super) calls: Calls,
@@ -91,16 +85,15 @@ pub(super) struct Pairing<'a> {
     remarks: u64,
     /// The number of operations that completed `ok` with `false`.
     refusals: u64,
-    keyed: Keyed,
+    tuples: Tuples,
+    /// The line of the first operation, if that is a transaction without an invocation. Then none has one.
+    uninvoked: Option<u64>,
+    /// Whether the first operation is a transaction without a process. Then each gets one of its own.
+    pub(super) has_no_processes: bool,
 }
 
 impl<'a> Pairing<'a> {
     pub(super) fn new(keyed: Option<bool>, watch: Option<&'a mut Watch<'a>>) -> Self {
-        let keyed = match keyed {
-            None => Keyed::Undecided,
-            Some(false) => Keyed::No,
-            Some(true) => Keyed::Yes { since: 1 },
-        };
         Pairing {
             calls: Calls::new(),
             watch,
@@ -118,7 +111,9 @@ impl<'a> Pairing<'a> {
             faults: 0,
             remarks: 0,
             refusals: 0,
-            keyed,
+            tuples: Tuples::new(keyed),
+            uninvoked: None,
+            has_no_processes: false,
         }
     }
 
@@ -136,6 +131,23 @@ impl<'a> Pairing<'a> {
 
     pub(super) fn has_scanned(&self) -> bool {
         self.decoder.as_ref().is_some_and(|decoder| decoder.scanned)
+    }
+
+    /// Whether the current event has steps; `value` is its value unless they were scanned.
+    pub(super) fn has_steps(&self, value: &Json) -> bool {
+        self.has_scanned() || steps(value).is_some_and(|steps| !steps.is_empty())
+    }
+
+    /// The process of an event that names none; `None` if it must.
+    pub(super) fn unnamed_process(&mut self, is_invocation: bool, value: &Json) -> Option<u32> {
+        let count = self.calls.calls.len() as u32;
+        self.has_no_processes |= count == 0 && self.has_steps(value);
+        match count.checked_sub(1).filter(|last| self.open.has((*last).into())) {
+            _ if !self.has_no_processes => None,
+            // Completions of overlapping transactions could not be told apart.
+            Some(open) => (!is_invocation).then_some(open),
+            None => Some(count),
+        }
     }
 
     /// Whether no event has been added.
@@ -215,9 +227,19 @@ impl<'a> Pairing<'a> {
             let run = self.calls.functions.get(usize::from(event.f)).is_some_and(|name| &**name == "run");
             self.ours = Some(run && matches!(event.actor, Actor::Other(name) if name == "nemesis"));
         }
+        if self.calls.calls.is_empty()
+            && event.kind != EventType::Invoke
+            && !matches!(event.actor, Actor::Other(_))
+            && !self.is_ours()
+            && self.has_steps(event.value)
+        {
+            self.uninvoked = Some(event.line);
+        }
         let client = match &event.actor {
             Actor::Numbered(process) => Some(u64::from(*process)),
-            Actor::Named(name) if event.kind == EventType::Done(Outcome::Info) => {
+            Actor::Named(name)
+                if event.kind == EventType::Done(Outcome::Info) && self.uninvoked.is_none() =>
+            {
                 let client = self.names.find(name).filter(|client| self.open.has(*client));
                 self.remarks += u64::from(client.is_none());
                 client
@@ -228,16 +250,19 @@ impl<'a> Pairing<'a> {
                 None
             }
         };
-        let key = match (client, event.kind) {
-            (None, _) => 0,
-            (Some(client), EventType::Invoke) => self.invoke(client, event, position)?,
-            (Some(client), EventType::Done(outcome)) => self.complete(client, event, outcome, position)?,
+        let key = match (client, event.kind, self.uninvoked) {
+            (None, ..) => 0,
+            (Some(client), _, Some(since)) => self.add_uninvoked(client, event, since)?,
+            (Some(client), EventType::Invoke, None) => self.invoke(client, event, position)?,
+            (Some(client), EventType::Done(outcome), None) => {
+                self.complete(client, event, outcome, position)?
+            }
         };
         if let Some(decoder) = &mut self.decoder {
             decoder.scanned = false;
         }
         let Some(watch) = &mut self.watch else { return Ok(()) };
-        let is_tuple = client.is_some() && event.key.is_none() && matches!(self.keyed, Keyed::Yes { .. });
+        let is_tuple = client.is_some() && event.key.is_none() && self.tuples.are_used();
         let seen = ReadEvent {
             position,
             time: event.time.map(|time| time.whole),
@@ -292,8 +317,31 @@ impl<'a> Pairing<'a> {
         )
     }
 
+    /// Adds a transaction as if it was invoked just before its completion. `since` is the line of the first one.
+    fn add_uninvoked(&mut self, client: u64, event: &mut Event, since: u64) -> Result<u32, String> {
+        let EventType::Done(outcome) = event.kind else {
+            return Err(format!(
+                "process {} invokes, but the transaction of line {since} was never invoked: expected an invocation for each \
+                 or for none",
+                self.names.show(client)
+            ));
+        };
+        if event.f == NO_FUNCTION {
+            event.f = self.function(b"txn");
+        }
+        let (position, scanned) = (2 * self.calls.calls.len() as u32, self.has_scanned());
+        self.invoke(client, &Event { kind: EventType::Invoke, ..*event }, position)?;
+        if let Some(decoder) = &mut self.decoder {
+            decoder.scanned = scanned;
+        }
+        self.complete(client, event, outcome, position + 1)
+    }
+
     fn invoke(&mut self, client: u64, event: &Event, position: u32) -> Result<u32, String> {
-        let (key, value) = self.split(event)?;
+        let (key, value) = self.tuples.split(event, &mut self.calls)?;
+        let whole = with_reads_of_nil(value)
+            .filter(|_| matches!(&*self.calls.functions[usize::from(event.f)], "txn" | "read"));
+        let (key, value) = (key.unwrap_or(0), whole.as_ref().unwrap_or(value));
         let call = self.calls.calls.len() as u32;
         let pending = Pending { call, line: event.line, time: event.time };
         if let Err(open) = self.open.invoke(client, Invoked { f: event.f.into(), key: key as usize, pending })
@@ -339,13 +387,11 @@ impl<'a> Pairing<'a> {
         mut outcome: Outcome,
         position: u32,
     ) -> Result<u32, String> {
-        let (key, value) = match (event.key, self.keyed, event.value) {
-            _ if outcome != Outcome::Ok => (None, event.value),
-            (None, Keyed::No | Keyed::Undecided, value) | (None, _, value @ (Json::Null | Json::Bool(_))) => {
-                (None, value)
-            }
-            _ => self.split(event).map(|(key, value)| (Some(key as usize), value))?,
+        let (key, value) = match outcome {
+            Outcome::Ok => self.tuples.split(event, &mut self.calls)?,
+            _ => (None, event.value),
         };
+        let key = key.map(|key| key as usize);
         let f = (event.f != NO_FUNCTION).then_some(usize::from(event.f));
         let pending =
             self.open.complete(client, f, key).map_err(|why| self.unpaired(client, event, key, why))?;
@@ -384,6 +430,7 @@ impl<'a> Pairing<'a> {
         } else if outcome == Outcome::Fail && self.calls.name(&invoked) == "cas" {
             output = self.calls.values.intern(failure_of_cas(event, self.is_ours()));
         }
+        self.calls.has_errors |= outcome == Outcome::Fail && event.error.is_some();
         if outcome != Outcome::Info {
             self.record_time(client, pending.call, event);
         }
@@ -432,45 +479,6 @@ impl<'a> Pairing<'a> {
         }
     }
 
-    /// The key and the value of an event.
-    #[inline]
-    fn split<'e>(&mut self, event: &Event<'e>) -> Result<(u32, &'e Json), String> {
-        if let Some(key) = event.key {
-            return Ok((key, event.value));
-        }
-        if self.keyed == Keyed::Undecided
-            && let Some(keyed) = self.looks_keyed(event)
-        {
-            self.keyed = if keyed { Keyed::Yes { since: event.line } } else { Keyed::No };
-        }
-        let Keyed::Yes { since } = self.keyed else { return Ok((0, event.value)) };
-        match event.value {
-            Json::Array(pair) if pair.len() == 2 => {
-                let key = self.calls.key(Value::from_json(&pair[0]));
-                Ok((key, &pair[1]))
-            }
-            _ => Err(format!("a value [key value] was expected, as on line {since}")),
-        }
-    }
-
-    /// Whether an invocation's value is `[key value]`; `None` if it is ambiguous.
-    fn looks_keyed(&self, event: &Event) -> Option<bool> {
-        let f = self.calls.functions.get(usize::from(event.f)).map_or("", |name| &**name);
-        let Json::Array(items) = event.value else {
-            return Some(false);
-        };
-        if items.len() != 2 {
-            return Some(false);
-        }
-        Some(match f {
-            "cas" => items[1].is_array(),
-            "txn" => !items[0].is_array() && items[1].is_array(),
-            // A transaction of two parts, as in `[[:r 0 nil] [:r 1 nil]]`.
-            _ if items.iter().all(|item| item.as_array().is_some_and(|part| part.len() == 3)) => false,
-            _ => true,
-        })
-    }
-
     /// The calls after the last event. Open operations have an unknown outcome. Calls of our own runs are converted
     /// to those of a single copy, as by [`Calls::from_history`].
     pub(super) fn finish(mut self, order: Option<Order>) -> (Calls, Vec<OtherReading>) {
@@ -501,6 +509,12 @@ impl<'a> Pairing<'a> {
         }
         let mut others = self.times.arrange(&mut self.calls, order);
         others.extend(super::outcomes::with_unclear_cas_failed(&self.calls));
+        if self.uninvoked.is_some() {
+            self.calls
+                .notes
+                .push("the transactions have no invocations, so it is not known when they began".into());
+            super::uninvoked::widen(&mut self.calls, &mut others);
+        }
         (self.calls, others)
     }
 }

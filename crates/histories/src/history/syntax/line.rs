@@ -129,7 +129,7 @@ impl<'a> Line<'a> {
             b"subscriber" => &mut details.get_or_insert_default().subscriber,
             b"life" => &mut details.get_or_insert_default().life,
             b"exception" => &mut details.get_or_insert_default().exception,
-            b"final?" | b"final" => &mut details.get_or_insert_default().is_final,
+            b"final?" | b"final" | b"seek-to-beginning?" => &mut details.get_or_insert_default().is_final,
             _ => return None,
         })
     }

@@ -73,6 +73,15 @@ impl Transactions {
         self.steps.all.iter().any(is_value)
     }
 
+    /// Whether a write was committed, or a read found anything.
+    pub fn shows_a_write(&self) -> bool {
+        self.steps.all.iter().any(|step| match step.action {
+            Action::Append(_) | Action::Write(_) => self.calls[step.txn as usize].outcome == Outcome::Ok,
+            Action::Unanswered | Action::Nothing => false,
+            Action::Value(_) | Action::Prefix(_) | Action::Stray(_) => true,
+        })
+    }
+
     /// Warnings from reading the history, as sentences.
     pub fn notes(&self) -> &[String] {
         &self.notes

@@ -16,15 +16,18 @@
 /// Replaces the standard macro in this crate, because errors and warnings quote nodes, histories and file names. It
 /// [cleans](report::style::clean) the line, so that none of them can control the terminal or a CI system.
 macro_rules! eprintln {
-    ($($part:tt)*) => {
-        std::eprintln!("{}", $crate::report::style::clean(&format!($($part)*)))
-    };
+    ($($part:tt)*) => {{
+        let line = $crate::report::style::clean(&format!($($part)*)) + "\n";
+        // The standard macro panics if its file is on a full disk.
+        let _ = std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes());
+    }};
 }
 
 pub mod attach;
 pub mod cli;
 pub mod grade;
 pub mod lab;
+pub mod output;
 pub mod run;
 pub mod runner;
 pub mod search;

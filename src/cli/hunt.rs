@@ -12,6 +12,7 @@ use super::run::{DEFAULT_RESULTS, print};
 use super::shrink::{rerun, time, unpack};
 use super::{EXIT_BROKEN, EXIT_USAGE, names};
 use crate::document::units::{self, show_duration};
+use crate::output::disk;
 use crate::report::progress::ProgressMode;
 use crate::report::results::json_text;
 use crate::report::style::clean;
@@ -20,7 +21,7 @@ use crate::runner::progress::Board;
 use crate::search::hunt::{Options, Subject, hunt};
 use crate::search::trial::Trials;
 use crate::search::{paths, source};
-use crate::workload::Workload;
+use crate::workload::{Workload, title};
 
 /// Try aimed schedules of faults until something breaks, and shrink it
 #[derive(Args, Clone, Debug)]
@@ -86,15 +87,14 @@ fn perform(args: &HuntArgs, workload: &Workload) -> Result<u8, (u8, String)> {
         );
         return Err((EXIT_USAGE, why));
     }
-    let mut out = args
-        .out
-        .clone()
-        .unwrap_or_else(|| Path::new(DEFAULT_RESULTS).join(format!("hunt-{}", workload.name)));
+    let mut out = args.out.clone().unwrap_or_else(|| {
+        Path::new(DEFAULT_RESULTS).join(format!("hunt-{}", title::file_name(&workload.name)))
+    });
     out.extend(args.partition.map(|(part, parts)| format!("part-{part}-of-{parts}")));
     let interrupt =
         Interrupt::install().map_err(|error| (EXIT_BROKEN, format!("cannot listen for signals: {error}")))?;
-    let trials =
-        Trials::new(&out, args.jobs.map(usize::from)).map_err(|error| (EXIT_USAGE, error.to_string()))?;
+    let trials = Trials::new(&out, args.jobs.map(usize::from))
+        .map_err(|error| (if disk::is_full(&error) { EXIT_BROKEN } else { EXIT_USAGE }, error.to_string()))?;
     let mut base = source::portable(workload);
     paths::map_commands(&mut base.settings, &|name, _| unpack(Path::new(name), &out));
     let subject = Subject::of(workload, base);
@@ -114,11 +114,12 @@ fn perform(args: &HuntArgs, workload: &Workload) -> Result<u8, (u8, String)> {
         has_seed: args.overrides.seed.is_some(),
         rerun,
     };
-    let summary =
-        hunt(&subject, &options, &trials, &|| interrupt.asked(), &board).map_err(|why| (EXIT_USAGE, why))?;
+    let refuse = |why| disk::full(&options.out).map_or((EXIT_USAGE, why), |full| (EXIT_BROKEN, full));
+    let summary = hunt(&subject, &options, &trials, &|| interrupt.asked(), &board).map_err(refuse)?;
     if let Some(why) = &summary.problem {
         eprintln!("error: {why}");
     }
     print(&if args.json { json_text(&summary) } else { clean(summary.text().trim_end()) });
-    Ok(summary.exit_code())
+    // What was found before the disk was full may not have been saved.
+    Ok(if trials.full_disk().is_some() { EXIT_BROKEN } else { summary.exit_code() })
 }

@@ -142,10 +142,15 @@ pub fn main(args: &LabArgs) -> ExitCode {
         let workload = Workload::parse(tour.workload(), Path::new(tour.name), &overrides).ok();
         others.extend(workload.map(|workload| setup(workload, &overrides)));
     }
-    match lab::serve(setup(workload, &overrides), others, tour, (listener, access), &mut show) {
+    let mut full_disk = None;
+    let mut each = |finished: &Finished| {
+        show(finished);
+        full_disk = finished.results.full_disk().map(str::to_owned).or(full_disk.take());
+    };
+    match lab::serve(setup(workload, &overrides), others, tour, (listener, access), &mut each) {
         Ok(()) => {
             print("\nThe lab has ended.");
-            ExitCode::from(EXIT_VALID)
+            full_disk.map_or(ExitCode::from(EXIT_VALID), |why| broken(&why))
         }
         Err(error) => broken(&error.to_string()),
     }

@@ -1,5 +1,6 @@
 //! `harness completions` and `harness man`: what shells and `man` need to know of the command line.
 
+use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -7,6 +8,7 @@ use clap_complete::Shell;
 
 use super::EXIT_BROKEN;
 use super::run::print;
+use crate::output::OwnFiles;
 
 /// Print the script that completes commands and flags in a shell
 #[derive(clap::Args, Debug)]
@@ -32,11 +34,26 @@ pub fn completions(args: &CompletionsArgs, mut command: clap::Command) -> ExitCo
 }
 
 pub fn man(ManArgs { folder }: &ManArgs, command: clap::Command) -> ExitCode {
-    match std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(command, folder)) {
+    let mut command = command.disable_help_subcommand(true);
+    command.build();
+    match write_pages(&command, &mut OwnFiles::of(folder)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("error: cannot write the pages to {}: {error}", folder.display());
+            eprintln!("error: cannot write the pages: {error}");
             ExitCode::from(EXIT_BROKEN)
         }
     }
+}
+
+/// Writes the page of `command`, and those of its subcommands.
+fn write_pages(command: &clap::Command, files: &mut OwnFiles) -> io::Result<()> {
+    let (page, mut text) = (clap_mangen::Man::new(command.clone()), Vec::new());
+    page.render(&mut text)?;
+    let name = PathBuf::from(page.get_filename());
+    // Earlier versions and the release archive install pages without a list of them.
+    if std::fs::read_to_string(files.root().join(&name)).is_ok_and(|there| there.contains("\n.TH harness")) {
+        files.adopt(&name)?;
+    }
+    files.write(&name, &String::from_utf8_lossy(&text))?;
+    command.get_subcommands().filter(|it| !it.is_hide_set()).try_for_each(|it| write_pages(it, files))
 }

@@ -98,7 +98,14 @@ pub fn start(mut words: Vec<OsString>) -> ExitCode {
 
 /// Runs the command line and returns the exit code.
 pub fn main(cli: Cli) -> ExitCode {
-    match cli.command {
+    let code = perform(cli.command);
+    let Some(error) = run::print_error() else { return code };
+    eprintln!("error: standard output is incomplete: {error}");
+    ExitCode::from(EXIT_BROKEN)
+}
+
+fn perform(command: Command) -> ExitCode {
+    match command {
         Command::Run(args) => run::main(&args),
         Command::Try(args) => try_out::main(&args),
         Command::Lab(args) => lab::main(&args),

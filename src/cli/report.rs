@@ -1,6 +1,6 @@
 //! `harness report RESULT`: prints the results of a finished run in other formats.
 
-use std::io::{BufRead as _, Write as _};
+use std::io::BufRead as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -11,6 +11,7 @@ use super::check::recorded;
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::check::Run;
 use crate::history::{History, import, reader};
+use crate::output::{OwnFiles, disk};
 use crate::report::page::{self, RunFiles};
 use crate::report::results::{Results, Versions};
 use crate::report::style::Style;
@@ -66,8 +67,8 @@ pub fn main(args: &ReportArgs) -> ExitCode {
         return match draw(&found, &into) {
             Ok(()) => ExitCode::from(EXIT_VALID),
             Err(error) => {
-                eprintln!("error: {}: {error}", into.display());
-                ExitCode::from(EXIT_USAGE)
+                eprintln!("error: {error}");
+                ExitCode::from(if disk::is_full(&error) { EXIT_BROKEN } else { EXIT_USAGE })
             }
         };
     }
@@ -81,15 +82,8 @@ pub fn main(args: &ReportArgs) -> ExitCode {
     } else {
         table::render(results, &Style::stdout(), args.verbose)
     };
-    match std::io::stdout().write_all(text.as_bytes()) {
-        Ok(()) => ExitCode::from(EXIT_VALID),
-        // The reader closed the pipe (`| head`): not an error.
-        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => ExitCode::from(EXIT_VALID),
-        Err(error) => {
-            eprintln!("error: {error}");
-            ExitCode::from(EXIT_BROKEN)
-        }
-    }
+    super::run::print_exactly(&text);
+    ExitCode::from(EXIT_VALID)
 }
 
 impl LoadedRun {
@@ -184,10 +178,10 @@ fn named(file: &Path) -> (Option<String>, u64) {
 
 /// Writes the pictures and prints their paths.
 fn draw(found: &LoadedRun, into: &Path) -> std::io::Result<()> {
-    std::fs::create_dir_all(into)?;
+    std::fs::create_dir_all(into).map_err(crate::output::file::at(into))?;
+    let mut files = OwnFiles::of(into);
     for (name, svg) in page::pictures(&found.results, &found.files()) {
-        let path = into.join(format!("{name}.svg"));
-        std::fs::write(&path, svg)?;
+        let path = files.write_beside(Path::new(&format!("{name}.svg")), &svg)?;
         super::run::print(&path.display().to_string());
     }
     Ok(())

@@ -1,9 +1,9 @@
 //! `harness schema`: the JSON Schema of workload files, and of rubrics.
 
-use std::io::Write;
 use std::process::ExitCode;
 
-use super::{EXIT_BROKEN, EXIT_VALID};
+use super::EXIT_VALID;
+use super::run::print;
 use crate::grade::parse;
 use crate::workload::schema;
 
@@ -17,8 +17,6 @@ pub struct SchemaArgs {
 
 pub fn main(SchemaArgs { rubric }: SchemaArgs) -> ExitCode {
     let text = format!("{:#}\n", if rubric { parse::schema() } else { schema::schema() });
-    match std::io::stdout().write_all(text.as_bytes()) {
-        Ok(()) => ExitCode::from(EXIT_VALID),
-        Err(_) => ExitCode::from(EXIT_BROKEN),
-    }
+    print(&text);
+    ExitCode::from(EXIT_VALID)
 }

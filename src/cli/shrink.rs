@@ -1,7 +1,7 @@
 //! `harness shrink`: reruns a failed run with less, and writes the smallest workload that still fails.
 
 use std::fs;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -13,13 +13,15 @@ use super::run::{DEFAULT_RESULTS, command, print};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::document::built_in::program_instead_of;
 use crate::document::{list, units};
+use crate::output::disk;
+use crate::output::file::{self, folder_of};
 use crate::report::progress::ProgressMode;
 use crate::report::results::{Results, json_text};
 use crate::report::style::{Paint, Style, clean};
 use crate::run::interrupt::Interrupt;
 use crate::runner::progress::Board;
 use crate::search::kind::ViolationKind;
-use crate::search::saved::{SavedWorkload, folder_of};
+use crate::search::saved::SavedWorkload;
 use crate::search::shrink::{Failure, Shrunk, shrink};
 use crate::search::trial::Trials;
 use crate::search::{paths, source};
@@ -78,7 +80,9 @@ pub(super) fn time(text: &str) -> Result<Duration, String> {
 /// Runs `harness shrink`. Exit codes: 0 if the written workload has failed, 3 if the violation did not return.
 pub fn main(args: &ShrinkArgs) -> ExitCode {
     let deadline = Instant::now() + args.time;
-    let done = load(args).map_err(|why| (EXIT_USAGE, why)).and_then(|failure| {
+    let refuse =
+        |why| (if disk::full(folder_of(&args.out)).is_some() { EXIT_BROKEN } else { EXIT_USAGE }, why);
+    let done = load(args).map_err(refuse).and_then(|failure| {
         perform(args, &failure, deadline).map_err(|error| (EXIT_BROKEN, error.to_string()))
     });
     ExitCode::from(done.unwrap_or_else(|(code, why)| {
@@ -143,8 +147,7 @@ fn load(args: &ShrinkArgs) -> Result<Failure, String> {
 pub(super) fn unpack(path: &Path, folder: &Path) -> Option<PathBuf> {
     let text = program_instead_of(path)?;
     let copy = std::path::absolute(folder.join(path.file_name()?)).ok()?;
-    if let Ok(mut file) = fs::File::create_new(&copy) {
-        file.write_all(text.as_bytes()).ok()?;
+    if file::create(&copy, text).ok()? {
         eprintln!("note: the workload needs the client program {}", copy.display());
     }
     (fs::read_to_string(&copy).ok()? == text).then_some(copy)
@@ -178,21 +181,26 @@ fn perform(args: &ShrinkArgs, failure: &Failure, deadline: Instant) -> io::Resul
     let time = units::show_duration(args.time);
     board
         .say(&clean(&format!("shrinking {} for at most {time}; Ctrl-C keeps the best result", failure.kind)));
-    let file = SavedWorkload { path: &args.out, rerun: rerun(&args.out) };
+    let saved = SavedWorkload { path: &args.out, rerun: rerun(&args.out) };
     // If the file cannot be written, the last attempt tells why.
-    let mut save = |better: &Shrunk| drop(file.write(&better.text(&args.out)));
-    let mut shrunk = shrink(failure, &trials, deadline, &|| interrupt.asked(), &board, &mut save);
+    let mut save = |better: &Shrunk| drop(file::replace(&args.out, &better.text(&args.out)));
+    let stop = || interrupt.asked() || trials.full_disk().is_some();
+    let mut shrunk = shrink(failure, &trials, deadline, &stop, &board, &mut save);
+    let check_disk = || trials.full_disk().map_or(Ok(()), |why| Err(io::Error::other(why.to_owned())));
+    check_disk()?;
     if let Some(why) = &shrunk.problem {
         return Err(io::Error::other(format!("every run was broken: {why}")));
     }
-    let written = file.write(&shrunk.text(&args.out));
-    let kept = shrunk.run.take().map(|run| file.keep(run, &args.results, Some(&shrunk.summary)));
+    let written = file::replace(&args.out, &shrunk.text(&args.out));
+    let kept =
+        shrunk.run.take().map(|run| trials.written(saved.keep(run, &args.results, Some(&shrunk.summary))));
     let kept = kept.transpose().unwrap_or_else(|error| {
         eprintln!("warning: no run of the small workload was kept: {error}");
         None
     });
     print(&if args.json { json_text(&shrunk.summary) } else { render(args, &shrunk, kept.as_deref()) });
     written.map_err(|error| io::Error::other(format!("{}: {error}", args.out.display())))?;
+    check_disk()?;
     Ok(match shrunk.summary.returned() {
         _ if interrupt.asked() => EXIT_INTERRUPTED,
         true => EXIT_VALID,

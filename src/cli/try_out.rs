@@ -98,6 +98,10 @@ pub fn main(args: &TryArgs) -> ExitCode {
             eprintln!("interrupted; all nodes were ended");
             return ExitCode::from(EXIT_INTERRUPTED);
         }
+        // Nodes that cannot write would be blamed.
+        if let Some(why) = crate::output::disk::full(results.path()) {
+            return broken(&why);
+        }
         let mut attempt = match attempt {
             Ok(attempt) => attempt,
             Err(error) => return broken(&error),

@@ -1,6 +1,5 @@
 //! `harness validate`: checks files without running anything.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -10,8 +9,8 @@ use comfy_table::{Table, presets};
 
 use super::names;
 use super::overrides::{OverrideArgs, show_errors};
-use super::run::prints_to_log;
-use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
+use super::run::{print_exactly, prints_to_log};
+use super::{EXIT_USAGE, EXIT_VALID};
 use crate::client::Protocol;
 use crate::document;
 use crate::fault::schedule::MAX_SCHEDULED;
@@ -46,8 +45,7 @@ pub fn main(args: ValidateArgs) -> ExitCode {
         if table.as_ref().is_some_and(parse::is_rubric) {
             match parse::read(file) {
                 Ok(rubric) => {
-                    // Errors are ignored: the reader may have closed the pipe.
-                    let _ = print(&format!("ok {}: {}\n", file.display(), rubric.summary()));
+                    print(&format!("ok {}: {}\n", file.display(), rubric.summary()));
                 }
                 Err(errors) => {
                     show_errors(&errors);
@@ -59,7 +57,7 @@ pub fn main(args: ValidateArgs) -> ExitCode {
         if table.is_some_and(|table| Protocol::is_meant(|key| table.get(key).is_some())) {
             match Protocol::load(&file.display().to_string(), Path::new("")) {
                 Ok(protocol) => {
-                    let _ = print(&format!("ok {}: {}\n", file.display(), protocol.summary()));
+                    print(&format!("ok {}: {}\n", file.display(), protocol.summary()));
                 }
                 Err(errors) => {
                     show_errors(&errors);
@@ -84,10 +82,7 @@ pub fn main(args: ValidateArgs) -> ExitCode {
                 if args.schedule {
                     text.push_str(&schedule(workload));
                 }
-                // The reader may have closed the pipe (`| head`).
-                if print(&text).is_err() {
-                    return ExitCode::from(EXIT_BROKEN);
-                }
+                print(&text);
             }
             Err(errors) => {
                 show_errors(&errors);
@@ -99,8 +94,8 @@ pub fn main(args: ValidateArgs) -> ExitCode {
 }
 
 /// Prints text that quotes files and their names.
-fn print(text: &str) -> std::io::Result<()> {
-    std::io::stdout().write_all(clean(text).as_bytes())
+fn print(text: &str) {
+    print_exactly(&clean(text));
 }
 
 /// Prints the plain form of one workload, and returns the exit code.
@@ -137,8 +132,8 @@ fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
         ));
     }
     let text = if prints_to_log() { clean(&text) } else { text };
-    // The reader may have closed the pipe (`| head`).
-    std::io::stdout().write_all(text.as_bytes()).map_or(EXIT_BROKEN, |()| EXIT_VALID)
+    print_exactly(&text);
+    EXIT_VALID
 }
 
 fn schedule(workload: &Workload) -> String {

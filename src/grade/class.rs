@@ -4,7 +4,6 @@
 //! Results are written to the journal before they are used.
 
 use std::collections::BTreeMap;
-use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
@@ -14,7 +13,7 @@ pub use super::blame::ATTEMPTS;
 use super::blame::{self, Judgement};
 pub use super::grading::{Event, Grading};
 use super::journal::{self, Journal, JournalError, KnownResults};
-use super::outputs::{self, OutputError, folder_of};
+use super::outputs::{self, folder_of, names};
 use super::plan::Fingerprints;
 use super::prepare::{self, BuildIsolation, PreparedSubmission};
 use super::record::{Blame, ClassPart, JournalLine, Mark, UnitId, UnitRecord};
@@ -23,6 +22,7 @@ use super::run_unit::{self, RunEnd, RunOutcome, Unit};
 use super::schedule::{Agenda, Need, Task};
 use super::score::{ClassScore, is_lost, score};
 use super::{layout, supersede};
+use crate::output::{OwnFiles, disk};
 use crate::runner::{self, Capacity, Jobs};
 use crate::sandbox;
 
@@ -36,9 +36,12 @@ const POLL: Duration = Duration::from_millis(500);
 pub enum GradeError {
     #[error(transparent)]
     Journal(#[from] JournalError),
-    /// An output could not be written.
-    #[error(transparent)]
-    Output(#[from] OutputError),
+    /// An output could not be written; the message has its path. `AlreadyExists`: a file of the user's is in the way.
+    #[error("{0}")]
+    Output(#[from] io::Error),
+    /// Some runs are undecided because of this.
+    #[error("{0}; the same command continues when there is room")]
+    FullDisk(String),
     /// The output folder belongs to another part.
     #[error(
         "{out} holds part {there} of a class, and not {here}: choose another --out, or --fresh to begin again"
@@ -69,6 +72,7 @@ pub enum GradeError {
 
 struct ClassProgress {
     journal: Journal,
+    files: OwnFiles,
     known: KnownResults,
     /// The submissions that this process has prepared; `None`: refused.
     ready: BTreeMap<String, Option<PreparedSubmission>>,
@@ -77,6 +81,8 @@ struct ClassProgress {
     unconfirmed: BTreeMap<UnitId, UnitRecord>,
     /// The first failure of the harness; nothing is started after it.
     failed: Option<GradeError>,
+    /// Says so if a run was left undecided by a full disk. The others go on, as its own nodes may have filled it.
+    full_disk: Option<String>,
 }
 
 impl ClassProgress {
@@ -111,14 +117,18 @@ impl ClassProgress {
 /// [`GradeError`]: a failure of the harness; the results so far are in the journal.
 pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
     let fingerprints = Fingerprints::of(grading.rubric);
-    let (journal, known) = begin(grading, &fingerprints)?;
+    let names: Vec<String> = grading.submissions.iter().map(|submission| submission.name.clone()).collect();
+    let mut files = names::reserve(grading.out, &names, grading.rubric_text)?;
+    let (journal, known) = begin(grading, &fingerprints, &mut files)?;
     let state = Mutex::new(ClassProgress {
         journal,
+        files,
         known,
         ready: BTreeMap::new(),
         again: Vec::new(),
         unconfirmed: BTreeMap::new(),
         failed: None,
+        full_disk: None,
     });
     let all = units(grading);
     let mut open: Vec<UnitId> = {
@@ -140,10 +150,9 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
         open = std::mem::take(&mut lock(&state).again);
         open.sort();
     }
-    let state = state.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let names: Vec<String> = grading.submissions.iter().map(|submission| submission.name.clone()).collect();
-    let class = outputs::write_all(grading.rubric, &names, &state.known, grading.out)?;
-    match state.failed {
+    let mut state = state.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let class = outputs::write_all(grading.rubric, &names, &state.known, &mut state.files)?;
+    match state.failed.or(state.full_disk.map(GradeError::FullDisk)) {
         Some(error) => Err(error),
         None => Ok((!(grading.stop)()).then_some(class)),
     }
@@ -168,13 +177,17 @@ fn units(grading: &Grading<'_>) -> Vec<UnitId> {
 }
 
 /// Opens the journal, checks that it belongs to this part of the class, and sets aside the results that no longer count.
-fn begin(grading: &Grading<'_>, fingerprints: &Fingerprints) -> Result<(Journal, KnownResults), GradeError> {
+fn begin(
+    grading: &Grading<'_>,
+    fingerprints: &Fingerprints,
+    files: &mut OwnFiles,
+) -> Result<(Journal, KnownResults), GradeError> {
     let out = grading.out;
     let io = |source| GradeError::Io { what: out.display().to_string(), source };
     let mut journal = Journal::lock(out)?;
     let mut known = KnownResults::default();
     if grading.fresh {
-        if let Some(superseded) = supersede::everything(out).map_err(io)? {
+        if let Some(superseded) = supersede::everything(files).map_err(io)? {
             (grading.tell)(&Event::Regrade(&superseded));
         }
         journal.restart();
@@ -202,10 +215,7 @@ fn begin(grading: &Grading<'_>, fingerprints: &Fingerprints) -> Result<(Journal,
         journal.write(&record)?;
         known.add(record);
     }
-    grading
-        .rubric_text
-        .map_or(Ok(()), |text| std::fs::write(out.join(supersede::RUBRIC), text))
-        .map_err(io)?;
+    grading.rubric_text.map_or(Ok(()), |text| files.write(Path::new(names::RUBRIC), text))?;
     Ok((journal, known))
 }
 
@@ -221,6 +231,7 @@ fn prepare_submission(
     let work = folder_of(grading.out, name).join("work");
     let isolation = BuildIsolation { hidden: &grading.hidden(), ..grading.build_isolation };
     let mut made = with_room(grading.stop, || {
+        names::folders_of(name).iter().try_for_each(|folder| lock(state).files.claim(folder))?;
         prepare::prepare(submission, &grading.rubric.submission, &work, &isolation, grading.stop)
             .map_err(|source| GradeError::Io { what: format!("submission {name}"), source })
     })?;
@@ -245,12 +256,12 @@ fn write_down(
     record: &JournalLine,
 ) -> Result<(), GradeError> {
     with_room(grading.stop, || {
-        let mut state = lock(state);
+        let state = &mut *lock(state);
         state.journal.write(record)?;
         state.known.add(record.clone());
         let names = [name.to_owned()];
         if let Some(scored) = score(grading.rubric, &names, &state.known).submissions.first() {
-            outputs::write_one(grading.rubric, scored, &state.known, grading.out)?;
+            outputs::write_one(grading.rubric, scored, &state.known, &mut state.files)?;
         }
         Ok(())
     })
@@ -307,18 +318,12 @@ fn with_room<T>(stop: &dyn Fn() -> bool, step: impl Fn() -> Result<T, GradeError
     let mut full_since = None;
     loop {
         let done = step();
-        let is_full = done.as_ref().err().is_some_and(|error| is_disk_full(error));
+        let is_full = done.as_ref().err().is_some_and(|error| disk::is_full(error));
         if !is_full || full_since.get_or_insert_with(Instant::now).elapsed() > FULL_FOR || stop() {
             return done;
         }
         std::thread::sleep(POLL);
     }
-}
-
-fn is_disk_full(error: &(dyn Error + 'static)) -> bool {
-    let causes = std::iter::successors(Some(error), |&error| error.source());
-    let mut kinds = causes.filter_map(|error| Some(error.downcast_ref::<io::Error>()?.kind()));
-    kinds.any(|kind| matches!(kind, io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
 }
 
 fn run_pending(
@@ -359,6 +364,10 @@ fn run_pending(
     if attempt.end == RunEnd::Interrupted {
         return Ok(());
     }
+    let full_disk = match &attempt.results {
+        Some(results) => results.full_disk().map(str::to_owned),
+        None => disk::full(grading.out),
+    };
     // Before any write: the copies may have filled the disk.
     let left = run_unit::run_folder(&folder).unwrap_or(folder);
     run_unit::remove_copies(&left)
@@ -400,6 +409,11 @@ fn run_pending(
         if !had_load && attempt.machine.overload.is_none() && !attempt.machine.saturated {
             state.unconfirmed.insert(id.clone(), record);
         }
+        return Ok(());
+    }
+    if let Some(why) = full_disk.filter(|_| !hit_limit) {
+        // Without a record, it is run again when the grading is resumed.
+        lock(state).full_disk = Some(why);
         return Ok(());
     }
     (grading.tell)(&Event::Done(&record));

@@ -11,6 +11,7 @@ use super::journal::{JOURNAL, Journal, JournalError};
 pub use super::submission::{Submission, Upload};
 use super::unpack::{self, Allowance, UnpackError};
 use super::{platform, tree};
+use crate::output::OwnFiles;
 
 /// Maximum length of a submission's name, bytes. File systems allow 255, and names of results are longer.
 const LONGEST: usize = 200;
@@ -70,7 +71,7 @@ impl Download {
         fs::create_dir_all(out).map_err(failed(out))?;
         // Another grading may be using the folder.
         let _lock = Journal::lock(out)?;
-        let folder = out.join(".download");
+        let folder = OwnFiles::of(out).claim_beside(Path::new(".download")).map_err(failed(out))?;
         tree::remove(&folder).map_err(failed(&folder))?;
         fs::DirBuilder::new().mode(0o700).create(&folder).map_err(failed(&folder))?;
         let download = Download { archive: path.to_owned(), folder };

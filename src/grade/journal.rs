@@ -4,7 +4,7 @@
 //! a submission is prepared again with different files, its earlier results no longer count.
 
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -14,6 +14,14 @@ use super::record::{ClassPart, JournalLine, Prepared, UnitId, UnitRecord};
 
 /// The journal's name in the output folder.
 pub const JOURNAL: &str = "grading.jsonl";
+
+/// Opens or creates the journal in an output folder.
+///
+/// # Errors
+/// `AlreadyExists`: a file of the user's has its name.
+pub(super) fn open(folder: &Path) -> io::Result<File> {
+    crate::output::file::journal(&folder.join(JOURNAL), "{\"record\":")
+}
 
 /// Output folders of other gradings beside `out`, such as those of other parts of the class.
 pub fn beside(out: &Path) -> Vec<PathBuf> {
@@ -26,6 +34,9 @@ pub fn beside(out: &Path) -> Vec<PathBuf> {
 pub enum JournalError {
     #[error("{}: {source}", path.display())]
     Io { path: PathBuf, source: io::Error },
+    /// The message has the path.
+    #[error("{0}")]
+    Open(#[source] io::Error),
     /// Another process is grading into the same folder.
     #[error("{}: another grading is writing there; wait for it, or choose another --out", path.display())]
     Busy { path: PathBuf },
@@ -116,7 +127,7 @@ impl Journal {
     pub fn lock(folder: &Path) -> Result<Self, JournalError> {
         let path = folder.join(JOURNAL);
         let io = |source| JournalError::Io { path: path.clone(), source };
-        let file = OpenOptions::new().read(true).append(true).create(true).open(&path).map_err(io)?;
+        let file = open(folder).map_err(JournalError::Open)?;
         let mut file = match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
             Ok(file) => file,
             Err((_, nix::errno::Errno::EWOULDBLOCK)) => return Err(JournalError::Busy { path }),
@@ -133,16 +144,12 @@ impl Journal {
         self.len = 0;
     }
 
-    /// Creates a journal in `folder` with the given content. Fails if one exists.
+    /// Creates a journal in `folder` with the given content. Fails if one has records.
     pub fn begin(folder: &Path, known: &KnownResults) -> Result<(), JournalError> {
-        let path = folder.join(JOURNAL);
-        let io = |source| JournalError::Io { path: path.clone(), source };
-        let file = OpenOptions::new().append(true).create_new(true).open(&path).map_err(io)?;
-        let file = match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
-            Ok(file) => file,
-            Err((_, errno)) => return Err(io(errno.into())),
-        };
-        let mut journal = Journal { file, path, len: 0 };
+        let mut journal = Self::lock(folder)?;
+        if journal.len > 0 {
+            return Err(JournalError::Busy { path: journal.path });
+        }
         let prepared = known.prepared.values().cloned().map(JournalLine::Prepared);
         let units = known.units.values().cloned().map(JournalLine::Unit);
         let part = known.part.iter().cloned().map(JournalLine::Part);
@@ -164,6 +171,8 @@ impl Journal {
 
 #[cfg(test)]
 mod tests {
+    use std::fs::OpenOptions;
+
     use super::*;
 
     fn prepared(name: &str, fingerprint: &str) -> JournalLine {

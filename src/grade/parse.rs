@@ -10,7 +10,7 @@ use crate::document::{
     self, Field, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list,
 };
 use crate::sandbox::Limits;
-use crate::workload::{Overrides, Workload};
+use crate::workload::{Overrides, Workload, title};
 
 mod keys;
 
@@ -75,7 +75,8 @@ fn rubric(top: &Section<'_>, path: &Path) -> Option<Rubric> {
     let mut found: Vec<RubricItem> = Vec::new();
     for (field, item) in items? {
         let item = item?;
-        if found.iter().any(|other| other.name == item.name) {
+        // Their runs would share folders.
+        if found.iter().any(|other| title::file_name(&other.name) == title::file_name(&item.name)) {
             field.fail(format!("is a second item `{}`", item.name), "expected a `name` of its own");
             return None;
         }
@@ -98,13 +99,10 @@ fn time_limit(field: &Field<'_>) -> Option<Duration> {
     field.duration(Duration::from_secs(1)..=DAY)
 }
 
-/// A name that is safe as a file name.
 fn named(field: &Field<'_>) -> Option<String> {
     let text = field.text()?;
-    // macOS saves an accent as a character of its own.
-    let plain = |c: char| c.is_alphanumeric() || " -_.".contains(c) || ('\u{300}'..='\u{36f}').contains(&c);
-    if text.trim() != text || text.is_empty() || text.starts_with('.') || !text.chars().all(plain) {
-        field.fail(format!("is {text:?}"), "expected letters, digits, spaces, - _ and .");
+    if !title::is_title(text) {
+        field.fail(format!("is {text:?}"), title::EXPECTED);
         return None;
     }
     Some(text.to_owned())

@@ -15,7 +15,7 @@ use crate::runner::host::{HostWatch, MachineState};
 pub use crate::runner::process::RunEnd;
 use crate::runner::{Stop, own_network, process};
 use crate::seed::Rng;
-use crate::workload::OWN_FILE;
+use crate::workload::{OWN_FILE, title};
 
 /// Maximum length of the harness's error output that is kept, in characters.
 const WORDS: usize = 2_000;
@@ -65,7 +65,7 @@ impl Unit<'_> {
         let mut lines = Vec::from_iter(self.rubric.submission.build.clone());
         let text_of = |path: &Path| document::read(path).map(|(source, _)| source.text);
         let mut write = |text: String, ending: &str| {
-            let file = format!("graded-{}{ending}", self.item.name);
+            let file = format!("graded-{}{ending}", title::file_name(&self.item.name));
             let text: Vec<&str> = text.lines().collect();
             lines.push(format!(
                 "cat > {} <<'END_OF_FILE'\n{}\nEND_OF_FILE",
@@ -160,7 +160,7 @@ pub fn run(
 
 /// The name of the folder of a unit's last attempt. Those of earlier attempts continue with [`EARLIER`] and a number.
 pub fn folder_name(unit: &UnitId) -> String {
-    format!("{}-{}", unit.item, unit.repeat)
+    format!("{}-{}", title::file_name(&unit.item), unit.repeat)
 }
 
 pub const EARLIER: &str = ".earlier-";

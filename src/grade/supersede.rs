@@ -10,28 +10,31 @@ use std::path::{Path, PathBuf};
 
 use super::grading::Grading;
 use super::journal::{JOURNAL, KnownResults};
-use super::outputs::folder_of;
+use super::outputs::names::{self, OF_CLASS, RUBRIC, SUBMISSIONS, folder_of};
 use super::plan::{self, Fingerprints, VERSION};
 use super::record::Superseded;
 use super::run_unit::{EARLIER, folder_name};
 use super::{intake, tree};
+use crate::output::OwnFiles;
 
-/// The name of the rubric's copy in the output folder.
-pub const RUBRIC: &str = "rubric.toml";
-const FILES: [&str; 7] =
-    [JOURNAL, RUBRIC, "grades.csv", "grades.json", "index.html", "junit.xml", "machine.csv"];
 /// Maximum number of names in a reason.
 const MOST_NAMED: usize = 5;
 
-/// Sets aside all results in `out`; `None`: there are none.
-pub fn everything(out: &Path) -> io::Result<Option<Superseded>> {
+/// Sets aside all results in the output folder, and nothing else; `None`: there are none.
+pub fn everything(files: &OwnFiles) -> io::Result<Option<Superseded>> {
+    let out = files.root();
     if out.join(JOURNAL).metadata()?.len() == 0 {
         return Ok(None);
     }
     let mut superseded = Superseded { why: vec!["--fresh was given".to_owned()], ..Superseded::default() };
     let kept = begin(out, &mut superseded)?;
-    for folder in ["submissions", "gradescope", "classroom"] {
-        keep(out, &kept, Path::new(folder), |from, to| fs::rename(from, to))?;
+    for entry in fs::read_dir(out.join(SUBMISSIONS)).into_iter().flatten() {
+        let entry = entry?;
+        for path in names::all_of(&entry.file_name().to_string_lossy()).filter(|path| files.knows(path)) {
+            keep(out, &kept, &path, |from, to| fs::rename(from, to))?;
+        }
+        // It stays if the user has put something into it.
+        let _ = fs::remove_dir(entry.path());
     }
     Ok(Some(superseded))
 }
@@ -47,8 +50,7 @@ pub fn outdated(
     let kept = begin(out, &mut superseded)?;
     let own = |name: &str| folder_of(Path::new(""), name);
     for name in known.prepared.keys() {
-        let json = |folder: &str| Path::new(folder).join(format!("{name}.json"));
-        for file in [own(name).join("feedback.md"), json("gradescope"), json("classroom")] {
+        for file in names::files_of(name) {
             keep(out, &kept, &file, |from, to| fs::copy(from, to).map(drop))?;
         }
     }
@@ -123,7 +125,7 @@ fn begin(out: &Path, superseded: &mut Superseded) -> io::Result<PathBuf> {
     fs::create_dir_all(&kept)?;
     superseded.folder = kept.strip_prefix(out).unwrap_or(&kept).display().to_string();
     fs::write(kept.join("why.txt"), superseded.why.join("\n") + "\n")?;
-    for file in FILES {
+    for file in [JOURNAL, RUBRIC].into_iter().chain(OF_CLASS) {
         keep(out, &kept, Path::new(file), |from, to| fs::copy(from, to).map(drop))?;
     }
     Ok(kept)

@@ -47,7 +47,11 @@ pub enum UnpackError {
     #[error("{0}")]
     Bad(String),
     #[error("{path}: {error}")]
-    Io { path: String, error: io::Error },
+    Io {
+        path: String,
+        #[source]
+        error: io::Error,
+    },
 }
 
 fn invalid(what: impl Into<String>) -> UnpackError {
@@ -349,6 +353,10 @@ fn duplicate(path: &Path) -> UnpackError {
 fn inside(name: &str) -> Result<PathBuf, UnpackError> {
     let wrong = |why: &str| invalid(format!("{:?} {why}", shown(name)));
     let mut path = PathBuf::new();
+    // Dropbox gives the top folder an entry `/`.
+    if Path::new(name) == Path::new("/") {
+        return Ok(path);
+    }
     for part in Path::new(name).components() {
         match part {
             Component::CurDir => {}

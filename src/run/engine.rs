@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::io;
+use std::path::PathBuf;
 use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -27,6 +28,7 @@ use crate::history::nemesis::Event;
 use crate::history::{Phase, reader};
 use crate::load::{self, LoadClock, LoadStats, Plan, StatusWatch, Subscribers};
 use crate::loads::{Keys, Replica};
+use crate::output::{disk, file};
 use crate::report::build::RunFacts;
 use crate::report::results::{Failure, IsolationRow, NotUnderstood, Results, Versions};
 use crate::report::{junit, page};
@@ -65,6 +67,7 @@ pub fn run_controlled(
     control: Option<Control<'_>>,
 ) -> io::Result<Finished> {
     let (began, started) = (Instant::now(), SystemTime::now());
+    options.interrupt.set_judging(false);
     let folder = Folder::create(&options.results, &workload.name, workload.seed, &options.cell, started)?;
     let told =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", folder.workload().display()));
@@ -87,6 +90,10 @@ pub fn run_controlled(
         let what = "programs that the nodes created may still have the setuid bit";
         outcome.notes.push(format!("{what}: {error}"));
     }
+    if let Some(what) = outcome.full_disk.take().or_else(|| disk::full(folder.root())) {
+        outcome.failures.insert(0, full_disk(what));
+    }
+    options.interrupt.set_judging(true);
     let interrupted = options.interrupt.asked();
     if interrupted {
         outcome.fail(INTERRUPTED);
@@ -122,18 +129,26 @@ pub fn run_controlled(
     // Frees what the checks have derived, which is as large as the history, before the page is built.
     drop(judged);
     let page = page::render(&results, &page::RunFiles::read(folder.root(), &results, Some(&history)));
-    let left = [
-        (folder.results(), results.write(&folder.results())),
-        (folder.junit(), std::fs::write(folder.junit(), junit::render(&results))),
-        (folder.page(), std::fs::write(folder.page(), page)),
-    ];
-    // The results are returned even if they cannot be written, for example on a full disk.
-    for (path, written) in left {
-        if let Err(error) = written {
-            results.fail(format!("{}: {error}", path.display()));
-        }
-    }
+    store(&folder, &page, &mut results);
     Ok(Finished { folder, results, interrupted })
+}
+
+/// Writes the reports, and adds to `results` what fails. The largest comes first, so that the others can tell of it.
+fn store(folder: &Folder, page: &str, results: &mut Results) {
+    let mut write = |path: PathBuf, text: &dyn Fn(&Results) -> String| {
+        let Err(error) = file::replace(&path, &text(results)) else { return };
+        if disk::is_full(&error) && results.full_disk().is_none() {
+            results.failures.insert(0, full_disk(disk::sentence(folder.root().display(), &error)));
+        }
+        results.fail(format!("{}: {error}", path.display()));
+    };
+    write(folder.page(), &|_| page.to_owned());
+    write(folder.junit(), &junit::render);
+    write(folder.results(), &Results::to_json);
+}
+
+fn full_disk(what: String) -> Failure {
+    Failure { what, disk_full: true, ..Failure::default() }
 }
 
 /// The outcome of a run apart from its history.
@@ -148,6 +163,8 @@ pub(super) struct Outcome {
     exceeded: Vec<Failure>,
     /// Whether the client program has made a mistake, or a node behind the router a slip.
     is_program_broken: bool,
+    /// Says that the history did not fit on its disk.
+    full_disk: Option<String>,
 }
 
 impl Outcome {
@@ -372,6 +389,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     }
     runtime.shutdown_timeout(Duration::from_millis(200));
     if let Err(error) = shared.recorder.finish() {
+        outcome.full_disk = disk::is_full(&error).then(|| disk::sentence("the results", &error));
         outcome.fail(format!("the history is incomplete: {error}"));
     }
 }

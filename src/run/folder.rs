@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use crate::history::sent;
+use crate::output::file;
+use crate::workload::title;
 
 /// The folder with all files of a run.
 #[derive(Clone, Debug)]
@@ -27,7 +29,7 @@ impl Folder {
         cell: &[(String, String)],
         started: SystemTime,
     ) -> io::Result<Self> {
-        let parent = results.join(name);
+        let parent = of_workload(results, name);
         let with_path = |error: io::Error, path: &Path| {
             io::Error::new(error.kind(), format!("{}: {error}", path.display()))
         };
@@ -43,7 +45,7 @@ impl Folder {
                     // A node can leave a program there that runs with the rights of its owner (setuid).
                     let closed = fs::DirBuilder::new().mode(0o700).create(root.join("nodes"));
                     closed.map_err(|error| with_path(error, &root))?;
-                    point_latest(&parent, &leaf);
+                    point_or_warn(&parent.join("latest"), Path::new(&leaf));
                     return Ok(Self { root });
                 }
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
@@ -124,14 +126,17 @@ fn cell_name(cell: &[(String, String)]) -> String {
     all.chars().take(100).collect()
 }
 
-/// Errors are ignored: `latest` is only a convenience.
-fn point_latest(parent: &Path, leaf: &str) {
-    let latest = parent.join("latest");
-    let fresh = parent.join(format!(".latest-{}", std::process::id()));
-    // Renaming replaces the old link atomically.
-    let made = std::os::unix::fs::symlink(leaf, &fresh).and_then(|()| fs::rename(&fresh, &latest));
-    if made.is_err() {
-        let _ = fs::remove_file(&fresh);
+/// The folder with all runs of the workload `name`.
+pub fn of_workload(results: &Path, name: &str) -> PathBuf {
+    results.join(title::file_name(name))
+}
+
+/// Points a link such as `latest` to a run. That is only a convenience, and not every file system has links.
+pub fn point_or_warn(link: &Path, run: &Path) {
+    if let Err(error) = file::point(link, run)
+        && error.kind() == io::ErrorKind::AlreadyExists
+    {
+        eprintln!("warning: {error}");
     }
 }
 

@@ -115,7 +115,7 @@ fn watch(
 
 fn failure(node: &str, limit: &str, log: Vec<String>) -> Failure {
     let what = format!("node {node} was stopped by a limit of [cluster.limits]: {limit}");
-    Failure { what, node: Some(node.to_owned()), limit: Some(limit.to_owned()), log, slip: false }
+    Failure { what, node: Some(node.to_owned()), limit: Some(limit.to_owned()), log, ..Failure::default() }
 }
 
 /// Adds nodes that the kernel killed for a file that was too large (SIGXFSZ).

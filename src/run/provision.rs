@@ -39,6 +39,10 @@ pub fn copy(source: &Path, target: &Path, excluded: &[&PathBuf]) -> Result<(), P
     let absolute = |path: &Path| path.canonicalize().map_err(failed(path));
     let excluded: Vec<PathBuf> = excluded.iter().filter_map(|path| path.canonicalize().ok()).collect();
     let root = absolute(source)?;
+    // A file that is copied onto itself is emptied.
+    if root == absolute(target)? {
+        return Ok(());
+    }
     let (mut bytes, mut files) = (0, 0);
     let mut folders = vec![(root.clone(), target.to_owned())];
     while let Some((from, to)) = folders.pop() {

@@ -112,7 +112,7 @@ impl Routing {
             let place = error.and_then(|error| error.place).map(|place| format!(" at {place}"));
             Failure { what: what + &place.unwrap_or_default(), ..Failure::default() }
         } else {
-            Failure { what, node: Some(id.clone()), log, limit: None, slip: !is_of_limit }
+            Failure { what, node: Some(id.clone()), log, slip: !is_of_limit, ..Failure::default() }
         })
     }
 

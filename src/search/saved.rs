@@ -1,8 +1,7 @@
 //! Saves what a search has found: a workload, and a failed run of it.
 
 use std::fs;
-use std::io::{self, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::trial::Trial;
@@ -19,20 +18,6 @@ pub struct SavedWorkload<'a> {
 }
 
 impl SavedWorkload<'_> {
-    /// Replaces the file at once, so that it is whole whenever this process ends.
-    ///
-    /// # Errors
-    /// It cannot be written.
-    pub fn write(&self, text: &str) -> io::Result<()> {
-        if fs::metadata(self.path).is_ok_and(|target| !target.is_file()) {
-            return fs::write(self.path, text);
-        }
-        let usual = fs::Permissions::from_mode(0o666);
-        let mut file = tempfile::Builder::new().permissions(usual).tempfile_in(folder_of(self.path))?;
-        file.write_all(text.as_bytes())?;
-        file.persist(self.path).map(drop).map_err(|error| error.error)
-    }
-
     /// Keeps `run` in a new folder among `results`, and returns that. Its reports then name this file instead of the trial's, and
     /// with `shrinking` its page says which faults were needed.
     ///
@@ -55,9 +40,4 @@ impl SavedWorkload<'_> {
         fs::write(folder.join("report.html"), page::render(&kept, &files))?;
         Ok(folder.to_owned())
     }
-}
-
-/// The folder that has `file`, also if that is only a name.
-pub fn folder_of(file: &Path) -> &Path {
-    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

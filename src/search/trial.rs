@@ -5,13 +5,15 @@ use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime};
 
 use tempfile::TempDir;
 
 use super::kind::ViolationKind;
+use crate::output::disk;
 use crate::report::results::Results;
-use crate::run::folder::Folder;
+use crate::run::folder::{self, Folder};
 use crate::runner::host::HostWatch;
 use crate::runner::process::{self, RunEnd};
 use crate::runner::{self, Capacity, Stop, own_network};
@@ -27,6 +29,9 @@ pub struct Trials {
     pub isolates: bool,
     jobs: Option<usize>,
     host: HostWatch,
+    full_disk: OnceLock<String>,
+    /// The folder that has `scratch`.
+    results: PathBuf,
     scratch: TempDir,
     /// Dropped after `scratch`.
     _sweeper: Sweeper,
@@ -67,7 +72,23 @@ impl Trials {
         sweeper.args(["-c", SWEEP, "sh"]).arg(scratch.path()).process_group(0);
         let sweeper = sweeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         let host = HostWatch::start(scratch.path());
-        Ok(Trials { isolates: false, jobs, host, scratch, _sweeper: Sweeper(sweeper) })
+        let (full_disk, results) = (OnceLock::new(), results.to_owned());
+        Ok(Trials { isolates: false, jobs, host, full_disk, results, scratch, _sweeper: Sweeper(sweeper) })
+    }
+
+    /// The sentence that says so, if the disk has been full. No further trial is of use then.
+    pub fn full_disk(&self) -> Option<&str> {
+        self.full_disk.get().map(String::as_str)
+    }
+
+    /// Passes on the result of a write among the results, and remembers if it shows a full disk.
+    pub fn written<T>(&self, result: io::Result<T>) -> io::Result<T> {
+        if let Err(error) = &result
+            && disk::is_full(error)
+        {
+            self.full_disk.get_or_init(|| disk::sentence(self.results.display(), error));
+        }
+        result
     }
 
     /// How many trials of `workload` may run at once. Those that would share a folder or a port run one after another.
@@ -90,10 +111,19 @@ impl Trials {
     pub fn run(&self, workload: &PlainWorkload, stop: Stop<'_>) -> Trial {
         let (began, period) = (Instant::now(), self.host.begin());
         let own = tempfile::Builder::new().prefix("").rand_bytes(4).tempdir_in(self.scratch.path());
+        let own = self.written(own);
         let results = match &own {
-            Ok(own) => self.perform(workload, own.path(), stop).map_err(|error| error.to_string()),
+            Ok(own) => self.written(self.perform(workload, own.path(), stop)).map_err(|it| it.to_string()),
             Err(error) => Err(error.to_string()),
         };
+        // Removing the trial's folder makes room again, so this cannot wait.
+        if results
+            .as_ref()
+            .map_or_else(|_| disk::full(&self.results).is_some(), |it| it.full_disk().is_some())
+        {
+            // The error is remembered.
+            let _ = self.written::<()>(Err(io::ErrorKind::StorageFull.into()));
+        }
         Trial { results, overload: period.end().overload, took: began.elapsed(), own: own.ok() }
     }
 
@@ -119,9 +149,10 @@ impl Trials {
 }
 
 impl Trial {
-    /// The violations that count. On an overloaded machine a correct node may be too slow.
+    /// The violations that count. On an overloaded machine a correct node may be too slow, and on a full disk lose data.
     pub fn kinds(&self) -> Vec<ViolationKind> {
-        let mut kinds = self.results.as_ref().map(ViolationKind::all).unwrap_or_default();
+        let results = self.results.as_ref().ok().filter(|results| results.full_disk().is_none());
+        let mut kinds = results.map(ViolationKind::all).unwrap_or_default();
         kinds.retain(|kind| self.overload.is_none() || kind.is_timeless());
         kinds
     }
@@ -129,7 +160,7 @@ impl Trial {
     /// The folder of the run, with its history.
     pub fn folder(&self) -> Option<PathBuf> {
         let name = &self.results.as_ref().ok()?.workload;
-        self.own.as_ref()?.path().join(name).join("latest").canonicalize().ok()
+        folder::of_workload(self.own.as_ref()?.path(), name).join("latest").canonicalize().ok()
     }
 
     /// Moves the files of the run to a new folder among `results`, which is that of its [`Trials`], and returns the folder.

@@ -21,6 +21,7 @@ mod downloads;
 mod drivers;
 mod endings;
 mod etcd;
+mod files;
 mod first_try;
 mod grade;
 mod guides;

@@ -103,6 +103,7 @@ impl Results {
             isolation: facts.isolation,
             versions: facts.versions,
         }
+        .shortened()
     }
 }
 

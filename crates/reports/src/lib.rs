@@ -22,6 +22,7 @@ pub mod progress;
 pub mod repeat;
 pub mod results;
 pub mod selftest;
+pub mod shorten;
 pub mod shrunk;
 pub mod style;
 pub mod table;

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::evidence::describe_check;
+use super::shorten;
 use super::style::{Paint, Style};
 use checks::isolation::{Level, is_cycle};
 use checks::models::Model;
@@ -41,7 +42,7 @@ pub fn checks(asked: &[Judged], calls: &Calls, style: &Style) -> String {
 }
 
 fn judged(result: &CheckResult) -> String {
-    result.reason.clone().unwrap_or_else(|| describe_check(&result.evidence))
+    shorten::text(&result.reason.clone().unwrap_or_else(|| describe_check(&result.evidence)))
 }
 
 /// A table of the ladder, the strongest level that holds, and a picture of the first failure.
@@ -108,7 +109,7 @@ fn violations(Judged { check, options, result }: &Judged, calls: &Calls, style: 
     for (at, proof) in shown.iter().enumerate() {
         let title = format!("#{} {}", at + 1, title(proof));
         let _ = writeln!(out, "\n{}", style.paint(Paint::of(Verdict::Invalid), &style.wrap(&title, 2)));
-        let _ = writeln!(out, "{}", style.wrap(&sentence(&proof.story), 0));
+        let _ = writeln!(out, "{}", style.wrap(&sentence(&shorten::text(&proof.story)), 0));
         out.push_str(&drawn(calls, options, proof, style));
         let _ = writeln!(out, "{}", style.wrap(&size(proof), 2));
     }
@@ -144,7 +145,7 @@ fn full_stop(text: &str) -> String {
 /// The kind and the key, written as in the history.
 fn title(proof: &Violation) -> String {
     let key = proof.details.as_ref().map(|details| details.key()).filter(|key| !key.is_nil());
-    key.map_or_else(|| proof.kind.to_owned(), |key| format!("{} of {key}", proof.kind))
+    key.map_or_else(|| proof.kind.to_owned(), |key| shorten::text(&format!("{} of {key}", proof.kind)))
 }
 
 fn size(proof: &Violation) -> String {
@@ -169,7 +170,7 @@ pub fn drawn(calls: &Calls, options: &CheckOptions, proof: &Violation, style: &S
         '✗' => 'x',
         other => other,
     };
-    for row in picture.lines() {
+    for row in shorten::text(&picture).lines() {
         let row: String = if style.ascii { row.chars().map(line).collect() } else { row.to_owned() };
         let _ = writeln!(out, "{:INDENT$}{}", "", style.text(&row));
     }

@@ -5,11 +5,9 @@ use std::collections::BTreeMap;
 use serde_json::Value as Json;
 
 use super::results::{HeldRow, ProofRow};
+use super::shorten;
 use histories::history::{Claim, Delivery, History, Op, Phase};
 use loads::Load;
-
-/// Maximum length of a value in a proof, as JSON text; the history has it in full.
-const VALUE_LIMIT: usize = 512;
 
 /// An operation of a violation of `key`.
 pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
@@ -26,7 +24,7 @@ pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
         node: op.node.as_deref().map(str::to_owned),
         f: op.f.to_string(),
         key: op.key.as_deref().or(key.filter(|_| op.snapshot.is_some())).map(str::to_owned),
-        value: shortened(value),
+        value: shorten::value(value),
         version: version.map(histories::history::Version::to_json),
         outcome: outcome.to_owned(),
         invoked_ms: milliseconds(op.invoked_ns),
@@ -65,7 +63,7 @@ pub(crate) fn delivered_row(delivery: &Delivery) -> ProofRow {
         node: Some(delivery.node.to_string()),
         f: "deliver".to_owned(),
         key: delivery.key.as_deref().map(str::to_owned),
-        value: shortened(delivery.entry.value.to_json()),
+        value: shorten::value(delivery.entry.value.to_json()),
         version: None,
         outcome: "ok".to_owned(),
         invoked_ms: milliseconds(delivery.time_ns),
@@ -77,19 +75,6 @@ pub(crate) fn delivered_row(delivery: &Delivery) -> ProofRow {
 /// Rounded to microseconds, to keep the file readable.
 fn milliseconds(ns: u64) -> f64 {
     (ns / 1000) as f64 / 1e3
-}
-
-fn shortened(value: Json) -> Json {
-    let text = match &value {
-        Json::String(text) => text.clone(),
-        Json::Array(_) | Json::Object(_) => value.to_string(),
-        _ => return value,
-    };
-    if text.len() <= VALUE_LIMIT {
-        return value;
-    }
-    let kept: String = text.chars().take(VALUE_LIMIT).collect();
-    Json::String(format!("{kept}… ({} bytes)", text.len()))
 }
 
 /// What each node held under `key` at the end of the run: according to its last snapshot of the settle phase
@@ -124,7 +109,7 @@ pub(crate) fn held_now(history: &History, key: &str) -> Vec<HeldRow> {
             (None, None) => (false, Json::Null, None),
         };
         let version = version.map(histories::history::Version::to_json);
-        HeldRow { node: node.clone(), answered, value: shortened(value), version }
+        HeldRow { node: node.clone(), answered, value: shorten::value(value), version }
     };
     history.contract.nodes.iter().map(held).collect()
 }

@@ -477,6 +477,9 @@ pub struct Failure {
     /// Whether that node broke Maelstrom's protocol during the load, which counts as a violation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub slip: bool,
+    /// Whether the disk of the results was full, which may have harmed the nodes and the history too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub disk_full: bool,
     /// The last lines of that node's log.
     #[serde(default)]
     pub log: Vec<String>,
@@ -565,7 +568,7 @@ pub fn json_text(data: &impl Serialize) -> String {
 }
 
 /// Writes [`json_text`] to `path` atomically.
-pub(crate) fn write_json(path: &Path, data: &impl Serialize) -> io::Result<()> {
+fn write_json(path: &Path, data: &impl Serialize) -> io::Result<()> {
     let unfinished = path.with_extension("json.part");
     let written = fs::File::create(&unfinished)
         .and_then(|mut file| file.write_all(json_text(data).as_bytes()))
@@ -608,7 +611,13 @@ impl Results {
         {
             return Err(ReadError::Schema { path, found });
         }
-        serde_json::from_str(&text).map_err(|source| ReadError::Content { path, source })
+        // Earlier versions wrote values whole.
+        serde_json::from_str(&text).map(Self::shortened).map_err(|source| ReadError::Content { path, source })
+    }
+
+    /// The sentence that says so, if the disk of the results was full.
+    pub fn full_disk(&self) -> Option<&str> {
+        self.failures.iter().find(|failure| failure.disk_full).map(|failure| failure.what.as_str())
     }
 
     pub fn failing_checks(&self) -> impl Iterator<Item = &CheckRow> {

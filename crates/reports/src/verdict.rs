@@ -4,7 +4,7 @@
 //!
 //! | | verdict | exit code |
 //! |---|---|---|
-//! | a node was stopped because of a limit of `[cluster.limits]` | unknown | 4 |
+//! | a node was stopped because of a limit of `[cluster.limits]`, or the disk of the results was full | unknown | 4 |
 //! | a required check proved a violation, or a node broke Maelstrom's protocol during the load | invalid | 1 |
 //! | a fault did not take effect, a link was bypassed, or the harness failed otherwise | unknown | 4 |
 //! | a fault on the leader or its followers found no target | unknown | 3 |
@@ -104,6 +104,7 @@ pub fn conclude(
     // Violations may then be the work of the limit or of the client program.
     let stopped =
         failures.iter().any(|failure| failure.limit.is_some() || failure.what.starts_with(CLIENT_PROGRAM));
+    let stopped = stopped || failures.iter().any(|failure| failure.disk_full);
     let (verdict, exit_code) = if stopped {
         (Verdict::Unknown, EXIT_BROKEN)
     } else if !violated.is_empty() {

@@ -11,7 +11,6 @@ pub(super) mod input;
 pub(super) mod recorded;
 mod transactions;
 
-use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -40,7 +39,6 @@ pub fn main(args: &Args) -> ExitCode {
             return EXIT_USAGE.into();
         }
     };
-    let mut out = io::stdout().lock();
     let (mut worst, mut unreadable) = (Verdict::Valid, false);
     for file in &args.files {
         let judged = Input::open(file).and_then(|input| {
@@ -55,10 +53,8 @@ pub fn main(args: &Args) -> ExitCode {
             }
         };
         worst = worst.max(verdict);
-        // The reader may have closed the pipe (`| head`); the exit code still has the verdict.
-        let _ = out.write_all(text.as_bytes());
+        super::run::print_exactly(&text);
     }
-    let _ = out.flush();
     if unreadable { EXIT_USAGE.into() } else { exit_code(worst).into() }
 }
 
@@ -161,6 +157,7 @@ fn shown(args: &Args, file: &Path, judged: FileResults) -> String {
     if let Some(report) = report.as_object_mut() {
         report.extend(more);
     }
+    crate::report::shorten::json(&mut report);
     defuse(&format!("{report}\n"), Escape::Json)
 }
 

@@ -15,7 +15,7 @@ use crate::history::{Durability, History, SentWrites, reader};
 use crate::report::results::CheckRow;
 use crate::report::style::{Paint, Style};
 use crate::report::verdict::beside_checks;
-use crate::report::{Results, RunFacts, plain as shown, table};
+use crate::report::{Results, RunFacts, plain as shown, shorten, table};
 
 /// The most violations of one check that are drawn.
 const MAX_DRAWN: usize = 3;
@@ -123,7 +123,7 @@ fn pictures(history: &History, checked: &[Checked], style: &Style) -> String {
                 continue;
             }
             let key = violation.key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
-            let title = style.text(&format!("{name}: {}{key}", violation.kind));
+            let title = style.text(&shorten::text(&format!("{name}: {}{key}", violation.kind)));
             out.push_str(&format!("\n{}\n", style.paint(Paint::Strong, &title)));
             out.push_str(&drawn);
         }

@@ -1,6 +1,6 @@
 //! `harness grade DIR --rubric FILE`: grades the submissions of a class.
 
-use std::io::Write as _;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use progress::Progress;
 
 use super::names::{self, Notes};
 use super::overrides::show_errors;
-use super::run::prints_to_log;
+use super::run::{print_exactly, prints_to_log};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::document::{self, built_in};
 use crate::grade::class::{self, GradeError, Grading};
@@ -21,14 +21,17 @@ use crate::grade::discover::{self, Download};
 use crate::grade::journal::{JOURNAL, Journal, KnownResults};
 use crate::grade::merge;
 use crate::grade::outputs;
+use crate::grade::outputs::names::{RUBRIC, SUBMISSIONS};
 use crate::grade::prepare::BuildIsolation;
 use crate::grade::score::{ClassScore, SubmissionScore, score};
 use crate::grade::{ClassPart, Rubric, parse};
+use crate::output::{disk, file};
 use crate::report::progress::ProgressMode;
 use crate::report::style::{Style, clean, one_line};
 use crate::run::interrupt::Interrupt;
 use crate::runner::{self, host, own_network};
 use crate::sandbox::{self, IN_FORCE, Isolation};
+use crate::workload::title;
 
 /// Grade a class: every submission against a rubric
 #[derive(Args, Clone, Debug)]
@@ -106,8 +109,9 @@ pub fn main(args: &GradeArgs) -> ExitCode {
     if args.rubric.exists() && !built_in.is_empty() && !args.quiet {
         eprintln!("note: using the built-in {}", document::list(&built_in, "and"));
     }
-    let out =
-        args.out.clone().unwrap_or_else(|| PathBuf::from("results").join(format!("grade-{}", rubric.name)));
+    let out = args.out.clone().unwrap_or_else(|| {
+        PathBuf::from("results").join(format!("grade-{}", title::file_name(&rubric.name)))
+    });
     let text = text.as_deref();
     let done = if args.merge { merge(args, &rubric, text, &out) } else { grade(args, &rubric, text, &out) };
     match done {
@@ -137,6 +141,10 @@ fn broken(why: impl ToString) -> (u8, String) {
     (EXIT_BROKEN, why.to_string())
 }
 
+fn not_written(error: io::Error) -> (u8, String) {
+    if error.kind() == io::ErrorKind::AlreadyExists { usage(error) } else { broken(error) }
+}
+
 fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Path) -> Done {
     let began = Instant::now();
     let [from] = &args.from[..] else {
@@ -153,7 +161,16 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     theirs.extend(rubric.items.iter().map(|item| item.workload.clone()));
     let protocols = rubric.items.iter().filter_map(|item| item.protocol.clone());
     let own: Vec<PathBuf> = theirs[1..].iter().cloned().chain(protocols).chain([out.to_owned()]).collect();
-    let download = Download::unpack(from, out).map_err(usage)?;
+    if let (Ok(class), Ok(results)) = (from.canonicalize(), out.join(SUBMISSIONS).canonicalize())
+        && class == results
+    {
+        let from = from.display();
+        return Err(usage(format!(
+            "the results would be written into the submissions in {from}: choose another --out"
+        )));
+    }
+    let download = Download::unpack(from, out)
+        .map_err(|error| if disk::is_full(&error) { broken(error) } else { usage(error) })?;
     let mut submissions = match &download {
         Some(download) => download.submissions(&rubric.submission.requires),
         None => discover::discover(from, &own),
@@ -227,6 +244,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     drop(progress);
     let class = class.map_err(|error| match error {
         GradeError::Node(_) | GradeError::OtherPart { .. } => usage(error),
+        GradeError::Output(error) => not_written(error),
         error => broken(error),
     })?;
     let known = KnownResults::read(&out.join(JOURNAL)).map_err(broken)?;
@@ -276,23 +294,24 @@ fn jobs(args: &GradeArgs, rubric: &Rubric, own_network: bool) -> usize {
 }
 
 fn merge(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Path) -> Done {
-    let io = |error: std::io::Error| broken(format!("{}: {error}", out.display()));
     let mut parts = Vec::new();
     for part in &args.from {
         parts.push((part.clone(), KnownResults::read(&part.join(JOURNAL)).map_err(usage)?));
     }
     let (names, known) = merge::merge(rubric, parts).map_err(usage)?;
-    if out.join(JOURNAL).exists() {
+    if out.join(JOURNAL).metadata().is_ok_and(|journal| journal.len() > 0) {
         return Err(usage(format!("{} already contains grades: choose another --out", out.display())));
     }
-    std::fs::create_dir_all(out).map_err(io)?;
-    rubric_text.map_or(Ok(()), |text| std::fs::write(out.join("rubric.toml"), text)).map_err(io)?;
+    std::fs::create_dir_all(out).map_err(file::at(out)).map_err(broken)?;
+    let mut files = outputs::names::reserve(out, &names, rubric_text).map_err(not_written)?;
+    rubric_text.map_or(Ok(()), |text| files.write(Path::new(RUBRIC), text)).map_err(not_written)?;
     for (part, name) in args.from.iter().flat_map(|part| names.iter().map(move |name| (part, name))) {
-        let runs = |out: &Path| outputs::folder_of(out, name).join("runs");
-        merge::copy_runs(&runs(part), &runs(out)).map_err(broken)?;
+        let [_, runs] = outputs::names::folders_of(name);
+        files.claim(&runs).map_err(not_written)?;
+        merge::copy_runs(&part.join(&runs), &out.join(&runs)).map_err(broken)?;
     }
     Journal::begin(out, &known).map_err(broken)?;
-    let class = outputs::write_all(rubric, &names, &known, out).map_err(broken)?;
+    let class = outputs::write_all(rubric, &names, &known, &mut files).map_err(not_written)?;
     Ok(Some((class, known)))
 }
 
@@ -319,8 +338,7 @@ fn show(args: &GradeArgs, rubric: &Rubric, class: &ClassScore, known: &KnownResu
             return ExitCode::from(EXIT_USAGE);
         }
     };
-    // The reader may have closed the pipe.
-    let _ = std::io::stdout().write_all(text.as_bytes());
+    print_exactly(&text);
     let open = class.submissions.iter().any(SubmissionScore::needs_review);
     ExitCode::from(if open { EXIT_UNKNOWN } else { EXIT_VALID })
 }

@@ -2,9 +2,6 @@
 
 mod client;
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -87,7 +84,7 @@ pub fn main(args: &InitArgs) -> ExitCode {
     let is_here = folder == Path::new(".");
     for (file, text) in start.files {
         let path = if is_here { file } else { folder.join(file) };
-        match write_new(&path, &text) {
+        match crate::output::file::create(&path, &text) {
             Ok(true) => print(&format!("wrote {}", path.display())),
             Ok(false) => print(&format!("kept  {}, which exists", path.display())),
             Err(error) => {
@@ -183,18 +180,4 @@ fn for_starter(name: &str, text: &str, bundled: &str) -> String {
          # `harness schema` describes every key.\n\n{}",
         lines.collect::<String>()
     )
-}
-
-/// Creates a file, and returns false if something of that name exists.
-fn write_new(path: &Path, text: &str) -> io::Result<bool> {
-    path.parent().map(fs::create_dir_all).transpose()?;
-    // A script is started by its path.
-    let mode = if text.starts_with("#!") { 0o777 } else { 0o666 };
-    let mut file = match File::options().write(true).create_new(true).mode(mode).open(path) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(false),
-        created => created?,
-    };
-    // Half a file would be kept by the next attempt.
-    file.write_all(text.as_bytes()).inspect_err(|_| drop(fs::remove_file(path)))?;
-    Ok(true)
 }

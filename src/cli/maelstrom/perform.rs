@@ -97,7 +97,7 @@ impl<'a> Tester<'a> {
             .display()
             .to_string();
         (results.rerun, results.file) = (command(vec!["run".to_owned(), saved.clone()]), saved);
-        results.write(&folder.results())?;
+        results.write(&folder.results()).map_err(crate::output::file::at(&folder.results()))?;
         if self.program.log_stderr {
             results
                 .nodes

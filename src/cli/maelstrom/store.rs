@@ -3,14 +3,13 @@
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::{self, BufWriter};
-use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use crate::check::Verdict;
 use crate::history::export::{Target, convert};
 use crate::history::import::Options;
 use crate::report::results::{CheckRow, Results};
-use crate::run::folder::Folder;
+use crate::run::folder::{Folder, point_or_warn};
 
 /// The folder of all runs, in the current directory.
 pub const STORE: &str = "store";
@@ -31,10 +30,7 @@ pub fn complete(folder: &Folder, results: &Results, verdict: Verdict, report: &s
     convert(&folder.history(), Options::default(), Target::Edn, open).map_err(io::Error::other)?;
     let own = Path::new(&results.workload).join(root.file_name().unwrap_or_default());
     for name in ["latest", "current"] {
-        // Renaming replaces the old link atomically.
-        let fresh = Path::new(STORE).join(format!(".{name}-{}", std::process::id()));
-        symlink(&own, &fresh)?;
-        fs::rename(&fresh, Path::new(STORE).join(name)).inspect_err(|_| drop(fs::remove_file(&fresh)))?;
+        point_or_warn(&Path::new(STORE).join(name), &own);
     }
     Ok(())
 }

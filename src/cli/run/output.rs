@@ -1,16 +1,36 @@
 //! What all commands need to talk to the user: printing, and commands to type next.
 
-use std::io::{IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
+use std::sync::OnceLock;
 
-/// Prints `text`, and ignores errors: the reader may have closed the pipe (`| head`).
+use crate::output::disk;
+
+/// Why standard output is incomplete, if it is.
+static PRINT_ERROR: OnceLock<io::Error> = OnceLock::new();
+
+/// Prints `text` with a final line feed.
 pub(in crate::cli) fn print(text: &str) {
-    let mut out = std::io::stdout().lock();
-    let _ = out.write_all(text.as_bytes());
+    print_exactly(text);
     if !text.ends_with('\n') {
-        let _ = out.write_all(b"\n");
+        print_exactly("\n");
     }
-    let _ = out.flush();
+}
+
+/// Prints `text`. The command goes on if that fails, and [`print_error`] tells of it in the end.
+pub(in crate::cli) fn print_exactly(text: &str) {
+    let mut out = io::stdout().lock();
+    if let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush())
+        && disk::is_full(&error)
+    {
+        // The first error is enough. Others are none: the reader may have closed the pipe (`| head`) or the terminal.
+        let _ = PRINT_ERROR.set(error);
+    }
+}
+
+/// The error, if standard output is a file on a full disk.
+pub(in crate::cli) fn print_error() -> Option<&'static io::Error> {
+    PRINT_ERROR.get()
 }
 
 /// Whether standard output is a terminal or the log of a CI job. A file, or a pipe elsewhere, gets data as it is.

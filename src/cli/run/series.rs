@@ -10,6 +10,7 @@ use super::args::{DEFAULT_RESULTS, RunArgs};
 use super::output::{command, print};
 use crate::cli::overrides::{flags, show_errors};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
+use crate::output::OwnFiles;
 use crate::report::github;
 use crate::report::matrix::{CellFiguresBuilder, MatrixAxis, MatrixCell, MatrixSummary};
 use crate::report::overview::WorkloadRow;
@@ -19,6 +20,7 @@ use crate::report::results::Results;
 use crate::report::style::{Paint, Style};
 use crate::report::table;
 use crate::run::engine::{self, Finished};
+use crate::run::folder;
 use crate::run::interrupt::Interrupt;
 use crate::run::options::Options;
 use crate::runner::{self, Capacity, Jobs};
@@ -165,6 +167,9 @@ impl Series<'_> {
         let args = self.args;
         let is_cut_short = *interrupted && results.exit_code != EXIT_INVALID;
         let code = if is_cut_short { EXIT_INTERRUPTED } else { results.exit_code };
+        if let Some(why) = results.full_disk() {
+            eprintln!("error: {why}");
+        }
         self.summary.push(results);
         self.row.push(results, code);
         if self.matrix.is_some() {
@@ -194,10 +199,9 @@ impl Series<'_> {
         match &mut self.matrix {
             Some(matrix) if !summary.runs.is_empty() => {
                 matrix.push(MatrixCell::new(cell.iter().cloned().collect(), summary, figures.figures()));
-                let path = args.results.join(&matrix.workload).join("matrix.json");
-                if let Err(error) = matrix.write(&path) {
-                    eprintln!("error: {}: {error}", path.display());
-                    self.row.fail(&format!("{}: {error}", path.display()));
+                if let Err(error) = write_matrix(matrix, &args.results) {
+                    eprintln!("error: {error}");
+                    self.row.fail(&error.to_string());
                     self.worst = worse(self.worst, EXIT_BROKEN);
                 }
             }
@@ -220,6 +224,21 @@ impl Series<'_> {
         }
         self.worst
     }
+}
+
+/// Writes `matrix.json` beside the runs.
+fn write_matrix(matrix: &MatrixSummary, results: &Path) -> io::Result<()> {
+    let mut files = OwnFiles::of(&folder::of_workload(results, &matrix.workload));
+    let name = Path::new("matrix.json");
+    let there = std::fs::read(files.root().join(name)).unwrap_or_default();
+    if serde_json::from_slice::<MatrixSummary>(&there).is_ok() {
+        files.adopt(name)?;
+    }
+    let path = files.write_beside(name, &matrix.to_json())?;
+    if !path.ends_with(name) {
+        eprintln!("note: matrix.json is yours, so the matrix is in {}", path.display());
+    }
+    Ok(())
 }
 
 /// `W=1 R=2`

@@ -5,9 +5,10 @@ mod cases;
 mod causes;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
+use std::sync::OnceLock;
 
 use clap::Args;
 
@@ -17,6 +18,7 @@ use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID}
 use crate::check::Verdict;
 use crate::document::built_in;
 use crate::document::did_you_mean;
+use crate::output::{OwnFiles, disk, file};
 use crate::report::progress::ProgressMode;
 use crate::report::results::{CheckRow, Results};
 use crate::report::selftest::{self, SelftestRow};
@@ -88,8 +90,7 @@ pub fn main(args: &SelftestArgs) -> ExitCode {
     } else {
         selftest::render(&rows, &Style::stdout())
     };
-    // The reader may have closed the pipe.
-    let _ = io::stdout().write_all(text.as_bytes());
+    super::run::print_exactly(&text);
     ExitCode::from(if rows.iter().all(SelftestRow::passed) { EXIT_VALID } else { EXIT_INVALID })
 }
 
@@ -131,20 +132,21 @@ fn bug_name(case: &Case) -> &'static str {
 
 /// Writes the built-in workloads to the results folder, so that the runs do not use edited copies.
 fn unpack(results: &Path) -> io::Result<PathBuf> {
-    let dir = results.join("workloads");
-    for (name, text) in built_in::workloads() {
-        let file = dir.join(format!("{name}.toml"));
-        std::fs::create_dir_all(file.parent().unwrap_or(&dir))?;
-        std::fs::write(file, text)?;
-    }
-    dir.canonicalize()
+    let mut files = OwnFiles::of(results);
+    let paths = || built_in::workloads().map(|(name, text)| (format!("{name}.toml"), text));
+    // The workloads refer to each other by name, so all of them go elsewhere if one is in the way.
+    let fits = |dir: &Path| paths().all(|(file, text)| files.check(&dir.join(file), Some(text)).is_ok());
+    let dir = file::first_name(Path::new("workloads"), fits);
+    paths().try_for_each(|(file, text)| files.write(&dir.join(file), text))?;
+    results.join(dir).canonicalize()
 }
 
 /// Runs each case with each seed; `None`: it was interrupted.
 fn run_all(args: &SelftestArgs, cases: &[Case], workloads: &Path) -> io::Result<Option<Vec<SelftestRow>>> {
     let harness = std::env::current_exe()?;
     let interrupt = Interrupt::install()?;
-    let stop = || interrupt.asked();
+    let full_disk = OnceLock::new();
+    let stop = || interrupt.asked() || full_disk.get().is_some();
     let seeds = args.first_seed..args.first_seed + args.seeds;
     let runs = (0..cases.len()).flat_map(|place| seeds.clone().map(move |seed| (place, seed)));
     let mut rows: Vec<SelftestRow> = cases.iter().map(empty_row).collect();
@@ -156,6 +158,14 @@ fn run_all(args: &SelftestArgs, cases: &[Case], workloads: &Path) -> io::Result<
     };
     runner::run_all(runs, capacity, &stop, perform, |(place, seed), results| {
         let (case, Some(results)) = (&cases[place], results) else { return };
+        let full = match &results {
+            Ok(results) => results.full_disk().map(str::to_owned),
+            Err(_) => disk::full(&args.results),
+        };
+        if let Some(why) = full {
+            full_disk.get_or_init(|| why);
+            return;
+        }
         let story = enter(&mut rows[place], case, seed, &results);
         let (number, all) = board.count_one();
         board.say(&clean(&format!(
@@ -164,7 +174,10 @@ fn run_all(args: &SelftestArgs, cases: &[Case], workloads: &Path) -> io::Result<
             case.workload
         )));
     });
-    Ok((!stop()).then_some(rows))
+    match full_disk.get() {
+        Some(why) => Err(io::Error::other(why.clone())),
+        None => Ok((!stop()).then_some(rows)),
+    }
 }
 
 fn empty_row(case: &Case) -> SelftestRow {

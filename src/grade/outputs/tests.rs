@@ -126,13 +126,13 @@ fn grades_do_not_depend_on_order_or_time() {
     let (rubric, names, known) = class();
     let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let safe: Vec<String> = names.iter().filter(|name| *name != HOSTILE).cloned().collect();
-    write_all(&rubric, &safe, &known, one.path()).unwrap();
+    write_all(&rubric, &safe, &known, &mut OwnFiles::of(one.path())).unwrap();
     let mut later = known.clone();
     for unit in later.units.values_mut() {
         (unit.duration_ms, unit.attempts, unit.host.busy, unit.folder) = (9, 3, 0.9, "elsewhere".into());
     }
     let reversed: Vec<String> = safe.iter().rev().cloned().collect();
-    write_all(&rubric, &reversed, &later, other.path()).unwrap();
+    write_all(&rubric, &reversed, &later, &mut OwnFiles::of(other.path())).unwrap();
     for file in ["grades.csv", "grades.json", "index.html", "junit.xml", "classroom/zoe.json"] {
         let read = |dir: &tempfile::TempDir| std::fs::read_to_string(dir.path().join(file)).unwrap();
         assert_eq!(read(&one), read(&other), "{file}");

@@ -12,7 +12,7 @@ fn text() -> Json {
 }
 
 fn name() -> Json {
-    json!({ "type": "string", "pattern": "^[^.\\s/].*$" })
+    json!({ "type": "string", "pattern": crate::workload::title::PATTERN })
 }
 
 fn duration() -> Json {

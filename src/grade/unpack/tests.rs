@@ -116,6 +116,12 @@ fn gzipped(bytes: &[u8]) -> Vec<u8> {
 use EntryType::{Block, Char, Directory, Fifo, Link, Regular, Symlink};
 
 #[test]
+fn an_entry_for_the_top_folder_is_skipped() {
+    let zip = zipped(&[("/", ""), ("node.py", "x")]);
+    assert_eq!(unpacked(Kind::Zip, &zip).unwrap(), ["node.py 1"]);
+}
+
+#[test]
 fn archives_are_unpacked_without_their_top_level_folder() {
     let entries = [
         (Directory, "lab/", ""),

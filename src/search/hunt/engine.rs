@@ -11,6 +11,7 @@ use super::outcome::{self, Outcome};
 use super::plan::{self, Plan};
 use super::subject::Subject;
 use super::summary::{Finding, Summary};
+use crate::output::OwnFiles;
 use crate::report::results::Results;
 use crate::report::style::clean;
 use crate::runner::progress::Board;
@@ -59,10 +60,11 @@ pub fn hunt(
     subject: &Subject,
     options: &Options,
     trials: &Trials,
-    stop: Stop<'_>,
+    is_interrupted: Stop<'_>,
     board: &Board,
 ) -> Result<Summary, String> {
     let deadline = Instant::now() + options.time;
+    let stop: Stop<'_> = &|| is_interrupted() || trials.full_disk().is_some();
     let (journal, lines) = Journal::open(&options.out)?;
     let summary = Summary { workload: subject.name.clone(), seed: subject.seed, ..Summary::default() };
     let mut hunt = Hunt {
@@ -71,6 +73,7 @@ pub fn hunt(
         trials,
         board,
         journal,
+        files: OwnFiles::of(&options.out),
         corpus: Corpus::default(),
         summary,
         started: 0,
@@ -88,7 +91,8 @@ pub fn hunt(
             hunt.keep(caught, None, stop);
         }
     }
-    Ok(Summary { states: hunt.corpus.states(), interrupted: stop(), ..hunt.summary })
+    let problem = trials.full_disk().map(str::to_owned).or(hunt.summary.problem.take());
+    Ok(Summary { states: hunt.corpus.states(), interrupted: is_interrupted(), problem, ..hunt.summary })
 }
 
 struct Hunt<'a> {
@@ -97,6 +101,7 @@ struct Hunt<'a> {
     trials: &'a Trials,
     board: &'a Board,
     journal: Journal,
+    files: OwnFiles,
     corpus: Corpus,
     summary: Summary,
     /// The number of runs that this part has begun.
@@ -125,7 +130,7 @@ impl Hunt<'_> {
     fn resume(&mut self, lines: Vec<Line>) -> Result<Vec<Finding>, String> {
         let own = self.subject.hash(self.options.is_random);
         if lines.is_empty() {
-            self.journal.append(&Line::Hunt { subject: own, seed: self.summary.seed })?;
+            self.append(&Line::Hunt { subject: own, seed: self.summary.seed })?;
         }
         let mut findings: Vec<Finding> = Vec::new();
         for line in lines {
@@ -157,7 +162,8 @@ impl Hunt<'_> {
 
     /// The program may have been mended since, so an earlier finding counts only if it fails again.
     fn recheck(&mut self, finding: Finding, stop: Stop<'_>) {
-        let Ok(workload) = Workload::load(&self.file_of(&finding.kind), &Overrides::default()) else {
+        let file = self.options.out.join(name_of(&finding));
+        let Ok(workload) = Workload::load(&file, &Overrides::default()) else {
             return;
         };
         let (workload, trials) = (portable(&workload), self.trials);
@@ -177,7 +183,10 @@ impl Hunt<'_> {
             ended,
         );
         match failed {
-            Some(_) if finding.needs.is_some() => self.summary.findings.push(finding),
+            // A workload that the user has edited is left as it is.
+            Some(_) if finding.needs.is_some() || self.is_edited(&finding) => {
+                self.summary.findings.push(finding)
+            }
             Some(trial) => {
                 self.keep(Caught { workload, trial, kind: finding.kind.clone() }, Some(&finding), stop)
             }
@@ -234,7 +243,11 @@ impl Hunt<'_> {
     fn keep(&mut self, Caught { workload, trial, kind }: Caught, earlier: Option<&Finding>, stop: Stop<'_>) {
         let Ok(results) = trial.results.clone() else { return };
         self.board.say(&clean(&format!("found {kind}")));
-        let (out, file, tried) = (&self.options.out, self.file_of(&kind), &self.summary.tried);
+        // The file of another finding, even of the same kind, may be a regression test by now.
+        let own = earlier.map(name_of).filter(|name| self.files.knows(name));
+        let name = own.map_or_else(|| self.files.unused(&usual_name(&kind)), Path::to_owned);
+        let (out, trials, tried) = (&self.options.out, self.trials, &self.summary.tried);
+        let file = out.join(&name);
         let saved = SavedWorkload { path: &file, rerun: (self.options.rerun)(&file) };
         let others =
             |trial: &Trial| trial.kinds().into_iter().filter(|other| *other != kind).collect::<Vec<_>>();
@@ -243,18 +256,18 @@ impl Hunt<'_> {
             story: story(&kind, &results),
             also: others(&trial),
             workload: file.clone(),
-            results: saved.keep(trial, out, None).ok(),
+            results: trials.written(saved.keep(trial, out, None)).ok(),
             needs: None,
             after_runs: earlier.map_or(tried.runs(), |earlier| earlier.after_runs),
             after_ms: earlier.map_or(tried.took_ms, |earlier| earlier.after_ms),
         };
-        self.save(&finding, &saved, &workload.to_string());
+        self.save(&finding, &workload.to_string());
         if !self.options.shrink_time.is_zero() && !stop() && kind != outcome::failure() {
             let failure = Failure { workload, results, kind: kind.clone() };
             let deadline = Instant::now() + self.options.shrink_time;
             // The last write follows, and reports its error.
-            let mut on_better = |better: &Shrunk| drop(saved.write(&better.text(&file)));
-            let shrunk = shrink(&failure, self.trials, deadline, stop, self.board, &mut on_better);
+            let mut on_better = |better: &Shrunk| drop(self.files.write(&name, &better.text(&file)));
+            let shrunk = shrink(&failure, trials, deadline, stop, self.board, &mut on_better);
             let text = shrunk.text(&file);
             finding.needs = shrunk.summary.returned().then(|| shrunk.summary.sentence());
             if let Some(run) = shrunk.run {
@@ -262,29 +275,44 @@ impl Hunt<'_> {
                 let again = others(&run);
                 finding.also.retain(|other| again.contains(other));
                 run.results.iter().for_each(|results| finding.story = story(&kind, results));
-                finding.results = saved.keep(run, out, Some(&shrunk.summary)).ok().or(finding.results);
+                let kept = trials.written(saved.keep(run, out, Some(&shrunk.summary)));
+                finding.results = kept.ok().or(finding.results);
             }
-            self.save(&finding, &saved, &text);
+            self.save(&finding, &text);
         }
         self.summary.gone.retain(|gone| gone.kind != kind);
         self.summary.findings.push(finding);
     }
 
-    fn save(&mut self, finding: &Finding, file: &SavedWorkload<'_>, workload: &str) {
-        let written = file.write(workload).map_err(|error| format!("{}: {error}", file.path.display()));
-        let saved = written.and_then(|()| self.journal.append(&Line::Found(finding.clone())));
+    fn save(&mut self, finding: &Finding, workload: &str) {
+        let written = self.trials.written(self.files.write(name_of(finding), workload));
+        let saved =
+            written.map_err(|it| it.to_string()).and_then(|()| self.append(&Line::Found(finding.clone())));
         self.summary.problem = saved.err().or(self.summary.problem.take());
     }
 
-    fn file_of(&self, kind: &ViolationKind) -> PathBuf {
-        let name = format!("{}-{}", kind.check, kind.kind)
-            .replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
-        self.options.out.join(name + ".toml")
+    fn append(&mut self, line: &Line) -> Result<(), String> {
+        self.trials.written(self.journal.append(line)).map_err(|error| error.to_string())
+    }
+
+    /// Whether the file of a finding is not as it was written. Of those of a version that kept no list, nobody knows.
+    fn is_edited(&mut self, finding: &Finding) -> bool {
+        self.files.knows(name_of(finding)) && self.files.check(name_of(finding), None).is_err()
     }
 
     fn is_known(&self, kind: &ViolationKind) -> bool {
         self.summary.findings.iter().any(|finding| finding.kind == *kind || finding.also.contains(kind))
     }
+}
+
+/// The name of a finding's file in the folder, which may have been moved since.
+fn name_of(finding: &Finding) -> &Path {
+    Path::new(finding.workload.file_name().unwrap_or_default())
+}
+
+fn usual_name(kind: &ViolationKind) -> PathBuf {
+    let name = format!("{}-{}", kind.check, kind.kind);
+    (name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-") + ".toml").into()
 }
 
 fn story(kind: &ViolationKind, results: &Results) -> String {
@@ -327,7 +355,7 @@ impl Jobs for Search<'_, '_> {
             hunt.summary.problem =
                 Some(format!("{MAX_BROKEN} runs in a row could not be carried out: {why}"));
         }
-        if let Err(why) = hunt.journal.append(&Line::Run { number, plan, states, tried }) {
+        if let Err(why) = hunt.append(&Line::Run { number, plan, states, tried }) {
             hunt.summary.problem = Some(why);
         }
         // Lesser violations of a run usually follow from its worst.

@@ -1,7 +1,7 @@
 //! `hunt.jsonl`: a line for each run and each finding, from which a hunt resumes.
 
-use std::fs::{File, OpenOptions};
-use std::io::{Read as _, Write as _};
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
@@ -9,8 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::Plan;
 use super::summary::{Finding, Tried};
+use crate::output::file;
 
 const NAME: &str = "hunt.jsonl";
+/// How [`Line::Hunt`] begins.
+const START: &str = "{\"hunt\":";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -42,7 +45,7 @@ impl Journal {
         let path = folder.join(NAME);
         let failed = |error: std::io::Error| format!("{}: {error}", path.display());
         std::fs::create_dir_all(folder).map_err(failed)?;
-        let file = OpenOptions::new().read(true).append(true).create(true).open(&path).map_err(failed)?;
+        let file = file::journal(&path, START).map_err(|error| error.to_string())?;
         let mut file = Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|_| {
             format!("{}: another hunt is writing there; wait for it, or choose another --out", path.display())
         })?;
@@ -58,8 +61,8 @@ impl Journal {
         Ok((Journal { file, path }, lines))
     }
 
-    pub fn append(&mut self, line: &Line) -> Result<(), String> {
-        let text = serde_json::to_string(line).map_err(|error| error.to_string())? + "\n";
-        self.file.write_all(text.as_bytes()).map_err(|error| format!("{}: {error}", self.path.display()))
+    pub fn append(&mut self, line: &Line) -> io::Result<()> {
+        let text = serde_json::to_string(line)? + "\n";
+        self.file.write_all(text.as_bytes()).map_err(file::at(&self.path))
     }
 }

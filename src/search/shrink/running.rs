@@ -11,6 +11,7 @@ use super::failure::Failure;
 use super::plan::Plan;
 use super::tally::{BARS, Outcome, Tally};
 use crate::check::{MAX_VIOLATIONS, Verdict};
+use crate::output::file::folder_of;
 use crate::report::results::Results;
 use crate::report::shrunk::{Extent, KeptFault, Need, Runs, Shrinking};
 use crate::report::style::clean;
@@ -18,7 +19,6 @@ use crate::runner::progress::{Board, LiveLine};
 use crate::runner::{self, Jobs, Stop};
 use crate::search::kind::ViolationKind;
 use crate::search::paths;
-use crate::search::saved::folder_of;
 use crate::search::trial::{Trial, Trials};
 use crate::workload::PlainWorkload;
 

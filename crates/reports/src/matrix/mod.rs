@@ -1,15 +1,13 @@
 //! Results of a matrix: one workload run with all combinations of some variables, for comparison.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
 pub use figures::{AgeBucket, CellFigures, CellFiguresBuilder, Latency, Stale, Writes};
 
 use super::repeat::{RepeatCheck, RepeatRun, RepeatSummary, rank};
-use super::results::{SCHEMA, json_text, write_json};
+use super::results::{SCHEMA, json_text};
 use super::verdict::EXIT_VALID;
 use checks::Verdict;
 
@@ -90,10 +88,5 @@ impl MatrixSummary {
     /// Formats as JSON, indented, with a final newline.
     pub fn to_json(&self) -> String {
         json_text(self)
-    }
-
-    /// Writes `matrix.json` atomically.
-    pub fn write(&self, path: &Path) -> io::Result<()> {
-        write_json(path, self)
     }
 }

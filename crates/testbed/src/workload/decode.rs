@@ -411,11 +411,8 @@ fn section<'a>(top: &Section<'a>, name: &str, keys: &'a [Key], example: &str) ->
 fn name(top: &Section<'_>, path: &Path, sink: &Sink<'_>) -> Option<String> {
     if let Some(field) = top.field("name") {
         let name = field.text()?;
-        if !sections::is_workload_name(name) {
-            field.fail(
-                format!("is {name:?}, which cannot name a folder"),
-                "expected letters, digits, spaces, -, _ and .",
-            );
+        if !super::title::is_title(name) {
+            field.fail(format!("is {name:?}"), super::title::EXPECTED);
             return None;
         }
         return Some(name.to_owned());

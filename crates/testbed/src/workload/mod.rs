@@ -28,6 +28,7 @@ mod resolved;
 pub mod schema;
 mod sections;
 mod template;
+pub mod title;
 mod vars;
 
 pub use command::{CommandError, OWN_FILE, find_command, resolve};

@@ -130,10 +130,31 @@ pub fn variables(template: &str) -> Result<Vec<String>, TemplateError> {
 }
 
 fn find_variables(template: &str) -> Result<Vec<String>, TemplateError> {
-    let parsed = parse(template)?;
-    let mut names: Vec<String> = parsed.undeclared_variables(false).into_iter().collect();
-    names.sort();
-    Ok(names)
+    let mut names = parse(template)?.undeclared_variables(false);
+    // The engine overlooks the variables in what is sliced.
+    if let Ok(parsed) = parse(&without_slices(template)) {
+        names.extend(parsed.undeclared_variables(false));
+    }
+    Ok(histories::sorted(names))
+}
+
+/// A template with the same variables, and a subscript in place of each slice: `id[1+0]` for `id[1:]`.
+fn without_slices(template: &str) -> String {
+    let (mut out, mut open) = (String::new(), Vec::new());
+    for (at, letter) in template.char_indices() {
+        match letter {
+            '[' | '(' | '{' => open.push(letter),
+            ']' | ')' | '}' => drop(open.pop()),
+            ':' if open.last() == Some(&'[') => {
+                out.push_str(if out.trim_end().ends_with('[') { "0+" } else { "+" });
+                out.extend(template[at + 1..].trim_start().starts_with([':', ']']).then_some('0'));
+                continue;
+            }
+            _ => {}
+        }
+        out.push(letter);
+    }
+    out
 }
 
 /// Renders `template` with `values`.
@@ -145,15 +166,16 @@ pub fn render(template: &str, values: &BTreeMap<String, Value>) -> Result<String
 }
 
 fn render_here(template: &str, values: &BTreeMap<String, Value>) -> Result<String, TemplateError> {
-    let mut used = BTreeMap::new();
     for name in find_variables(template)? {
-        if let Some(value) = values.get(&name) {
-            used.insert(name, value.clone());
-        } else if !is_function(&name) {
+        if !values.contains_key(&name) && !is_function(&name) {
             let known: Vec<&str> = values.keys().map(String::as_str).collect();
             return Err(unknown_variable(template, &name, &known));
         }
     }
+    // Any word may be a variable: the engine also overlooks that of `{% set id = id | lower %}`.
+    let words = template.split(|c: char| !c.is_alphanumeric() && c != '_');
+    let used: BTreeMap<String, Value> =
+        words.filter_map(|word| Some((word.to_owned(), values.get(word)?.clone()))).collect();
     let parsed = parse(template)?;
     let mut out = Bounded(Vec::new());
     parsed.render_captured_to(Value::from(used), &mut out).map_err(|error| match error.kind() {
@@ -254,6 +276,21 @@ mod tests {
         assert!(error.hint.contains("peer_addresses") && error.range.is_some(), "{error:?}");
         assert_eq!(render("{{ peers | join(' ') }}", &peers).unwrap(), "10.0.0.2 10.0.0.3");
         assert_eq!(render("{{ peers | tojson }}", &peers).unwrap(), r#"["10.0.0.2", "10.0.0.3"]"#);
+    }
+
+    #[test]
+    fn a_variable_is_found_wherever_it_stands() {
+        for (template, text) in [
+            ("{{ id[1:] }}", "12"),
+            ("[a:b] {{ id[:-1] }}", "[a:b] n1"),
+            ("{{ (id | upper)[ : : -1 ][1:2] }}", "1"),
+            ("{{ {'a': id}['a'][:] }}", "n12"),
+        ] {
+            assert_eq!(variables(template).unwrap(), ["id"], "{template}");
+            assert_eq!(render(template, &with(&[("id", "n12")])).unwrap(), text);
+        }
+        assert_eq!(render("{% set id = id | upper %}{{ id }}", &with(&[("id", "n1")])).unwrap(), "N1");
+        assert_eq!(render("{{ di[1:] }}", &with(&[])).unwrap_err().message, "uses an unknown variable `di`");
     }
 
     #[test]

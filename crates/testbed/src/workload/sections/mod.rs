@@ -48,7 +48,7 @@ pub(super) fn plain_name_schema() -> Json {
     json!({ "type": "string", "pattern": "^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$" })
 }
 
-/// Whether `name` is valid for a workload: a plain name, which may also have spaces between words, and the letters and accents
+/// Whether `name`, the stem of a file, can serve as its workload's: a plain name, which may also have spaces between words, and the letters and accents
 /// of other languages.
 pub(super) fn is_workload_name(name: &str) -> bool {
     // These ranges have no control characters, no overrides of direction and no typographic punctuation.
@@ -59,10 +59,8 @@ pub(super) fn is_workload_name(name: &str) -> bool {
         && is_plain_name(&name.chars().map(plain).collect::<String>())
 }
 
-/// The schema of names that [`is_workload_name`] accepts.
 pub(super) fn workload_name_schema() -> Json {
-    let letter = "A-Za-z0-9_\\u00c0-\\u1fff\\u3041-\\ud7a3";
-    json!({ "type": "string", "pattern": format!("^[{letter}]([{letter} .-]{{0,62}}[{letter}.-])?$") })
+    json!({ "type": "string", "pattern": super::title::PATTERN })
 }
 
 /// Reads a field or returns the default if it is absent. `None` if the field is invalid.

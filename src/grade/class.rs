@@ -22,7 +22,7 @@ use super::run_unit::{self, RunEnd, RunOutcome, Unit};
 use super::schedule::{Agenda, Need, Task};
 use super::score::{ClassScore, is_lost, score};
 use super::{layout, supersede};
-use crate::output::{OwnFiles, disk};
+use crate::output::{OwnFiles, disk, file};
 use crate::runner::{self, Capacity, Jobs};
 use crate::sandbox;
 
@@ -230,8 +230,11 @@ fn prepare_submission(
     };
     let work = folder_of(grading.out, name).join("work");
     let isolation = BuildIsolation { hidden: &grading.hidden(), ..grading.build_isolation };
-    let mut made = with_room(grading.stop, || {
+    with_room(grading.stop, || {
         names::folders_of(name).iter().try_for_each(|folder| lock(state).files.claim(folder))?;
+        Ok(supersede::earlier_build(&work).map_err(file::at(&work))?)
+    })?;
+    let mut made = with_room(grading.stop, || {
         prepare::prepare(submission, &grading.rubric.submission, &work, &isolation, grading.stop)
             .map_err(|source| GradeError::Io { what: format!("submission {name}"), source })
     })?;

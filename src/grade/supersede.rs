@@ -64,6 +64,16 @@ pub fn outdated(
     Ok(Some(superseded))
 }
 
+/// Moves the folder `work` of a submission that is prepared again to `earlier-N/work` beside it: somebody may have worked in it.
+pub fn earlier_build(work: &Path) -> io::Result<()> {
+    if !work.exists() {
+        return Ok(());
+    }
+    let kept = tree::numbered(work.with_file_name("earlier-").as_os_str());
+    fs::create_dir(&kept)?;
+    fs::rename(work, kept.join("work"))
+}
+
 /// Determines what no longer counts, and why.
 fn find(grading: &Grading<'_>, fingerprints: &Fingerprints, known: &KnownResults) -> Option<Superseded> {
     let rules = &grading.rubric.submission;

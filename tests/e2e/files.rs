@@ -1,7 +1,12 @@
-//! No command replaces a file of the user's, and each names a full disk.
+//! No command replaces a file of the user's, each names a full disk, and no report holds up the end.
 
 use std::fs;
+use std::io::Write as _;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::process::Output;
+
+use nix::sys::signal::Signal;
 
 use crate::grade::{class_of, grade_by};
 use crate::support::{Lab, Spec};
@@ -93,5 +98,39 @@ fn a_full_results_disk_is_named() {
             .args(words)
             .arg(lab.file());
         expect(&command.output().unwrap(), 4, "is full: no space is left");
+    }
+}
+
+#[test]
+fn a_signal_ends_a_run_whose_report_never_does() {
+    let lab = brief("stuck").lab();
+    // Nobody reads this output, and its buffer is full.
+    let (mut output, _reader) = UnixStream::pair().unwrap();
+    output.set_nonblocking(true).unwrap();
+    while output.write(&[0; 4096]).is_ok() {}
+    output.set_nonblocking(false).unwrap();
+    let mut command = lab.command_for("sh");
+    command.args(["-c", "exec \"$0\" run \"$1\" >&0", crate::common::harness()]).arg(lab.file());
+    command.stdin(OwnedFd::from(output));
+    let mut running = lab.start_command(command);
+    running.until("the run is judged", || lab.results().join("stuck/latest/results.json").exists());
+    running.signal(Signal::SIGTERM);
+    running.wait().expect_code(130);
+    lab.nothing_left();
+}
+
+#[test]
+fn a_long_value_is_short_in_every_report() {
+    let lab = Lab::new("long");
+    let stored = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/e5dee82/lww-invalid/results.json");
+    let long = "x".repeat(200_000);
+    let results = fs::read_to_string(stored).unwrap();
+    put(&lab, "results.json", &results.replacen("\"story\": \"", &format!("\"story\": \"{long} "), 1));
+    let event = |kind: &str| format!(r#"{{"process":0,"type":"{kind}","f":"read","value":"{long}"}}"#) + "\n";
+    put(&lab, "foreign.jsonl", &(event("invoke") + &event("ok")));
+    let reports = ["-v", "--junit", "--html", "--markdown"].map(|flag| ["report", "results.json", flag]);
+    for words in reports.into_iter().chain(["-v", "--json"].map(|flag| ["check", "foreign.jsonl", flag])) {
+        let printed = String::from_utf8(lab.command().args(words).output().unwrap().stdout).unwrap();
+        assert!((10..2_000).contains(&printed.matches("xx").count()), "{words:?}");
     }
 }

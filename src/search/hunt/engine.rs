@@ -138,7 +138,7 @@ impl Hunt<'_> {
                 Line::Hunt { subject, .. } if subject != own => {
                     let out = self.options.out.display();
                     return Err(format!(
-                        "{out} has a hunt of another workload or with other flags; remove it, or choose another --out"
+                        "{out} has a hunt of another workload or with other flags; remove its hunt.jsonl, or choose another --out"
                     ));
                 }
                 Line::Hunt { .. } if self.options.has_seed => {}
@@ -188,6 +188,11 @@ impl Hunt<'_> {
                 self.summary.findings.push(finding)
             }
             Some(trial) => {
+                // A version that kept no list has left it just so.
+                if std::fs::read_to_string(&file).is_ok_and(|text| text == workload.to_string()) {
+                    // Otherwise it gets another name.
+                    let _ = self.files.adopt(name_of(&finding));
+                }
                 self.keep(Caught { workload, trial, kind: finding.kind.clone() }, Some(&finding), stop)
             }
             None if stop() => {}

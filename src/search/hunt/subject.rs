@@ -54,7 +54,12 @@ impl Subject {
     pub(super) fn hash(&self, is_random: bool) -> u64 {
         let Scope { kinds, targets, longest_ms, .. } = &self.scope;
         let kinds: Vec<&str> = kinds.iter().map(|kind| kind.name).collect();
-        Rng::new(0, &format!("{} {kinds:?} {targets:?} {longest_ms} {is_random}", self.base)).bits()
+        // Hunts that began before every run had this check must resume.
+        let mut base = self.base.clone();
+        if let Some(toml::Value::Table(checks)) = base.settings.get_mut("checks") {
+            checks.retain(|name, _| name != "crashes");
+        }
+        Rng::new(0, &format!("{base} {kinds:?} {targets:?} {longest_ms} {is_random}")).bits()
     }
 
     /// The workload with this schedule. It is decoded like a user's, so what a hunt runs can be written and run again.

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use super::file::{self, at, first_name, folder_of, in_the_way};
 
 /// The list of what was written. Each line has a mark and a name, and is on the disk before the file is.
-const LIST: &str = ".harness/written";
-const HEADING: &str = "# What harness wrote in the folder above. It replaces nothing else there.";
+const LIST: &str = ".harness-written";
+const HEADING: &str = "# What harness wrote in this folder. It replaces nothing else here.";
 /// Where adopted files are copied before they are replaced.
-const EARLIER: &str = ".harness/earlier";
+const EARLIER: &str = ".harness-earlier";
 /// The mark of a folder that is the harness's whatever it holds.
 const CLAIMED: &str = "claimed";
 /// What precedes the checksum in the mark of an adopted file.

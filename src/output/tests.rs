@@ -58,7 +58,7 @@ fn an_adopted_file_is_copied_before_it_is_replaced() {
     fs::write(root.join(name), "old").unwrap();
     OwnFiles::of(root).adopt(name).unwrap();
     OwnFiles::of(root).write(name, "new").unwrap();
-    assert_eq!([read(root, "grades.csv"), read(root, ".harness/earlier/grades.csv")], ["new", "old"]);
+    assert_eq!([read(root, "grades.csv"), read(root, ".harness-earlier/grades.csv")], ["new", "old"]);
     fs::write(root.join(name), "edited").unwrap();
     OwnFiles::of(root).adopt(name).unwrap();
     assert!(OwnFiles::of(root).write(name, "newer").is_err());

@@ -40,7 +40,7 @@ pub fn copy(source: &Path, target: &Path, excluded: &[&PathBuf]) -> Result<(), P
     let excluded: Vec<PathBuf> = excluded.iter().filter_map(|path| path.canonicalize().ok()).collect();
     let root = absolute(source)?;
     // A file that is copied onto itself is emptied.
-    if root == absolute(target)? {
+    if target.canonicalize().is_ok_and(|target| target == root) {
         return Ok(());
     }
     let (mut bytes, mut files) = (0, 0);

@@ -53,9 +53,9 @@ fn a_grading_refuses_to_replace_the_users_files_and_resumes_among_them() {
     put(&lab, "grades.csv", "edited");
     expect(&grade(".", &[]), 2, "grades.csv is not replaced");
     // As an earlier version left it.
-    fs::remove_dir_all(lab.dir.path().join(".harness")).unwrap();
+    fs::remove_file(lab.dir.path().join(".harness-written")).unwrap();
     expect(&grade(".", &[]), 3, "copies are in");
-    assert_eq!(read(&lab, ".harness/earlier/grades.csv"), "edited");
+    assert_eq!(read(&lab, ".harness-earlier/grades.csv"), "edited");
     assert!(read(&lab, "grades.csv").contains("\nmax,0,"));
 }
 
@@ -126,11 +126,19 @@ fn a_long_value_is_short_in_every_report() {
     let long = "x".repeat(200_000);
     let results = fs::read_to_string(stored).unwrap();
     put(&lab, "results.json", &results.replacen("\"story\": \"", &format!("\"story\": \"{long} "), 1));
-    let event = |kind: &str| format!(r#"{{"process":0,"type":"{kind}","f":"read","value":"{long}"}}"#) + "\n";
-    put(&lab, "foreign.jsonl", &(event("invoke") + &event("ok")));
+    let event = |(kind, f, value): (&str, &str, &str)| {
+        format!("{}\n", serde_json::json!({"process": 0, "type": kind, "f": f, "value": value}))
+    };
+    put(
+        &lab,
+        "foreign.jsonl",
+        &[("invoke", "write", "1"), ("ok", "write", "1"), ("invoke", "read", ""), ("ok", "read", &long)]
+            .map(event)
+            .concat(),
+    );
     let reports = ["-v", "--junit", "--html", "--markdown"].map(|flag| ["report", "results.json", flag]);
     for words in reports.into_iter().chain(["-v", "--json"].map(|flag| ["check", "foreign.jsonl", flag])) {
         let printed = String::from_utf8(lab.command().args(words).output().unwrap().stdout).unwrap();
-        assert!((10..2_000).contains(&printed.matches("xx").count()), "{words:?}");
+        assert!((10..2_000).contains(&printed.matches("xx").count()), "{words:?}: {}", printed.len());
     }
 }

@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 use comfy_table::{Cell, CellAlignment, ColumnConstraint, Table, Width, presets};
 
 use super::ci_log::{Escape, defuse};
-use super::layout;
+use super::{layout, shorten};
 use checks::Verdict;
 
 /// Width without a terminal, suitable for all log viewers.
@@ -201,10 +201,10 @@ impl Style {
         layout::fits(&self.cells(headers, rows), self.width)
     }
 
-    /// The header, if there is one, and the rows, as they are shown.
+    /// The header, if there is one, and the rows, as they are shown. Not all tables are made of results, whose values are short.
     fn cells(&self, headers: &[&str], rows: &[Vec<String>]) -> Vec<Vec<String>> {
         let header = (!headers.is_empty()).then(|| headers.iter().map(|text| self.text(text)).collect());
-        let rows = rows.iter().map(|row| row.iter().map(|text| self.text(text)).collect());
+        let rows = rows.iter().map(|row| row.iter().map(|text| self.text(&shorten::text(text))).collect());
         header.into_iter().chain(rows).collect()
     }
 }

@@ -112,7 +112,8 @@ fn of_value(history: &History, write: &Op, style: &Style) -> String {
     let (node, value) = (write.node.as_deref().unwrap_or("?"), &write.value);
     let client = format!("p{}", write.process);
     let key = write.key.as_deref();
-    let named = key.map_or_else(|| value.to_string(), |key| format!("{key} = {value}"));
+    let named =
+        crate::shorten::text(&key.map_or_else(|| value.to_string(), |key| format!("{key} = {value}")));
     let mut steps = vec![TraceEvent {
         at_ns: write.invoked_ns,
         who: format!("{client} → {node}"),

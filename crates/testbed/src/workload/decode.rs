@@ -411,8 +411,9 @@ fn section<'a>(top: &Section<'a>, name: &str, keys: &'a [Key], example: &str) ->
 fn name(top: &Section<'_>, path: &Path, sink: &Sink<'_>) -> Option<String> {
     if let Some(field) = top.field("name") {
         let name = field.text()?;
-        if !super::title::is_title(name) {
-            field.fail(format!("is {name:?}"), super::title::EXPECTED);
+        // With a slash it would read like the name of a built-in workload.
+        if !super::title::is_title(name) || name.contains('/') {
+            field.fail(format!("is {name:?}"), "expected one line of text without / and without a . first");
             return None;
         }
         return Some(name.to_owned());

@@ -60,7 +60,7 @@ pub(super) fn is_workload_name(name: &str) -> bool {
 }
 
 pub(super) fn workload_name_schema() -> Json {
-    json!({ "type": "string", "pattern": super::title::PATTERN })
+    json!({ "type": "string", "pattern": "^[^\\s./]([^/]*[^\\s/])?$" })
 }
 
 /// Reads a field or returns the default if it is absent. `None` if the field is invalid.

@@ -123,6 +123,7 @@ impl Results {
             isolation: facts.isolation,
             versions: facts.versions,
         }
+        .shortened()
     }
 }
 

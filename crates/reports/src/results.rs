@@ -530,6 +530,9 @@ pub struct Failure {
     /// Whether it is a mistake of the client program, which violations may be the work of.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub client_program: bool,
+    /// Whether the disk of the results was full, which may have harmed the nodes and the history too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub disk_full: bool,
     /// The last lines of that node's log.
     #[serde(default)]
     pub log: Vec<String>,
@@ -618,7 +621,7 @@ pub fn json_text(data: &impl Serialize) -> String {
 }
 
 /// Writes [`json_text`] to `path` atomically.
-pub(crate) fn write_json(path: &Path, data: &impl Serialize) -> io::Result<()> {
+fn write_json(path: &Path, data: &impl Serialize) -> io::Result<()> {
     let unfinished = path.with_extension("json.part");
     let written = fs::File::create(&unfinished)
         .and_then(|mut file| file.write_all(json_text(data).as_bytes()))
@@ -666,7 +669,13 @@ impl Results {
         for failure in &mut results.failures {
             failure.client_program |= failure.what.starts_with(CLIENT_PROGRAM);
         }
-        Ok(results)
+        // Earlier versions wrote values whole.
+        Ok(results.shortened())
+    }
+
+    /// The sentence that says so, if the disk of the results was full.
+    pub fn full_disk(&self) -> Option<&str> {
+        self.failures.iter().find(|failure| failure.disk_full).map(|failure| failure.what.as_str())
     }
 
     pub fn failing_checks(&self) -> impl Iterator<Item = &CheckRow> {

@@ -31,8 +31,8 @@ pub struct Conclusion {
 /// Why a run is not valid, most important first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Ground {
-    /// The harness stopped a node because of a limit, or the client program made a mistake. Neither is a fault that a system
-    /// must survive, and what follows from them cannot be told from the system's own errors.
+    /// The harness stopped a node because of a limit, the client program made a mistake, or the disk of the results was full.
+    /// A system need not survive these, and what follows from them cannot be told from its own errors.
     Disturbed,
     /// A check proved a violation, or a node broke Maelstrom's protocol during the load. That holds whatever else went wrong.
     Violated,
@@ -58,7 +58,7 @@ impl Ground {
     }
 
     fn of(failure: &Failure) -> Self {
-        if failure.limit.is_some() || failure.client_program {
+        if failure.limit.is_some() || failure.client_program || failure.disk_full {
             Ground::Disturbed
         } else if failure.slip {
             Ground::Violated

@@ -82,9 +82,12 @@ fn cells() -> impl Iterator<Item = (&'static Load, Client)> {
 /// The results of a run whose workload requires these checks.
 fn results(history: &History, checks: &[&str]) -> Results {
     let mut history = history.clone();
-    history.asked = checks.iter().map(|check| (check.to_string(), "required".to_owned())).collect();
+    let required = checks.iter().map(|check| (*check, CheckMode::Required));
+    let implied = CHECKS.iter().filter(|check| check.is_of_every_run && !checks.contains(&check.name));
+    let asked: Vec<_> = required.chain(implied.map(|check| (check.name, CheckMode::Optional))).collect();
+    history.asked = asked.iter().map(|(check, mode)| (check.to_string(), mode.to_string())).collect();
     let run = Run::prepared(&mut history);
-    let checked = judge(checks.iter().map(|check| (*check, CheckMode::Required)), &run);
+    let checked = judge(asked, &run);
     Results::build(&run, checked, RunFacts::default())
 }
 

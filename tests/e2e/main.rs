@@ -46,6 +46,7 @@ mod quorum;
 mod recorded;
 mod redis;
 mod reticent;
+mod selftest;
 mod sets;
 mod settle;
 mod setup;

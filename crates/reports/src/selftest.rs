@@ -1,20 +1,13 @@
 //! The table of `harness selftest`: which shipped workload finds which bundled bug with which check.
 //!
-//! The rows are available as a table for the terminal, as JSON, and as Markdown for docs/bugs.md, where two
-//! markers enclose the table so that a test can verify that it lists all bugs.
+//! The rows are available as a table for the terminal, as JSON, and as Markdown.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
 use super::style::{Paint, Style};
-
-/// Line before the table in docs/bugs.md.
-pub const BEGIN: &str = "<!-- selftest:begin -->";
-/// Line after the table in docs/bugs.md.
-pub const END: &str = "<!-- selftest:end -->";
 
 /// The runs of one bug, or of the correct node, with one workload.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -146,45 +139,6 @@ pub fn markdown(rows: &[SelftestRow]) -> String {
     out
 }
 
-/// The markers for the table are invalid.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum MarkerError {
-    #[error("there is no line \"{0}\"")]
-    Missing(&'static str),
-    /// A marker occurs more than once, or they are in the wrong order.
-    #[error("\"{BEGIN}\" and \"{END}\" must each be there once, in this order")]
-    Order,
-}
-
-/// The position of the table in a page.
-fn place(page: &str) -> Result<Range<usize>, MarkerError> {
-    let once = |marker: &'static str| {
-        let at = page.find(marker).ok_or(MarkerError::Missing(marker))?;
-        if page.matches(marker).count() > 1 { Err(MarkerError::Order) } else { Ok(at) }
-    };
-    let (begin, end) = (once(BEGIN)? + BEGIN.len(), once(END)?);
-    if begin <= end { Ok(begin..end) } else { Err(MarkerError::Order) }
-}
-
-/// Replaces the text between the markers with the table for `rows`.
-pub fn splice(page: &str, rows: &[SelftestRow]) -> Result<String, MarkerError> {
-    let place = place(page)?;
-    Ok(format!("{}\n{}{}", &page[..place.start], markdown(rows), &page[place.end..]))
-}
-
-/// The (system, bug) pairs listed in the page's table, without the correct node. Used by the test that keeps
-/// it up to date.
-pub fn bugs_in(page: &str) -> Result<Vec<(String, String)>, MarkerError> {
-    let table = &page[place(page)?];
-    let bug = |line: &str| {
-        let mut cells = line.strip_prefix('|')?.split('|').map(str::trim);
-        let system = cells.next()?;
-        let bug = cells.next()?.strip_prefix('`')?.strip_suffix('`')?;
-        Some((system.to_owned(), bug.to_owned()))
-    };
-    Ok(table.lines().filter_map(bug).collect())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -247,25 +201,5 @@ mod tests {
         assert!(!unexplained.passed(), "the cause was something else in one run");
         let none = SelftestRow { runs: 0, found: 0, ..rows().remove(1) };
         assert!(!none.passed(), "a bug that was never run was never found");
-    }
-
-    #[test]
-    fn the_table_between_the_markers_can_be_replaced_repeatedly() {
-        let page = format!("# H\n\n{BEGIN}\nold\n{END}\n\nmore\n");
-        let once = splice(&page, &rows()).unwrap();
-        assert!(once.starts_with(&format!("# H\n\n{BEGIN}\n| system")), "{once}");
-        assert!(once.ends_with(&format!("|\n{END}\n\nmore\n")), "{once}");
-        assert!(!once.contains("old"));
-        assert_eq!(splice(&once, &rows()).unwrap(), once);
-        let pair = |bug: &str| ("lww".to_owned(), bug.to_owned());
-        assert_eq!(bugs_in(&once).unwrap(), [pair("no-catch-up"), pair("racy-tick")]);
-    }
-
-    #[test]
-    fn markers_must_occur_once_and_in_order() {
-        assert_eq!(splice("none", &[]), Err(MarkerError::Missing(BEGIN)));
-        assert_eq!(splice(BEGIN, &[]), Err(MarkerError::Missing(END)));
-        assert_eq!(splice(&format!("{END}\n{BEGIN}"), &[]), Err(MarkerError::Order));
-        assert_eq!(splice(&format!("{BEGIN}{BEGIN}{END}"), &[]), Err(MarkerError::Order));
     }
 }

@@ -56,7 +56,7 @@ pub struct SelftestArgs {
     /// Print JSON
     #[arg(long, conflicts_with = "markdown")]
     pub json: bool,
-    /// Print the table of docs/bugs.md
+    /// Print the table as Markdown
     #[arg(long)]
     pub markdown: bool,
 }
@@ -97,7 +97,7 @@ pub fn main(args: &SelftestArgs) -> ExitCode {
 fn selected(args: &SelftestArgs) -> Result<Vec<Case>, String> {
     let known = |name: &str, given: &Option<String>, all: BTreeSet<&str>| match given {
         Some(given) if !all.contains(given.as_str()) => {
-            let hint = did_you_mean(given, all, "see docs/bugs.md for all");
+            let hint = did_you_mean(given, all, "docs/bugs.md says where they are listed");
             Err(format!("no {name} `{given}` in the self-test; {hint}"))
         }
         _ => Ok(()),

@@ -1,5 +1,5 @@
-//! Each bug in real processes. The simulation in `crates/nodes/src/broadcast/tests` checks which property each violates,
-//! over many runs.
+//! Bugs in scenarios that `harness selftest` lacks. The simulation in `crates/nodes/src/broadcast/tests` checks which property
+//! each violates, over many runs.
 
 use std::collections::BTreeSet;
 
@@ -64,78 +64,10 @@ fn overtaken(heard: &[Vec<String>]) -> bool {
     })
 }
 
-/// Lets p1 speak one line at a time: a burst fits in so few datagrams that possibly none is lost.
-fn one_by_one(chat: &Chat, round: usize) {
-    if let Some(before) = round.checked_sub(1) {
-        chat.processes[0].hears(&format!("p1 {before:03}"));
-    }
-}
-
-#[test]
-#[ignore = "slow tier: needs messages that race"]
-fn delivery_on_arrival_tears_the_order() {
-    assert!(differ(&talk("deliver-on-arrival", 0, 200, |_, _| {})));
-}
-
-#[test]
-#[ignore = "slow tier: needs messages that race"]
-fn a_missing_tie_break_tears_the_order() {
-    assert!(differ(&talk("no-sender-tie-break", 0, 200, |_, _| {})));
-}
-
-#[test]
-#[ignore = "slow tier: needs messages that race"]
-fn the_lowest_proposal_tears_the_order() {
-    assert!(differ(&talk("min-proposal", 0, 200, |_, _| {})));
-}
-
-#[test]
-#[ignore = "slow tier: needs messages that race"]
-fn a_message_overtakes_another_of_its_sender() {
-    assert!(overtaken(&talk("not-fifo", 0, 50, |_, _| {})));
-}
-
-#[test]
-#[ignore = "slow tier: needs messages that race"]
-fn a_message_that_is_not_sent_again_is_missed() {
-    assert!(lacks(&talk("no-retransmit", 400, 25, one_by_one)));
-}
-
-#[test]
-#[ignore = "slow tier: needs messages that race"]
-fn a_message_that_is_sent_again_is_doubled() {
-    assert!(doubled(&talk("duplicates-on-retry", 400, 25, one_by_one)));
-}
-
 #[test]
 fn the_correct_node_shows_no_bug_under_loss() {
     let heard = talk("", 200, 100, |_, _| {});
     assert!(!differ(&heard) && !doubled(&heard) && !lacks(&heard) && !overtaken(&heard), "{heard:?}");
-}
-
-#[test]
-#[ignore = "slow tier: needs messages that race"]
-fn a_fallback_after_a_timeout_tears_the_order() {
-    // A partition longer than the fallback timeout, while all send.
-    let cut = |chat: &Chat, round: usize| {
-        if round == 20 {
-            // A sent but unordered message would block the others.
-            eventually("nothing is under way", || {
-                let counts: Vec<_> = chat.processes.iter().map(|process| process.texts().len()).collect();
-                if counts == [60, 60, 60] { Ok(()) } else { Err(format!("{counts:?}")) }
-            });
-            chat.isolate(2, true);
-        }
-        if round == 40 {
-            eventually("both sides go on alone", || {
-                let on =
-                    |rank: usize, text: &str| chat.processes[rank].texts().iter().any(|heard| heard == text);
-                if on(0, "p1 039") && on(2, "p3 039") { Ok(()) } else { Err("not yet".into()) }
-            });
-            chat.isolate(2, false);
-        }
-    };
-    assert!(differ(&talk("timeout-fallback", 0, 60, cut)));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Each bug is observable, and the correct node passes the same scenario.
+//! What bugs do in detail, and what the correct node does in their place. That each is found, `harness selftest` tests.
 
 use std::time::{Duration, Instant};
 
@@ -127,31 +127,6 @@ fn bugs_in_reading() {
     assert_eq!(compare("key-collision", other_key), (json!("two"), json!("three")));
 }
 
-/// At least one read in five is stale.
-fn own_writes_are_missed(bug: &str) {
-    let own_writes = |node: &mut Node| {
-        let stale = |n: &i32| {
-            node.put("k", *n);
-            node.get("k") != Some(json!(n))
-        };
-        (0..20).filter(stale).count()
-    };
-    let (correct, stale) = compare(bug, own_writes);
-    assert!(correct == 0 && stale > 0, "{correct} {stale}");
-}
-
-#[test]
-#[ignore = "slow tier: needs a read soon after a write"]
-fn cached_reads_miss_own_writes() {
-    own_writes_are_missed("cached-reads");
-}
-
-#[test]
-#[ignore = "slow tier: needs a read soon after a write"]
-fn reads_miss_writes_that_are_acknowledged_early() {
-    own_writes_are_missed("ack-before-apply");
-}
-
 #[test]
 fn a_write_that_is_acknowledged_early_is_applied_in_the_end() {
     let (_, applied_in_the_end) = compare("ack-before-apply", |node| {
@@ -159,25 +134,6 @@ fn a_write_that_is_acknowledged_early_is_applied_in_the_end() {
         eventually("it is applied", || node.get("k").ok_or_else(|| "not yet".to_owned()))
     });
     assert_eq!(applied_in_the_end, json!(1));
-}
-
-#[test]
-#[ignore = "slow tier: waits for a random event"]
-fn some_show_rarely() {
-    let root = tempfile::tempdir().unwrap();
-    // The number of writes until one is not read back. The limit is far above the expected number.
-    let first = |bug: &str, same_key: bool, most: i32| {
-        let mut node = Node::new(&with_bug(bug), "B", free_port(), &[], &root.path().join(bug));
-        node.start();
-        (0..most).find(|n| {
-            let key = if same_key { "k".to_owned() } else { format!("k{n}") };
-            node.put(&key, *n);
-            node.get(&key) != Some(json!(n))
-        })
-    };
-    assert_eq!(first("", true, 200), None);
-    assert!(first("drops-few", false, 2000).is_some());
-    assert!(first("old-answers", true, 2000).is_some());
 }
 
 #[test]
@@ -189,32 +145,6 @@ fn the_disk_is_forgotten() {
         node.get("k")
     };
     assert_eq!(compare("forgets-on-crash", after_crash), (Some(json!(1)), None));
-}
-
-fn what_a_down_node_missed_is_lost(bug: &str) {
-    let catches_up = |nodes: &mut Vec<Node>, correct: bool| {
-        nodes[1].kill();
-        nodes[0].put("missed", 1);
-        arrives(&nodes[2], "missed", true);
-        // A replicates to its peers in order, so B has been tried once C has a second write.
-        nodes[0].put("second", 1);
-        arrives(&nodes[2], "second", true);
-        nodes[1].start();
-        arrives(&nodes[1], "missed", correct)
-    };
-    assert_eq!(compare_three(bug, catches_up), (true, false));
-}
-
-#[test]
-#[ignore = "slow tier: waits for what does not arrive"]
-fn without_catching_up_missed_writes_are_lost() {
-    what_a_down_node_missed_is_lost("no-catch-up");
-}
-
-#[test]
-#[ignore = "slow tier: waits for what does not arrive"]
-fn writes_that_are_sent_once_are_lost() {
-    what_a_down_node_missed_is_lost("fire-and-forget");
 }
 
 #[test]

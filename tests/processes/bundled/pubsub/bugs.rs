@@ -1,4 +1,4 @@
-//! Each bug is observable, and the correct node passes the same scenario.
+//! What bugs do in detail, and what the correct node does in their place. That each is found, `harness selftest` tests.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -63,22 +63,6 @@ fn acknowledged_before_it_is_committed() {
     let (correct, wrong) = compare("ack-before-commit", act);
     // With the bug, either log may win: the acknowledged entries may still be committed later.
     assert_eq!((correct, wrong.0), ((0, true), 3));
-}
-
-#[test]
-#[ignore = "slow tier: needs elections and answers in time"]
-fn a_crash_of_all_loses_what_was_not_synced() {
-    let act = |cluster: &mut Cluster, _: bool| {
-        for n in 0..20 {
-            cluster.publish("t", &format!("m{n}"));
-        }
-        cluster.nodes.iter_mut().for_each(super::support::Node::kill);
-        cluster.nodes.iter_mut().for_each(super::support::Node::start);
-        cluster.leader();
-        cluster.publish("t", "after");
-        cluster.agree("t").len() == 21
-    };
-    assert_eq!(compare("no-fsync", act), (true, false));
 }
 
 /// The followers restart before their leader, having forgotten their votes.

@@ -1,4 +1,4 @@
-//! Each bug is observable, and the correct node passes the same scenario.
+//! What bugs do in detail, and what the correct node does in their place. That each is found, `harness selftest` tests.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
 use super::support::{
-    Cluster, Linked, ask, command, internal, put, put_ok, put_somewhere, read, repair, status, store, value,
+    Cluster, Linked, ask, command, internal, put, put_ok, read, repair, status, store, value,
 };
 use super::voter;
 use crate::bundled::support::{Node, eventually};
@@ -41,89 +41,10 @@ fn put_without(cluster: &mut Cluster, down: usize) -> (u16, Json) {
     (code, answer)
 }
 
-fn a_lone_leader_claims_a_quorum(bug: &str) {
-    let claims = compare("2", bug, |cluster, _| put_without(cluster, 2).1["achievedQuorum"].clone());
-    assert_eq!(claims, (json!(false), json!(true)));
-}
-
-#[test]
-#[ignore = "slow tier: needs elections and answers in time"]
-fn a_quorum_is_claimed() {
-    a_lone_leader_claims_a_quorum("claims-quorum");
-}
-
-#[test]
-#[ignore = "slow tier: needs elections and answers in time"]
-fn a_leader_that_counts_itself_twice_is_a_quorum_of_two() {
-    a_lone_leader_claims_a_quorum("counts-itself-twice");
-}
-
 #[test]
 #[ignore = "slow tier: needs elections and answers in time"]
 fn a_leader_that_counts_itself_twice_and_one_more_are_a_quorum_of_three() {
     assert_eq!(compare("3", "counts-itself-twice", |cluster, _| put_without(cluster, 1).0), (500, 200));
-}
-
-#[test]
-#[ignore = "slow tier: needs elections and answers in time"]
-fn a_write_is_refused_although_a_quorum_is_there() {
-    // With the bug, the write times out until the dead node is detected, and is refused after that.
-    let writes = |cluster: &mut Cluster, correct: bool| {
-        let leader = cluster.leader();
-        let [down, _] = cluster.others(leader);
-        cluster.nodes[down].kill();
-        match correct {
-            true => put_somewhere(cluster, "k", 1).1 > 0,
-            false => (0..3).any(|_| put(&cluster.nodes[cluster.leader_up()], "k", 2).0 == 200),
-        }
-    };
-    assert_eq!(compare("2", "refuses-with-quorum", writes), (true, false));
-}
-
-impl Cluster {
-    /// The leader among the responding nodes.
-    fn leader_up(&self) -> usize {
-        let up: Vec<usize> = (0..3).filter(|at| !status(&self.nodes[*at]).is_null()).collect();
-        self.leader_among(&up)
-    }
-}
-
-/// Counts reads with `query` at one node that miss the value on the other two. Anti-entropy sometimes wins the race.
-fn misses(cluster: &mut Cluster, query: &str) -> usize {
-    cluster.leader();
-    let nodes = &cluster.nodes;
-    let base = status(&nodes[0])["term"].as_u64().unwrap() * 1_000_000_000 + 1;
-    repair(&nodes[2], "k", 0, base);
-    let miss = |n: &u64| {
-        repair(&nodes[0], "k", *n, base + n);
-        repair(&nodes[1], "k", *n, base + n);
-        let shown = value(&nodes[2], "k", &format!("{query}&token={}", base + n));
-        shown != Some(json!(n))
-    };
-    (1..=12).filter(miss).count()
-}
-
-fn reads_are_stale(bug: &str, query: &str) {
-    let (correct, stale) = compare("2", bug, |cluster, _| misses(cluster, query));
-    assert!(correct == 0 && stale > 0, "{correct} {stale}");
-}
-
-#[test]
-#[ignore = "slow tier: needs elections and answers in time"]
-fn a_local_strong_read_is_stale() {
-    reads_are_stale("local-strong-read", "consistency=strong");
-}
-
-#[test]
-#[ignore = "slow tier: needs elections and answers in time"]
-fn the_first_answer_is_stale() {
-    reads_are_stale("first-answer-wins", "consistency=strong");
-}
-
-#[test]
-#[ignore = "slow tier: needs elections and answers in time"]
-fn a_session_does_not_read_its_pending_write() {
-    reads_are_stale("unread-pending", "consistency=read_your_writes");
 }
 
 #[test]
@@ -265,24 +186,6 @@ fn nobody_leads() {
         assert_eq!(put(node, "k", 1).0, 503);
     }
     assert_eq!(read(&cluster.nodes[0], "k", "consistency=strong").0, 404, "reads need no leader");
-}
-
-#[test]
-#[ignore = "slow tier: needs elections and answers in time"]
-fn an_acknowledged_write_is_nowhere_yet() {
-    let at_once = |cluster: &mut Cluster, _: bool| {
-        let (leader, _) = put_somewhere(cluster, "k", 1);
-        // Several attempts: this process may be descheduled for longer than the write is delayed.
-        let missing = |n: &u64| {
-            let key = format!("k{n}");
-            put_ok(&cluster.nodes[leader], &key, 1);
-            value(&cluster.nodes[leader], &key, "consistency=strong").is_none()
-        };
-        let missing = (0..5).filter(missing).count();
-        cluster.agree(|store| (0..5).all(|n| store["store"][format!("k{n}")].is_object()));
-        missing > 0
-    };
-    assert_eq!(compare("2", "ack-then-replicate", at_once), (false, true));
 }
 
 #[test]

@@ -73,8 +73,6 @@ fn tolerates_all_faults(flags: &str) {
         (5_300, 700, "throttle = { to = \"A\", rate = \"256B/s\" }"),
         (6_100, 500, "partition = { from = \"B\", to = \"C\" }"),
     ];
-    /// Faults that hit a share of the datagrams.
-    const DRAWN: std::ops::Range<usize> = 1..5;
     const COUNTERS: [&str; 8] = [
         "cut_datagrams",
         "dropped_datagrams",
@@ -90,12 +88,7 @@ fn tolerates_all_faults(flags: &str) {
     assert_eq!((&results["bypasses"], &results["failures"]), (&json!([]), &json!([])));
     for (fault, counter) in COUNTERS.iter().enumerate() {
         assert_eq!(results["faults"][fault]["took_effect"], true, "{}", results["faults"][fault]);
-        let some = counted(&results, fault, counter);
-        // On a busy machine nodes may have sent nothing in that time; the evidence says so.
-        let idle = results["faults"][fault]["evidence"]["idle"] == true;
-        // Of a few datagrams, none may have been selected.
-        let few = DRAWN.contains(&fault) && counted(&results, fault, "datagrams") < 20;
-        assert!(some > 0 || idle || few, "no {counter} under {}", results["faults"][fault]);
+        assert!(counted(&results, fault, counter) > 0, "no {counter} under {}", results["faults"][fault]);
     }
     for node in ["A", "B", "C"] {
         let log = std::fs::read_to_string(lab.folder().join(format!("nodes/{node}.log"))).unwrap();

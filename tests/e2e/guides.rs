@@ -11,11 +11,11 @@ use nix::sys::signal::Signal;
 use regex::Regex;
 
 use crate::common::{harness, require};
-use crate::support::{Lab, Running, cases, installed};
+use crate::support::{Lab, Running, cases};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
-/// The programs that the workloads in these folders start. Without its program a run is only begun.
+/// The programs that the workloads in these folders start.
 const SERVERS: [(&str, &str); 3] = [("etcd", "etcd"), ("redis", "redis-server"), ("postgresql", "psql")];
 /// The workloads in these folders are only validated: CI does not install their systems, which take long to start.
 const BY_HAND: [&str; 5] = ["galera/", "mongodb/", "nats/", "rabbitmq/", "zookeeper/"];
@@ -131,7 +131,9 @@ impl Reader {
         let needs = |(folder, program): &(&str, &str)| {
             rest.contains(&format!("{folder}/")) || rest.contains(&format!("'{program} "))
         };
-        let can_run = SERVERS.iter().filter(|server| needs(server)).all(|(_, program)| installed(&[program]));
+        for (_, program) in SERVERS.iter().filter(|server| needs(server)) {
+            require(program);
+        }
         let mut command = command.to_owned();
         if verb == "check" && rest.contains("--level") {
             self.start("run quorum/write-skew --set load.duration=2s").wait();
@@ -148,9 +150,6 @@ impl Reader {
             self.start(&format!("run chaos {bug} {short}")).wait().expect_code(1);
         }
         let mut running = self.start(&command);
-        if !can_run {
-            return assert_ne!(running.wait().status.code(), Some(2), "{command}");
-        }
         // What shows that it is under way.
         let (file, text) = match verb {
             "run" | "glomers" | "maelstrom" => ("stderr", "] main"),
@@ -236,7 +235,7 @@ cases! {
 #[test]
 fn every_guide_has_a_test() {
     let summary = read("docs/SUMMARY.md");
-    let guides = summary.split("# Reference").next().unwrap().lines();
+    let guides = summary.split_once("# Guides").unwrap().1.split("# Reference").next().unwrap().lines();
     let guides: Vec<_> = guides.filter_map(|line| line.rsplit_once('(')?.1.strip_suffix(')')).collect();
     assert!(!guides.is_empty(), "{summary}");
     for guide in guides {

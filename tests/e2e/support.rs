@@ -377,12 +377,6 @@ pub fn shipped(name: &str) -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "workloads", name].iter().collect()
 }
 
-/// Whether all of these are installed: programs on the `PATH`, and files with an absolute path.
-pub fn installed(programs: &[&str]) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    programs.iter().all(|program| std::env::split_paths(&path).any(|folder| folder.join(program).is_file()))
-}
-
 /// `--node` for a Python script in `tests/nodes/`.
 #[track_caller]
 pub fn python(script: &str) -> String {

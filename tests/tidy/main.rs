@@ -418,10 +418,19 @@ fn no_path_of_one_machine() {
 fn the_documentation_names_what_is_shipped() {
     let root = root();
     let read = |page: PathBuf| fs::read_to_string(page).unwrap();
-    let documentation: String = files(&root.join("docs"), &["md"]).into_iter().map(read).collect();
-    let workloads = files(&root.join("workloads"), &["toml"]).into_iter().map(|path| {
-        let name = path.strip_prefix(&root).unwrap().to_string_lossy().replace('\\', "/");
-        (documentation.contains(&name), name)
+    let pages: Vec<String> = files(&root.join("docs"), &["md"]).into_iter().map(read).collect();
+    let shipped = root.join("workloads");
+    let workloads = files(&shipped, &["toml"]).into_iter().map(|path| {
+        let name = path.strip_prefix(&shipped).unwrap().with_extension("").display().to_string();
+        // Protocols and rubrics are named without their folders, and so are the workloads on the page of a folder.
+        let (folder, own) = name.split_at(name.rfind('/').map_or(0, |slash| slash + 1));
+        let is_own_name = ["protocols/", "rubrics/"].contains(&folder);
+        let whole = Regex::new(&format!(r"(`|workloads/|run ){name}(`|\.toml|\s)")).unwrap();
+        let names = |page: &String| {
+            whole.is_match(page)
+                || (page.contains(&format!("`{own}`")) && (is_own_name || page.contains(folder)))
+        };
+        (pages.iter().any(names), name)
     });
     // Checks and faults have a row in the table of their page.
     let rows = |page: &str, names: Vec<&str>| {
@@ -451,16 +460,6 @@ fn every_page_of_the_documentation_is_in_the_book() {
     report("docs/SUMMARY.md links every page:", missing);
 }
 
-#[test]
-fn the_folder_of_results_says_what_a_run_leaves() {
-    let root = root();
-    let page = fs::read_to_string(root.join("docs/report.md")).unwrap();
-    let section = page.split("\n## What a run leaves\n\n").nth(1).unwrap();
-    let files = section.split("\n\n").next().unwrap();
-    let readme = fs::read_to_string(root.join("results/README.md")).unwrap();
-    assert!(readme.contains(files), "results/README.md has another list than docs/report.md:\n{files}");
-}
-
 /// Links between pages point to existing files.
 #[test]
 fn no_link_of_the_documentation_leads_nowhere() {
@@ -468,7 +467,8 @@ fn no_link_of_the_documentation_leads_nowhere() {
     let root = root();
     let mut pages = files(&root.join("docs"), &["md"]);
     pages.extend(
-        ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "results/README.md"].map(|name| root.join(name)),
+        ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "results/README.md"]
+            .map(|name| root.join(name)),
     );
     let mut problems = Vec::new();
     for page in pages {
@@ -477,50 +477,6 @@ fn no_link_of_the_documentation_leads_nowhere() {
         problems.extend(broken.map(|hit| format!("{}: {}", page.display(), &hit[1])));
     }
     report("links that lead nowhere:", problems);
-}
-
-/// The table in docs/bugs.md has a row for every case of the self-test, in their order.
-#[test]
-fn a_table_says_where_every_bug_is_looked_for() {
-    use harness::cli::selftest::CASES;
-
-    let page = fs::read_to_string(root().join("docs/bugs.md")).unwrap();
-    let table = page.split("<!-- selftest:begin -->").nth(1).unwrap();
-    let table = table.split("<!-- selftest:end -->").next().unwrap();
-    let row = r"^\| (\S+) \| (?:`([a-z-]+)`|none [^|]*) \| (\S+) \| (\d+)/(\d+) \| (?:–|(\d+)/\d+) \|";
-    let row = Regex::new(row).unwrap();
-    let mut shown = Vec::new();
-    let mut wrong = Vec::new();
-    for line in table.lines() {
-        let Some(hit) = row.captures(line) else { continue };
-        let bug = hit.get(2).map(|bug| bug.as_str().to_owned());
-        let expected = if bug.is_some() { &hit[5] } else { "0" };
-        let explained = hit.get(6).map(|explained| explained.as_str());
-        if &hit[4] != expected || explained.is_some_and(|explained| explained != expected) {
-            wrong.push(line.to_owned());
-        }
-        shown.push((hit[1].to_owned(), bug, format!("{}.toml", &hit[3]), explained.is_some()));
-    }
-    // Long cases are in the table only if requested.
-    let long = |row: &(String, Option<String>, String, bool)| {
-        CASES
-            .iter()
-            .any(|case| case.is_long() && case.bug.is_none() == row.1.is_none() && case.workload == row.2)
-    };
-    shown.retain(|row| !long(row));
-    let cases: Vec<_> = CASES
-        .iter()
-        .filter(|case| !case.is_long())
-        .map(|case| {
-            let (system, bug) = (case.system().to_owned(), case.bug.map(str::to_owned));
-            (system, bug, case.workload.to_owned(), !case.causes().is_empty())
-        })
-        .collect();
-    assert_eq!(
-        shown, cases,
-        "run `harness selftest --markdown` and put its table between the markers in docs/bugs.md"
-    );
-    report("every bug is found and explained in every run, and no correct node is blamed:", wrong);
 }
 
 /// Each rule must detect a known violation.

@@ -1,4 +1,4 @@
-//! Presents the results of runs to people and programs. Depends only on check and history.
+//! Presents the results of runs to people and programs.
 //!
 //! [`results`] defines `results.json` as typed data. It is built once from a history and the checks' results
 //! ([`build`]), with the verdict computed in a single place ([`verdict`]). All other modules only render it:

@@ -50,7 +50,7 @@ impl Results {
             failures: &facts.failures,
             unserved: &unserved,
             nodes: &nodes,
- suspended_ms: run.suspended_ms(),
+            suspended_ms: run.suspended_ms(),
         }
         .conclude();
         let power = power::row(run, &checks);

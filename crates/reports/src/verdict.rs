@@ -2,8 +2,8 @@
 //!
 //! Everything that keeps a run from being valid is a [`Ground`]. The first of them, in the order of that type, decides.
 
-use super::{problems, untested};
 use super::results::{BypassRow, CheckRow, Failure, FaultRow, NodeRow, Results};
+use super::{problems, untested};
 use checks::{CheckMode, Verdict, list};
 use histories::history::{Harm, Impact};
 
@@ -93,7 +93,11 @@ impl<'r> Basis<'r> {
         // Any time limit may have passed in a suspension, so nothing is known to be broken.
         let suspension = untested::suspension(self.suspended_ms).filter(|_| verdict == Verdict::Unknown);
         let exit_code = if suspension.is_some() { EXIT_UNKNOWN } else { exit_code };
-        let why = suspension.into_iter().chain(ended).chain(grounds.into_iter().map(|(_, sentence)| sentence)).collect();
+        let why = suspension
+            .into_iter()
+            .chain(ended)
+            .chain(grounds.into_iter().map(|(_, sentence)| sentence))
+            .collect();
         Conclusion { verdict, exit_code, why }
     }
 

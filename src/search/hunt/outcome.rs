@@ -29,7 +29,10 @@ impl Outcome {
             // A short run rarely decides all checks: that of elections needs a long time without faults.
             has_looked |= is_decided && !check.is_of_processes();
         }
-        has_looked &= trial.results.as_ref().is_ok_and(|results| results.suspended_ms == 0 && results.unserved.is_empty());
+        has_looked &= trial
+            .results
+            .as_ref()
+            .is_ok_and(|results| results.suspended_ms == 0 && results.unserved.is_empty());
         match &trial.results {
             Ok(_) if !kinds.is_empty() => tried.invalid = 1,
             Ok(results)

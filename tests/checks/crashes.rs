@@ -70,11 +70,10 @@ impl Case {
 
     fn results(&self) -> Results {
         let text = self.0.text();
-        let (mut history, machines) =
-            reader::read_with_machines_from(text.as_bytes(), Path::new("h")).unwrap();
+        let (mut history, observed) = reader::read_observed_from(text.as_bytes(), Path::new("h")).unwrap();
         history.asked =
             self.1.iter().map(|(name, mode)| ((*name).to_owned(), mode.name().to_owned())).collect();
-        let run = Run::prepared(&mut history).with_machines(&machines);
+        let run = Run::prepared(&mut history).with_observed(&observed);
         Results::build(&run, judge(self.1.iter().copied(), &run), RunFacts::default())
     }
 

@@ -220,7 +220,7 @@ fn what_faults_of_disks_excuse_stays_excused() {
 #[test]
 fn crashes_can_fail_a_run_but_not_pass_it() {
     let served = |case: Case| {
-        let build = case.0.write(1, "A", ("k", 1), "1A", [7000, 7010]).read(
+        let build = case.0.write(1, "A", ("k", 1), "1A", [5100, 5110]).read(
             1,
             "A",
             ("k", Some(1)),

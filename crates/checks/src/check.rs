@@ -2,7 +2,7 @@
 
 use crate::operations::result;
 use crate::plain::{PlainCheck, Registration};
-use crate::{CheckMode, CheckResult, Run, Sight};
+use crate::{CheckMode, CheckResult, Run};
 use histories::history::History;
 use loads::{LOADS, Replica};
 
@@ -41,6 +41,22 @@ pub struct Check {
     pub plain: Option<&'static Registration>,
     /// If `check` judges each node by itself: the same promise to a client that changes nodes.
     pub across_nodes: Option<&'static PlainCheck>,
+}
+
+/// Something that a run must have shown before a check may call it valid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sight {
+    /// An operation of a client succeeded.
+    Answer,
+    /// A node showed something that clients had changed. One that stores nothing keeps every promise that allows stale reads.
+    Effect,
+    /// An answer that the check learns from was given after the first fault had begun.
+    AnswerAfterFault,
+}
+
+impl Sight {
+    /// What a check of the values in answers must see.
+    pub(crate) const ALL: &[Sight] = &[Sight::Answer, Sight::Effect, Sight::AnswerAfterFault];
 }
 
 /// What a check judges.

@@ -3,23 +3,9 @@
 
 use histories::history::{History, Op};
 
-use crate::{Check, CheckResult, Verdict, plain};
-
-/// Something that a run must have shown before a check may call it valid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sight {
-    /// An operation of a client succeeded.
-    Answer,
-    /// A node showed something that clients had changed. One that stores nothing keeps every promise that allows stale reads.
-    Effect,
-    /// An answer that the check learns from was given after the first fault had begun.
-    AnswerAfterFault,
-}
+use crate::{Check, CheckResult, Sight, Verdict, plain};
 
 impl Sight {
-    /// What a check of the values in answers must see.
-    pub(crate) const ALL: &[Sight] = &[Sight::Answer, Sight::Effect, Sight::AnswerAfterFault];
-
     /// What is missing, and how to get it; `None` if the history shows it.
     fn missing(self, history: &History, check: &Check) -> Option<String> {
         match self {

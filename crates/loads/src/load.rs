@@ -105,7 +105,7 @@ impl Load {
         catch_up: None,
         replica: Replica::Answers,
         parts: |output| vec![output.clone()],
-        shows_change: |op| !crate::spec(&op.f).mutates() && !is_blank(op.output()),
+        shows_change: |op| op.input().is_nil() && !is_blank(op.output()),
         checks: &[],
         only_for: &[],
         describe: |op, _| op.value.clone(),

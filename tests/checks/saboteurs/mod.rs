@@ -59,6 +59,8 @@ const KEPT: &[(Saboteur, &[&str])] = &[
         Saboteur::NeverReplicates,
         &["durability", "queue", "at-least-once", "at-most-once", "bank", "bank-total"],
     ),
+    // It forbids only offsets that nobody has committed.
+    (Saboteur::NeverReplicates, &["listed-offsets"]),
     // It measures, and forbids nothing.
     (Saboteur::NeverReplicates, &["staleness"]),
 ];

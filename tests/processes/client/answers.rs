@@ -203,7 +203,7 @@ async fn deeply_nested_and_huge_numbers_do_no_harm() {
     let (_, read) = answers(http(200, format!("{{\"value\":{}}}", "9".repeat(400)))).await;
     assert_eq!(read.outcome, Outcome::Fail);
     let (_, read) = answers(http(200, r#"{"value":123456789012345678901234567890}"#)).await;
-    assert_eq!(read.value, Value::Number(Number::Float(123456789012345678901234567890.0)));
+    assert_eq!(read.value, Value::Text("123456789012345678901234567890".into()));
 }
 
 async fn snapshot(bytes: Vec<u8>) -> Answer {

@@ -92,7 +92,7 @@ fn other_ids(line: &str, nodes: &[String]) -> Option<Vec<String>> {
 /// Starts every node, waits until each listens or has printed that it is ready, and performs the steps of the setup.
 fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<(), Obstacle> {
     let (nodes, shared) = (&workload.cluster.nodes, &system.shared);
-    let mut order = StartOrder::new(workload, shared);
+    let mut order = StartOrder::new(shared);
     // Nodes that have exited and may be started again.
     let exited: RefCell<Vec<(String, Obstacle)>> = RefCell::default();
     // Earlier exits of restarted nodes.
@@ -183,7 +183,7 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
         let _ = shared.network.node_answered(node);
     }
     check_exits(&mut order)?;
-    steps::carry_out(workload, options, system).map_err(|error| match error {
+    steps::carry_out(options, system).map_err(|error| match error {
         SetupError::Folder(error) => Obstacle::new(error.to_string()),
         SetupError::System(failure) => Obstacle { log: failure.log, ..Obstacle::new(failure.what) },
     })

@@ -14,7 +14,6 @@ use super::time_limit::CpuAwareTimeout;
 use crate::cluster::{NodeEvent, NodeState};
 use crate::fault::world::Exit;
 use crate::report::results::Failure;
-use crate::workload::Workload;
 
 /// How often the nodes' ports and processes are checked.
 const POLL: Duration = Duration::from_millis(2);
@@ -85,13 +84,8 @@ struct Starting {
 }
 
 impl Starting {
-    fn new(
-        workload: &Workload,
-        system: &System,
-        order: &mut StartOrder<'_>,
-        place: usize,
-    ) -> Result<Self, SetupError> {
-        let id = workload.cluster.nodes[place].clone();
+    fn new(system: &System, order: &mut StartOrder<'_>, place: usize) -> Result<Self, SetupError> {
+        let id = system.shared.plan.ids[place].clone();
         let pid = order.start(&id).map_err(SetupError::harness)?;
         let ready = system.runtime.spawn(Arc::clone(&system.shared).await_ready(place, id.clone(), pid));
         Ok(Self { place, id, pid, ready: Some(ready), end: None })
@@ -111,22 +105,18 @@ pub(super) struct StartedNodes {
 ///
 /// # Errors
 /// A node ends or does not answer in time, or a step fails.
-pub(super) fn bring_up(
-    workload: &Workload,
-    options: &Options,
-    system: &System,
-) -> Result<StartedNodes, SetupError> {
+pub(super) fn bring_up(options: &Options, system: &System) -> Result<StartedNodes, SetupError> {
     let System { shared, events, .. } = system;
-    let ids = &workload.cluster.nodes;
-    let mut order = StartOrder::new(workload, shared);
+    let ids = &shared.plan.ids;
+    let mut order = StartOrder::new(shared);
     let mut nodes: Vec<Starting> = Vec::new();
     let mut notes = Vec::new();
-    let mut steps_are_due = !workload.setup.is_empty();
+    let mut steps_are_due = !shared.plan.setup.is_empty();
     // Some systems answer only after the steps, and need the rest of the time for that.
-    let wait_for_answers = CpuAwareTimeout::new(workload.cluster.ready_within / 2, shared, ids);
+    let wait_for_answers = CpuAwareTimeout::new(shared.ready_within / 2, shared, ids);
     while !options.interrupt.asked() {
         if let Some(place) = order.next_due() {
-            nodes.push(Starting::new(workload, system, &mut order, place)?);
+            nodes.push(Starting::new(system, &mut order, place)?);
         }
         while let Some(end) = next_end(shared, events, Duration::ZERO) {
             note_end(&mut nodes, end, shared)?;
@@ -134,14 +124,14 @@ pub(super) fn bring_up(
         let all_answered = order.is_complete() && nodes.iter().all(|node| node.ready.is_none());
         let all_listen = || listening(shared, ids).len() == ids.len();
         if nodes.iter().any(|node| node.end.is_some()) {
-            start_again(workload, system, &mut order, &mut nodes, &mut notes)?;
+            start_again(system, &mut order, &mut nodes, &mut notes)?;
         } else if steps_are_due && (all_answered || wait_for_answers.is_over() && all_listen()) {
-            steps::carry_out(workload, options, system)?;
+            steps::carry_out(options, system)?;
             steps_are_due = false;
         } else if all_answered {
             break;
         }
-        take_answers(workload, system, &mut nodes)?;
+        take_answers(system, &mut nodes)?;
         std::thread::sleep(POLL);
     }
     nodes.sort_by_key(|node| node.place);
@@ -163,7 +153,7 @@ fn note_end(nodes: &mut [Starting], end: EarlyExit, shared: &RunContext) -> Resu
 }
 
 /// Notes which nodes have answered.
-fn take_answers(workload: &Workload, system: &System, nodes: &mut [Starting]) -> Result<(), SetupError> {
+fn take_answers(system: &System, nodes: &mut [Starting]) -> Result<(), SetupError> {
     let System { shared, runtime, events, .. } = system;
     for at in 0..nodes.len() {
         let node = &mut nodes[at];
@@ -179,7 +169,7 @@ fn take_answers(workload: &Workload, system: &System, nodes: &mut [Starting]) ->
         }
         // It may have been waiting for another node that has exited.
         let ended = nodes.iter_mut().find_map(|node| node.end.take()).map(|end| end.failure(shared));
-        let failure = ended.unwrap_or_else(|| never_ready(workload, shared, &nodes[at].id, &why));
+        let failure = ended.unwrap_or_else(|| never_ready(shared, &nodes[at].id, &why));
         return Err(SetupError::System(failure));
     }
     Ok(())
@@ -187,7 +177,6 @@ fn take_answers(workload: &Workload, system: &System, nodes: &mut [Starting]) ->
 
 /// Restarts the nodes that have exited, if they may have been waiting for another node to listen.
 fn start_again(
-    workload: &Workload,
     system: &System,
     order: &mut StartOrder<'_>,
     nodes: &mut [Starting],
@@ -208,7 +197,7 @@ fn start_again(
                 if !notes.contains(&note) {
                     notes.push(note);
                 }
-                *node = Starting::new(workload, system, order, node.place)?;
+                *node = Starting::new(system, order, node.place)?;
             }
             (again, end) => {
                 is_hopeless |= again != RestartPolicy::Later;
@@ -223,9 +212,9 @@ fn start_again(
     }
 }
 
-fn never_ready(workload: &Workload, shared: &RunContext, id: &str, why: &str) -> Failure {
-    let within = humantime::format_duration(workload.cluster.ready_within);
-    let longer = workload.cluster.longer_ready_within();
+fn never_ready(shared: &RunContext, id: &str, why: &str) -> Failure {
+    let within = humantime::format_duration(shared.ready_within);
+    let longer = &shared.plan.longer_ready_within;
     let protocol = shared.targets.protocol().name();
     let what = format!(
         "node {id} did not become ready within {within}, by the protocol {protocol}: {why}; if it only starts slowly, \

@@ -9,6 +9,7 @@ use super::interrupt::Interrupt;
 use super::jail::Hosts;
 use super::machines::NodeMachines;
 use super::outages::Outages;
+use super::plan::ClusterPlan;
 use super::routed::Routing;
 use crate::check::End;
 use crate::client::program::Programs;
@@ -103,6 +104,8 @@ impl Bypasses {
 
 /// The parts of a run that several threads share.
 pub struct RunContext {
+    /// What the nodes are made of.
+    pub plan: ClusterPlan,
     pub cluster: Cluster,
     /// Their disks and clocks. A tracer holds files open, so it is dropped before these are unmounted.
     pub machines: NodeMachines,

@@ -7,7 +7,6 @@ use super::options::Options;
 use super::system::{SetupError, System};
 use super::time_limit::CpuAwareTimeout;
 use crate::load::StatusWatch;
-use crate::workload::Workload;
 
 /// How often the leader is checked.
 const POLL: Duration = Duration::from_millis(5);
@@ -18,18 +17,18 @@ const POLL: Duration = Duration::from_millis(5);
 ///
 /// # Errors
 /// A node exited meanwhile.
-pub(super) fn watch(workload: &Workload, options: &Options, system: &mut System) -> Result<(), SetupError> {
-    let Some(period) = workload.client.probe else { return Ok(()) };
+pub(super) fn watch(options: &Options, system: &mut System) -> Result<(), SetupError> {
     let shared = &system.shared;
+    let Some(period) = shared.plan.probe else { return Ok(()) };
     let watch = StatusWatch::start(&shared.runtime, &shared.targets, shared.clients, period);
     system.watch = Some(watch);
-    let Some(elect_within) = workload.cluster.elect_within else { return Ok(()) };
+    let Some(elect_within) = shared.plan.elect_within else { return Ok(()) };
     let leaders = shared.targets.leaders();
     // A slow node may not have joined the election yet.
-    let within = elect_within.max(workload.cluster.ready_within);
+    let within = elect_within.max(shared.ready_within);
     let began = Instant::now();
-    let time_limit = CpuAwareTimeout::new(within, shared, &workload.cluster.nodes);
-    let election = CpuAwareTimeout::new(elect_within, shared, &workload.cluster.nodes);
+    let time_limit = CpuAwareTimeout::new(within, shared, &shared.plan.ids);
+    let election = CpuAwareTimeout::new(elect_within, shared, &shared.plan.ids);
     while leaders.leader().is_none() {
         if let Some(failure) = early_exit(shared, &system.events, Duration::ZERO) {
             return Err(SetupError::System(failure));

@@ -9,7 +9,6 @@ use super::context::RunContext;
 use super::settle::delivered;
 use super::time_limit::CpuAwareTimeout;
 use crate::load::LoadSpeed;
-use crate::workload::Workload;
 
 /// How often deliveries are counted.
 const POLL: Duration = Duration::from_millis(5);
@@ -21,19 +20,19 @@ const SHOWN_WITHIN: Duration = Duration::from_secs(5);
 /// Waits for delivery of the first messages, up to [`SHOWN_WITHIN`]. The load must have started at `epoch`.
 /// Returns how long the load was paused.
 pub(super) fn wait(
-    workload: &Workload,
     shared: &RunContext,
+    own_messages: bool,
     (epoch, speed): (Instant, &LoadSpeed),
     is_cut_short: &dyn Fn() -> bool,
 ) -> Duration {
     let typed = || shared.targets.acked() + shared.targets.unknown();
-    while typed() < u64::from(workload.load.clients) && epoch.elapsed() < TYPED_WITHIN && !is_cut_short() {
+    while typed() < u64::from(shared.clients) && epoch.elapsed() < TYPED_WITHIN && !is_cut_short() {
         std::thread::sleep(POLL);
     }
     speed.set(0.0);
     let stopped = Instant::now();
-    let time_limit = CpuAwareTimeout::new(SHOWN_WITHIN, shared, &workload.cluster.nodes);
-    while delivered(workload, shared).missing > 0 && !time_limit.is_over() && !is_cut_short() {
+    let time_limit = CpuAwareTimeout::new(SHOWN_WITHIN, shared, &shared.plan.ids);
+    while delivered(shared, own_messages).missing > 0 && !time_limit.is_over() && !is_cut_short() {
         std::thread::sleep(POLL);
     }
     speed.set(1.0);

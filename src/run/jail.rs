@@ -1,4 +1,4 @@
-//! The isolation of each node, from the workload and from what this machine supports.
+//! The isolation of each node, from its plan and from what this machine supports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -8,82 +8,62 @@ use std::path::{Path, PathBuf};
 
 use super::folder::Folder;
 use super::options::Options;
-use crate::fault::CLIENTS;
+use super::plan::ProcessPlan;
 use crate::machine::Namespace;
 use crate::sandbox::{self, Host, HostConfig, Jail, Program};
-use crate::workload::Workload;
 
 /// Commands that build a program before they start it. With private files every node would build it again.
 const BUILD_TOOLS: [&str; 9] = ["bazel", "cargo", "dotnet", "go", "gradle", "gradlew", "make", "mvn", "mvnw"];
 
-/// A node to be isolated.
-pub struct NodeToIsolate<'a> {
-    /// Index among the cluster's nodes; the one after the last for a client program.
-    pub place: usize,
-    /// Its own directory, which must exist.
-    pub dir: &'a Path,
-    /// Its working directory.
-    pub cwd: &'a Path,
-    /// Its command line.
-    pub argv: &'a [String],
+/// The restrictions of a process, whose directory must exist. Adds the variables for its temporary files and its home to `env`.
+pub fn jail(
+    process: &ProcessPlan,
+    options: &Options,
+    folder: &Folder,
+    env: &mut BTreeMap<String, String>,
+) -> io::Result<Jail> {
+    let limits = process.confinement.limits;
+    let Some(isolation) =
+        options.isolation.as_ref().filter(|isolation| isolation.landlock || isolation.rooms)
+    else {
+        return Ok(Jail { limits, ..Jail::default() });
+    };
+    let mut hidden = hidden(process, folder)?;
+    hidden.extend(options.hidden.iter().filter_map(|path| path.canonicalize().ok()));
+    let program = Program {
+        argv: &process.argv,
+        env: &env.values().map(String::as_str).collect::<Vec<_>>(),
+        dir: &process.dir,
+        cwd: &process.cwd,
+        temporary: &machine(process, folder)?,
+        shared: &process.confinement.shared,
+        hidden: &hidden,
+        number: process.confinement.number,
+        limits,
+    };
+    let (jail, temporary) = program.confine(isolation)?;
+    env.entry("TMPDIR".to_owned()).or_insert_with(|| temporary.display().to_string());
+    if isolation.user {
+        // It has no access to the home of the harness's user.
+        let home = process.dir.canonicalize()?.display().to_string();
+        env.entry("HOME".to_owned()).or_insert(home);
+    }
+    Ok(jail)
 }
 
-impl NodeToIsolate<'_> {
-    /// The node's restrictions. Adds the variables for its temporary files and its home to `env`.
-    pub fn jail(
-        &self,
-        workload: &Workload,
-        options: &Options,
-        folder: &Folder,
-        env: &mut BTreeMap<String, String>,
-    ) -> io::Result<Jail> {
-        let limits = workload.cluster.limits;
-        let Some(isolation) =
-            options.isolation.as_ref().filter(|isolation| isolation.landlock || isolation.rooms)
-        else {
-            return Ok(Jail { limits, ..Jail::default() });
-        };
-        let mut hidden = hidden(workload, folder, self.dir)?;
-        hidden.extend(options.hidden.iter().filter_map(|path| path.canonicalize().ok()));
-        let program = Program {
-            argv: self.argv,
-            env: &env.values().map(String::as_str).collect::<Vec<_>>(),
-            dir: self.dir,
-            cwd: self.cwd,
-            temporary: &self.machine(workload, folder)?,
-            shared: &workload.cluster.shared,
-            hidden: &hidden,
-            number: self.place,
-            limits,
-        };
-        let (jail, temporary) = program.confine(isolation)?;
-        env.entry("TMPDIR".to_owned()).or_insert_with(|| temporary.display().to_string());
-        if isolation.user {
-            // It has no access to the home of the harness's user.
-            let home = self.dir.canonicalize()?.display().to_string();
-            env.entry("HOME".to_owned()).or_insert(home);
-        }
-        Ok(jail)
-    }
+/// The folder for the private system files of a process, next to its own directory; created if missing.
+fn machine(process: &ProcessPlan, folder: &Folder) -> io::Result<PathBuf> {
+    let own = folder.nodes().join(format!("{}.host", process.id));
+    std::fs::create_dir_all(&own)?;
+    own.canonicalize()
+}
 
-    fn name<'w>(&self, workload: &'w Workload) -> &'w str {
-        workload.cluster.nodes.get(self.place).map_or(CLIENTS, String::as_str)
-    }
-
-    /// The folder for the private system files of the node, next to its own directory; created if missing.
-    fn machine(&self, workload: &Workload, folder: &Folder) -> io::Result<PathBuf> {
-        let own = folder.nodes().join(format!("{}.host", self.name(workload)));
-        std::fs::create_dir_all(&own)?;
-        own.canonicalize()
-    }
-
-    /// Folders that the node needs but that are not its own.
-    fn near(&self, workload: &Workload) -> Vec<PathBuf> {
-        let named = self.argv.iter().map(Path::new).filter(|word| word.is_absolute());
-        let near = named.chain([workload.file.as_path()]).filter_map(|path| path.canonicalize().ok());
-        let folder = |path: PathBuf| if path.is_dir() { path } else { path.with_file_name("") };
-        near.map(folder).chain(workload.cluster.cwd.clone()).collect()
-    }
+/// Folders that a process needs but that are not its own.
+fn near(ProcessPlan { argv, confinement, .. }: &ProcessPlan) -> Vec<PathBuf> {
+    let named = argv.iter().map(Path::new).filter(|word| word.is_absolute());
+    let near = named.chain([confinement.source.as_path()]).filter_map(|path| path.canonicalize().ok());
+    let folder = |path: PathBuf| if path.is_dir() { path } else { path.with_file_name("") };
+    near.map(folder).chain(confinement.common_cwd.clone()).collect()
 }
 
 /// The mount namespaces and private files of nodes that have their own networks. Dropping it removes all but the
@@ -108,12 +88,12 @@ impl Hosts {
     /// node runs without.
     pub fn add(
         &mut self,
-        node: &NodeToIsolate<'_>,
-        (workload, folder): (&Workload, &Folder),
+        node: &ProcessPlan,
+        folder: &Folder,
         (inside, names): (&Namespace, &[(String, Ipv4Addr)]),
         jail: &mut Jail,
     ) -> io::Result<()> {
-        let machine = node.machine(workload, folder)?;
+        let machine = machine(node, folder)?;
         let mut hosts =
             std::fs::read_to_string("/etc/hosts").unwrap_or_else(|_| "127.0.0.1 localhost\n".into());
         hosts.extend(names.iter().map(|(name, address)| format!("\n{address} {name}")));
@@ -121,24 +101,24 @@ impl Hosts {
         // The node may be another user.
         std::fs::set_permissions(machine.join("hosts"), std::fs::Permissions::from_mode(0o644))?;
         let mut home = HostConfig {
-            name: node.name(workload).to_owned(),
+            name: node.id.clone(),
             places: vec![(machine.join("hosts"), "/etc/hosts".into())],
             folder: machine.clone(),
             ..HostConfig::default()
         };
         if jail.room.is_none() {
             let dir = node.dir.canonicalize()?;
-            home.needed = node.near(workload);
+            home.needed = near(node);
             home.own = self.own(node, &home.needed);
-            home.hidden = hidden(workload, folder, &dir)?;
+            home.hidden = hidden(node, folder)?;
             // Holds the user's desktop service sockets.
             home.hidden.push(format!("/run/user/{}", nix::unistd::geteuid()).into());
-            let real = [&dir].into_iter().chain(&workload.cluster.shared);
+            let real = [&dir].into_iter().chain(&node.confinement.shared);
             home.places.extend(real.map(|dir| (dir.clone(), dir.clone())));
             jail.own = vec![dir, machine.clone()];
         } else {
             home.reads_only = true;
-            let real = jail.own.iter().chain(&workload.cluster.shared);
+            let real = jail.own.iter().chain(&node.confinement.shared);
             home.places.extend(real.map(|dir| (dir.clone(), dir.clone())));
         }
         match inside.run(|| Host::make(&home)) {
@@ -172,7 +152,7 @@ impl Hosts {
     }
 
     /// Determined for the first node only: all are started in the same way.
-    fn own(&mut self, node: &NodeToIsolate<'_>, near: &[PathBuf]) -> Vec<PathBuf> {
+    fn own(&mut self, node: &ProcessPlan, near: &[PathBuf]) -> Vec<PathBuf> {
         let find = || {
             let program = node.argv.first().and_then(|program| Path::new(program).file_name()?.to_str());
             if let Some(builder) = program.filter(|program| BUILD_TOOLS.contains(program)) {
@@ -190,7 +170,7 @@ impl Hosts {
     }
 
     /// Notes for the report about shared files: sentences without a full stop.
-    pub fn notes(&self, workload: &Workload) -> Vec<String> {
+    pub fn notes(&self, shared: &[PathBuf]) -> Vec<String> {
         let list = |folders: &mut dyn Iterator<Item = &PathBuf>| {
             folders.map(|folder| folder.display().to_string()).collect::<Vec<_>>().join(", ")
         };
@@ -207,8 +187,8 @@ impl Hosts {
                 "nodes that lock or watch files of {lockable} (flock, inotify) can notice each other: only root can prevent that here"
             ));
         }
-        if !workload.cluster.shared.is_empty() {
-            let shared = list(&mut workload.cluster.shared.iter());
+        if !shared.is_empty() {
+            let shared = list(&mut shared.iter());
             notes.push(format!("the nodes shared {shared}, as the workload says"));
         }
         notes
@@ -225,15 +205,12 @@ impl Drop for Hosts {
 }
 
 /// Paths that a node must not see: the run's folder, and the directories of other nodes.
-fn hidden(workload: &Workload, folder: &Folder, dir: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut hidden = vec![folder.root().canonicalize()?];
-    if let Some(parent) = &workload.cluster.dir {
-        let dir = dir.canonicalize()?;
-        for other in workload.cluster.nodes.iter().map(|id| parent.join(id)) {
-            // Only existing folders can be hidden.
-            std::fs::create_dir_all(&other)?;
-            hidden.extend(Some(other.canonicalize()?).filter(|other| *other != dir));
-        }
+fn hidden(process: &ProcessPlan, folder: &Folder) -> io::Result<Vec<PathBuf>> {
+    let (mut hidden, dir) = (vec![folder.root().canonicalize()?], process.dir.canonicalize()?);
+    for other in &process.confinement.outside {
+        // Only existing folders can be hidden.
+        std::fs::create_dir_all(other)?;
+        hidden.extend(Some(other.canonicalize()?).filter(|other| *other != dir));
     }
     Ok(hidden)
 }

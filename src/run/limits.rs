@@ -16,7 +16,6 @@ use crate::history::nemesis::Event;
 use crate::report::results::Failure;
 use crate::sandbox::walk::{Unlinked, size, unlinked};
 use crate::sandbox::{Limits, Refusals};
-use crate::workload::Workload;
 
 const POLL: Duration = Duration::from_millis(50);
 /// Process checks and file scans may each take at most 1 / this of the time: on a busy machine, finding a node's
@@ -43,18 +42,19 @@ impl Drop for LimitWatch {
 
 impl LimitWatch {
     /// Starts the thread; `None` if there are no limits.
-    pub fn start(shared: &Arc<RunContext>, workload: &Workload) -> io::Result<Option<Self>> {
-        let limits = workload.cluster.limits;
-        if limits.memory.is_none() && limits.processes.is_none() && limits.disk.is_none() {
+    pub fn start(shared: &Arc<RunContext>) -> io::Result<Option<Self>> {
+        let processes = || shared.plan.nodes.iter().map(|node| &node.process);
+        let is_watched = |limits: Limits| limits.memory.or(limits.processes).or(limits.disk).is_some();
+        if !processes().any(|process| is_watched(process.confinement.limits)) {
             return Ok(None);
         }
         let over = Arc::new(AtomicBool::new(false));
-        let nodes: BTreeMap<String, NodeUsage> =
-            workload.cluster.nodes.iter().map(|node| (node.clone(), NodeUsage::default())).collect();
+        let usage = |limits| NodeUsage { limits, ..NodeUsage::default() };
+        let nodes =
+            processes().map(|process| (process.id.clone(), usage(process.confinement.limits))).collect();
         let (shared, done) = (Arc::clone(shared), Arc::clone(&over));
-        let thread = std::thread::Builder::new()
-            .name("limits".into())
-            .spawn(move || watch(&shared, &limits, nodes, &done))?;
+        let thread =
+            std::thread::Builder::new().name("limits".into()).spawn(move || watch(&shared, nodes, &done))?;
         Ok(Some(LimitWatch { over, thread: Some(thread) }))
     }
 
@@ -73,18 +73,14 @@ impl LimitWatch {
 /// The state of a node between two checks.
 #[derive(Default)]
 struct NodeUsage {
+    limits: Limits,
     /// What the kernel had refused at the last check. The counters continue when the node is restarted.
     refused: Refusals,
     /// When to scan its directory and its open files again.
     files_at: Option<Instant>,
 }
 
-fn watch(
-    shared: &RunContext,
-    limits: &Limits,
-    mut nodes: BTreeMap<String, NodeUsage>,
-    done: &AtomicBool,
-) -> Vec<Failure> {
+fn watch(shared: &RunContext, mut nodes: BTreeMap<String, NodeUsage>, done: &AtomicBool) -> Vec<Failure> {
     let (mut failures, mut reported, mut ended) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     loop {
         // One more check after the end, for what was refused since the previous one.
@@ -95,7 +91,7 @@ fn watch(
             if last {
                 watched.files_at = None;
             }
-            let Some(limit) = exceeded(shared, node, limits, watched) else { continue };
+            let Some(limit) = exceeded(shared, node, watched) else { continue };
             // The process may have ended without the cluster having noticed yet.
             let Some(pid) = pid.filter(|pid| ended.insert(*pid)) else { continue };
             shared.recorder.nemesis(Some(node), &Event::Limit { pid, limit: limit.clone() });
@@ -133,7 +129,8 @@ pub fn add_file_size_failures(history: &mut History, limits: &Limits, failures: 
 }
 
 /// The limit that a node exceeds, such as `memory 512 MiB exceeded (631 MiB)`.
-fn exceeded(shared: &RunContext, node: &str, limits: &Limits, watched: &mut NodeUsage) -> Option<String> {
+fn exceeded(shared: &RunContext, node: &str, watched: &mut NodeUsage) -> Option<String> {
+    let limits = watched.limits;
     let pids = shared.cluster.program_pids(node);
     let refused = shared.cluster.refusals(node);
     let before = std::mem::replace(&mut watched.refused, refused);

@@ -7,13 +7,13 @@ use std::time::{Instant, SystemTime};
 
 use tracer::{Loss, LostFile, LostName, Traced, Tracer};
 
+use super::plan::{ClusterPlan, NodePlan};
 use crate::cluster::NodeSpec;
 use crate::fault::files::{Damage, Root};
-use crate::history::machine::{Harm, LostBytes, Seen};
+use crate::history::machine::{LostBytes, Seen};
 use crate::history::sent::word_of;
 use crate::load::WrittenValues;
 use crate::sandbox;
-use crate::workload::Workload;
 
 /// The most files, and the most changes of names, that the evidence of a power loss lists.
 const MAX_LISTED: usize = 100;
@@ -39,20 +39,22 @@ pub struct NodeMachines {
 }
 
 impl NodeMachines {
-    /// Gives the nodes among `specs` the tracers that the workload's faults need.
+    /// Gives `specs`, one for each of `nodes`, the tracers that their faults need.
     ///
     /// # Errors
     /// Why processes cannot be traced here.
-    pub fn prepare(workload: &Workload, specs: &mut [NodeSpec]) -> Result<Self, String> {
-        let traced = Some(workload.traced).filter(|traced| *traced != Traced::default());
-        if let Some(traced) = traced {
+    pub fn prepare(nodes: &[NodePlan], specs: &mut [NodeSpec]) -> Result<Self, String> {
+        let mut needed: Vec<Traced> = nodes.iter().filter_map(|node| node.traced).collect();
+        needed.dedup();
+        for traced in needed {
             let faults = if traced.disk { "`power-loss` and `disk` need" } else { "`clock` needs" };
             tracer::probe(traced)
                 .map_err(|why| format!("{faults} to trace the nodes, which is not possible here: {why}"))?;
         }
         let mut machines = BTreeMap::new();
-        for spec in specs.iter_mut().filter(|spec| workload.cluster.nodes.contains(&spec.id)) {
-            let start = |traced| Tracer::start(&spec.id, traced, workload.cluster.shared.clone());
+        for (node, spec) in nodes.iter().zip(specs) {
+            let (traced, confinement) = (node.traced, &node.process.confinement);
+            let start = |traced| Tracer::start(&spec.id, traced, confinement.shared.clone());
             let tracer = traced.map(start).transpose();
             let tracer = tracer
                 .map_err(|error| format!("the tracer of {} did not start: {error}", spec.id))?
@@ -61,7 +63,7 @@ impl NodeMachines {
             let dir = spec.jail.own.first().unwrap_or(&spec.cwd);
             let dir = dir.canonicalize().unwrap_or_else(|_| dir.clone());
             // A working directory for all nodes is the user's, unless each writes to a private copy of it.
-            let is_own = !spec.jail.own.is_empty() || workload.cluster.cwd.is_none();
+            let is_own = !spec.jail.own.is_empty() || confinement.common_cwd.is_none();
             let private = spec.jail.own.iter().skip(1).map(|host| (sandbox::private_files(host), "/".into()));
             let roots = is_own.then(|| (dir.clone(), PathBuf::new())).into_iter().chain(private).collect();
             machines.insert(spec.id.clone(), Machine { dir, roots, tracer });
@@ -155,10 +157,8 @@ impl NodeMachines {
 }
 
 /// A note for the report, if a power loss cannot be a whole reboot.
-pub fn note_on_reboots(workload: &Workload, specs: &[NodeSpec]) -> Option<String> {
-    let loses_power = workload.faults.iter().any(|fault| Harm::of(fault.f) == Some(Harm::LosesUnsynced));
-    let is_shared = |spec: &NodeSpec| workload.cluster.nodes.contains(&spec.id) && !spec.jail.is_alone();
-    (loses_power && specs.iter().any(is_shared)).then(|| {
+pub fn note_on_reboots(plan: &ClusterPlan, specs: &[NodeSpec]) -> Option<String> {
+    (plan.loses_power && specs.iter().any(|spec| !spec.jail.is_alone())).then(|| {
         "the nodes had no namespaces of their own, so their `boot_id`, System V objects and message queues outlasted a power loss"
             .to_owned()
     })

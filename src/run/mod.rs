@@ -1,7 +1,8 @@
-//! One run, start to end: setup, main, heal, settle, check, report, clean up.
+//! One run, start to end: set up, main, heal, settle, shut down, check, report.
 
 mod bring_up;
 pub mod bypass;
+mod conclude;
 pub mod context;
 mod elect;
 pub mod engine;
@@ -17,6 +18,10 @@ mod node_data;
 pub mod options;
 pub mod order;
 mod outages;
+mod outcome;
+mod phases;
+pub mod plan;
+mod processes;
 pub mod programs;
 pub mod provision;
 mod requests;

@@ -3,18 +3,12 @@
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use super::folder::Folder;
-use crate::workload::Workload;
-
 /// The directories to remove if the run passes.
 pub(super) struct Disposable(Vec<PathBuf>);
 
 impl Disposable {
     /// Must be called before the nodes are set up: a directory that exists already is the user's, and is always kept.
-    pub fn find(workload: &Workload, folder: &Folder) -> Self {
-        let cluster = &workload.cluster;
-        let parent = cluster.dir.clone().unwrap_or_else(|| folder.nodes());
-        let directories = cluster.nodes.iter().filter(|_| cluster.discards_data).map(|id| parent.join(id));
+    pub fn find(directories: impl Iterator<Item = PathBuf>) -> Self {
         let is_new =
             |path: &PathBuf| path.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound);
         Self(directories.filter(is_new).collect())

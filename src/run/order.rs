@@ -15,14 +15,12 @@ use std::time::{Duration, Instant};
 use super::context::RunContext;
 use super::time_limit::CpuAwareTimeout;
 use crate::cluster::NodeState;
-use crate::workload::Workload;
 
 /// Minimum time between restarts of a node whose peers are not ready.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts nodes, and remembers which others were listening at that time.
 pub struct StartOrder<'a> {
-    workload: &'a Workload,
     shared: &'a Arc<RunContext>,
     /// The indexes of the nodes that have never been started.
     due: VecDeque<usize>,
@@ -57,11 +55,10 @@ pub enum RestartPolicy {
 
 impl<'a> StartOrder<'a> {
     /// Nothing is started yet.
-    pub fn new(workload: &'a Workload, shared: &'a Arc<RunContext>) -> Self {
-        let ids = &workload.cluster.nodes;
-        let mut due: Vec<usize> = (0..ids.len()).collect();
-        due.sort_by_key(|place| workload.cluster.leader.as_ref() != Some(&ids[*place]));
-        Self { workload, shared, due: due.into(), starting: None, hurries: false, starts: BTreeMap::new() }
+    pub fn new(shared: &'a Arc<RunContext>) -> Self {
+        let mut due: Vec<usize> = (0..shared.plan.ids.len()).collect();
+        due.sort_by_key(|place| shared.plan.leader != Some(*place));
+        Self { shared, due: due.into(), starting: None, hurries: false, starts: BTreeMap::new() }
     }
 
     /// The index of the next node to start for the first time; `None` while the previous one does not listen yet, and
@@ -78,8 +75,8 @@ impl<'a> StartOrder<'a> {
             let _ = self.shared.network.node_answered(node);
         }
         let place = self.due.pop_front()?;
-        let ids = &self.workload.cluster.nodes;
-        let time_limit = CpuAwareTimeout::new(self.workload.cluster.ready_within / 4, self.shared, ids);
+        let ids = &self.shared.plan.ids;
+        let time_limit = CpuAwareTimeout::new(self.shared.ready_within / 4, self.shared, ids);
         self.starting = Some((&ids[place], time_limit));
         Some(place)
     }
@@ -91,11 +88,11 @@ impl<'a> StartOrder<'a> {
 
     /// Starts `node` and returns its pid.
     pub fn start(&mut self, node: &str) -> Result<u32, String> {
-        let cluster = &self.workload.cluster;
-        let first = || CpuAwareTimeout::new(cluster.ready_within, self.shared, &cluster.nodes);
+        let ids = &self.shared.plan.ids;
+        let first = || CpuAwareTimeout::new(self.shared.ready_within, self.shared, ids);
         let start = Start {
             at: Instant::now(),
-            listening: listening(self.shared, &cluster.nodes),
+            listening: listening(self.shared, ids),
             sent: self.sent(node),
             patience: self.starts.remove(node).map_or_else(first, |start| start.patience),
         };
@@ -106,13 +103,13 @@ impl<'a> StartOrder<'a> {
     /// How much `node` has sent the others: connections, and bytes of datagrams. It only grows.
     fn sent(&self, node: &str) -> u64 {
         let counters = |other: &String| self.shared.network.counters(node, other).unwrap_or_default();
-        let sent = self.workload.cluster.nodes.iter().map(counters);
+        let sent = self.shared.plan.ids.iter().map(counters);
         sent.map(|counters| counters.connections + counters.bytes).sum()
     }
 
     /// Whether to restart `node`, which has exited and printed `log` last.
     pub fn again(&self, node: &str, log: &[String]) -> RestartPolicy {
-        let nodes = &self.workload.cluster.nodes;
+        let nodes = &self.shared.plan.ids;
         // A node behind the router has had no message that could depend on another.
         let start = self.starts.get(node).filter(|_| self.shared.routing.is_none());
         let Some(start) = start else { return RestartPolicy::Never };

@@ -8,20 +8,20 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 use crate::load::{ManualClient, Plan, Targets};
-use crate::workload::{ScheduledRequest, Workload};
+use crate::workload::ScheduledRequest;
 
 /// Spawns a task per request. Requests to one node share a client and are sent sequentially.
 pub(super) fn start(
-    workload: &Workload,
+    requests: &[ScheduledRequest],
+    nodes: &[String],
     (targets, plan): (&Arc<Targets>, &Plan),
     epoch: Instant,
     runtime: &Runtime,
 ) -> JoinSet<()> {
-    let nodes = &workload.cluster.nodes;
     let clients = (0..nodes.len()).filter_map(|place| ManualClient::new(targets, plan, place));
     let clients: Arc<[Mutex<ManualClient>]> = clients.map(Mutex::new).collect();
     let mut tasks = JoinSet::new();
-    for ScheduledRequest { at, node, request } in workload.requests.iter().cloned() {
+    for ScheduledRequest { at, node, request } in requests.iter().cloned() {
         let (targets, clients) = (Arc::clone(targets), Arc::clone(&clients));
         let named = nodes.iter().position(|id| *id == node);
         let send = async move {

@@ -13,7 +13,7 @@ use crate::network::Network;
 use crate::network::router::{Journal, Slip};
 use crate::report::results::Failure;
 use crate::traffic::TrafficLog;
-use crate::workload::Workload;
+use crate::workload::MaelstromSpec;
 
 /// How many of a node's last log lines a slip shows.
 const LOG_LINES: usize = 5;
@@ -32,28 +32,24 @@ pub struct Routing {
 impl Routing {
     /// `None`: the nodes speak another protocol. `epoch`: the start of the history.
     pub(super) fn new(
-        workload: &Workload,
+        spec: Option<&MaelstromSpec>,
+        ids: &[String],
+        cuts_links: bool,
         network: &Network,
         folder: &Folder,
         epoch: Instant,
     ) -> std::io::Result<Option<Self>> {
-        let Some((spec, router)) = workload.client.maelstrom.as_ref().zip(network.router()) else {
+        let Some((spec, router)) = spec.zip(network.router()) else {
             return Ok(None);
         };
         if !spec.log.is_empty() {
             router.record_in(Journal::create(&folder.journal(), &spec.log, epoch)?);
         }
         Ok(Some(Self {
-            nodes: RoutedNodes::new(
-                router,
-                &workload.cluster.nodes,
-                spec.dialect,
-                spec.topology,
-                spec.zero_is_null,
-            ),
+            nodes: RoutedNodes::new(router, ids, spec.dialect, spec.topology, spec.zero_is_null),
             all_up: OnceCell::new(),
             goals: spec.goals,
-            cuts_links: !workload.faults.is_empty(),
+            cuts_links,
         }))
     }
 

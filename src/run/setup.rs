@@ -1,35 +1,28 @@
-//! Starting the system of a workload: ports, links, processes, readiness.
+//! Starting the system of a workload: ports and links, then the plan, and from it processes and readiness.
 
-use std::collections::BTreeMap;
-use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::mpsc::{self, Sender};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use super::bring_up::{StartedNodes, bring_up};
 use super::context::{Readiness, RunContext};
-use super::elect;
 use super::folder::Folder;
-use super::jail::{Hosts, NodeToIsolate};
 use super::limits::LimitWatch;
-use super::machines::NodeMachines;
 use super::messages::MessageLog;
 use super::options::Options;
 use super::outages::Outages;
+use super::plan::{Addresses, ClusterPlan, SHARED_HOST, all_ports, directories};
+use super::processes::{self, Nodes, Surroundings};
 use super::routed::Routing;
 use super::suspended::SuspensionWatch;
-use super::system::{Events, WARDEN_LOST, exit_of, note_error};
 pub use super::system::{SetupError, System};
-use super::{programs, provision, starved, steps};
+use super::{elect, programs, starved};
 use crate::client::program::Programs;
 use crate::client::{Address, Console, NodeRoute, Protocol, Transport};
-use crate::cluster::console::Console as Listen;
+use crate::cluster::files;
 use crate::cluster::ports::{self, PortBlock};
-use crate::cluster::{Cluster, Forbidden, Launch, NodeEvent, NodeSpec, UNBUFFERED, files};
 use crate::fault::CLIENTS;
-use crate::fault::world::Message;
 use crate::history::nemesis::{Event, Run};
 use crate::history::recorder::Recorder;
 use crate::history::{Contract, Phase};
@@ -39,10 +32,7 @@ use crate::network::{self, Addressing, Endpoint, LinkProblem, Network};
 use crate::report::progress::{Progress, RunEvent};
 use crate::report::results::Failure;
 use crate::traffic::TrafficLog;
-use crate::workload::{ClientSpec, NodeFacts, PeerFacts, TemplateError, Workload, render_node, render_setup};
-
-/// The address on which nodes listen that have no network of their own.
-const SHARED_HOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
+use crate::workload::{ClientSpec, Workload};
 
 /// Starts the system. On failure, all started processes have been ended.
 ///
@@ -77,7 +67,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     };
     let attempt = |addressing| {
         let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
-        let StartedNodes { nodes, notes: brought_up } = match bring_up(workload, options, &system) {
+        let StartedNodes { nodes, notes: brought_up } = match bring_up(options, &system) {
             Ok(up) => up,
             // If a node was stopped by a limit, that is why it did not become ready.
             Err(mut error) => {
@@ -101,7 +91,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     };
     let watched = |mut system| {
         programs::start(&system, options).map_err(SetupError::System)?;
-        elect::watch(workload, options, &mut system).map(|()| system)
+        elect::watch(options, &mut system).map(|()| system)
     };
     let system = attempt(Addressing::default())?;
     let conflict = |trouble: &LinkProblem| matches!(trouble, LinkProblem::WildcardConflict { .. });
@@ -185,34 +175,33 @@ fn assemble(
     let network_options =
         network::Options { seed: workload.seed, machines, addressing, routed, ..network::Options::default() };
     let network = Network::start(&endpoints, &network_options).map_err(SetupError::harness)?;
-    let plan = Plan::new(&workload.load, workload.seed, ids.len());
-    let plan = Arc::new(plan.with_status_probes(workload.client.probe.is_some()));
-    let around = programs::Surroundings {
-        options,
-        folder,
-        network: &network,
+    let load = Plan::new(&workload.load, workload.seed, ids.len());
+    let load = Arc::new(load.with_status_probes(workload.client.probe.is_some()));
+    // A command may name one by a relative path, which is made absolute only if it exists.
+    directories(workload, folder).iter().try_for_each(std::fs::create_dir_all).map_err(SetupError::Folder)?;
+    let addresses = Addresses {
         ports: ports.ports().collect(),
-        plan: &plan,
-        runtime: runtime.handle(),
-        epoch: recorder.clock(),
+        hosts: ids.iter().filter_map(|id| Some((id.clone(), network.machine(id)?.address))).collect(),
+        link: &|from, to, port| network.address(from, to, port).map_err(|error| error.to_string()),
     };
-    let programs = programs::prepare(workload, &around)?;
-    let routing = Routing::new(workload, &network, folder, recorder.clock()).map_err(SetupError::Folder)?;
-    let targets = targets(workload, &ports, (&network, programs.as_ref(), routing.as_ref()), recorder)?;
+    let plan = ClusterPlan::resolve(workload, folder, &addresses).map_err(SetupError::harness)?;
+    let around =
+        Surroundings { name: &workload.name, plan: &plan, options, folder, network: &network, recorder };
+    let protocol = protocol(workload)?;
+    let programs = programs::prepare(&around, (&protocol, &load), runtime.handle())?;
+    let (maelstrom, has_faults) = (workload.client.maelstrom.as_ref(), !workload.faults.is_empty());
+    let routing = Routing::new(maelstrom, ids, has_faults, &network, folder, recorder.clock());
+    let routing = routing.map_err(SetupError::Folder)?;
+    let targets = targets(&workload.client, protocol, &around, &ports, (programs.as_ref(), routing.as_ref()));
     let main = workload.load.duration;
     let progress = Progress::new(options.progress, counters(targets.live()), main, recorder.clock());
     progress.event(&RunEvent::Phase(Phase::Setup));
-    let (mut specs, hosts) = specs(workload, options, folder, &ports, &network, &targets)?;
-    let node_machines = NodeMachines::prepare(workload, &mut specs).map_err(SetupError::harness)?;
-    let mut notes = hosts.notes(workload);
-    notes.extend(super::machines::note_on_reboots(workload, &specs));
     let (outbox, events) = mpsc::channel();
-    let launch = Launch { run_id: workload.name.clone(), epoch: recorder.clock(), program: None };
-    let cluster = Cluster::launch(launch, specs, outbox).map_err(SetupError::harness)?;
-    forbid_in_logs(workload, &cluster, recorder);
+    let Nodes { cluster, machines, hosts, notes } = processes::prepare(&around, &targets, outbox)?;
     let shared = Arc::new(RunContext {
+        plan,
         cluster,
-        machines: node_machines,
+        machines,
         hosts,
         programs,
         routing,
@@ -231,13 +220,13 @@ fn assemble(
     });
     let messages = MessageLog::start(&shared, &folder.messages()).map_err(SetupError::Folder)?;
     let waits = runtime.spawn(starved::watch(Arc::clone(&shared), ids.clone()));
-    let limits = LimitWatch::start(&shared, workload).map_err(SetupError::harness)?;
+    let limits = LimitWatch::start(&shared).map_err(SetupError::harness)?;
     Ok(System {
         shared,
         events,
         runtime,
         nodes: Vec::new(),
-        plan,
+        plan: load,
         ports,
         watch: None,
         limits,
@@ -247,18 +236,6 @@ fn assemble(
         leaderless: None,
         notes,
     })
-}
-
-/// Has forbidden lines recorded by the threads that read the nodes' output, so that none is missed when the run ends.
-fn forbid_in_logs(workload: &Workload, cluster: &Cluster, recorder: &Arc<Recorder>) {
-    let patterns = &workload.cluster.forbid_in_log;
-    for id in workload.cluster.nodes.iter().filter(|_| !patterns.is_empty()) {
-        let (recorder, node) = (Arc::clone(recorder), id.clone());
-        let record = move |line| {
-            recorder.forbidden(&node, &line);
-        };
-        cluster.forbid_in_log(id, Forbidden { patterns: patterns.clone(), listener: Box::new(record) });
-    }
 }
 
 /// Checks the limit of open files: exceeding it during a run would look like a fault of the nodes.
@@ -348,12 +325,13 @@ fn counters(live: &Arc<Live>) -> crate::report::progress::Counters {
 }
 
 fn targets(
-    workload: &Workload,
+    client: &ClientSpec,
+    protocol: Arc<Protocol>,
+    around: &Surroundings<'_>,
     ports: &PortBlock,
-    (network, programs, routing): (&Network, Option<&Arc<Programs>>, Option<&Routing>),
-    recorder: &Arc<Recorder>,
-) -> Result<Arc<Targets>, SetupError> {
-    let protocol = protocol(workload)?;
+    (programs, routing): (Option<&Arc<Programs>>, Option<&Routing>),
+) -> Arc<Targets> {
+    let Surroundings { plan, network, recorder, .. } = *around;
     let way = |(place, (id, port)): (usize, (&String, u16))| {
         if let Some(programs) = programs.cloned() {
             return (id.clone(), NodeRoute::Program { programs, place, port });
@@ -372,197 +350,13 @@ fn targets(
         };
         (id.clone(), way)
     };
-    let list: Vec<_> = workload.cluster.nodes.iter().zip(ports.ports()).enumerate().map(way).collect();
-    let ClientSpec { timeout, max_in_flight, .. } = workload.client;
-    let targets = Targets::new(protocol, Arc::clone(recorder), &list, timeout, max_in_flight);
-    if workload.client.maelstrom.as_ref().is_some_and(|maelstrom| maelstrom.dialect.has_one_object()) {
+    let list: Vec<_> = plan.ids.iter().zip(ports.ports()).enumerate().map(way).collect();
+    let targets = Targets::new(protocol, Arc::clone(recorder), &list, client.timeout, client.max_in_flight);
+    if client.maelstrom.as_ref().is_some_and(|maelstrom| maelstrom.dialect.has_one_object()) {
         targets.written().omit_keys();
     }
-    let leader = workload.cluster.leader.as_ref();
-    if let Some(place) = leader.and_then(|leader| workload.cluster.nodes.iter().position(|id| id == leader)) {
+    if let Some(place) = plan.leader {
         targets.leaders().fix(place);
     }
-    Ok(targets)
-}
-
-/// The first port of a node, and its additional ones. A node behind the router has none.
-fn all_ports(workload: &Workload, first: u16) -> Vec<u16> {
-    if workload.client.maelstrom.is_some() {
-        return Vec::new();
-    }
-    let further = workload.cluster.ports.iter().map(|(_, offset)| first + offset);
-    [first].into_iter().chain(further).collect()
-}
-
-/// The additional ports by name, each mapped by `port`.
-fn named_ports<E>(
-    workload: &Workload,
-    first: u16,
-    port: impl Fn(u16) -> Result<u16, E>,
-) -> Result<BTreeMap<String, u16>, E> {
-    let ports = workload.cluster.ports.iter();
-    ports.map(|(name, offset)| Ok((name.clone(), port(first + offset)?))).collect()
-}
-
-fn specs(
-    workload: &Workload,
-    options: &Options,
-    folder: &Folder,
-    ports: &PortBlock,
-    network: &Network,
-    targets: &Targets,
-) -> Result<(Vec<NodeSpec>, Hosts), SetupError> {
-    let ids = &workload.cluster.nodes;
-    let parent = workload.cluster.dir.clone().unwrap_or_else(|| folder.nodes());
-    let names = ids.iter().filter_map(|id| Some((id.clone(), network.machine(id)?.address)));
-    let names: Vec<_> = names.collect();
-    let (mut specs, mut hosts) = (Vec::new(), Hosts::default());
-    for (place, (id, port)) in ids.iter().zip(ports.ports()).enumerate() {
-        let dir = parent.join(id);
-        let (mut peers, mut links) = (Vec::new(), Vec::new());
-        for (peer, peer_port) in ids.iter().zip(ports.ports()).filter(|(peer, _)| *peer != id) {
-            let address = |port| match network.router() {
-                Some(_) => Ok(SocketAddr::from((SHARED_HOST, 0))),
-                None => network.address(id, peer, port).map_err(SetupError::harness),
-            };
-            for port in all_ports(workload, peer_port) {
-                links.push(address(port)?);
-            }
-            let first = address(peer_port)?;
-            peers.push(PeerFacts {
-                id: peer.clone(),
-                host: first.ip().to_string(),
-                port: first.port(),
-                ports: named_ports(workload, peer_port, |port| address(port).map(|there| there.port()))?,
-            });
-        }
-        std::fs::create_dir_all(&dir).map_err(SetupError::Folder)?;
-        if let Some(source) = &workload.cluster.copy {
-            // The folder to copy may contain the results.
-            provision::copy(source, &dir, &[&options.results, &parent]).map_err(SetupError::harness)?;
-        }
-        let ports = named_ports(workload, port, Ok::<_, SetupError>)?;
-        let machine = network.machine(id);
-        let host = machine.map_or(SHARED_HOST, |machine| machine.address).to_string();
-        let facts = NodeFacts { host, port, ports, dir: dir.clone(), peers };
-        let rendered = render_node(workload, place, &facts).map_err(SetupError::harness)?;
-        let steps = workload.setup.iter().enumerate().filter(|(_, step)| step.node == place);
-        let steps = steps.map(|(number, step)| Ok((number, render_setup(workload, step, &facts)?)));
-        let steps: Vec<_> = steps
-            .collect::<Result<_, TemplateError>>()
-            .map_err(|error| SetupError::harness(error.message))?;
-        provision::write(&dir, &rendered.files).map_err(SetupError::harness)?;
-        let cwd = workload.cluster.cwd.clone().unwrap_or(dir.clone());
-        let mut env = rendered.env;
-        if network.router().is_some() {
-            // As under Maelstrom: unbuffered, Python would hide a missing flush, and mix up the lines of its threads.
-            env.entry(UNBUFFERED.to_owned()).or_default();
-        }
-        let isolated = NodeToIsolate { place, dir: &dir, cwd: &cwd, argv: &rendered.argv };
-        let mut jail = isolated.jail(workload, options, folder, &mut env).map_err(SetupError::Folder)?;
-        if let Some(machine) = machine {
-            jail.machine.extend(machine.inside.path());
-            hosts
-                .add(&isolated, (workload, folder), (&machine.inside, &names), &mut jail)
-                .map_err(SetupError::Folder)?;
-        }
-        let node = NodeSpec {
-            id: id.clone(),
-            argv: rendered.argv,
-            env,
-            cwd,
-            jail,
-            log_path: folder.nodes().join(format!("{id}.log")),
-            log_limit_bytes: workload.cluster.log_limit,
-            // In a private network it needs no guard.
-            ports: if machine.is_some() { Vec::new() } else { all_ports(workload, port) },
-            links,
-            tracer: None,
-            console: Some(match targets.console(place) {
-                Some(console) => Arc::new(ConsoleAdapter(Arc::clone(console))),
-                None => Arc::new(SilentInput::default()),
-            }),
-        };
-        specs.extend(steps.into_iter().map(|(number, argv)| NodeSpec {
-            id: steps::name(number),
-            argv,
-            log_path: folder.nodes().join(format!("setup-{}.log", number + 1)),
-            console: None,
-            ..node.clone()
-        }));
-        specs.push(node);
-    }
-    Ok((specs, hosts))
-}
-
-/// Adapts a client's console to the cluster's interface.
-#[derive(Debug)]
-struct ConsoleAdapter(Arc<Console>);
-
-impl Listen for ConsoleAdapter {
-    fn opened(&self, life: u64, input: io::PipeWriter) {
-        self.0.opened(life, input);
-    }
-
-    fn reads_lines(&self) -> bool {
-        true
-    }
-
-    fn printed(&self, life: u64, bytes: &[u8]) {
-        self.0.printed(life, bytes);
-    }
-
-    fn closed(&self, _life: u64) {}
-}
-
-/// A standard input that stays open without data. On EOF, a server that also reads commands would exit or spin.
-#[derive(Debug, Default)]
-struct SilentInput(Mutex<Option<io::PipeWriter>>);
-
-impl Listen for SilentInput {
-    fn opened(&self, _life: u64, input: io::PipeWriter) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(input);
-    }
-
-    fn reads_lines(&self) -> bool {
-        false
-    }
-
-    fn printed(&self, _life: u64, _bytes: &[u8]) {}
-
-    fn closed(&self, _life: u64) {}
-}
-
-/// Handles events until the cluster is dropped: forwards exits to the nemesis, records errors that nodes print, and
-/// counts connections that bypass links. `lost` is set when the warden is lost.
-pub(super) fn route(
-    events: Events,
-    nemesis: Sender<Message>,
-    shared: &RunContext,
-    lost: Arc<Mutex<Option<String>>>,
-) -> io::Result<()> {
-    // Must not hold `shared`: the events end when it is dropped.
-    let (bypasses, address_map) = (Arc::clone(&shared.bypasses), shared.network.address_map());
-    let recorder = Arc::clone(&shared.recorder);
-    let follow = move || {
-        for event in events {
-            match event {
-                NodeEvent::Exited { node, pid, status, log_tail, .. } => {
-                    // Fails once the nemesis has ended, when exits no longer matter.
-                    let _ = nemesis.send(Message::Exited(node, exit_of(pid, status, log_tail)));
-                }
-                NodeEvent::BypassesLink { node, address, datagrams } => {
-                    if let Some(reached) = address_map.bypassed_peer(&node, address, datagrams) {
-                        bypasses.add(&node, reached);
-                    }
-                }
-                NodeEvent::Logged { node, error } => note_error(&recorder, &node, &error),
-                NodeEvent::WardenLost { .. } => {
-                    let mut lost = lost.lock().unwrap_or_else(PoisonError::into_inner);
-                    lost.get_or_insert_with(|| WARDEN_LOST.to_owned());
-                }
-            }
-        }
-    };
-    std::thread::Builder::new().name("events".into()).spawn(follow).map(|_| ())
+    targets
 }

@@ -53,7 +53,7 @@ pub struct Stage<'a> {
     pub(super) subscribers: Option<&'a Subscribers>,
     pub(super) lost: &'a Mutex<Option<String>>,
     /// Searches the traffic, except in the settle phase, which does so itself.
-    pub(super) traffic: RefCell<JoinHandle<()>>,
+    pub(super) traffic: &'a RefCell<JoinHandle<()>>,
 }
 
 impl Stage<'_> {

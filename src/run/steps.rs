@@ -9,7 +9,6 @@ use super::system::{LOG_LINES, SetupError, System, WARDEN_LOST, note_error};
 use super::time_limit::CpuAwareTimeout;
 use crate::cluster::NodeEvent;
 use crate::report::results::Failure;
-use crate::workload::{Action, SetupStep, Workload};
 
 /// How often the run checks whether it was interrupted.
 const POLL: Duration = Duration::from_millis(20);
@@ -23,16 +22,17 @@ pub(super) fn name(number: usize) -> String {
 ///
 /// # Errors
 /// When a step fails or takes longer than `ready-within`, or a node exits meanwhile.
-pub fn carry_out(workload: &Workload, options: &Options, system: &System) -> Result<(), SetupError> {
-    for (number, step) in workload.setup.iter().enumerate() {
+pub fn carry_out(options: &Options, system: &System) -> Result<(), SetupError> {
+    let plan = &system.shared.plan;
+    for (number, step) in plan.setup.iter().enumerate() {
         let fail = |what: String| {
             let log = system.shared.cluster.log_tail(&name(number), LOG_LINES);
             SetupError::System(Failure { what, log, ..Failure::default() })
         };
-        let step = describe(workload, number, step);
+        let step = format!("step {} of the setup, `{}` at {},", number + 1, step.label, plan.ids[step.node]);
         system.shared.cluster.start(&name(number)).map_err(|error| fail(format!("{step}: {error}")))?;
-        let within = workload.cluster.ready_within;
-        let time_limit = CpuAwareTimeout::new(within, &system.shared, &workload.cluster.nodes);
+        let within = system.shared.ready_within;
+        let time_limit = CpuAwareTimeout::new(within, &system.shared, &plan.ids);
         while !options.interrupt.asked() {
             match system.events.recv_timeout(POLL) {
                 Ok(NodeEvent::Exited { node, status, .. }) if node == name(number) => match status.code {
@@ -47,7 +47,7 @@ pub fn carry_out(workload: &Workload, options: &Options, system: &System) -> Res
                 Ok(NodeEvent::BypassesLink { .. }) => {}
                 Err(_) if time_limit.is_over() => {
                     let within = humantime::format_duration(within);
-                    let longer = workload.cluster.longer_ready_within();
+                    let longer = &plan.longer_ready_within;
                     return Err(fail(format!(
                         "{step} had not ended after {within}; to give it longer, {longer}"
                     )));
@@ -57,13 +57,4 @@ pub fn carry_out(workload: &Workload, options: &Options, system: &System) -> Res
         }
     }
     Ok(())
-}
-
-/// For example "step 1 of the setup, `POST /join` at n1,".
-fn describe(workload: &Workload, number: usize, step: &SetupStep) -> String {
-    let what = match &step.action {
-        Action::Run(command) => command.clone(),
-        Action::Request { method, path, .. } => format!("{method} {path}"),
-    };
-    format!("step {} of the setup, `{what}` at {},", number + 1, workload.cluster.nodes[step.node])
 }

@@ -10,6 +10,7 @@ mod matrix;
 #[path = "../mutation/mod.rs"]
 mod mutation;
 mod plain;
+mod plan;
 mod properties;
 mod provision;
 mod rare;

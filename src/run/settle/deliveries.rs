@@ -2,16 +2,15 @@
 
 use super::timer::Observation;
 use crate::run::context::RunContext;
-use crate::workload::Workload;
 
 /// Compares what every node has delivered with all messages sent, including those of unknown outcome. If one of those
 /// was never sent, or a restarted node lost its messages, the wait ends by lack of progress.
-pub(in crate::run) fn delivered(workload: &Workload, shared: &RunContext) -> Observation {
+pub(in crate::run) fn delivered(shared: &RunContext, own_messages: bool) -> Observation {
     let sent = shared.targets.acked() + shared.targets.unknown();
-    let consoles = (0..workload.cluster.nodes.len()).filter_map(|place| shared.targets.console(place));
+    let consoles = (0..shared.plan.ids.len()).filter_map(|place| shared.targets.console(place));
     let delivered: Vec<u64> = consoles.map(|console| console.delivered().min(sent)).collect();
     // Each message is shown by every node, or by every one but its sender.
-    let showing = delivered.len() - usize::from(!workload.cluster.own_messages);
+    let showing = delivered.len() - usize::from(!own_messages);
     let passed_on = delivered.iter().sum();
     Observation { silent: 0, missing: (sent * showing as u64).saturating_sub(passed_on), passed_on }
 }

@@ -39,7 +39,9 @@ pub async fn settle(
         Replica::Answers => {
             answers::settle(&waiting, workload.load.kind, &plan.final_ops(&written_keys(shared, plan))).await
         }
-        Replica::Deliveries => waiting.until(POLL, async |_| delivered(workload, shared)).await,
+        Replica::Deliveries => {
+            waiting.until(POLL, async |_| delivered(shared, workload.cluster.own_messages)).await
+        }
         Replica::Drained => {
             drained::settle(&waiting, plan, &plan.final_ops(&written_keys(shared, plan))).await
         }

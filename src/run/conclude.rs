@@ -1,0 +1,150 @@
+//! The phases of a run after its processes have ended: check and report.
+
+use std::path::PathBuf;
+use std::time::{Instant, SystemTime};
+
+use super::folder::Folder;
+use super::limits;
+use super::options::Options;
+use super::outcome::Outcome;
+use crate::check::{self, Checked, Need};
+use crate::history::{History, reader};
+use crate::load::LoadStats;
+use crate::output::{disk, file};
+use crate::report::build::RunFacts;
+use crate::report::results::{Failure, IsolationRow, NotUnderstood, Results, Versions};
+use crate::report::{junit, page};
+use crate::sandbox::{Isolation, walk};
+use crate::workload::Workload;
+
+/// Makes what the nodes have left harmless, and notes a full disk.
+pub(super) fn inspect_folder(folder: &Folder, outcome: &mut Outcome) {
+    if let Err(error) = walk::drop_set_id(&folder.nodes()) {
+        let what = "programs that the nodes created may still have the setuid bit";
+        outcome.notes.push(format!("{what}: {error}"));
+    }
+    if let Some(what) = outcome.full_disk.take().or_else(|| disk::full(folder.root())) {
+        outcome.failures.insert(0, full_disk(what));
+    }
+}
+
+/// Reads the history back and judges it. What the checks derive, which is as large as the history, is freed on return.
+pub(super) fn check(
+    (workload, options, folder): (&Workload, &Options, &Folder),
+    (started, began): (SystemTime, Instant),
+    mut outcome: Outcome,
+) -> (History, Results) {
+    let (mut history, observed) = read_history(folder, &mut outcome);
+    limits::add_file_size_failures(&mut history, &workload.cluster.limits, &mut outcome.exceeded);
+    // Exceeded limits come first: they are probably the cause of the others.
+    outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
+    // No check applies to a system that never started. Without a leader, only leadership checks do.
+    // None applies to the answers of a client program that cannot be trusted, or to a run that a slip has ended.
+    let is_trusted = !outcome.is_program_broken;
+    let leaderless = outcome.leaderless.take().filter(|_| is_trusted);
+    let promised = |name: &str| match leaderless {
+        _ if !is_trusted => false,
+        Some(_) => check::needs(name, Need::Roles),
+        None => outcome.load.is_some(),
+    };
+    let asked = workload.checks.iter().filter(|(name, _)| promised(name));
+    let asked = asked.map(|(name, mode)| (name.as_str(), *mode));
+    let judged = check::Run::prepared(&mut history).with_observed(&observed);
+    let checked = check::judge(asked, &judged);
+    if let Some(line) = leaderless {
+        let found = |(_, mode, result): &Checked| {
+            mode.forbids_violations() && result.verdict == check::Verdict::Invalid
+        };
+        if checked.iter().any(found) { outcome.notes.push(line) } else { outcome.fail(line) }
+    }
+    let results = Results::build(&judged, checked, facts(workload, options, folder, started, began, outcome));
+    drop(judged);
+    (history, results)
+}
+
+/// Writes the reports, and adds to `results` what fails. The largest comes first, so that the others can tell of it.
+pub(super) fn report(folder: &Folder, history: &History, results: &mut Results) {
+    let page = page::render(results, &page::RunFiles::read(folder.root(), results, Some(history)));
+    let mut write = |path: PathBuf, text: &dyn Fn(&Results) -> String| {
+        let Err(error) = file::replace(&path, &text(results)) else { return };
+        if disk::is_full(&error) && results.full_disk().is_none() {
+            results.failures.insert(0, full_disk(disk::sentence(folder.root().display(), &error)));
+        }
+        results.fail(format!("{}: {error}", path.display()));
+    };
+    write(folder.page(), &|_| page.clone());
+    write(folder.junit(), &junit::render);
+    write(folder.results(), &Results::to_json);
+}
+
+fn full_disk(what: String) -> Failure {
+    Failure { what, disk_full: true, ..Failure::default() }
+}
+
+fn read_history(folder: &Folder, outcome: &mut Outcome) -> (History, reader::Observed) {
+    reader::read_observed(&folder.history()).unwrap_or_else(|error| {
+        outcome.fail(format!("the history cannot be read back: {error}"));
+        Default::default()
+    })
+}
+
+fn facts(
+    workload: &Workload,
+    options: &Options,
+    folder: &Folder,
+    started: SystemTime,
+    began: Instant,
+    outcome: Outcome,
+) -> RunFacts {
+    let load = outcome.load.as_ref();
+    let not_understood = load.map(not_understood).unwrap_or_default();
+    RunFacts {
+        workload: workload.name.clone(),
+        file: workload.file.display().to_string(),
+        seed: workload.seed,
+        vars: workload.vars.clone(),
+        cell: options.cell.iter().cloned().collect(),
+        started: humantime::format_rfc3339_seconds(started).to_string(),
+        duration_ms: u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX),
+        rerun: options.rerun.clone(),
+        folder: Some(shown(folder)),
+        asked_rate: load.map_or(0.0, |load| load.asked_rate),
+        clients: u64::from(workload.load.clients),
+        load_ms: u64::try_from(outcome.load_took.as_millis()).unwrap_or(u64::MAX),
+        skipped: load.map_or(0, |load| load.skipped_slots),
+        settle_after_ms: workload
+            .settle
+            .after
+            .map(|after| u64::try_from(after.as_millis()).unwrap_or(u64::MAX)),
+        not_understood,
+        failures: outcome.failures,
+        notes: outcome.notes,
+        isolation: options.isolation.as_ref().map(isolation_row),
+        versions: Versions::here(env!("HARNESS_COMMIT")),
+    }
+}
+
+fn isolation_row(isolation: &Isolation) -> IsolationRow {
+    let Isolation { files, signals, network, groups, ref parts, .. } = *isolation;
+    IsolationRow { files, signals, network, groups, parts: parts.clone() }
+}
+
+/// The folder's path, relative to the current directory if it is inside.
+fn shown(folder: &Folder) -> String {
+    let here = std::env::current_dir().and_then(|here| here.canonicalize()).unwrap_or_default();
+    folder.root().strip_prefix(&here).unwrap_or(folder.root()).display().to_string()
+}
+
+fn not_understood(load: &LoadStats) -> Vec<NotUnderstood> {
+    let mut rows = Vec::new();
+    for node in &load.nodes {
+        rows.extend(node.samples.iter().map(|sample| NotUnderstood {
+            node: node.node.clone(),
+            f: sample.f.clone(),
+            count: sample.count,
+            why: sample.error.clone(),
+            raw: sample.raw.clone(),
+        }));
+    }
+    rows
+}

@@ -1,0 +1,28 @@
+//! What the phases of a run leave for its results.
+
+use std::time::Duration;
+
+use crate::load::LoadStats;
+use crate::report::results::Failure;
+
+/// The outcome of a run apart from its history.
+#[derive(Debug, Default)]
+pub(super) struct Outcome {
+    pub load: Option<LoadStats>,
+    pub load_took: Duration,
+    pub failures: Vec<Failure>,
+    pub notes: Vec<String>,
+    pub leaderless: Option<String>,
+    /// Nodes that exceeded a limit.
+    pub exceeded: Vec<Failure>,
+    /// Whether the client program has made a mistake, or a node behind the router a slip.
+    pub is_program_broken: bool,
+    /// Says that the history did not fit on its disk.
+    pub full_disk: Option<String>,
+}
+
+impl Outcome {
+    pub fn fail(&mut self, what: impl Into<String>) {
+        self.failures.push(Failure { what: what.into(), ..Failure::default() });
+    }
+}

@@ -1,0 +1,358 @@
+//! The phases of a run in which there are processes: set up, main, heal and settle, shut down.
+
+use std::cell::RefCell;
+use std::io;
+use std::sync::mpsc::{self, Sender};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use tokio::runtime::Runtime;
+use tokio::sync::watch;
+use tokio::task;
+
+use super::context::RunContext;
+use super::folder::Folder;
+use super::limits::LimitWatch;
+use super::messages::MessageLog;
+use super::options::Options;
+use super::outcome::Outcome;
+use super::stage::{self, Stage, WATCH_POLL};
+use super::system::{Events, SetupError, System, WARDEN_LOST, exit_of, note_error};
+use super::world::RealWorld;
+use super::{bypass, first_messages, programs, requests, setup};
+use crate::cluster::NodeEvent;
+use crate::fault::nemesis::{Ineffective, Nemesis};
+use crate::fault::world::Message;
+use crate::history::Phase;
+use crate::history::nemesis::Event;
+use crate::load::{self, LoadClock, LoadSpeed, LoadStats, Plan, StatusWatch, Subscribers};
+use crate::loads::{Keys, Replica};
+use crate::output::disk;
+use crate::report::results::Failure;
+use crate::workload::Workload;
+
+/// Called every few milliseconds in the main phase.
+pub type Control<'a> = &'a mut dyn FnMut(&Stage<'_>);
+
+/// Starts the system and prepares it for the load. `None`: it has been stopped again, and `outcome` says why.
+pub(super) fn set_up(
+    workload: &Workload,
+    options: &Options,
+    folder: &Folder,
+    outcome: &mut Outcome,
+) -> io::Result<Option<System>> {
+    match setup::system(workload, options, folder) {
+        Ok(system) if system.leaderless.is_some() => give_up(system, outcome),
+        Ok(system) => {
+            let System { runtime, plan, shared, .. } = &system;
+            let Err(why) = runtime.block_on(load::set_up(plan, &shared.targets, shared.ready_within)) else {
+                return Ok(Some(system));
+            };
+            outcome.fail(why);
+            give_up(system, outcome);
+        }
+        Err(SetupError::Folder(error)) => return Err(error),
+        Err(SetupError::System(failure)) => outcome.failures.push(failure),
+    }
+    Ok(None)
+}
+
+/// Stops a system on which the load cannot run, as it never had a leader or could not be set up.
+fn give_up(system: System, outcome: &mut Outcome) {
+    let System { shared, runtime, ports, watch, messages, waits, leaderless, .. } = system;
+    outcome.leaderless = leaderless;
+    waits.abort();
+    end_watch(watch, &runtime);
+    shut_down(shared, runtime, messages, outcome);
+    drop(ports);
+}
+
+fn end_watch(watch: Option<StatusWatch>, runtime: &Runtime) {
+    if let Some(watch) = watch {
+        runtime.block_on(watch.end());
+    }
+}
+
+/// A system with its load and its nemesis. It owns what a [`Stage`] borrows.
+pub(super) struct Running<'a> {
+    run: (&'a Workload, &'a Options, &'a Folder),
+    system: System,
+    load: task::JoinHandle<LoadStats>,
+    nemesis: JoinHandle<(Vec<Ineffective>, RealWorld)>,
+    outbox: Sender<Message>,
+    epoch: Instant,
+    speed: Arc<LoadSpeed>,
+    stop: watch::Sender<bool>,
+    subscribers: Option<Subscribers>,
+    lost: Arc<Mutex<Option<String>>>,
+    traffic: RefCell<task::JoinHandle<()>>,
+}
+
+/// How far a run came after its main phase.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    /// The faults were not lifted, as the run had to end.
+    CutShort,
+    Unsettled,
+    /// The replicas had the full time to converge.
+    Settled,
+}
+
+impl<'a> Running<'a> {
+    /// Starts the load, paused if it `is_controlled`, and the faults.
+    pub fn begin(
+        run: (&'a Workload, &'a Options, &'a Folder),
+        mut system: System,
+        is_controlled: bool,
+        outcome: &mut Outcome,
+    ) -> io::Result<Self> {
+        let (workload, options, _) = run;
+        outcome.notes.append(&mut system.notes);
+        // From now on a thread of their own receives them.
+        let events = std::mem::replace(&mut system.events, mpsc::channel().1);
+        let System { shared, runtime, nodes, plan, .. } = &system;
+        if workload.cluster.syncs_setup {
+            shared.machines.checkpoint();
+        }
+        shared.phase(Phase::Main);
+        let (outbox, inbox) = mpsc::channel();
+        let world =
+            RealWorld { shared: Arc::clone(shared), nodes: shared.plan.ids.clone(), nemesis: outbox.clone() };
+        let nemesis =
+            Nemesis::new(world.clone(), workload.faults.clone(), nodes).with_machines(Box::new(world));
+        let lost = Arc::new(Mutex::new(None));
+        route(events, outbox.clone(), shared, Arc::clone(&lost))?;
+        if let Err(error) = bypass::watch(shared, &shared.plan.ids) {
+            outcome.notes.push(error.to_string());
+        }
+
+        let traffic = RefCell::new(stage::search_traffic(runtime, shared));
+        let subscribers = subscribers(workload, shared, plan, runtime);
+        let (stop, stopped) = watch::channel(false);
+        let mut epoch = Instant::now();
+        let (speed, clock) = LoadClock::starting(epoch, if is_controlled { 0.0 } else { 1.0 });
+        let load = runtime.spawn(load::run(Arc::clone(plan), Arc::clone(&shared.targets), clock, stopped));
+        if workload.load.kind.replica == Replica::Deliveries && !is_controlled {
+            let is_cut_short = || options.interrupt.asked() || shared.recorder.is_full();
+            epoch +=
+                first_messages::wait(shared, workload.cluster.own_messages, (epoch, &speed), &is_cut_short);
+        }
+        let nemesis =
+            std::thread::Builder::new().name("nemesis".into()).spawn(move || nemesis.run(epoch, &inbox))?;
+        let speed = Arc::new(speed);
+        Ok(Self { run, system, load, nemesis, outbox, epoch, speed, stop, subscribers, lost, traffic })
+    }
+
+    fn stage(&self) -> Stage<'_> {
+        let (workload, options, folder) = self.run;
+        Stage {
+            workload,
+            folder,
+            shared: &self.system.shared,
+            plan: &self.system.plan,
+            nemesis: &self.outbox,
+            epoch: self.epoch,
+            speed: &self.speed,
+            stop: &self.stop,
+            options,
+            runtime: &self.system.runtime,
+            subscribers: self.subscribers.as_ref(),
+            lost: &self.lost,
+            traffic: &self.traffic,
+        }
+    }
+
+    /// Sends the scheduled requests, and waits for their end and that of the load.
+    pub fn main(&mut self, mut control: Option<Control<'_>>, outcome: &mut Outcome) {
+        let stage = self.stage();
+        let Stage { workload, shared, plan, epoch, runtime, .. } = stage;
+        let mut requests =
+            requests::start(&workload.requests, &shared.plan.ids, (&shared.targets, plan), epoch, runtime);
+        while !self.load.is_finished() || !requests.is_empty() {
+            while requests.try_join_next().is_some() {}
+            if stage.is_cut_short() {
+                self.stop.send_replace(true);
+                requests.abort_all();
+            } else if let Some(control) = &mut control {
+                control(&stage);
+            }
+            std::thread::sleep(WATCH_POLL);
+        }
+        outcome.load_took = epoch.elapsed().min(workload.load.duration);
+        match self.system.runtime.block_on(&mut self.load) {
+            // Under control the rate varies, so there is no target rate.
+            Ok(stats) if control.is_some() => outcome.load = Some(LoadStats { asked_rate: 0.0, ..stats }),
+            Ok(stats) => outcome.load = Some(stats),
+            Err(error) => outcome.fail(format!("the load generator failed: {error}")),
+        }
+    }
+
+    pub fn heal_and_settle(&self, outcome: &mut Outcome) -> Ending {
+        let stage = self.stage();
+        if stage.is_cut_short() {
+            return Ending::CutShort;
+        }
+        match stage.heal_and_settle() {
+            Ok(true) => return Ending::Settled,
+            // The loss of the warden is reported separately.
+            Err(why) if !stage.is_lost() => outcome.fail(why),
+            Ok(false) | Err(_) => {}
+        }
+        Ending::Unsettled
+    }
+
+    /// Ends all tasks, threads and processes.
+    pub fn shut_down(self, ending: Ending, outcome: &mut Outcome) {
+        let System { shared, runtime, ports, watch, limits, messages, waits, .. } = self.system;
+        if let Some(load) = &mut outcome.load {
+            // Responses to the final reads may also have failed to parse.
+            load.nodes = shared.targets.live().stats(self.run.0.load.rate, outcome.load_took).nodes;
+        }
+        if ending != Ending::CutShort {
+            end_watch(watch, &runtime);
+        }
+        // Once this returns, the tasks have dropped their references to `shared`.
+        for task in [waits, self.traffic.into_inner()] {
+            task.abort();
+            let _ = runtime.block_on(task);
+        }
+        if let Some(subscribers) = self.subscribers {
+            runtime.block_on(subscribers.end());
+            shared.recorder.flush();
+        }
+        // If the replicas did not have the full time to converge, the history must not say that the phase ended.
+        if ending == Ending::Settled {
+            shared.phase(Phase::Done);
+        }
+        for ineffective in leave(&self.outbox, self.nemesis, outcome) {
+            // Faults without effect are reported in their own rows.
+            if ineffective.fault.is_none() {
+                outcome.fail(format!("{} did not take effect: {}", ineffective.label, ineffective.why));
+            }
+        }
+        outcome.exceeded = limits.map(LimitWatch::end).unwrap_or_default();
+        for (node, what) in shared.recorder.oversized.by_node() {
+            let what = format!("the run was ended because node {node} filled its history: {what}");
+            outcome.failures.push(Failure { what, node: Some(node), ..Failure::default() });
+        }
+        if let Some(why) = self.lost.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            outcome.fail(why);
+        }
+        shut_down(shared, runtime, messages, outcome);
+        drop(ports);
+    }
+}
+
+/// Subscribers of every topic at every node, if the load has topics and the protocol can subscribe.
+fn subscribers(
+    workload: &Workload,
+    shared: &Arc<RunContext>,
+    plan: &Plan,
+    runtime: &Runtime,
+) -> Option<Subscribers> {
+    let each = workload.load.subscribers;
+    if workload.load.kind.keys != Keys::Topics || each == 0 || !shared.targets.can_subscribe() {
+        return None;
+    }
+    Some(Subscribers::start(runtime.handle(), &shared.targets, &plan.topics(), plan.subscribers(each)))
+}
+
+fn leave(
+    nemesis: &Sender<Message>,
+    thread: JoinHandle<(Vec<Ineffective>, RealWorld)>,
+    outcome: &mut Outcome,
+) -> Vec<Ineffective> {
+    // An error means that the thread has ended already; joining it tells why.
+    let _ = nemesis.send(Message::Leave);
+    match thread.join() {
+        Ok((ineffective, _)) => ineffective,
+        Err(_) => {
+            outcome.fail("the fault injector broke down; this is a bug of the harness");
+            Vec::new()
+        }
+    }
+}
+
+fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, outcome: &mut Outcome) {
+    if let Some(all) = &shared.programs {
+        let mistake = all.conclude().map(programs::failure);
+        outcome.is_program_broken = mistake.is_some();
+        if mistake.is_none() {
+            outcome.notes.extend(programs::notes(all));
+        }
+        outcome.failures.splice(..0, mistake);
+        all.shut_down().unwrap_or_else(|error| outcome.fail(error));
+    }
+    if let Some(routing) = &shared.routing {
+        let slip = routing.conclude(&shared.cluster);
+        outcome.is_program_broken = slip.is_some();
+        outcome.failures.splice(..0, slip);
+        outcome.notes.extend(routing.end(&shared.traffic));
+    }
+    shared.bypasses.stop();
+    for (from, to, seen) in shared.bypasses.all() {
+        shared.recorder.nemesis(None, &Event::Bypass { from, to, seen });
+    }
+    for trouble in shared.network.link_problems() {
+        outcome.fail(trouble.to_string());
+    }
+    if let Err(error) = shared.cluster.shutdown() {
+        outcome.fail(error.to_string());
+    }
+    // Not failures of the run: no check needs these files.
+    let listed = messages.end();
+    if let Err(error) = shared.traffic.end(&shared.search_scope(), matches!(listed, Ok(0))) {
+        outcome.notes.push(format!("sent.jsonl could not be written: {error}"));
+    }
+    if shared.traffic.has_encoded() {
+        let what = "nodes sent each other compressed, encrypted or binary data: causes cannot say that a write was not in it";
+        outcome.notes.push(what.to_owned());
+    }
+    match listed {
+        Ok(0) => {}
+        Ok(beyond) => {
+            outcome.notes.push(format!("messages.csv is incomplete: {beyond} more messages passed the links"))
+        }
+        Err(error) => outcome.notes.push(format!("messages.csv could not be written: {error}")),
+    }
+    runtime.shutdown_timeout(Duration::from_millis(200));
+    if let Err(error) = shared.recorder.finish() {
+        outcome.full_disk = disk::is_full(&error).then(|| disk::sentence("the results", &error));
+        outcome.fail(format!("the history is incomplete: {error}"));
+    }
+}
+
+/// Handles events until the cluster is dropped: forwards exits to the nemesis, records errors that nodes print, and
+/// counts connections that bypass links. `lost` is set when the warden is lost.
+fn route(
+    events: Events,
+    nemesis: Sender<Message>,
+    shared: &RunContext,
+    lost: Arc<Mutex<Option<String>>>,
+) -> io::Result<()> {
+    // Must not hold `shared`: the events end when it is dropped.
+    let (bypasses, address_map) = (Arc::clone(&shared.bypasses), shared.network.address_map());
+    let recorder = Arc::clone(&shared.recorder);
+    let follow = move || {
+        for event in events {
+            match event {
+                NodeEvent::Exited { node, pid, status, log_tail, .. } => {
+                    // Fails once the nemesis has ended, when exits no longer matter.
+                    let _ = nemesis.send(Message::Exited(node, exit_of(pid, status, log_tail)));
+                }
+                NodeEvent::BypassesLink { node, address, datagrams } => {
+                    if let Some(reached) = address_map.bypassed_peer(&node, address, datagrams) {
+                        bypasses.add(&node, reached);
+                    }
+                }
+                NodeEvent::Logged { node, error } => note_error(&recorder, &node, &error),
+                NodeEvent::WardenLost { .. } => {
+                    let mut lost = lost.lock().unwrap_or_else(PoisonError::into_inner);
+                    lost.get_or_insert_with(|| WARDEN_LOST.to_owned());
+                }
+            }
+        }
+    };
+    std::thread::Builder::new().name("events".into()).spawn(follow).map(|_| ())
+}

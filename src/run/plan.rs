@@ -1,0 +1,268 @@
+//! A workload, resolved once into a plan for each node: plain values, made without starting or creating anything.
+//!
+//! The steps that prepare and start nodes read only this, so all that differs between nodes is data here.
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use regex::Regex;
+
+use super::folder::Folder;
+use crate::cluster::UNBUFFERED;
+use crate::fault::{CLIENTS, Traced};
+use crate::history::machine::Harm;
+use crate::sandbox::Limits;
+use crate::workload::{Action, NodeFacts, PeerFacts, Workload, render_node, render_setup};
+
+/// The address on which nodes listen that have no network of their own.
+pub(super) const SHARED_HOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
+
+/// What the network has given the nodes. Templates need it, so the links exist before the plan.
+pub struct Addresses<'a> {
+    /// The first port of each node.
+    pub ports: Vec<u16>,
+    /// The id and address of each node that has a network of its own.
+    pub hosts: Vec<(String, Ipv4Addr)>,
+    /// The address at which the first reaches this port of the second.
+    pub link: &'a dyn Fn(&str, &str, u16) -> Result<SocketAddr, String>,
+}
+
+/// All processes of a run, and how they are brought up.
+#[derive(Debug)]
+pub struct ClusterPlan {
+    /// The ids of `nodes`.
+    pub ids: Vec<String>,
+    pub nodes: Vec<NodePlan>,
+    pub setup: Vec<StepPlan>,
+    pub program: Option<ProgramPlan>,
+    /// As in [`Addresses::hosts`].
+    pub hosts: Vec<(String, Ipv4Addr)>,
+    /// The index of the declared leader.
+    pub leader: Option<usize>,
+    /// The period of status probes.
+    pub probe: Option<Duration>,
+    pub elect_within: Option<Duration>,
+    /// The flag that gives nodes and steps more time.
+    pub longer_ready_within: String,
+    /// Whether a fault cuts the power of a node.
+    pub loses_power: bool,
+}
+
+#[derive(Debug)]
+pub struct NodePlan {
+    pub process: ProcessPlan,
+    /// A folder that is copied to its directory.
+    pub copy: Option<PathBuf>,
+    /// The ports that it listens on.
+    pub ports: Vec<u16>,
+    /// The addresses that it is given for its peers.
+    pub links: Vec<SocketAddr>,
+    pub traced: Option<Traced>,
+    pub forbid_in_log: Vec<Regex>,
+}
+
+/// What nodes and client programs have in common.
+#[derive(Debug)]
+pub struct ProcessPlan {
+    pub id: String,
+    pub argv: Vec<String>,
+    pub env: BTreeMap<String, String>,
+    /// Its own directory.
+    pub dir: PathBuf,
+    /// The contents of files in `dir`, by relative path.
+    pub files: BTreeMap<String, String>,
+    pub cwd: PathBuf,
+    pub log_limit: u64,
+    pub confinement: Confinement,
+}
+
+/// What a process may reach and use, as far as this machine can enforce it.
+#[derive(Debug)]
+pub struct Confinement {
+    /// Distinct for each node and for the client program; chooses its user.
+    pub number: usize,
+    pub limits: Limits,
+    /// Folders that all can write to.
+    pub shared: Vec<PathBuf>,
+    /// The directories of nodes outside the run's folder. It sees only its own.
+    pub outside: Vec<PathBuf>,
+    /// The workload's file, beside which may be files that it needs.
+    pub source: PathBuf,
+    /// The working directory of all nodes, if they have one.
+    pub common_cwd: Option<PathBuf>,
+}
+
+/// A step of `[[setup]]`.
+#[derive(Debug)]
+pub struct StepPlan {
+    /// The index of the node in whose environment it runs.
+    pub node: usize,
+    pub argv: Vec<String>,
+    /// The step as it was written, such as `POST /join`.
+    pub label: String,
+}
+
+/// The client program.
+#[derive(Debug)]
+pub struct ProgramPlan {
+    pub process: ProcessPlan,
+    /// The number of its processes.
+    pub count: usize,
+    /// The nodes, with the addresses of the links from the clients.
+    pub nodes: Vec<PeerFacts>,
+    pub clients: u32,
+    /// Of an operation.
+    pub timeout: Duration,
+    pub start_within: Duration,
+}
+
+impl ClusterPlan {
+    /// # Errors
+    /// A link is missing, or a template fails with these addresses.
+    pub fn resolve(workload: &Workload, folder: &Folder, addresses: &Addresses<'_>) -> Result<Self, String> {
+        let cluster = &workload.cluster;
+        let (mut nodes, mut all_facts) = (Vec::new(), Vec::new());
+        for (place, dir) in directories(workload, folder).into_iter().enumerate() {
+            let (id, port) = (&cluster.nodes[place], addresses.ports[place]);
+            let host = addresses.hosts.iter().find(|(own, _)| own == id).map_or(SHARED_HOST, |own| own.1);
+            let (peers, links) = peers(workload, id, addresses)?;
+            let ports = further_ports(workload, port).collect();
+            let facts = NodeFacts { host: host.to_string(), port, ports, dir, peers };
+            nodes.push(node(workload, place, &facts, links)?);
+            all_facts.push(facts);
+        }
+        let mut setup = Vec::new();
+        for step in &workload.setup {
+            let argv = render_setup(workload, step, &all_facts[step.node]).map_err(|error| error.message)?;
+            let label = match &step.action {
+                Action::Run(command) => command.clone(),
+                Action::Request { method, path, .. } => format!("{method} {path}"),
+            };
+            setup.push(StepPlan { node: step.node, argv, label });
+        }
+        Ok(Self {
+            ids: cluster.nodes.clone(),
+            nodes,
+            setup,
+            program: program(workload, &folder.nodes().join(CLIENTS), addresses)?,
+            hosts: addresses.hosts.clone(),
+            leader: cluster.nodes.iter().position(|id| Some(id) == cluster.leader.as_ref()),
+            probe: workload.client.probe,
+            elect_within: cluster.elect_within,
+            longer_ready_within: cluster.longer_ready_within(),
+            loses_power: workload.faults.iter().any(|fault| Harm::of(fault.f) == Some(Harm::LosesUnsynced)),
+        })
+    }
+}
+
+/// The own directory of each node.
+pub(super) fn directories(workload: &Workload, folder: &Folder) -> Vec<PathBuf> {
+    let parent = workload.cluster.dir.clone().unwrap_or_else(|| folder.nodes());
+    workload.cluster.nodes.iter().map(|id| parent.join(id)).collect()
+}
+
+/// The first port of a node, and its further ones. A node behind the router has none.
+pub(super) fn all_ports(workload: &Workload, first: u16) -> Vec<u16> {
+    let all = [first].into_iter().chain(further_ports(workload, first).map(|(_, port)| port));
+    all.filter(|_| workload.client.maelstrom.is_none()).collect()
+}
+
+fn further_ports(workload: &Workload, first: u16) -> impl Iterator<Item = (String, u16)> {
+    workload.cluster.ports.iter().map(move |(name, offset)| (name.clone(), first + offset))
+}
+
+/// The other nodes as `from` reaches them, and the addresses of all these links.
+fn peers(
+    workload: &Workload,
+    from: &str,
+    addresses: &Addresses<'_>,
+) -> Result<(Vec<PeerFacts>, Vec<SocketAddr>), String> {
+    let (mut peers, mut links) = (Vec::new(), Vec::new());
+    for (id, first) in workload.cluster.nodes.iter().zip(&addresses.ports).filter(|(id, _)| *id != from) {
+        let link = |port| match workload.client.maelstrom {
+            Some(_) => Ok(SocketAddr::from((SHARED_HOST, 0))),
+            None => (addresses.link)(from, id, port),
+        };
+        for port in all_ports(workload, *first) {
+            links.push(link(port)?);
+        }
+        let ports = further_ports(workload, *first).map(|(name, port)| Ok((name, link(port)?.port())));
+        let (ports, main) = (ports.collect::<Result<_, String>>()?, link(*first)?);
+        peers.push(PeerFacts { id: id.clone(), host: main.ip().to_string(), port: main.port(), ports });
+    }
+    Ok((peers, links))
+}
+
+fn node(
+    workload: &Workload,
+    place: usize,
+    facts: &NodeFacts,
+    links: Vec<SocketAddr>,
+) -> Result<NodePlan, String> {
+    let cluster = &workload.cluster;
+    let mut rendered = render_node(workload, place, facts).map_err(|error| error.to_string())?;
+    if workload.client.maelstrom.is_some() {
+        // As under Maelstrom: unbuffered, Python would hide a missing flush, and mix up the lines of its threads.
+        rendered.env.entry(UNBUFFERED.to_owned()).or_default();
+    }
+    let process = ProcessPlan {
+        id: cluster.nodes[place].clone(),
+        argv: rendered.argv,
+        env: rendered.env,
+        dir: facts.dir.clone(),
+        files: rendered.files,
+        cwd: cluster.cwd.as_ref().unwrap_or(&facts.dir).clone(),
+        log_limit: cluster.log_limit,
+        confinement: confinement(workload, place),
+    };
+    Ok(NodePlan {
+        process,
+        copy: cluster.copy.clone(),
+        ports: all_ports(workload, facts.port),
+        links,
+        traced: Some(workload.traced).filter(|traced| *traced != Traced::default()),
+        forbid_in_log: cluster.forbid_in_log.clone(),
+    })
+}
+
+fn program(
+    workload: &Workload,
+    dir: &Path,
+    addresses: &Addresses<'_>,
+) -> Result<Option<ProgramPlan>, String> {
+    let Workload { cluster, client, load, .. } = workload;
+    let Some(program) = &client.program else { return Ok(None) };
+    let process = ProcessPlan {
+        id: CLIENTS.to_owned(),
+        argv: program.argv.clone(),
+        env: BTreeMap::new(),
+        dir: dir.to_owned(),
+        files: program.built_in.iter().map(|(name, text)| (name.clone(), (*text).to_owned())).collect(),
+        cwd: dir.to_owned(),
+        log_limit: cluster.log_limit,
+        confinement: confinement(workload, cluster.nodes.len()),
+    };
+    let probers = cluster.nodes.len() * (1 + usize::from(client.probe.is_some()));
+    Ok(Some(ProgramPlan {
+        process,
+        count: if program.shared { 1 } else { load.clients as usize + probers },
+        nodes: peers(workload, CLIENTS, addresses)?.0,
+        clients: load.clients,
+        timeout: client.timeout,
+        start_within: cluster.ready_within,
+    }))
+}
+
+fn confinement(workload: &Workload, number: usize) -> Confinement {
+    let cluster = &workload.cluster;
+    Confinement {
+        number,
+        limits: cluster.limits,
+        shared: cluster.shared.clone(),
+        outside: cluster.nodes.iter().filter_map(|id| Some(cluster.dir.as_ref()?.join(id))).collect(),
+        source: workload.file.clone(),
+        common_cwd: cluster.cwd.clone(),
+    }
+}

@@ -1,0 +1,175 @@
+//! Carrying out the plan of each node: its directory, confinement and tracer. Nothing is started.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::folder::Folder;
+use super::jail::{Hosts, jail};
+use super::machines::{NodeMachines, note_on_reboots};
+use super::options::Options;
+use super::plan::{ClusterPlan, NodePlan, ProcessPlan};
+use super::system::SetupError;
+use super::{provision, steps};
+use crate::client::Console;
+use crate::cluster::console::Console as Listen;
+use crate::cluster::{Cluster, Forbidden, Launch, NodeEvent, NodeSpec};
+use crate::history::recorder::Recorder;
+use crate::load::Targets;
+use crate::network::Network;
+
+/// What processes are made of.
+pub(super) struct Surroundings<'a> {
+    /// The name of the run.
+    pub name: &'a str,
+    pub plan: &'a ClusterPlan,
+    pub options: &'a Options,
+    pub folder: &'a Folder,
+    pub network: &'a Network,
+    pub recorder: &'a Arc<Recorder>,
+}
+
+impl Surroundings<'_> {
+    /// How `process` is started in its jail and on its machine, which is added to `hosts`.
+    pub fn confine(&self, process: &ProcessPlan, hosts: &mut Hosts) -> io::Result<NodeSpec> {
+        let mut env = process.env.clone();
+        let mut jail = jail(process, self.options, self.folder, &mut env)?;
+        if let Some(machine) = self.network.machine(&process.id) {
+            jail.machine.extend(machine.inside.path());
+            hosts.add(process, self.folder, (&machine.inside, &self.plan.hosts), &mut jail)?;
+        }
+        Ok(NodeSpec {
+            id: process.id.clone(),
+            argv: process.argv.clone(),
+            env,
+            cwd: process.cwd.clone(),
+            log_path: self.log(&process.id),
+            log_limit_bytes: process.log_limit,
+            ports: Vec::new(),
+            links: Vec::new(),
+            jail,
+            console: None,
+            tracer: None,
+        })
+    }
+
+    pub fn log(&self, name: &str) -> PathBuf {
+        self.folder.nodes().join(format!("{name}.log"))
+    }
+
+    pub fn launch(&self, specs: Vec<NodeSpec>, events: Sender<NodeEvent>) -> Result<Cluster, SetupError> {
+        let launch = Launch { run_id: self.name.to_owned(), epoch: self.recorder.clock(), program: None };
+        Cluster::launch(launch, specs, events).map_err(SetupError::harness)
+    }
+}
+
+/// The nodes and the steps of the setup, ready to be started.
+pub(super) struct Nodes {
+    pub cluster: Cluster,
+    pub machines: NodeMachines,
+    pub hosts: Hosts,
+    /// Notes for the report.
+    pub notes: Vec<String>,
+}
+
+pub(super) fn prepare(
+    around: &Surroundings<'_>,
+    targets: &Targets,
+    events: Sender<NodeEvent>,
+) -> Result<Nodes, SetupError> {
+    let (plan, mut hosts, mut specs) = (around.plan, Hosts::default(), Vec::new());
+    for (place, node) in plan.nodes.iter().enumerate() {
+        fill_directory(node, around.options)?;
+        let spec = around.confine(&node.process, &mut hosts).map_err(SetupError::Folder)?;
+        specs.push(NodeSpec {
+            // In a private network it needs no guard.
+            ports: if around.network.machine(&spec.id).is_some() { Vec::new() } else { node.ports.clone() },
+            links: node.links.clone(),
+            console: Some(match targets.console(place) {
+                Some(console) => Arc::new(ConsoleAdapter(Arc::clone(console))),
+                None => Arc::new(SilentInput::default()),
+            }),
+            ..spec
+        });
+    }
+    // Before the nodes get their tracers: steps are not traced.
+    let steps = plan.setup.iter().enumerate().map(|(number, step)| NodeSpec {
+        id: steps::name(number),
+        argv: step.argv.clone(),
+        log_path: around.log(&format!("setup-{}", number + 1)),
+        console: None,
+        ..specs[step.node].clone()
+    });
+    let mut all: Vec<NodeSpec> = steps.collect();
+    let machines = NodeMachines::prepare(&plan.nodes, &mut specs).map_err(SetupError::harness)?;
+    let mut shared: Vec<_> = plan.nodes.iter().map(|node| node.process.confinement.shared.clone()).collect();
+    shared.dedup();
+    let mut notes = hosts.notes(&shared.concat());
+    notes.extend(note_on_reboots(plan, &specs));
+    all.extend(specs);
+    let cluster = around.launch(all, events)?;
+    for node in plan.nodes.iter().filter(|node| !node.forbid_in_log.is_empty()) {
+        forbid_in_log(node, &cluster, around.recorder);
+    }
+    Ok(Nodes { cluster, machines, hosts, notes })
+}
+
+/// The directory must exist.
+fn fill_directory(node: &NodePlan, options: &Options) -> Result<(), SetupError> {
+    let ProcessPlan { dir, files, .. } = &node.process;
+    if let Some(source) = &node.copy {
+        // The folder to copy may contain the results, and the directories of the nodes.
+        let parent = dir.with_file_name("");
+        provision::copy(source, dir, &[&options.results, &parent]).map_err(SetupError::harness)?;
+    }
+    provision::write(dir, files).map_err(SetupError::harness)
+}
+
+/// Has forbidden lines recorded by the threads that read the node's output, so that none is missed when the run ends.
+fn forbid_in_log(node: &NodePlan, cluster: &Cluster, recorder: &Arc<Recorder>) {
+    let (recorder, id) = (Arc::clone(recorder), node.process.id.clone());
+    let record = move |line| {
+        recorder.forbidden(&id, &line);
+    };
+    let forbidden = Forbidden { patterns: node.forbid_in_log.clone(), listener: Box::new(record) };
+    cluster.forbid_in_log(&node.process.id, forbidden);
+}
+
+/// Adapts a client's console to the cluster's interface.
+#[derive(Debug)]
+struct ConsoleAdapter(Arc<Console>);
+
+impl Listen for ConsoleAdapter {
+    fn opened(&self, life: u64, input: io::PipeWriter) {
+        self.0.opened(life, input);
+    }
+
+    fn reads_lines(&self) -> bool {
+        true
+    }
+
+    fn printed(&self, life: u64, bytes: &[u8]) {
+        self.0.printed(life, bytes);
+    }
+
+    fn closed(&self, _life: u64) {}
+}
+
+/// A standard input that stays open without data. On EOF, a server that also reads commands would exit or spin.
+#[derive(Debug, Default)]
+struct SilentInput(Mutex<Option<io::PipeWriter>>);
+
+impl Listen for SilentInput {
+    fn opened(&self, _life: u64, input: io::PipeWriter) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(input);
+    }
+
+    fn reads_lines(&self) -> bool {
+        false
+    }
+
+    fn printed(&self, _life: u64, _bytes: &[u8]) {}
+
+    fn closed(&self, _life: u64) {}
+}

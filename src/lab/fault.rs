@@ -69,6 +69,8 @@ pub(super) fn decode(
     let mut fault = faults.pop().ok_or("this names no fault")?;
     fault.until = fault.until.map(|until| at + until);
     fault.at = at;
+    // People try faults out, also before they start the load. One that met nothing must not spoil all later verdicts.
+    fault.drawn = true;
     Ok(fault)
 }
 

@@ -53,7 +53,8 @@ fn scheduled(fault: &ManualFault, origin: Duration, nodes: &[String]) -> Schedul
     let ended = if ends_by_itself { fault.scheduled.until } else { fault.ended };
     let at = whole_ms(fault.at - origin);
     let until = ended.map(|ended| at + whole_ms(ended - fault.at));
-    let mut saved = ScheduledFault { at, until, label: fault.label.clone(), ..fault.scheduled.clone() };
+    let label = fault.label.clone();
+    let mut saved = ScheduledFault { at, until, label, drawn: false, ..fault.scheduled.clone() };
     if let Some(leader) = &fault.leader {
         saved.written.value = with_role(&saved.written.value, leader, nodes);
     }

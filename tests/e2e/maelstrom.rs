@@ -192,7 +192,11 @@ fn a_reply_without_in_reply_to_gets_a_sentence() {
 #[test]
 #[ignore = "slow tier: waits for a timeout"]
 fn no_init_ok_gets_a_sentence() {
-    expect(&script("sleep 600"), 255, "n0 did not answer `init` with `init_ok` within 10s: nothing came");
+    let ended = script("sleep 600");
+    // Between these stands how much more time a busy machine was given.
+    for part in ["n0 did not answer `init` with `init_ok` within 10s", ": nothing came"] {
+        expect(&ended, 255, part);
+    }
 }
 
 #[test]

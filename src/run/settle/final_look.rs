@@ -102,7 +102,7 @@ mod tests {
     #[test]
     fn a_node_is_stuck_only_if_it_had_its_time_and_a_busy_machine_does_not_explain_it() {
         use Agreement::{Agreed, Moving, Stuck};
-        let (lacks, catches_up): (fn(u64) -> u64, fn(u64) -> u64) = (|_| 5, |second| 100 - second);
+        let [lacks, catches_up]: [fn(u64) -> u64; 2] = [|_| 5, |second| 100 - second];
         assert_eq!([ended(0.0, 0.0, lacks), ended(0.2, 0.01, catches_up)], [(Stuck, 10); 2]);
         assert_eq!([ended(0.0, 0.5, lacks), ended(0.0, 0.5, catches_up)], [(Stuck, 23), (Moving, 19)]);
         assert_eq!([ended(15.0, 0.0, lacks), ended(15.0, 0.0, catches_up)], [(Stuck, 13), (Moving, 11)]);

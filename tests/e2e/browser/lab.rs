@@ -85,7 +85,7 @@ fn a_cluster_is_controlled_by_mouse_and_keys() {
     browser.screenshot_to(&folder.join("live.png"), "$('figures').getBoundingClientRect().bottom + 8");
     browser.eval("$('settle').click()");
     until(&mut browser, "!$('verdict').hidden && phase === 'running'");
-    assert_eq!(browser.eval("$('verdict').className"), "valid");
+    assert_eq!(browser.eval("$('verdict').className"), "valid", "{}", browser.eval("$('verdict').innerText"));
     browser.eval("$('report').open = true");
     until(
         &mut browser,

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use histories::history::{Durability, History, Op, Phase};
-use loads::{Effect, Replica};
+use loads::{Effect, Replica, Shape};
 
 /// The last operation at each node on each key in the settle phase, where it was answered. An earlier answer of that phase
 /// is not final, as the node may have caught up since. There are none if the replicas were not given their time.
@@ -16,7 +16,10 @@ pub fn of(history: &History) -> impl Iterator<Item = &Op> {
         history.ops.iter().filter(|op| settle_ns.is_some_and(|ns| op.invoked_ns >= ns) && op.is_load());
     // A node that stops answering is not asked for the other keys, so its last answers for them are older.
     let still_answers: BTreeMap<_, _> = late.clone().map(|op| (&op.node, op.is_ok())).collect();
-    let last: BTreeMap<_, _> = late.map(|op| ((&op.node, &op.key, &op.f), op)).collect();
+    // A transaction has its keys in its steps, and one look takes several transactions.
+    let steps =
+        |op: &Op| (loads::spec(&op.f).input == Shape::Steps).then(|| op.input().to_json().to_string());
+    let last: BTreeMap<_, _> = late.map(|op| ((&op.node, &op.key, &op.f, steps(op)), op)).collect();
     last.into_values().filter(move |op| op.is_ok() && still_answers[&op.node])
 }
 

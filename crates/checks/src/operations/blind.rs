@@ -80,7 +80,9 @@ fn looks_after_an_update(calls: &Calls) -> bool {
         }
     }
     if calls.calls.iter().all(|call| matches!(roles[usize::from(call.f)], Role::Read)) {
-        first.fill([OPEN, 0]);
+        // A counter that was left alone has to show 0, which is an answer.
+        let shows = |value: &Value| !is_empty(value) || value.plain() == "0";
+        return calls.calls.iter().any(|call| shows(&calls.values.get(call.output)));
     }
     calls.calls.iter().any(|call: &Call| {
         let [certain, possible] = first[call.key as usize];

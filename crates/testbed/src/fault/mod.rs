@@ -45,7 +45,7 @@ pub struct ScheduledFault {
     pub until: Option<Duration>,
     /// The demands while it is in force. With role names in place of nodes while `pending`.
     pub demands: Vec<Demand>,
-    /// Whether it was drawn by `[chaos]` or is `optional`; such a fault is not required to happen.
+    /// Whether it was drawn by `[chaos]`, is `optional` or was begun in the lab; such a fault is not required to happen.
     pub drawn: bool,
     /// What is resolved only when the fault begins: its targets or its exact start.
     pub pending: Option<pending::Pending>,

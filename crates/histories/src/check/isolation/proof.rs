@@ -6,6 +6,7 @@ use super::level::{Order, Rules};
 use super::links::{Dependency, Link, Links};
 use super::versions::Why;
 use crate::check::plain::PlainViolation;
+use crate::history::transactions::steps::Action;
 use crate::sorted;
 
 /// Up to this length, every shortcut through a cycle is tried.
@@ -56,10 +57,26 @@ pub(super) fn of_cycle(links: &Links<'_>, ring: &[u32]) -> Option<PlainViolation
     let keys = sorted(cycle.iter().filter_map(|link| links.key(link)));
     let (kind, meaning) = named(links, &cycle, &keys);
     let story = format!("{}. {meaning}", contradiction(links, &ring));
-    let txns = ring.iter().copied().chain(witnesses.into_iter().flatten()).collect();
+    let mut txns = ring.iter().copied().chain(witnesses.into_iter().flatten()).collect();
+    add_longest_reads(links, &keys, &mut txns);
     let proof = violation(history, kind, keys.first().copied().filter(|_| keys.len() == 1), txns, story);
     let minimal = is_shortest && proof.ops.len() == ring.len();
     Some(PlainViolation { minimal, states: drawn(links, &cycle, &reasons), ..proof })
+}
+
+/// Where one of `txns` contradicts the longest read of a list, only that read shows which order the cycle goes by.
+fn add_longest_reads(links: &Links<'_>, keys: &[u32], txns: &mut Vec<u32>) {
+    let observed = links.observed;
+    let mut looked = 0;
+    while let Some(&txn) = txns.get(looked) {
+        looked += 1;
+        for step in observed.steps.of(txn).map(|step| observed.steps.get(step)) {
+            if matches!(step.action, Action::Stray(_)) && keys.binary_search(&step.key).is_ok() {
+                let longest = observed.txn(observed.longest[step.key as usize]);
+                txns.extend((!txns.contains(&longest)).then_some(longest));
+            }
+        }
+    }
 }
 
 fn hops(ring: &[u32]) -> impl Iterator<Item = (u32, u32)> {

@@ -239,6 +239,12 @@ impl SessionSearch<'_> {
             self.unproven += 1;
             return;
         };
+        // The fewest operations may rest on a read that several writes explain, which this check would not judge in the proof.
+        let plainly = |sessions: &Sessions| {
+            sessions.left_out == sessions.ambiguous.len() as u64 && broken(sessions, keys, guarantee)
+        };
+        let plain = (!self.prover.proves(&proof, &plainly)).then(|| self.prover.prove(ops, &plainly));
+        let (proof, minimal) = plain.flatten().unwrap_or((proof, minimal));
         self.found.push(key);
         let alone = self.prover.proves(&proof, &|sessions| broken_alone(sessions, keys, guarantee));
         self.alone += u64::from(alone);
@@ -260,7 +266,7 @@ impl SessionSearch<'_> {
             states: Vec::new(),
             story,
         };
-        let is_proof = |ops: &[u32]| self.prover.proves(ops, &|sessions| broken(sessions, keys, guarantee));
+        let is_proof = |ops: &[u32]| self.prover.proves(ops, &plainly);
         self.proofs.push(self.prover.with_sources(proof, is_proof));
     }
 

@@ -65,7 +65,7 @@ impl Client for ProgramClient {
             }
             conduct.answered(index, (json["type"] == "ok").then(|| json.get("value").is_some()));
             if json["type"] == "ok" && operation.spec.is_some() && !self.protocol.fails_over() {
-                elsewhere.succeeded(self.place, launcher.sent_to(self.place) > sent);
+                elsewhere.succeeded(self.place, [sent, launcher.sent_to(self.place)]);
             }
             let answer = words::interpret(&json, (operation, request), (question.node, &settings.nodes));
             let answer = answer.map_err(|expected| {

@@ -255,6 +255,7 @@ fn a_fault_that_tested_nothing_leaves_the_run_unknown() {
         ("it was overdue", paused().suspended([100, 299]), Some(Suspended), 3),
         ("the harness stood still after it", paused().suspended([500, 900]), None, 0),
         ("no operation ran", written().harm("pause", "B", [500, 600]), Some(NoLoad), 3),
+        ("it was lifted at once", written().harm("pause", "B", [315, 316]), Some(NoLoad), 3),
         ("another pause met a write", paused().harm("pause", "B", [500, 600]), Some(NoLoad), 0),
         ("a kill tests earlier writes", written().harm("kill", "A", [500, 600]), None, 0),
         ("there were none", written().harm("kill", "A", [100, 200]), Some(NoLoad), 3),

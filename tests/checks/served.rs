@@ -163,6 +163,27 @@ fn refusing(roles: Option<[&str; 3]>, serving: &str) -> Build {
 }
 
 #[test]
+fn a_few_early_answers_are_not_enough() {
+    let told = |mode: &str, build: Build| {
+        let mut history = build.write(7, "A", ("k", 999), "", [100, 105]).parse();
+        history.asked.insert("served".into(), mode.into());
+        unserved(&history).concat()
+    };
+    let silent = || {
+        (0..20).fold(quorum("disk", 2, 2), |build, round| {
+            let ms = 4_000 + 500 * round;
+            build.write_as("fail", 0, "A", ("k", round as i64), "", [ms, ms + 5])
+        })
+    };
+    for mode in ["required", "optional"] {
+        assert!(told(mode, silent()).starts_with("no operation succeeded after 0.105 s"), "{mode}");
+        assert_eq!(told(mode, silent().isolate("A", 3_000, 12_000)), "");
+        assert_eq!(told(mode, silent().write(8, "A", ("k", 998), "", [15_000, 15_005])), "");
+    }
+    assert_eq!(told("reported", silent()), "");
+}
+
+#[test]
 fn a_system_that_refuses_everything_violates_nothing() {
     let told = |build: Build| unserved(&build.parse());
     let found = told(refusing(None, "A"));

@@ -21,13 +21,15 @@ use crate::CheckMode;
 use crate::causes::logged;
 use crate::facts::failover;
 use crate::facts::outages::{Outages, main_phase};
-use crate::findings::text::list;
+use crate::findings::text::{at, list};
 use histories::history::{History, Op};
 
 /// Minimum number of operations to judge a node.
 pub(crate) const MIN_OPERATIONS: usize = 10;
 /// Grace period after a fault and at the start, if no election time is declared, ns.
 const GRACE_NS: u64 = 2_000_000_000;
+/// A system may need this long after a fault to serve again, ns.
+pub(crate) const RECOVERS_NS: u64 = 5_000_000_000;
 /// Minimum number of operations of a kind of which one has to succeed. Fewer are single requests, not a part of the load.
 const MIN_OF_KIND: usize = 3;
 
@@ -37,12 +39,39 @@ pub fn unserved(history: &History) -> Vec<String> {
     let mut sentences = match history.asked.get("served").map(|mode| CheckMode::from_name(mode)) {
         None => mostly_refused(history),
         Some(Some(CheckMode::Optional)) => BTreeMap::new(),
+        Some(Some(CheckMode::Required)) => return gave_up(history).into_iter().collect(),
         Some(_) => return Vec::new(),
     };
     for (f, sentence) in never_succeeded(history) {
         sentences.entry(f).or_insert(sentence);
     }
+    if sentences.is_empty() {
+        return gave_up(history).into_iter().collect();
+    }
     sentences.into_values().collect()
+}
+
+/// Says so if all nodes ran and refused everything from some moment on. A few early answers must not earn the verdict.
+fn gave_up(history: &History) -> Option<String> {
+    let load = || history.ops.iter().filter(|op| op.is_load());
+    let served_ns = load().filter(|op| op.is_ok()).map(Op::end_ns).max()?;
+    let elect_ns = history.contract.elect_within_ms.map_or(0, |ms| ms.saturating_mul(1_000_000));
+    let (grace_ns, outages, kind) = (elect_ns.max(RECOVERS_NS), Outages::of(history), loads::of(history));
+    let is_calm = |op: &&Op| {
+        let (from_ns, to_ns) = (op.invoked_ns.saturating_sub(grace_ns), op.invoked_ns);
+        outages.most_during(from_ns, to_ns) == 0
+            && !history.faults.iter().any(|it| it.overlaps(from_ns, to_ns))
+    };
+    let later = load().filter(|op| op.invoked_ns > served_ns && op.returned_ns.is_some());
+    let refused: Vec<&Op> = later.filter(|op| !kind.spec(&op.f).may_fail).filter(is_calm).collect();
+    let has_lasted = refused.last()?.invoked_ns - refused.first()?.invoked_ns >= GRACE_NS;
+    (has_lasted && refused.len() >= MIN_OPERATIONS).then(|| {
+        let error = commonest_error(&refused).map(|error| format!(" ({error})")).unwrap_or_default();
+        format!(
+            "no operation succeeded after {}{error}, although all nodes ran and no fault was in force",
+            at(served_ns)
+        )
+    })
 }
 
 fn never_succeeded(history: &History) -> impl Iterator<Item = (&str, String)> {

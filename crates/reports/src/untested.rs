@@ -10,6 +10,9 @@ use super::results::{FaultRow, Untested};
 /// A fault that begins this soon after a suspension may have been due in it, ns.
 const OVERDUE_WITHIN_NS: u64 = 1_000_000_000;
 
+/// A partition, pause or delay that is lifted this soon has held nothing up, ns.
+const INSTANT_NS: u64 = 10_000_000;
+
 /// Why `fault` tested nothing, if so. `ops`: those of the load.
 pub(super) fn of(run: &Run, ops: &[&Op], fault: &Fault) -> Option<Untested> {
     if run.suspensions.iter().any(|suspension| spoils(suspension, fault)) {
@@ -32,6 +35,11 @@ fn spoils(suspension: &Suspension, fault: &Fault) -> bool {
 }
 
 fn meets_load(ops: &[&Op], fault: &Fault) -> bool {
+    // A harness that stood still for a moment begins and ends an overdue fault at once.
+    let is_instant = fault.ended_ns.is_some_and(|ns| ns.saturating_sub(fault.began_ns) < INSTANT_NS);
+    if is_instant && fault.does(&[Impact::CutsLink, Impact::PausesProcess, Impact::DelaysMessages]) {
+        return false;
+    }
     // The end of a process also tests what is left of all earlier operations.
     let is_lasting = fault.does(&[Impact::EndsProcess]);
     ops.iter()

@@ -17,14 +17,12 @@ use std::time::Duration;
 use crate::facts::outages::{Outages, main_phase};
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::{at, duration};
-use crate::service::follows;
+use crate::service::{RECOVERS_NS, follows};
 use crate::{Check, CheckResult, Run, Sight, counts};
 use histories::history::model::Agreement;
 use histories::history::starved::counted;
 use histories::history::{History, Impact, Op, Outcome, Phase};
 
-/// A system may need this long after a fault to serve again, ns.
-const RECOVERS_NS: u64 = 5_000_000_000;
 /// An operation that failed after this long was left waiting, not refused, ns.
 const WAITED_NS: u64 = 900_000_000;
 /// A node that leaves all requests waiting for this long has stopped, ns.

@@ -54,10 +54,10 @@ impl Subject {
     pub(super) fn hash(&self, is_random: bool) -> u64 {
         let Scope { kinds, targets, longest_ms, .. } = &self.scope;
         let kinds: Vec<&str> = kinds.iter().map(|kind| kind.name).collect();
-        // Hunts that began before every run had this check must resume.
+        // Hunts that began before every run, or a built-in workload, had these checks must resume.
         let mut base = self.base.clone();
         if let Some(toml::Value::Table(checks)) = base.settings.get_mut("checks") {
-            checks.retain(|name, _| name != "crashes");
+            checks.retain(|name, _| !["crashes", "same-reads"].contains(&name));
         }
         Rng::new(0, &format!("{base} {kinds:?} {targets:?} {longest_ms} {is_random}")).bits()
     }

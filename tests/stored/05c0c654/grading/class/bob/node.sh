@@ -1,0 +1,1 @@
+program=$1; shift; exec "$program" node lww --bug forgets-on-crash "$@"

@@ -10,7 +10,8 @@ use serde_json::Value as Json;
 use super::check::recorded;
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
 use crate::check::Run;
-use crate::history::{History, import, reader};
+use crate::history::import;
+use crate::loads::RunRecord;
 use crate::output::{OwnFiles, disk};
 use crate::report::page::{self, RunFiles};
 use crate::report::results::{Results, Versions};
@@ -46,8 +47,8 @@ struct LoadedRun {
     results: Results,
     /// The folder of its other files.
     folder: PathBuf,
-    /// Its history, if it was read already.
-    history: Option<History>,
+    /// Its record, if it was read already.
+    record: Option<RunRecord>,
 }
 
 /// Runs `harness report`. The exit code says whether the report could be made, not the run's verdict.
@@ -89,17 +90,17 @@ pub fn main(args: &ReportArgs) -> ExitCode {
 impl LoadedRun {
     /// Reads the history. If that fails, the page only lacks its timeline, so it is a warning.
     fn read_history(&mut self) {
-        if self.history.is_some() {
+        if self.record.is_some() {
             return;
         }
-        match reader::read(&self.folder.join("history.jsonl")) {
-            Ok(history) => self.history = Some(history),
+        match RunRecord::read(&self.folder.join("history.jsonl")) {
+            Ok(record) => self.record = Some(record),
             Err(error) => eprintln!("warning: no timeline: {error}"),
         }
     }
 
     fn files(&self) -> RunFiles<'_> {
-        RunFiles::read(&self.folder, &self.results, self.history.as_ref())
+        RunFiles::read(&self.folder, &self.results, self.record.as_ref())
     }
 }
 
@@ -138,13 +139,13 @@ fn load(path: &Path) -> Result<LoadedRun, String> {
 
 fn of_results(path: &Path, folder: PathBuf) -> Result<LoadedRun, String> {
     let results = Results::read(path).map_err(|error| error.to_string())?;
-    Ok(LoadedRun { results, folder, history: None })
+    Ok(LoadedRun { results, folder, record: None })
 }
 
 /// Checks a history again, for runs that were killed and have no results.json.
 fn of_history(file: &Path, folder: PathBuf) -> Result<LoadedRun, String> {
-    let (mut history, observed) = reader::read_observed(file).map_err(|error| error.to_string())?;
-    let run = Run::prepared(&mut history).with_observed(&observed);
+    let mut record = RunRecord::read(file).map_err(|error| error.to_string())?;
+    let run = Run::prepared(&mut record);
     let checked = recorded::checks_of(&run);
     let (workload, seed) = named(file);
     let last_ns = run.history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns)).max().unwrap_or(0);
@@ -161,7 +162,7 @@ fn of_history(file: &Path, folder: PathBuf) -> Result<LoadedRun, String> {
         ..RunFacts::default()
     };
     let results = Results::build(&run, checked, facts);
-    Ok(LoadedRun { results, folder, history: Some(history) })
+    Ok(LoadedRun { results, folder, record: Some(record) })
 }
 
 /// The workload's name and the seed, from the first event.

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::Args;
 
 use super::{EXIT_USAGE, EXIT_VALID};
-use crate::history::reader;
+use crate::loads::RunRecord;
 use crate::report::style::Style;
 use crate::report::trace;
 
@@ -23,8 +23,8 @@ pub struct TraceArgs {
 
 pub fn main(args: &TraceArgs) -> ExitCode {
     let file = if args.result.is_dir() { args.result.join("history.jsonl") } else { args.result.clone() };
-    let history = reader::read(&file).map_err(|error| error.to_string());
-    match history.and_then(|history| trace::render(&history, &args.wanted, &Style::stdout())) {
+    let record = RunRecord::read(&file).map_err(|error| error.to_string());
+    match record.and_then(|record| trace::render(&record, &args.wanted, &Style::stdout())) {
         Ok(text) => {
             super::run::print(&text);
             ExitCode::from(EXIT_VALID)

@@ -10,7 +10,8 @@ use tokio::sync::oneshot;
 use super::session::Session;
 use super::{Lab, Refusal, RunCommand, lock};
 use crate::check;
-use crate::history::{History, reader};
+use crate::history::History;
+use crate::loads::RunRecord;
 use crate::report::RunFacts;
 use crate::report::page::{self, RunFiles};
 use crate::report::results::{Results, Versions};
@@ -78,21 +79,21 @@ fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String),
     let sent = session.shared().ok().and_then(|shared| shared.traffic.so_far(&shared.search_scope()).ok());
     let path = session.folder.join("history.jsonl");
     let file = File::open(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-    let (mut history, observed) = reader::read_observed_from(BufReader::new(file.take(length)), &path)
+    let mut record = RunRecord::read_from(BufReader::new(file.take(length)), &path, sent)
         .map_err(|error| error.to_string())?;
-    history.sent = sent;
-    let open = history.faults.iter_mut().filter(|fault| fault.ended_ns.is_none());
+    let open = record.history.faults.iter_mut().filter(|fault| fault.ended_ns.is_none());
     // The evidence is recorded when a fault ends.
     open.for_each(|fault| fault.took_effect = true);
     // A session may have a power loss, but need not.
-    let applies =
-        |name: &str| name != check::RECOVERY.name || (check::RECOVERY.default_mode)(&history).is_some();
+    let applies = |name: &str| {
+        name != check::RECOVERY.name || (check::RECOVERY.default_mode)(&record.history).is_some()
+    };
     let asked = lab.workload().checks.iter().map(|(name, mode)| (name.as_str(), *mode));
     let asked: Vec<_> = asked.filter(|(name, _)| applies(name)).collect();
-    let run = check::Run::prepared(&mut history).with_observed(&observed);
+    let run = check::Run::prepared(&mut record);
     let checked = check::judge(asked, &run);
     let results = Results::build(&run, checked, facts(lab, session, run.history));
-    let page = page::render(&results, &RunFiles::read(&session.folder, &results, Some(&history)));
+    let page = page::render(&results, &RunFiles::read(&session.folder, &results, Some(&record)));
     Ok((results, page))
 }
 

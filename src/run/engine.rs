@@ -25,9 +25,9 @@ use crate::check::{self, Checked, Need};
 use crate::fault::nemesis::{Ineffective, Nemesis};
 use crate::fault::world::Message;
 use crate::history::nemesis::Event;
-use crate::history::{History, Phase, reader};
+use crate::history::{History, Phase};
 use crate::load::{self, LoadClock, LoadStats, Plan, StatusWatch, Subscribers};
-use crate::loads::{Keys, Replica};
+use crate::loads::{Keys, Replica, RunRecord};
 use crate::output::{disk, file};
 use crate::report::build::RunFacts;
 use crate::report::results::{Failure, IsolationRow, NotUnderstood, Results, Versions};
@@ -98,8 +98,8 @@ pub fn run_controlled(
     if interrupted {
         outcome.fail(INTERRUPTED);
     }
-    let (mut history, observed) = read_history(&folder, &mut outcome);
-    limits::add_file_size_failures(&mut history, &workload.cluster.limits, &mut outcome.exceeded);
+    let mut record = read_record(&folder, &mut outcome);
+    limits::add_file_size_failures(&mut record.history, &workload.cluster.limits, &mut outcome.exceeded);
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
     // No check applies to a system that never started. Without a leader, only leadership checks do.
@@ -113,7 +113,7 @@ pub fn run_controlled(
     };
     let asked = workload.checks.iter().filter(|(name, _)| promised(name));
     let asked = asked.map(|(name, mode)| (name.as_str(), *mode));
-    let judged = check::Run::prepared(&mut history).with_observed(&observed);
+    let judged = check::Run::prepared(&mut record);
     let checked = check::judge(asked, &judged);
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
@@ -128,7 +128,7 @@ pub fn run_controlled(
     }
     // Frees what the checks have derived, which is as large as the history, before the page is built.
     drop(judged);
-    let page = page::render(&results, &page::RunFiles::read(folder.root(), &results, Some(&history)));
+    let page = page::render(&results, &page::RunFiles::read(folder.root(), &results, Some(&record)));
     store(&folder, &page, &mut results);
     Ok(Finished { folder, results, interrupted })
 }
@@ -394,10 +394,10 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     }
 }
 
-fn read_history(folder: &Folder, outcome: &mut Outcome) -> (History, reader::Observed) {
-    reader::read_observed(&folder.history()).unwrap_or_else(|error| {
+fn read_record(folder: &Folder, outcome: &mut Outcome) -> RunRecord {
+    RunRecord::read(&folder.history()).unwrap_or_else(|error| {
         outcome.fail(format!("the history cannot be read back: {error}"));
-        Default::default()
+        History::default().into()
     })
 }
 

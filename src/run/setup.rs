@@ -30,7 +30,7 @@ use crate::cluster::ports::{self, PortBlock};
 use crate::cluster::{Cluster, Forbidden, Launch, NodeEvent, NodeSpec, UNBUFFERED, files};
 use crate::fault::CLIENTS;
 use crate::fault::world::Message;
-use crate::history::nemesis::{Event, Run};
+use crate::history::nemesis::{Declared, Event, Run};
 use crate::history::recorder::Recorder;
 use crate::history::{Contract, Phase};
 use crate::load::{Live, Plan, Targets};
@@ -332,7 +332,11 @@ fn record_contract(workload: &Workload, protocol: &Protocol, recorder: &Recorder
         checks: workload.checks.iter().map(|(name, mode)| (name.clone(), mode.name().to_owned())).collect(),
         harness: env!("CARGO_PKG_VERSION").to_owned(),
     };
-    recorder.nemesis(None, &Event::Run(Box::new(run)));
+    let mut declared = Declared::default();
+    declared.load = Some(workload.load.kind.name.to_owned());
+    declared.goals =
+        workload.maelstrom.as_ref().map(|spec| spec.goals).filter(|it| *it != Default::default());
+    recorder.begin(&run, &declared);
 }
 
 fn millis(time: Duration) -> u64 {

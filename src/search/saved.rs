@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::trial::Trial;
-use crate::history::reader;
+use crate::loads::RunRecord;
 use crate::report::results::json_text;
 use crate::report::shrunk::{self, Shrinking};
 use crate::report::{junit, page};
@@ -35,8 +35,8 @@ impl SavedWorkload<'_> {
         if let Some(shrinking) = shrinking {
             fs::write(folder.join(shrunk::FILE_NAME), json_text(shrinking))?;
         }
-        let history = reader::read(&folder.join("history.jsonl")).ok();
-        let files = page::RunFiles::read(folder, &kept, history.as_ref());
+        let record = RunRecord::read(&folder.join("history.jsonl")).ok();
+        let files = page::RunFiles::read(folder, &kept, record.as_ref());
         fs::write(folder.join("report.html"), page::render(&kept, &files))?;
         Ok(folder.to_owned())
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use harness::check::{CheckMode, Run, Verdict, judge};
-use harness::history::reader;
+use harness::loads::RunRecord;
 use harness::report::{Results, RunFacts, junit};
 use serde_json::json;
 
@@ -70,10 +70,10 @@ impl Case {
 
     fn results(&self) -> Results {
         let text = self.0.text();
-        let (mut history, observed) = reader::read_observed_from(text.as_bytes(), Path::new("h")).unwrap();
-        history.asked =
+        let mut record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
+        record.history.asked =
             self.1.iter().map(|(name, mode)| ((*name).to_owned(), mode.name().to_owned())).collect();
-        let run = Run::prepared(&mut history).with_observed(&observed);
+        let run = Run::prepared(&mut record);
         Results::build(&run, judge(self.1.iter().copied(), &run), RunFacts::default())
     }
 

@@ -19,7 +19,7 @@ fn writing(is_acked: impl Fn(&str, u64) -> bool) -> Build {
 }
 
 fn named(build: &Build) -> Vec<String> {
-    downtime(&build.parse(), &[])
+    downtime(&Run::new(&build.parse()), &[])
 }
 
 fn partitioned() -> Build {

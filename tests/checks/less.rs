@@ -249,7 +249,7 @@ fn no_level_that_the_ladder_calls_invalid_is_valid() {
         let question = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };
         let names = ["read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads"];
         for (name, _, result) in
-            judge(names.map(|name| (name, CheckMode::Required)), &Run::prepared(&mut history))
+            judge(names.map(|name| (name, CheckMode::Required)), &Run::prepared(&mut history.into()))
         {
             let by_operations = find(&name).unwrap().judge(&calls, &question).unwrap().verdict;
             let both = (by_operations, result.verdict);

@@ -1,6 +1,7 @@
 //! Runs of the loads with compare-and-set, counters, queues and banks, as far as a run differs from other histories.
 
 use harness::check::{CheckMode, Run, Verdict, judge};
+use harness::loads::RunRecord;
 
 use crate::build::{Build, history};
 
@@ -43,7 +44,7 @@ fn settled(build: Build, f: &str, rounds: &[[Option<&str>; 3]]) -> Build {
 }
 
 fn verdict(check: &str, build: &Build) -> Verdict {
-    judge([(check, CheckMode::Required)], &Run::prepared(&mut build.parse())).remove(0).2.verdict
+    judge([(check, CheckMode::Required)], &Run::prepared(&mut build.parse().into())).remove(0).2.verdict
 }
 
 const WRITTEN: [&str; 4] = ["write", "1", "ok", "1"];
@@ -99,4 +100,17 @@ fn a_bank_may_be_gone_if_it_was_only_in_the_memory_of_killed_nodes() {
         verdict("bank", &settled(build, "read", &[[Some("{}"); 3]]))
     };
     assert_eq!(["disk", "memory"].map(gone), [Verdict::Invalid, Verdict::Unknown]);
+}
+
+/// Sets and counters both have `add` and `read`, and this counter answers as a set does.
+#[test]
+fn the_recorded_kind_of_load_counts_and_only_without_it_is_it_guessed() {
+    let build = run(&[["add", "2", "ok", "2"], ["read", "null", "ok", "[2]"]]);
+    let kind = |declared: &str| {
+        let text = build.text().replacen(r#"{"contract""#, &format!(r#"{{{declared}"contract""#), 1);
+        let mut record = RunRecord::read_from(text.as_bytes(), "h".as_ref(), None).unwrap();
+        Run::prepared(&mut record).load.name
+    };
+    assert_eq!(kind(r#""load":"counter","#), "counter");
+    assert_eq!(["", r#""load":"of-a-later-version","#, r#""load":7,"#].map(kind), ["set"; 3]);
 }

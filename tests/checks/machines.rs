@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use harness::check::{CheckMode, CheckResult, Run, Verdict, judge};
-use harness::history::{Durability, reader};
+use harness::history::Durability;
+use harness::loads::RunRecord;
 use harness::report::results::{Failure, Untested};
 use harness::report::{Results, RunFacts};
 
@@ -41,11 +42,8 @@ impl Build {
     }
 
     fn judged(&self, check: &str) -> CheckResult {
-        let (mut history, observed) =
-            reader::read_observed_from(self.text().as_bytes(), Path::new("h")).unwrap();
-        judge([(check, CheckMode::Required)], &Run::prepared(&mut history).with_observed(&observed))
-            .remove(0)
-            .2
+        let mut record = RunRecord::read_from(self.text().as_bytes(), Path::new("h"), None).unwrap();
+        judge([(check, CheckMode::Required)], &Run::prepared(&mut record)).remove(0).2
     }
 }
 
@@ -227,10 +225,9 @@ impl Build {
 
     /// The results of a run without checks.
     fn results(&self, failures: Vec<Failure>) -> Results {
-        let (mut history, observed) =
-            reader::read_observed_from(self.text().as_bytes(), Path::new("h")).unwrap();
+        let mut record = RunRecord::read_from(self.text().as_bytes(), Path::new("h"), None).unwrap();
         let facts = RunFacts { failures, ..RunFacts::default() };
-        Results::build(&Run::prepared(&mut history).with_observed(&observed), Vec::new(), facts)
+        Results::build(&Run::prepared(&mut record), Vec::new(), facts)
     }
 
     /// A loses its power, and nothing with it, after so many `writes`, of which all or none were before the load.

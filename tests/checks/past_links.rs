@@ -27,9 +27,13 @@ fn shown(build: Build, ms: u64) -> Build {
 }
 
 fn noted(build: &Build) -> History {
-    let mut history = build.parse();
-    Run::prepared(&mut history);
-    history
+    prepared(build.parse())
+}
+
+fn prepared(history: History) -> History {
+    let mut record = history.into();
+    Run::prepared(&mut record);
+    record.history
 }
 
 #[test]
@@ -81,8 +85,8 @@ fn what_a_link_can_have_carried_proves_nothing() {
         r#""process":1,"f":"write","key":"k","node":"A","type":"ok""#,
         r#""process":1,"f":"write","key":"k","node":"C","type":"ok""#,
     );
-    let mut history = harness::history::reader::read_from(text.as_bytes(), "redirected".as_ref()).unwrap();
-    Run::prepared(&mut history);
+    let history =
+        prepared(harness::history::reader::read_from(text.as_bytes(), "redirected".as_ref()).unwrap());
     assert!(history.bypasses.is_empty(), "{:?}", history.remarks);
 }
 
@@ -90,9 +94,7 @@ fn what_a_link_can_have_carried_proves_nothing() {
 fn after(rows: &str) -> History {
     let rows = format!("from,to,kind,bytes,sent_ms,received_ms\n{rows}");
     let sent = SentWrites::new([], false).with_times(rows.as_bytes()).unwrap();
-    let mut history = History { sent: Some(sent), ..shown(parted(), 5_000).parse() };
-    Run::prepared(&mut history);
-    history
+    prepared(History { sent: Some(sent), ..shown(parted(), 5_000).parse() })
 }
 
 #[test]

@@ -32,7 +32,7 @@ fn is_violation(build: &Build, sent: &[u64]) -> bool {
         lost: false,
     };
     history.sent = Some(SentWrites::new(sent.iter().map(message), true));
-    let checked = judge([("convergence", CheckMode::Required)], &Run::prepared(&mut history));
+    let checked = judge([("convergence", CheckMode::Required)], &Run::prepared(&mut history.into()));
     checked[0].2.violations.iter().any(|violation| violation.kind == "failed-write-visible")
 }
 
@@ -40,7 +40,10 @@ fn is_violation(build: &Build, sent: &[u64]) -> bool {
 fn a_changed_outcome_is_explained() {
     let remarks = |role| {
         let build = quorum("disk", 2, 2).status(9, "A", role, Some(1), [100, 105]);
-        Run::prepared(&mut refused(build, "status 503: not the leader").parse()).history.remarks.concat()
+        Run::prepared(&mut refused(build, "status 503: not the leader").parse().into())
+            .history
+            .remarks
+            .concat()
     };
     assert!(remarks("leader").contains("count as `info`, not `fail` as in the history: 1."));
     assert_eq!(remarks("follower"), "");

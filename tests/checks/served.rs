@@ -8,7 +8,7 @@ use crate::chat::chat;
 
 /// The result of one check as in a report.
 fn of_a_run(build: &Build, check: &str) -> CheckResult {
-    judge([(check, CheckMode::Required)], &Run::prepared(&mut build.parse())).remove(0).2
+    judge([(check, CheckMode::Required)], &Run::prepared(&mut build.parse().into())).remove(0).2
 }
 
 fn why(result: &CheckResult) -> &str {
@@ -164,7 +164,7 @@ fn refusing(roles: Option<[&str; 3]>, serving: &str) -> Build {
 
 #[test]
 fn a_system_that_refuses_everything_violates_nothing() {
-    let told = |build: Build| unserved(&build.parse());
+    let told = |build: Build| unserved(&Run::new(&build.parse()));
     let found = told(refusing(None, "A"));
     assert_eq!(found.len(), 1);
     assert!(found[0].starts_with("B and C did not serve 38 of 40 operations `write`"), "{found:?}");

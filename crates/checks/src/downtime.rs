@@ -3,6 +3,7 @@
 //! None of it is a violation: a system may refuse writes to stay consistent. But a verdict says nothing about it, and
 //! whoever reads `valid` must not take it for "it worked". The sentences say when, and never why.
 
+use crate::Run;
 use crate::facts::outages::main_phase;
 use crate::findings::text::list;
 use crate::service::{MIN_OPERATIONS, follows};
@@ -21,9 +22,9 @@ const NAMED_FAULTS: usize = 2;
 /// One sentence for the longest time without an acknowledged write, for nodes that acknowledged hardly any, and for each
 /// node that did not become ready after its last restart. `unserved`: the sentences of [`unserved`](crate::unserved), which
 /// already name nodes that refuse.
-pub fn downtime(history: &History, unserved: &[String]) -> Vec<String> {
+pub fn downtime(run: &Run, unserved: &[String]) -> Vec<String> {
+    let (history, load) = (run.history, run.load);
     let main = main_phase(history);
-    let load = loads::of(history);
     let must_succeed = |op: &Op| load.spec(&op.f).mutates() && !load.spec(&op.f).may_fail;
     let mut writes: Vec<&Op> =
         history.ops.iter().filter(|op| must_succeed(op) && main.contains(&op.invoked_ns)).collect();

@@ -12,7 +12,7 @@ const MAX_JUDGED_AGAIN: usize = 2_000_000;
 
 /// Takes from the result of `check` the violations that are not the nodes' fault.
 pub fn apply(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
-    after_suspension(run, check, after_damage(run.history, check, result))
+    after_suspension(run, check, after_damage(run, check, result))
 }
 
 /// While the harness stands still so do all links and clients, but the nodes' clocks and all deadlines go on. A check that depends
@@ -33,7 +33,8 @@ fn after_suspension(run: &Run, check: &Check, result: CheckResult) -> CheckResul
 
 /// A node cannot tell a damaged end of its log from a torn one, so it may go on without what it had acknowledged. Checks of
 /// operations know nothing of nodes, and take that for a violation. What nobody wrote is proved without an earlier operation.
-fn after_damage(history: &History, check: &Check, mut result: CheckResult) -> CheckResult {
+fn after_damage(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult {
+    let history = run.history;
     let damages: Vec<&Fault> = history.faults.iter().filter(|fault| was_survived(history, fault)).collect();
     if damages.is_empty() || check.plain.is_none() && !check.needs.contains(&Need::FinalReads) {
         return result;
@@ -63,7 +64,7 @@ fn after_damage(history: &History, check: &Check, mut result: CheckResult) -> Ch
             break;
         }
         judged += count;
-        result = DecodedHistory::new(rest).of(&Run::new(rest)).judge(check);
+        result = DecodedHistory::new(rest).of(&run.part(rest)).judge(check);
     }
     first
 }

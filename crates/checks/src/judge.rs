@@ -22,14 +22,13 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
     let asked: Vec<(&str, CheckMode)> = asked.into_iter().collect();
     // This comes first, so that its tables are freed before the checks build theirs.
     let session_view = SessionView::new(history, asked.iter().filter_map(|(name, _)| crate::find(name)));
-    let load = loads::of(history);
     let decoded = DecodedHistory::new(history);
     let understood = decoded.of(run);
     let hides_nodes = failover::hides_nodes(history);
     let made = |(name, mode): (&str, CheckMode)| {
         let is_used =
             |spec: &&OpSpec| history.ops.iter().any(|op| *op.f == *spec.name && op.outcome != Outcome::Fail);
-        let result = match (crate::find(name), load.unknown_to(name).find(is_used)) {
+        let result = match (crate::find(name), run.load.unknown_to(name).find(is_used)) {
             (Some(check), _) if hides_nodes && check.needs_nodes() => {
                 CheckResult::unknown(failover::WHY_UNKNOWN)
             }
@@ -40,7 +39,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
             (Some(check), None) => catch_panic(name, || {
                 let result = session_view.confirm(check, understood.judge(check));
                 let result = crate::excuses::apply(run, check, result);
-                with_observed_causes(run, seen::earned(history, check, saw_the_end(history, check, result)))
+                with_observed_causes(run, seen::earned(run, check, saw_the_end(run, check, result)))
             })
             .unwrap_or_else(CheckResult::unknown),
             (None, _) => CheckResult::unknown(crate::unchecked::reason(name)),
@@ -62,19 +61,21 @@ fn with_observed_causes(run: &Run, mut result: CheckResult) -> CheckResult {
 
 /// A check of operations alone takes the last answer for the final state, and knows nothing of kills. This keeps a loss only
 /// if a final answer proves it, and `valid` only if there are such answers for all that was changed.
-fn saw_the_end(history: &History, check: &Check, mut result: CheckResult) -> CheckResult {
-    if check.plain.is_none() || !final_answers::are_expected(history) {
+fn saw_the_end(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult {
+    let (history, load) = (run.history, run.load);
+    if check.plain.is_none() || !final_answers::are_expected(history, load) {
         return result;
     }
-    let finals: Vec<u64> = histories::sorted(final_answers::of(history).map(|op| op.index));
+    let finals: Vec<u64> = histories::sorted(final_answers::of(history, load).map(|op| op.index));
     // A timeless check does not wait for anything to arrive.
-    let mut doubt = if check.timeless { None } else { final_answers::gap(history) };
+    let mut doubt = if check.timeless { None } else { final_answers::gap(history, load) };
     let mut is_proved = |violation: &Violation| {
         let ops = || violation.ops.iter().filter_map(|index| history.op(*index));
         let Some(read) = ops().find(|op| finals.binary_search(&op.index).is_ok()) else { return false };
         // The first operation may be a read, which saw what had been added earlier.
         let added = ops().find(|op| loads::spec(&op.f).mutates());
-        let excuse = final_answers::excuse(history, added.map_or(0, |op| op.invoked_ns), read);
+        let undrained = final_answers::undrained(history, load);
+        let excuse = final_answers::excuse(history, undrained, added.map_or(0, |op| op.invoked_ns), read);
         let is_proved = excuse.is_none();
         doubt = doubt.take().or(excuse);
         is_proved

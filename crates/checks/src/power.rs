@@ -50,7 +50,7 @@ impl Power {
             return Some(Power { writes: messages(run.history), reads: 0 });
         }
         // What follows is of registers that are only written and read.
-        let load = loads::of(run.history);
+        let load = run.load;
         if load.replica != Replica::Values
             || checks.iter().all(|check| check.notices.is_empty())
             || run.history.ops.iter().any(|op| load.spec(&op.f).effect == Effect::Swaps)

@@ -6,13 +6,16 @@ use crate::facts::finals::Finals;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
 use histories::history::calls::Calls;
 use histories::history::machine::MachineEvidence;
-use histories::history::reader::Observed;
+use histories::history::routed::Goals;
 use histories::history::suspended::Suspension;
 use histories::history::{History, Phase};
+use loads::{Load, RunRecord};
 
-/// A history, and what several checks need to know of it. That is computed when first needed, once for all of them.
+/// A view of a [`RunRecord`], and what several checks need to know of it. That is computed when first needed, once for all of them.
 pub struct Run<'h> {
     pub history: &'h History,
+    pub load: &'static Load,
+    pub goals: Goals,
     /// What faults did to the nodes' machines.
     pub machines: &'h [MachineEvidence],
     /// When the harness stood still, before the last answer was in.
@@ -23,29 +26,39 @@ pub struct Run<'h> {
 }
 
 impl<'h> Run<'h> {
+    /// A history of which nothing else is known.
     pub fn new(history: &'h History) -> Self {
+        Self::of(history, loads::guess(history), Goals::default())
+    }
+
+    /// First adds to the history what only all of it together tells. That belongs in the results, too.
+    pub fn prepared(record: &'h mut RunRecord) -> Self {
+        let RunRecord { history, load, goals, observed } = record;
+        failover::note(history);
+        past_links::note(history);
+        refusals::note(history, load);
+        let done_ns = history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
+        let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);
+        let (machines, suspensions) = (&observed.machines[..], &observed.suspensions[..count]);
+        Self { machines, suspensions, ..Self::of(history, load, *goals) }
+    }
+
+    /// A part of this run's history, to be judged by itself.
+    pub(crate) fn part<'p>(&self, history: &'p History) -> Run<'p> {
+        Run::of(history, self.load, self.goals)
+    }
+
+    fn of(history: &'h History, load: &'static Load, goals: Goals) -> Self {
         Run {
             history,
+            load,
+            goals,
             machines: &[],
             suspensions: &[],
             facts: OnceCell::new(),
             finals: OnceCell::new(),
             calls: OnceCell::new(),
         }
-    }
-
-    /// First adds to the history what only all of it together tells. That belongs in the results, too.
-    pub fn prepared(history: &'h mut History) -> Self {
-        failover::note(history);
-        past_links::note(history);
-        refusals::note(history);
-        Self::new(history)
-    }
-
-    pub fn with_observed(self, observed: &'h Observed) -> Self {
-        let done_ns = self.history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
-        let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);
-        Self { machines: &observed.machines, suspensions: &observed.suspensions[..count], ..self }
     }
 
     /// How long the harness stood still in all.
@@ -67,10 +80,10 @@ impl<'h> Run<'h> {
         let marked = || {
             let mut calls = Calls::from_history(self.history)?;
             swaps::mark_failures(&mut calls);
-            calls
-                .final_reads
-                .extend(final_answers::of(self.history).filter_map(|op| u32::try_from(op.index).ok()));
-            if final_answers::are_expected(self.history) {
+            calls.final_reads.extend(
+                final_answers::of(self.history, self.load).filter_map(|op| u32::try_from(op.index).ok()),
+            );
+            if final_answers::are_expected(self.history, self.load) {
                 calls.expect_final_reads();
             }
             Some(calls)

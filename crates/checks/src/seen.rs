@@ -3,16 +3,17 @@
 
 use histories::history::{History, Op};
 
-use crate::{Check, CheckResult, Sight, Verdict, plain};
+use crate::{Check, CheckResult, Run, Sight, Verdict, plain};
 
 impl Sight {
     /// What is missing, and how to get it; `None` if the history shows it.
-    fn missing(self, history: &History, check: &Check) -> Option<String> {
+    fn missing(self, run: &Run, check: &Check) -> Option<String> {
+        let history = run.history;
         match self {
             Sight::Answer => (!history.ops.iter().any(|op| op.is_load() && op.is_ok())).then(|| {
                 "no operation of a client succeeded; `harness try` shows requests and answers".to_owned()
             }),
-            Sight::Effect => (!loads::of(history).is_changed_in(history)).then(|| {
+            Sight::Effect => (!run.load.is_changed_in(history)).then(|| {
                 "no answer showed anything that a client had changed, so a system that stores nothing would pass too; `mix` in \
                  `[load]` needs changes and reads, and `harness try` shows whether the nodes keep what they acknowledge"
                     .to_owned()
@@ -44,11 +45,11 @@ fn is_answered_after(history: &History, check: &Check, ns: u64) -> bool {
 }
 
 /// Turns a `valid` of `check` into `unknown` unless the history shows all that the check must see.
-pub(crate) fn earned(history: &History, check: &Check, result: CheckResult) -> CheckResult {
+pub(crate) fn earned(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
     if result.verdict != Verdict::Valid {
         return result;
     }
-    match check.must_see.iter().find_map(|sight| sight.missing(history, check)) {
+    match check.must_see.iter().find_map(|sight| sight.missing(run, check)) {
         Some(reason) => CheckResult { verdict: Verdict::Unknown, reason: Some(reason), ..result },
         None => result,
     }

@@ -17,12 +17,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::CheckMode;
 use crate::causes::logged;
 use crate::facts::failover;
 use crate::facts::outages::{Outages, main_phase};
 use crate::findings::text::list;
+use crate::{CheckMode, Run};
 use histories::history::{History, Op};
+use loads::Load;
 
 /// Minimum number of operations to judge a node.
 pub(crate) const MIN_OPERATIONS: usize = 10;
@@ -32,10 +33,11 @@ const GRACE_NS: u64 = 2_000_000_000;
 const MIN_OF_KIND: usize = 3;
 
 /// One sentence per kind of operation that never succeeded, or that some nodes mostly refused without an apparent reason.
-pub fn unserved(history: &History) -> Vec<String> {
+pub fn unserved(run: &Run) -> Vec<String> {
+    let history = run.history;
     // A workload that names `served` says by it how much service it demands. If it is optional, its doubts do not count.
     let mut sentences = match history.asked.get("served").map(|mode| CheckMode::from_name(mode)) {
-        None => mostly_refused(history),
+        None => mostly_refused(history, run.load),
         Some(Some(CheckMode::Optional)) => BTreeMap::new(),
         Some(_) => return Vec::new(),
     };
@@ -72,7 +74,7 @@ fn commonest_error<'h>(ops: &[&'h Op]) -> Option<&'h str> {
     errors.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
 }
 
-fn mostly_refused(history: &History) -> BTreeMap<&str, String> {
+fn mostly_refused<'h>(history: &'h History, load: &Load) -> BTreeMap<&'h str, String> {
     let main = main_phase(history);
     let elect_ns = history.contract.elect_within_ms.map_or(0, |ms| ms.saturating_mul(1_000_000));
     let grace_ns = elect_ns.max(GRACE_NS);
@@ -87,7 +89,6 @@ fn mostly_refused(history: &History) -> BTreeMap<&str, String> {
             && outages.most_during(op.invoked_ns - grace_ns, until_ns.saturating_add(GRACE_NS)) == 0
     };
     let mut asked: BTreeMap<&str, BTreeMap<&str, Vec<&Op>>> = BTreeMap::new();
-    let load = loads::of(history);
     let all_nodes = failover::hides_nodes(history).then_some("the nodes");
     for op in history.ops.iter().filter(|op| !load.spec(&op.f).may_fail).filter(calm) {
         if let Some(node) = op.node.as_deref().or(all_nodes) {

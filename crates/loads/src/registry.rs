@@ -38,9 +38,9 @@ pub fn judged_by(check: &str) -> impl Iterator<Item = &'static Load> {
     LOADS.iter().copied().filter(move |load| load.checks.contains(&check))
 }
 
-/// The load that made a history: one that has its first change and, if there is a choice, all its checks and the form of
-/// its first answer.
-pub fn of(history: &History) -> &'static Load {
+/// The likely load of a history that does not name its own: one that has its first change and, if there is a choice, all its
+/// checks and the form of its first answer.
+pub fn guess(history: &History) -> &'static Load {
     let change = history.ops.iter().find(|op| spec(&op.f).mutates());
     let has_change = |load: &Load| change.is_none_or(|op| load.op(&op.f).is_some());
     let has_checks = |load: &Load| history.asked.keys().all(|check| load.checks.contains(&check.as_str()));

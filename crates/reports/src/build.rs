@@ -20,8 +20,7 @@ impl Results {
     /// Combines the results of one run. `checks` are in the workload's order.
     pub fn build(run: &Run, checks: Vec<Checked>, facts: RunFacts) -> Self {
         let history = run.history;
-        let mut checks: Vec<CheckRow> =
-            checks.into_iter().map(|checked| check_row(history, checked)).collect();
+        let mut checks: Vec<CheckRow> = checks.into_iter().map(|checked| check_row(run, checked)).collect();
         let starved = starved(history);
         let suspension = untested::suspension(run.suspended_ms());
         if let Some(suspension) = &suspension {
@@ -32,7 +31,7 @@ impl Results {
             let busy = "this machine was too busy to show one: run it again when it is less so";
             checks.iter_mut().for_each(|check| excuse_missing_anomaly(check, busy));
         }
-        let compared = settled::were_compared(history, &checks);
+        let compared = settled::were_compared(run, &checks);
         let client_ops: Vec<&Op> = client_ops(history).collect();
         let faults: Vec<FaultRow> =
             history.faults.iter().map(|fault| fault_row(run, &client_ops, fault)).collect();
@@ -41,7 +40,7 @@ impl Results {
             .iter()
             .map(|(from, to, seen)| BypassRow { from: from.to_string(), to: to.to_string(), seen: *seen })
             .collect();
-        let unserved = unserved(history);
+        let unserved = unserved(run);
         let nodes = node_rows(run);
         let conclusion = Basis {
             checks: &checks,
@@ -117,7 +116,7 @@ impl Results {
             folder: facts.folder,
             not_understood: facts.not_understood,
             // Nothing works while the harness stands still.
-            downtime: if suspension.is_some() { Vec::new() } else { downtime(history, &unserved) },
+            downtime: if suspension.is_some() { Vec::new() } else { downtime(run, &unserved) },
             unserved,
             failures: facts.failures,
             isolation: facts.isolation,
@@ -167,7 +166,7 @@ fn excuse_missing_anomaly(check: &mut CheckRow, but: &str) {
     }
 }
 
-fn check_row(history: &History, (name, mode, result): Checked) -> CheckRow {
+fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
     CheckRow {
         promise: checks::find(&name).map(|check| check.about.to_owned()).unwrap_or_default(),
         name,
@@ -175,11 +174,7 @@ fn check_row(history: &History, (name, mode, result): Checked) -> CheckRow {
         verdict: result.verdict,
         reason: result.reason,
         evidence: result.evidence,
-        violations: result
-            .violations
-            .iter()
-            .map(|violation| violation_row::row(history, violation))
-            .collect(),
+        violations: result.violations.iter().map(|violation| violation_row::row(run, violation)).collect(),
         violations_total: result.violations_total,
         excused: result.excused,
         stats: result.stats,

@@ -80,10 +80,9 @@ fn milliseconds(ns: u64) -> f64 {
 /// What each node held under `key` at the end of the run: according to its last snapshot of the settle phase
 /// or, without snapshots, its last answered read or log query for the key in that phase. Empty if the run did
 /// not reach the settle phase, if it is not known which nodes answered, or if the load cannot show what they hold.
-pub(crate) fn held_now(history: &History, key: &str) -> Vec<HeldRow> {
+pub(crate) fn held_now(history: &History, load: &Load, key: &str) -> Vec<HeldRow> {
     let settle_ns = history.phase_began_ns(Phase::Settle).filter(|_| !checks::hides_nodes(history));
     let Some(settle_ns) = settle_ns else { return Vec::new() };
-    let load = loads::of(history);
     if !load.replica.is_shown() {
         return Vec::new();
     }

@@ -2,21 +2,22 @@
 
 use super::evidence::{self, number};
 use super::results::{CheckRow, Results};
-use checks::{Measures, Need, Verdict};
+use checks::{Measures, Need, Run, Verdict};
+use histories::history::Phase;
 use histories::history::model::Agreement;
-use histories::history::{History, Phase};
 use loads::Replica;
 
 /// Reading the state of all nodes usually takes less.
 const SLOW_LOOK_MS: u64 = 1_000;
 
 /// Whether the settle phase compared what several nodes hold. Otherwise it only waited for all that was acknowledged.
-pub(super) fn were_compared(history: &History, checks: &[CheckRow]) -> bool {
+pub(super) fn were_compared(run: &Run, checks: &[CheckRow]) -> bool {
+    let history = run.history;
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
     let answered = history.ops.iter().filter(|op| op.invoked_ns >= settle_ns && op.is_ok());
     let shown = answered.filter(|op| op.is_load() || op.snapshot.is_some());
     let are_several = histories::sorted(shown.filter_map(|op| op.node.as_ref())).len() > 1;
-    match loads::of(history).replica {
+    match run.load.replica {
         Replica::Answers | Replica::Values | Replica::Logs => are_several,
         Replica::Deliveries => history.contract.nodes.len() > 1,
         Replica::Drained => false,

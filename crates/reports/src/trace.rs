@@ -8,7 +8,7 @@ use checks::at;
 use histories::history::hash::FastMap;
 use histories::history::sent::{SentWrite, word_of};
 use histories::history::{History, Level, Op, Outcome, Phase, Value};
-use loads::{Effect, Load, Shape, Step, spec};
+use loads::{Effect, Load, RunRecord, Shape, Step, spec};
 
 /// The most messages listed.
 const MAX_MESSAGES: usize = 40;
@@ -25,8 +25,8 @@ struct TraceEvent {
 }
 
 /// Describes what happened to `wanted`, a written value or a key.
-pub fn render(history: &History, wanted: &str, style: &Style) -> Result<String, String> {
-    let load = loads::of(history);
+pub fn render(record: &RunRecord, wanted: &str, style: &Style) -> Result<String, String> {
+    let (history, load) = (&record.history, record.load);
     let written = |op: &Op| load.spec(&op.f).written(&op.value);
     let is_it = |value: &Value| word_of(value.plain().as_bytes()) == word_of(wanted.as_bytes());
     if load.has_transactions() {
@@ -48,7 +48,7 @@ pub fn render(history: &History, wanted: &str, style: &Style) -> Result<String, 
             example.unwrap_or_default()
         ));
     }
-    Ok(of_key(history, wanted, &writes, style))
+    Ok(of_key(history, load, wanted, &writes, style))
 }
 
 /// The transactions that use the key `wanted`, or write or read that value. Their messages are not followed.
@@ -84,8 +84,8 @@ fn of_transactions(
     Ok(format!("{table}\n"))
 }
 
-fn of_key(history: &History, key: &str, writes: &[&Op], style: &Style) -> String {
-    let holders = holders(history, key);
+fn of_key(history: &History, load: &Load, key: &str, writes: &[&Op], style: &Style) -> String {
+    let holders = holders(history, load, key);
     let row = |op: &&Op| {
         let mut all_lost: BTreeMap<&str, bool> = BTreeMap::new();
         sent(history, &op.value).for_each(|sent| *all_lost.entry(&sent.to).or_insert(true) &= sent.lost);
@@ -246,7 +246,7 @@ fn summary(history: &History, write: &Op, messages: usize) -> Vec<String> {
 }
 
 /// The nodes that hold each value under `key` at the end.
-fn holders<'h>(history: &'h History, key: &str) -> FastMap<Value, BTreeSet<&'h str>> {
+fn holders<'h>(history: &'h History, load: &Load, key: &str) -> FastMap<Value, BTreeSet<&'h str>> {
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
     let mut holders: FastMap<Value, BTreeSet<&str>> = FastMap::default();
     for op in history.final_snapshots().into_values() {
@@ -255,7 +255,7 @@ fn holders<'h>(history: &'h History, key: &str) -> FastMap<Value, BTreeSet<&'h s
             holders.entry(held.value.clone()).or_default().insert(node);
         }
     }
-    let (load, mut last_lists) = (loads::of(history), BTreeMap::new());
+    let mut last_lists = BTreeMap::new();
     for op in history.ops.iter().filter(|op| op.invoked_ns >= settle_ns && op.key.as_deref() == Some(key)) {
         for entry in op.shown_entries() {
             holders.entry(entry.value.clone()).or_default().extend(op.node.as_deref());

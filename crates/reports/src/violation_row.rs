@@ -3,12 +3,11 @@
 use crate::page::in_text;
 use crate::proof::{delivered_row, held_now, proof_row};
 use crate::results::ViolationRow;
-use checks::{Violation, logged};
-use histories::history::History;
+use checks::{Run, Violation, logged};
 
 /// Formats a violation with its operations and the nodes' final state.
-pub fn row(history: &History, violation: &Violation) -> ViolationRow {
-    let (key, load) = (violation.key.as_deref(), loads::of(history));
+pub fn row(run: &Run, violation: &Violation) -> ViolationRow {
+    let (history, load, key) = (run.history, run.load, violation.key.as_deref());
     let find = |index: &u64| match history.op(*index) {
         Some(op) => Some(proof_row(load, op, key)),
         None => history.delivery(*index).map(delivered_row),
@@ -24,10 +23,10 @@ pub fn row(history: &History, violation: &Violation) -> ViolationRow {
         faults: violation.faults.clone(),
         diagram: violation.diagram.clone(),
         proof: violation.ops.iter().filter_map(find).collect(),
-        now: key.map(|key| held_now(history, key)).unwrap_or_default(),
+        now: key.map(|key| held_now(history, load, key)).unwrap_or_default(),
     };
     if row.diagram.is_none() {
-        row.diagram = in_text(history, &row);
+        row.diagram = in_text(run, &row);
     }
     row
 }

@@ -11,7 +11,8 @@ use crate::check::models::Model;
 use crate::check::plain::CheckOptions;
 use crate::check::{self, CHECKS, Check, CheckMode, CheckResult, Checked, Run};
 use crate::history::calls::Calls;
-use crate::history::{Durability, History, SentWrites, reader};
+use crate::history::{Durability, History, SentWrites};
+use crate::loads::RunRecord;
 use crate::report::results::CheckRow;
 use crate::report::style::{Paint, Style};
 use crate::report::verdict::beside_checks;
@@ -31,15 +32,14 @@ pub(super) fn on_history(
     style: &Style,
 ) -> Result<History, String> {
     let content = BufReader::with_capacity(1 << 18, file.read()?);
-    let (mut history, observed) =
-        reader::read_observed_from(content, file.name()).map_err(|error| error.to_string())?;
-    history.sent = SentWrites::beside(&file.recorded_as());
+    let sent = SentWrites::beside(&file.recorded_as());
+    let mut record = RunRecord::read_from(content, file.name(), sent).map_err(|error| error.to_string())?;
     if let Some(durability) = args.durability.as_deref().and_then(Durability::from_name) {
-        history.contract.durability = durability;
+        record.history.contract.durability = durability;
     }
-    let run = Run::prepared(&mut history).with_observed(&observed);
+    let run = Run::prepared(&mut record);
     let checked = judge_all(plan(names, run.history), &run);
-    let pictures = pictures(run.history, &checked, style);
+    let pictures = pictures(&run, &checked, style);
     let results = Results::build(&run, checked.clone(), beside(&file.recorded_as()));
     // The results have the final verdicts, but their violations are prepared for display.
     let json = |(row, (_, _, found)): (&CheckRow, Checked)| {
@@ -48,6 +48,7 @@ pub(super) fn on_history(
     };
     judged.checks = results.checks.iter().zip(checked).map(json).collect();
     judged.verdict = results.verdict;
+    let history = record.history;
     judged.text = show_text(file.name(), &history, &results, style, args.verbose) + &pictures;
     if history.sent.is_none() && history.contract.nodes.len() > 1 {
         judged.text.push_str(&format!("\n{}\n", style.wrap(&format!("note: {WITHOUT_MESSAGES}"), 2)));
@@ -105,16 +106,16 @@ fn show_text(file: &Path, history: &History, results: &Results, style: &Style, v
 }
 
 /// Drawings of the violations that follow from operations alone.
-fn pictures(history: &History, checked: &[Checked], style: &Style) -> String {
+fn pictures(run: &Run, checked: &[Checked], style: &Style) -> String {
     let is_plain = |name: &str| check::find(name).is_some_and(|check| check.plain.is_some());
     let mut found =
         checked.iter().filter(|(name, _, result)| is_plain(name) && !result.violations.is_empty());
     let mut out = String::new();
     // The proofs of transactions have pictures of their own.
-    let Some(first) = found.next().filter(|_| !crate::loads::of(history).has_transactions()) else {
+    let Some(first) = found.next().filter(|_| !run.load.has_transactions()) else {
         return out;
     };
-    let Some(calls) = Calls::from_history(history) else { return out };
+    let Some(calls) = Calls::from_history(run.history) else { return out };
     let question = CheckOptions { model: Model::infer(&calls).ok(), ..CheckOptions::default() };
     for (name, _, result) in std::iter::once(first).chain(found) {
         for violation in result.violations.iter().take(MAX_DRAWN) {

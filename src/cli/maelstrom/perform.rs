@@ -122,7 +122,7 @@ impl<'a> Tester<'a> {
         let ending = ending(&results, interrupted);
         let verdict = if let Ending::Judged(verdict) = ending { verdict } else { Verdict::Unknown };
         // A history that cannot be read is among the failures of the results.
-        let (history, _) = reader::read_with_machines(&folder.history()).unwrap_or_default();
+        let history = reader::read(&folder.history()).unwrap_or_default();
         let map = results_map::render(&results, verdict, (&history, dialect));
         let text = |style: &Style| {
             let report = table::render(&results, style, self.program.verbose);

@@ -3,7 +3,8 @@
 use super::states;
 use super::summary::Tried;
 use crate::check::{CheckMode, Verdict};
-use crate::history::{self, History};
+use crate::history::History;
+use crate::loads::RunRecord;
 use crate::report::verdict::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 use crate::search::kind::ViolationKind;
 use crate::search::trial::Trial;
@@ -47,10 +48,9 @@ impl Outcome {
             Ok(results) => (tried.broken, tried.why) = (1, results.why.first().cloned()),
             Err(why) => (tried.broken, tried.why) = (1, Some(why.clone())),
         }
-        let history =
-            trial.folder().and_then(|folder| history::reader::read(&folder.join("history.jsonl")).ok());
-        history.iter().for_each(|history| count_faults(workload, history, &mut tried));
-        Outcome { trial, kinds, states: history.as_ref().map(states::of).unwrap_or_default(), tried }
+        let record = trial.folder().and_then(|folder| RunRecord::read(&folder.join("history.jsonl")).ok());
+        record.iter().for_each(|record| count_faults(workload, &record.history, &mut tried));
+        Outcome { trial, kinds, states: record.as_ref().map(states::of).unwrap_or_default(), tried }
     }
 }
 

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::{Fault, History, Impact, Op, Outcome, Phase};
+use crate::loads::RunRecord;
 use crate::seed::Rng;
 
 /// Nodes that are more terms behind the newest are not told apart.
@@ -32,8 +33,8 @@ enum Event<'a> {
 }
 
 /// A number for each distinct state, which is the same in every process.
-pub fn of(history: &History) -> Vec<u64> {
-    let kind = crate::loads::of(history);
+pub fn of(record: &RunRecord) -> Vec<u64> {
+    let (history, kind) = (&record.history, record.load);
     let is_write = |op: &Op| kind.spec(&op.f).mutates();
     let began_ns = history.phase_began_ns(Phase::Main).unwrap_or_default();
     let mut events: Vec<(u64, Event<'_>)> = Vec::new();

@@ -364,7 +364,7 @@ fn errors_of_a_node_that_refuses_operations_are_quoted() {
             let ms = 4_000 + 100 * round;
             build.write_as("info", round, "A", ("k", round as i64), "", [ms, ms + 5])
         });
-        unserved(&build.event(5_001, "logged", Some(node), value).parse()).concat()
+        unserved(&harness::check::Run::new(&build.event(5_001, "logged", Some(node), value).parse())).concat()
     };
     let [own, of_another] = [told("A"), told("B")];
     assert!(own.contains("`write` (A's log says at 5.001 s: TypeError: no clock), although"), "{own}");

@@ -190,6 +190,7 @@ fn the_page_shows_what_the_history_has() {
     let messages = Messages::read(rows.as_bytes(), &NODES).unwrap();
     let files = RunFiles {
         history: Some(&history),
+        load: None,
         logs,
         workload: Some("name = \"browser\"\n".into()),
         messages,

@@ -51,7 +51,7 @@ fn routed(history: &History) -> Option<&Routed> {
 }
 
 fn goals(run: &Run, routed: &Routed) -> Vec<Goal> {
-    let (history, asked) = (run.history, routed.goals);
+    let (history, asked) = (run.history, run.goals);
     let below = |kind, name, figure, limit, unit| Goal { kind, name, figure, limit, unit, is_least: false };
     let mut goals = Vec::new();
     if let Some(limit) = asked.msgs_per_op {
@@ -83,8 +83,13 @@ fn goals(run: &Run, routed: &Routed) -> Vec<Goal> {
 }
 
 fn check(run: &Run) -> CheckResult {
-    let Some(routed) = routed(run.history).filter(|routed| routed.goals != Goals::default()) else {
+    if run.goals == Goals::default() {
         return CheckResult::unknown("the run has no goals; `goals` in `[maelstrom]` sets some");
+    }
+    let Some(routed) = routed(run.history) else {
+        return CheckResult::unknown(
+            "the run's sent.jsonl, which counts its messages, is not beside the history",
+        );
     };
     let (mut proofs, mut rows) = (Proofs::new(run.history), Vec::new());
     for Goal { kind, name, figure, limit, unit, is_least } in goals(run, routed) {

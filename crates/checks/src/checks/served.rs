@@ -54,7 +54,7 @@ pub static ALWAYS_SERVED: Check = Check {
 
 fn served(run: &Run) -> CheckResult {
     let (history, mut proofs) = (run.history, Proofs::new(run.history));
-    let (load, kind, outages) = (load_of(history), loads::of(history), Outages::of(history));
+    let (load, kind, outages) = (load_of(history), run.load, Outages::of(history));
     let is_calm = |op: &Op| {
         let (from_ns, to_ns) =
             (op.invoked_ns.saturating_sub(RECOVERS_NS), op.returned_ns.unwrap_or(op.invoked_ns));

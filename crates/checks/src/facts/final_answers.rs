@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 
 use histories::history::{Durability, History, Op, Phase};
-use loads::{Effect, Replica};
+use loads::{Effect, Load, Replica};
 
 /// The last operation at each node on each key in the settle phase, where it was answered. An earlier answer of that phase
 /// is not final, as the node may have caught up since. There are none if the replicas were not given their time.
-pub fn of(history: &History) -> impl Iterator<Item = &Op> {
-    let has_settled = ends_with_answers(history) && history.unfinished().is_none();
+pub fn of<'h>(history: &'h History, load: &Load) -> impl Iterator<Item = &'h Op> + use<'h> {
+    let has_settled = ends_with_answers(load) && history.unfinished().is_none();
     let settle_ns = history.phase_began_ns(Phase::Settle).filter(|_| has_settled);
     let late =
         history.ops.iter().filter(|op| settle_ns.is_some_and(|ns| op.invoked_ns >= ns) && op.is_load());
@@ -21,18 +21,18 @@ pub fn of(history: &History) -> impl Iterator<Item = &Op> {
 }
 
 /// Whether the history is of a run that was to end with such answers. One without phases was made in another way.
-pub fn are_expected(history: &History) -> bool {
-    !history.phases.is_empty() && ends_with_answers(history)
+pub fn are_expected(history: &History, load: &Load) -> bool {
+    !history.phases.is_empty() && ends_with_answers(load)
 }
 
-fn ends_with_answers(history: &History) -> bool {
-    matches!(loads::of(history).replica, Replica::Answers | Replica::Drained)
+fn ends_with_answers(load: &Load) -> bool {
+    matches!(load.replica, Replica::Answers | Replica::Drained)
 }
 
 /// A node that was not drained in the last round of the settle phase. Unlike a read, the null of one node says nothing
 /// of what the others hold.
-fn undrained(history: &History) -> Option<&str> {
-    let settled = history.settled.filter(|_| loads::of(history).replica == Replica::Drained)?;
+pub fn undrained<'h>(history: &'h History, load: &Load) -> Option<&'h str> {
+    let settled = history.settled.filter(|_| load.replica == Replica::Drained)?;
     let ops = || history.ops.iter().filter(|op| op.is_load());
     let end_ns = ops().filter_map(|op| op.returned_ns).max()?;
     // The duration of the round is rounded down.
@@ -41,7 +41,7 @@ fn undrained(history: &History) -> Option<&str> {
 }
 
 /// Why the final answers do not show all that was kept; `None` if they do.
-pub fn gap(history: &History) -> Option<String> {
+pub fn gap(history: &History, load: &Load) -> Option<String> {
     if let Some(why) = history.unfinished() {
         return Some(why);
     }
@@ -51,7 +51,7 @@ pub fn gap(history: &History) -> Option<String> {
                 .to_owned(),
         );
     }
-    let finals = histories::sorted(of(history).map(|op| &op.key));
+    let finals = histories::sorted(of(history, load).map(|op| &op.key));
     // What was only taken from has nothing to lose.
     let keeps = |op: &Op| !matches!(loads::spec(&op.f).effect, Effect::None | Effect::Takes);
     let mut changed = history.ops.iter().filter(|op| op.is_ok() && keeps(op));
@@ -62,8 +62,8 @@ pub fn gap(history: &History) -> Option<String> {
     ))
 }
 
-/// Why it proves nothing that `read` lacks what was there since `from_ns`; `None` if it proves a loss.
-pub fn excuse(history: &History, from_ns: u64, read: &Op) -> Option<String> {
+/// Why it proves nothing that `read` lacks what was there since `from_ns`; `None` if it proves a loss. `undrained`: see [`undrained`].
+pub fn excuse(history: &History, undrained: Option<&str>, from_ns: u64, read: &Op) -> Option<String> {
     let runs = |node: &String| {
         let life = history.lives.get(node.as_str()).and_then(|lives| lives.last());
         life.is_none_or(|life| life.ready_ns.is_some() && life.ended_ns.is_none_or(|ns| ns > read.end_ns()))
@@ -73,7 +73,7 @@ pub fn excuse(history: &History, from_ns: u64, read: &Op) -> Option<String> {
             "something is missing in the end, but {node} did not run then, and may have it"
         ));
     }
-    if let Some(node) = undrained(history) {
+    if let Some(node) = undrained {
         return Some(format!(
             "something is missing in the end, but {node} could not be drained, and may have it; if only the leader serves clients, \
              add --set load.route=leader"

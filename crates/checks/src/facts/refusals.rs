@@ -11,7 +11,7 @@ use histories::history::{History, Op, Outcome, SentWrites};
 use loads::Load;
 
 /// Gives such operations the outcome [`Outcome::Info`], and says so in a remark.
-pub fn note(history: &mut History) {
+pub fn note(history: &mut History, load: &Load) {
     // Whether each node last said that it leads, and when, ns.
     let mut led: BTreeMap<Arc<str>, Vec<(u64, bool)>> = BTreeMap::new();
     for op in &history.ops {
@@ -26,7 +26,7 @@ pub fn note(history: &mut History) {
         let before = said.partition_point(|(ns, _)| *ns <= op.invoked_ns);
         before.checked_sub(1).is_some_and(|last| said[last].1)
     };
-    let (mut changed, load) = (0, loads::of(history));
+    let mut changed = 0;
     for op in &mut history.ops {
         let refused = op.outcome == Outcome::Fail && loads::spec(&op.f).mutates();
         if refused && speaks_of_leader(op) && (had_led(op) || was_sent_on(history.sent.as_ref(), load, op)) {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::contract::{Contract, Phase, Settled};
+use super::routed::Goals;
 
 /// An event of the harness. A line of a history has its name as `f` and its content as `value`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -97,6 +98,18 @@ pub struct Run {
     pub checks: BTreeMap<String, String>,
     /// Version of the harness.
     pub harness: String,
+}
+
+/// The members of the first event that [`Run`] has no place for. Older histories lack them.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Declared {
+    /// The name of the kind of load.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub load: Option<String>,
+    /// The figures that the run must reach.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub goals: Option<Goals>,
 }
 
 /// How a process ended.

@@ -290,6 +290,21 @@ impl Recorder {
         self.of_harness(node, event)
     }
 
+    /// Records the first event of a history.
+    pub fn begin(&self, run: &super::nemesis::Run, declared: &super::nemesis::Declared) -> u64 {
+        #[derive(serde::Serialize)]
+        #[serde(tag = "f", content = "value", rename_all = "lowercase")]
+        enum First<'a> {
+            Run {
+                #[serde(flatten)]
+                run: &'a super::nemesis::Run,
+                #[serde(flatten)]
+                declared: &'a super::nemesis::Declared,
+            },
+        }
+        self.of_harness(None, &First::Run { run, declared })
+    }
+
     /// Records what a fault did to a node's machine.
     pub fn machine(&self, evidence: &MachineEvidence) -> u64 {
         self.of_harness(None, &serde_json::json!({ "f": machine::EVENT, "value": evidence }))

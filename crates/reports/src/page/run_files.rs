@@ -10,6 +10,7 @@ use crate::Results;
 use crate::shrunk::{self, Shrinking};
 use histories::history::History;
 use histories::history::sent::MESSAGES_FILE_NAME;
+use loads::{Load, RunRecord};
 
 /// Maximum number of bytes shown per log, taken from its end.
 const LOG_BYTES: u64 = 192 << 10;
@@ -24,6 +25,8 @@ const MESSAGE_BYTES: u64 = 64 << 20;
 #[derive(Clone, Debug, Default)]
 pub struct RunFiles<'a> {
     pub history: Option<&'a History>,
+    /// The kind of load of that history; `None`: the default one.
+    pub load: Option<&'static Load>,
     /// The nodes' logs, in the workload's order.
     pub logs: Vec<NodeLog>,
     /// The workload as it was run, in TOML.
@@ -46,10 +49,10 @@ pub struct NodeLog {
 
 impl<'a> RunFiles<'a> {
     /// Reads the files in a run's `folder`. Unreadable files are treated as missing.
-    pub fn read(folder: &Path, results: &Results, history: Option<&'a History>) -> Self {
+    pub fn read(folder: &Path, results: &Results, record: Option<&'a RunRecord>) -> Self {
         let nodes: Vec<&str> = results.nodes.iter().map(|node| node.id.as_str()).collect();
         let mut files = Self::logs(folder, &nodes);
-        files.history = history;
+        (files.history, files.load) = record.map(|record| (&record.history, record.load)).unzip();
         files.shrunk =
             head(&folder.join(shrunk::FILE_NAME)).ok().and_then(|text| serde_json::from_str(&text).ok());
         // Messages are only shown in diagrams of proofs.

@@ -9,7 +9,7 @@ use super::line::{Names, RunLine};
 use super::problem::Problem;
 use crate::history::machine::MachineEvidence;
 use crate::history::model::{Fault, History, Life, Logged, Starved};
-use crate::history::nemesis::{Edge, Event, Evidence, FaultChange};
+use crate::history::nemesis::{Declared, Edge, Event, Evidence, FaultChange};
 use crate::history::printed::{FORBIDDEN, ForbiddenLine};
 use crate::history::suspended::Suspension;
 
@@ -83,6 +83,11 @@ pub(super) fn machine_evidence(line: &RunLine) -> Option<MachineEvidence> {
 pub(super) fn suspension(line: &RunLine) -> Option<Suspension> {
     let suspension = Suspension::deserialize(line.members.value.to_json()).ok()?;
     Some(Suspension { ended_ns: line.time, ..suspension })
+}
+
+/// Members of another form are taken for another tool's, and ignored.
+pub(super) fn declared(line: &RunLine) -> Declared {
+    Declared::deserialize(line.members.value.to_json()).unwrap_or_default()
 }
 
 /// The process of `node` that ended.

@@ -24,6 +24,7 @@ use self::operations::Operations;
 pub use self::problem::{MAX_LINE, Problem, ReadError};
 use super::machine::{self, MachineEvidence};
 use super::model::History;
+use super::nemesis::Declared;
 use super::sent::SentWrites;
 use super::suspended::{self, Suspension};
 use super::syntax::bytes::Bytes;
@@ -32,12 +33,12 @@ use super::syntax::line::Line;
 
 /// Reads the history in `path`, and the [writes that nodes sent each other](super::sent) beside it.
 pub fn read(path: &Path) -> Result<History, ReadError> {
-    read_with_machines(path).map(|(history, _)| history)
+    read_observed(path).map(|(history, _)| history)
 }
 
 /// Reads a history from `source`; `name` is used in errors.
 pub fn read_from(source: impl BufRead, name: &Path) -> Result<History, ReadError> {
-    read_with_machines_from(source, name).map(|(history, _)| history)
+    read_observed_from(source, name).map(|(history, _)| history)
 }
 
 /// A history, and what its faults did to the machines of its nodes.
@@ -47,6 +48,8 @@ pub type WithMachines = (History, Vec<MachineEvidence>);
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Observed {
+    /// What the first event says besides the contract and the checks.
+    pub declared: Declared,
     /// What faults did to the machines of nodes.
     pub machines: Vec<MachineEvidence>,
     /// When the harness stood still, in order.
@@ -144,6 +147,10 @@ impl Reader {
             (Process::Nemesis, _) if &*line.f == suspended::EVENT => {
                 observed.suspensions.extend(harness::suspension(line));
                 Ok(())
+            }
+            (Process::Nemesis, _) if &*line.f == "run" => {
+                observed.declared = harness::declared(line);
+                harness::add(history, names, line)
             }
             (Process::Nemesis, _) => harness::add(history, names, line),
             (Process::Node, _) => nodes::add(history, names, line),

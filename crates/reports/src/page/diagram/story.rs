@@ -46,11 +46,11 @@ pub(super) struct Arrow {
 
 impl Story {
     pub fn new(violation: &ViolationRow, files: &RunFiles<'_>) -> Self {
-        let writes = files.history.map(|history| disputed(history, violation)).unwrap_or_default();
+        let load = files.load.unwrap_or(loads::LOADS[0]);
+        let writes = files.history.map(|history| disputed(history, load, violation)).unwrap_or_default();
         // What the nodes held in the end is shown beside their lines.
         let is_shown = |op: &&ProofRow| writes.is_empty() || violation.now.is_empty() || op.f != "snapshot";
         let mut ops: Vec<ProofRow> = violation.proof.iter().filter(is_shown).take(MAX_OPS).cloned().collect();
-        let load = files.history.map_or(loads::LOADS[0], loads::of);
         for write in &writes {
             if !ops.iter().any(|op| op.op == write.index) {
                 ops.push(proof_row(load, write, violation.key.as_deref()));
@@ -133,8 +133,7 @@ fn never_sent(files: &RunFiles<'_>, writes: &[&Op], held: &[HeldRow]) -> Vec<(St
 }
 
 /// The writes of the values that the proof shows or that nodes held in the end.
-fn disputed<'h>(history: &'h History, violation: &ViolationRow) -> Vec<&'h Op> {
-    let load = loads::of(history);
+fn disputed<'h>(history: &'h History, load: &loads::Load, violation: &ViolationRow) -> Vec<&'h Op> {
     // A list is shown as a summary, which begins with its length.
     let single = violation.proof.iter().filter(|op| load.spec(&op.f).output != loads::Shape::List);
     let held = violation.now.iter().filter(|_| load.replica != loads::Replica::Answers);

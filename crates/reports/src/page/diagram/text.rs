@@ -9,7 +9,7 @@ use super::story::Story;
 use crate::page::RunFiles;
 use crate::results::{ProofRow, ViolationRow};
 use crate::violations::value;
-use checks::{DiagramEvent, space_time};
+use checks::{DiagramEvent, Run, space_time};
 use histories::history::{History, Impact, Level};
 use loads::{Effect, Replica, Shape, spec};
 
@@ -29,11 +29,12 @@ struct Event {
 
 /// Which node took, got, refused or missed the values that a violation is about. `None` if the links and the nodes' lives show
 /// nothing of that, or if it is too wide.
-pub fn in_text(history: &History, violation: &ViolationRow) -> Option<String> {
-    let files = RunFiles { history: Some(history), ..RunFiles::default() };
+pub fn in_text(run: &Run, violation: &ViolationRow) -> Option<String> {
+    let history = run.history;
+    let files = RunFiles { history: Some(history), load: Some(run.load), ..RunFiles::default() };
     let story = Story::new(violation, &files);
     // Of an answer that is not a single value, only a summary is known.
-    let has_values = loads::of(history).replica == Replica::Values;
+    let has_values = run.load.replica == Replica::Values;
     let mut events: Vec<Event> = story.ops.iter().filter_map(|op| of_operation(op, has_values)).collect();
     // If one write is the whole proof, the violation is the time of its ack.
     if let [write] = &violation.proof[..]

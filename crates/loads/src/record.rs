@@ -1,0 +1,49 @@
+//! All that is known of a run. Checks and reports start from it, so a new fact about runs is a new field here.
+
+use std::io::BufRead;
+use std::path::Path;
+
+use histories::history::reader::{self, Observed, ReadError};
+use histories::history::routed::Goals;
+use histories::history::{History, SentWrites};
+
+use crate::load::Load;
+use crate::registry::{find, guess};
+
+/// A history, and the facts of its run for which the released type [`History`] has no place.
+pub struct RunRecord {
+    pub history: History,
+    pub load: &'static Load,
+    /// The figures that the run must reach.
+    pub goals: Goals,
+    /// What faults did to machines, and when the harness stood still.
+    pub observed: Observed,
+}
+
+impl RunRecord {
+    /// Reads the history in `path`, and the messages beside it.
+    pub fn read(path: &Path) -> Result<Self, ReadError> {
+        reader::read_observed(path).map(|(history, observed)| Self::new(history, observed))
+    }
+
+    /// Reads a history from `source`; `name` is used in errors.
+    pub fn read_from(source: impl BufRead, name: &Path, sent: Option<SentWrites>) -> Result<Self, ReadError> {
+        let (history, observed) = reader::read_observed_from(source, name)?;
+        Ok(Self::new(History { sent, ..history }, observed))
+    }
+
+    /// Makes up for what older and foreign files do not say.
+    fn new(history: History, observed: Observed) -> Self {
+        let declared = &observed.declared;
+        let load = declared.load.as_deref().and_then(find).unwrap_or_else(|| guess(&history));
+        let goals = declared.goals.or_else(|| Some(history.sent.as_ref()?.routed()?.goals));
+        RunRecord { history, load, goals: goals.unwrap_or_default(), observed }
+    }
+}
+
+/// The record of a history of which nothing else is known.
+impl From<History> for RunRecord {
+    fn from(history: History) -> Self {
+        Self::new(history, Observed::default())
+    }
+}

@@ -335,7 +335,7 @@ fn record_contract(workload: &Workload, protocol: &Protocol, recorder: &Recorder
     let mut declared = Declared::default();
     declared.load = Some(workload.load.kind.name.to_owned());
     declared.goals =
-        workload.maelstrom.as_ref().map(|spec| spec.goals).filter(|it| *it != Default::default());
+        workload.client.maelstrom.as_ref().map(|spec| spec.goals).filter(|it| *it != Default::default());
     recorder.begin(&run, &declared);
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{Fault, History, Impact, Op, Outcome, Phase};
+use crate::history::{Fault, Impact, Op, Outcome, Phase};
 use crate::loads::RunRecord;
 use crate::seed::Rng;
 

@@ -243,7 +243,7 @@ fn no_level_that_the_ladder_calls_invalid_is_valid() {
             clock_restarts: false,
             tells_once: false,
         };
-        let mut history = parse(&lww::run(seed, &config).history);
+        let history = parse(&lww::run(seed, &config).history);
         let mut calls = Calls::from_history(&history).unwrap();
         calls.follow(&history);
         let question = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };

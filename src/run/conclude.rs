@@ -8,8 +8,9 @@ use super::limits;
 use super::options::Options;
 use super::outcome::Outcome;
 use crate::check::{self, Checked, Need};
-use crate::history::{History, reader};
+use crate::history::History;
 use crate::load::LoadStats;
+use crate::loads::RunRecord;
 use crate::output::{disk, file};
 use crate::report::build::RunFacts;
 use crate::report::results::{Failure, IsolationRow, NotUnderstood, Results, Versions};
@@ -33,9 +34,9 @@ pub(super) fn check(
     (workload, options, folder): (&Workload, &Options, &Folder),
     (started, began): (SystemTime, Instant),
     mut outcome: Outcome,
-) -> (History, Results) {
-    let (mut history, observed) = read_history(folder, &mut outcome);
-    limits::add_file_size_failures(&mut history, &workload.cluster.limits, &mut outcome.exceeded);
+) -> (RunRecord, Results) {
+    let mut record = read_record(folder, &mut outcome);
+    limits::add_file_size_failures(&mut record.history, &workload.cluster.limits, &mut outcome.exceeded);
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
     // No check applies to a system that never started. Without a leader, only leadership checks do.
@@ -49,7 +50,7 @@ pub(super) fn check(
     };
     let asked = workload.checks.iter().filter(|(name, _)| promised(name));
     let asked = asked.map(|(name, mode)| (name.as_str(), *mode));
-    let judged = check::Run::prepared(&mut history).with_observed(&observed);
+    let judged = check::Run::prepared(&mut record);
     let checked = check::judge(asked, &judged);
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
@@ -59,12 +60,12 @@ pub(super) fn check(
     }
     let results = Results::build(&judged, checked, facts(workload, options, folder, started, began, outcome));
     drop(judged);
-    (history, results)
+    (record, results)
 }
 
 /// Writes the reports, and adds to `results` what fails. The largest comes first, so that the others can tell of it.
-pub(super) fn report(folder: &Folder, history: &History, results: &mut Results) {
-    let page = page::render(results, &page::RunFiles::read(folder.root(), results, Some(history)));
+pub(super) fn report(folder: &Folder, record: &RunRecord, results: &mut Results) {
+    let page = page::render(results, &page::RunFiles::read(folder.root(), results, Some(record)));
     let mut write = |path: PathBuf, text: &dyn Fn(&Results) -> String| {
         let Err(error) = file::replace(&path, &text(results)) else { return };
         if disk::is_full(&error) && results.full_disk().is_none() {
@@ -81,10 +82,10 @@ fn full_disk(what: String) -> Failure {
     Failure { what, disk_full: true, ..Failure::default() }
 }
 
-fn read_history(folder: &Folder, outcome: &mut Outcome) -> (History, reader::Observed) {
-    reader::read_observed(&folder.history()).unwrap_or_else(|error| {
+fn read_record(folder: &Folder, outcome: &mut Outcome) -> RunRecord {
+    RunRecord::read(&folder.history()).unwrap_or_else(|error| {
         outcome.fail(format!("the history cannot be read back: {error}"));
-        Default::default()
+        History::default().into()
     })
 }
 

@@ -62,11 +62,11 @@ pub fn run_controlled(
     if interrupted {
         outcome.fail(INTERRUPTED);
     }
-    let (history, mut results) = conclude::check((workload, options, &folder), start, outcome);
+    let (record, mut results) = conclude::check((workload, options, &folder), start, outcome);
     if results.exit_code == 0 {
         results.notes.extend(disposable.remove());
     }
-    conclude::report(&folder, &history, &mut results);
+    conclude::report(&folder, &record, &mut results);
     Ok(Finished { folder, results, interrupted })
 }
 

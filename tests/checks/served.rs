@@ -8,7 +8,7 @@ use crate::chat::chat;
 
 /// The result of one check as in a report.
 fn of_a_run(build: &Build, check: &str) -> CheckResult {
-    judge([(check, CheckMode::Required)], &Run::prepared(&mut build.parse())).remove(0).2
+    judge([(check, CheckMode::Required)], &Run::prepared(&mut build.parse().into())).remove(0).2
 }
 
 fn why(result: &CheckResult) -> &str {
@@ -167,7 +167,7 @@ fn a_few_early_answers_are_not_enough() {
     let told = |mode: &str, build: Build| {
         let mut history = build.write(7, "A", ("k", 999), "", [100, 105]).parse();
         history.asked.insert("served".into(), mode.into());
-        unserved(&history).concat()
+        unserved(&Run::new(&history)).concat()
     };
     let silent = || {
         (0..20).fold(quorum("disk", 2, 2), |build, round| {
@@ -185,7 +185,7 @@ fn a_few_early_answers_are_not_enough() {
 
 #[test]
 fn a_system_that_refuses_everything_violates_nothing() {
-    let told = |build: Build| unserved(&build.parse());
+    let told = |build: Build| unserved(&Run::new(&build.parse()));
     let found = told(refusing(None, "A"));
     assert_eq!(found.len(), 1);
     assert!(found[0].starts_with("B and C did not serve 38 of 40 operations `write`"), "{found:?}");

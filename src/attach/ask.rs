@@ -329,7 +329,7 @@ impl<'a> OperationRunner<'a> {
                     if answer.value.is_nil() { "no such key".to_owned() } else { answer.value.to_string() };
                 let what =
                     format!("{node} accepted {key} = {value}, but answers the {f} of {key} with: {got}");
-                return Err(Stop::Misfit(Obstacle::new(what)));
+                return Err(Stop::Misfit(Obstacle::of(node, what)));
             }
         }
         Ok(())
@@ -358,7 +358,7 @@ impl<'a> OperationRunner<'a> {
             let what = format!(
                 "{node} answers the read of a key that was never written with {value}, the value of another"
             );
-            return Err(Stop::Misfit(Obstacle::new(what)));
+            return Err(Stop::Misfit(Obstacle::of(node, what)));
         }
         Ok(())
     }
@@ -387,7 +387,7 @@ impl<'a> OperationRunner<'a> {
                 let (from, to) = (self.node(writer), self.node(place));
                 let what = format!("{to} does not have the value written at {from} {waited} before");
                 let obstacle =
-                    Obstacle::new(what).help(peers::describe_traffic(self.system, value, from, to));
+                    Obstacle::of(to, what).help(peers::describe_traffic(self.system, value, from, to));
                 let log = self.system.last_lines(from);
                 return Err(Stop::Trouble(Obstacle { log, ..obstacle }));
             }
@@ -413,7 +413,7 @@ impl<'a> OperationRunner<'a> {
                     exchange.asked
                 );
                 let help = "A rule in `[[cas.answer]]` of the protocol file says what an answer means.";
-                return Err(Stop::Trouble(Obstacle::new(what).help(help)));
+                return Err(Stop::Trouble(Obstacle::of(node, what).help(help)));
             }
         }
         Ok(())
@@ -472,7 +472,7 @@ impl<'a> OperationRunner<'a> {
             },
         };
         let log = self.system.last_lines(node);
-        let mut obstacle = Obstacle { log, ..Obstacle::new(what) };
+        let mut obstacle = Obstacle { log, ..Obstacle::of(node, what) };
         if exchange.answered.is_none() && !answer.value.is_nil() {
             // The node may be waiting for others.
             obstacle.help.extend(peers::describe_all(self.system, &answer.value));

@@ -171,6 +171,6 @@ impl Trial<'_> {
             understood += &format!(": {}", answer.value);
         }
         self.rows.push(Row { what: format!("{f} at {node}"), asked, answered, understood, ..Row::default() });
-        Obstacle { log: self.system.last_lines(node), ..Obstacle::new(what) }
+        Obstacle { log: self.system.last_lines(node), ..Obstacle::of(node, what) }
     }
 }

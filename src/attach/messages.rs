@@ -101,7 +101,7 @@ fn say(
             let why = answer.error.unwrap_or_default();
             let ended = start::ended(system, "after a message was typed");
             return Err(Stop::Trouble(ended.unwrap_or_else(|| {
-                Obstacle::new(format!("{node} does not accept a typed message: {why}"))
+                Obstacle::of(node, format!("{node} does not accept a typed message: {why}"))
             })));
         }
         let [own, all, late] =
@@ -185,9 +185,9 @@ fn say(
         let log = system.last_lines(other);
         if let Some(shown) = shown {
             let what = format!("{other} shows what is typed at {node} in another form: `{shown}`");
-            return Err(Stop::Trouble(Obstacle { log, ..Obstacle::new(what) }));
+            return Err(Stop::Trouble(Obstacle { log, ..Obstacle::of(other, what) }));
         }
-        let mut obstacle = Obstacle::new(format!("{other} does not show what was typed at {node}"));
+        let mut obstacle = Obstacle::of(other, format!("{other} does not show what was typed at {node}"));
         let printed = last_different(system.readable(&printed_since(&before, output(node))));
         if !printed.is_empty() {
             obstacle = obstacle.help(format!("{node} printed then: `{}`", printed.join("`, `")));
@@ -353,7 +353,7 @@ fn publish_and_read(
                 let what = format!("{} does not accept `{asked}`: {error}", nodes[shown]);
                 return Err(Stop::Misfit(Obstacle {
                     log: system.last_lines(&nodes[shown]),
-                    ..Obstacle::new(what)
+                    ..Obstacle::of(&nodes[shown], what)
                 }));
             }
             if let Some(writer) = only_publisher(workload, system, protocol, (shown, &starting)) {
@@ -408,7 +408,7 @@ fn publish_and_read(
                         format!("{to}'s answer to `{asked}` lacks the message published at {from}")
                     }
                 };
-                let obstacle = Obstacle { log: system.last_lines(to), ..Obstacle::new(what) };
+                let obstacle = Obstacle { log: system.last_lines(to), ..Obstacle::of(to, what) };
                 return Err(match place == writer {
                     true if shows_others => Stop::Misfit(
                         obstacle.help("It shows others: does each message need an id of its own?"),

@@ -19,7 +19,7 @@ impl Running {
             return obstacle.help(found);
         }
         let help = [vec![LONGER.to_owned(), obstacle.what, found], obstacle.help].concat();
-        Obstacle { what: ENDED.to_owned(), help, ..obstacle }
+        Obstacle { what: ENDED.to_owned(), node: None, help, ..obstacle }
     }
 
     /// The partial search result; `None`: time did not run out.

@@ -26,6 +26,8 @@ pub struct TryOutcome {
 pub struct Obstacle {
     /// The problem in a sentence, with the node's id.
     pub what: String,
+    /// The node that has the problem, if it is one alone.
+    pub node: Option<String>,
     /// Details and advice, in sentences.
     pub help: Vec<String>,
     /// Overrides that may solve the problem, as arguments of `--set`.
@@ -76,6 +78,11 @@ pub(super) fn quoted(names: &[&str]) -> String {
 impl Obstacle {
     pub(super) fn new(what: impl Into<String>) -> Self {
         Self { what: what.into(), ..Self::default() }
+    }
+
+    /// A problem of `node`.
+    pub(super) fn of(node: &str, what: String) -> Self {
+        Self { node: Some(node.to_owned()), ..Self::new(what) }
     }
 
     pub(super) fn help(mut self, help: impl Into<String>) -> Self {

@@ -220,7 +220,7 @@ fn next_end(system: &Running, when: &str) -> Option<(String, Obstacle)> {
                 let logged = logged.map(|last| with_place(&errors.remove(last).1));
                 let error = logged.or_else(|| likely_reason(&log_tail));
                 let error = error.map_or_else(|| ", without output".to_owned(), |error| format!(": {error}"));
-                let mut obstacle = Obstacle::new(format!("{node} ended {when}, {how}{error}"));
+                let mut obstacle = Obstacle::of(&node, format!("{node} ended {when}, {how}{error}"));
                 if status.code == Some(0) {
                     obstacle = obstacle.help("a node has to stay in the foreground until it is killed");
                 }
@@ -331,7 +331,7 @@ fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), w
     let Some([listeners_of_it, datagrams]) = system.shared.network.listeners(node) else {
         // It shares its network namespace, so its other ports are unknown.
         let obstacle =
-            has_to_listen(Obstacle::new(format!("{node} runs, but does not listen on port {port}")));
+            has_to_listen(Obstacle::of(node, format!("{node} runs, but does not listen on port {port}")));
         return Obstacle { log, ..obstacle };
     };
     let named = |port: u16| {
@@ -342,20 +342,27 @@ fn silent(workload: &Workload, system: &Running, (place, node): (usize, &str), w
         listeners_of_it.into_iter().partition(|address| named(address.port()).is_some());
     let further = further.first().and_then(|address| named(address.port())).map(|(name, _)| name);
     let obstacle = match (reached_ports(&others).as_slice(), datagrams.is_empty()) {
-        ([], _) if further.is_some() => Obstacle::new(format!(
-            "{node} listens on its port `{}`, but not on {port}, where clients ask it",
-            further.map_or("", String::as_str)
-        )),
-        ([], true) => has_to_listen(Obstacle::new(format!("{node} runs, but listens on no port"))),
-        ([], false) => Obstacle::new(format!(
-            "{node} receives datagrams (UDP) on port {}, but accepts no connections",
-            datagrams[0].port()
-        )),
+        ([], _) if further.is_some() => Obstacle::of(
+            node,
+            format!(
+                "{node} listens on its port `{}`, but not on {port}, where clients ask it",
+                further.map_or("", String::as_str)
+            ),
+        ),
+        ([], true) => has_to_listen(Obstacle::of(node, format!("{node} runs, but listens on no port"))),
+        ([], false) => Obstacle::of(
+            node,
+            format!(
+                "{node} receives datagrams (UDP) on port {}, but accepts no connections",
+                datagrams[0].port()
+            ),
+        ),
         (&[elsewhere, ..], _) => {
             let addresses = histories::sorted(others.iter().map(SocketAddr::to_string)).join(", ");
-            let mut obstacle = Obstacle::new(format!(
-                "{node} listens on {addresses}, not on port {port}, which it was given"
-            ));
+            let mut obstacle = Obstacle::of(
+                node,
+                format!("{node} listens on {addresses}, not on port {port}, which it was given"),
+            );
             // With a network namespace per node, any ports work, even identical ones.
             if workload.cluster.same_port || !workload.cluster.own_ports.is_empty() {
                 let others = workload.cluster.nodes.iter().enumerate().map(|(at, other)| match at < place {

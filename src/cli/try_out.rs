@@ -110,7 +110,7 @@ pub fn main(args: &TryArgs) -> ExitCode {
         let before = std::mem::replace(&mut nodes, workload.cluster.nodes);
         if let Some(obstacle) = &attempt.obstacle
             && let Some(added) = nodes.strip_prefix(before.as_slice())
-            && let Some(unknown) = added.iter().find(|id| obstacle.what.starts_with(&format!("{id} ")))
+            && let Some(unknown) = obstacle.node.as_ref().filter(|node| added.contains(node))
             && let Some((mut fewer, overrides)) = previous.take()
             && let Some(reason) = changed.pop()
         {

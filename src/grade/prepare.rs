@@ -301,16 +301,18 @@ pub fn cannot_start(rubric: &Rubric, dir: &Path) -> Result<Option<String>, Strin
             ..Overrides::default()
         };
         let Err(errors) = Workload::load(&item.workload, &overrides) else { continue };
-        let what = errors.list.first().map(|problem| match problem.label.as_str() {
-            "" => problem.title.clone(),
-            label => format!("{}; {label}", problem.title),
-        });
-        let what = what.unwrap_or_default();
-        // The workload's key is irrelevant to the author of the submission.
-        let what =
-            what.split_once("cannot be run: ").map_or(what.as_str(), |(_, why)| why).replace(OWN_FILE, "./");
+        let unrunnable = errors.list.iter().find(|problem| problem.unrunnable.is_some());
+        let Some(problem) = unrunnable.or(errors.list.first()) else { return Err(String::new()) };
+        let told = |what: &str| match problem.label.as_str() {
+            "" => what.replace(OWN_FILE, "./"),
+            label => format!("{what}; {label}").replace(OWN_FILE, "./"),
+        };
         // Files of the submission are relative to its folder; programs are looked up in PATH.
-        return if what.contains("./") { Ok(Some(what)) } else { Err(what) };
+        return match problem.unrunnable.as_deref() {
+            Some((word, why)) if word.starts_with("./") => Ok(Some(told(why))),
+            Some((_, why)) => Err(told(why)),
+            None => Err(told(&problem.title)),
+        };
     }
     Ok(None)
 }
@@ -355,6 +357,22 @@ mod tests {
             let made = prepare(&submission, &rules(), &path("work"), &isolation, &|| false).unwrap();
             assert_eq!(made.prepared.refused.as_deref(), Some(why), "{name}");
         }
+    }
+
+    #[test]
+    fn only_a_file_of_its_own_is_held_against_a_submission() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("own-node"), "").unwrap();
+        let why = |node: &str| {
+            let short = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/rubrics/short.toml");
+            let mut rubric = crate::grade::parse::read(&short).unwrap();
+            rubric.submission.node = node.to_owned();
+            cannot_start(&rubric, folder.path())
+        };
+        assert_eq!(why("sh {{ dir }}/own-node"), Ok(None));
+        assert_eq!(why("sh {{ dir }}/x.sh"), Ok(Some("there is no file ./x.sh".to_owned())));
+        // The hint names a file of the submission, but the mistake is in the rubric.
+        assert!(why("own-node {{ dir }}").unwrap_err().ends_with("did you mean `./own-node`?"));
     }
 
     #[test]

@@ -20,7 +20,7 @@ use crate::cluster::{Cluster, ClusterError, Launch, NodeSpec};
 use crate::fault::CLIENTS;
 use crate::load::Plan;
 use crate::network::{LinkMeter, Network};
-use crate::report::results::{CLIENT_PROGRAM, Failure};
+use crate::report::results::Failure;
 use crate::workload::Workload;
 
 /// How long a process that has closed its output may take to end by itself, and one that was killed.
@@ -137,7 +137,7 @@ pub fn start(system: &System, options: &Options) -> Result<(), Failure> {
 /// A mistake of the program as a failure of the run.
 pub fn failure(mistake: &Mistake) -> Failure {
     Failure {
-        what: format!("{CLIENT_PROGRAM} {}", mistake.what),
+        what: format!("the client program {}", mistake.what),
         log: mistake.log.clone(),
         client_program: true,
         ..Failure::default()
@@ -149,7 +149,7 @@ pub fn notes(programs: &Programs) -> Vec<String> {
     let crashes = programs.crashes().map(|crashes| failure(&crashes).what);
     let unasked = programs.unasked_node().map(|node| {
         format!(
-            "{CLIENT_PROGRAM} answered for {node} without sending it anything, so no operation is attributed to a node; \
+            "the client program answered for {node} without sending it anything, so no operation is attributed to a node; \
              if its driver chooses the node by itself, say `failover = true` in `[client]`"
         )
     });

@@ -185,7 +185,7 @@ fn the_diagram_shows_both_messages_and_processes() {
     let wrong = wrong.got(20, "B", "b").got(22, "B", "a").got(23, "C", "b").got(24, "C", "a");
     let result = wrong.judge();
     let found = result.violations.iter().find(|violation| violation.nodes == ["A", "B"]).unwrap();
-    insta::assert_snapshot!(found.diagram.as_deref().unwrap(), @r"
+    insta::assert_snapshot!(found.diagram.as_ref().unwrap().text, @r"
     A ─ got a ───────── got b ─────────
     B ───────── got b ───────── got a ─
     ");

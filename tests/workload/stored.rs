@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use harness::check::Verdict;
 use harness::report::results::Results;
+use harness::search::kind::ViolationKind;
 use harness::workload::{Overrides, Workload};
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 /// The folders of runs, with their verdicts. The bundled nodes had a bug in the invalid ones.
 const RUNS: [(&str, &str); 10] = [
@@ -99,6 +101,94 @@ fn histories_get_the_verdicts_and_violations_that_they_got_then() {
         assert_eq!(findings(&now), findings(&then), "{folder}");
         assert_eq!([&then["verdict"], &now["verdict"]], [verdict; 2], "{folder}");
         assert_eq!(code.map(i64::from), then["exit_code"].as_i64(), "{folder}");
+    }
+}
+
+/// Replaces each sentence in `json` by other words.
+fn reword(json: &mut Json) {
+    const SENTENCES: [&str; 9] =
+        ["label", "error", "why_not", "why", "what", "story", "cause", "reason", "diagram"];
+    match json {
+        Json::Array(items) => items.iter_mut().for_each(reword),
+        Json::Object(members) => members.iter_mut().for_each(|(name, member)| match member {
+            Json::String(text) if SENTENCES.contains(&name.as_str()) => *text = text.chars().rev().collect(),
+            other => reword(other),
+        }),
+        _ => {}
+    }
+}
+
+/// The exit code of `harness check` and its results, for a history of these events.
+fn checked(events: &[Json]) -> (Option<i32>, Results) {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("history.jsonl");
+    std::fs::write(&path, events.iter().map(|event| event.to_string() + "\n").collect::<String>()).unwrap();
+    let (code, json, warned) = run("check", &path, "--json");
+    (code, serde_json::from_str(&json).expect(&warned))
+}
+
+fn events(folder: &str) -> Vec<Json> {
+    let text = std::fs::read_to_string(stored(folder, "history.jsonl")).unwrap();
+    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+#[test]
+fn other_words_in_a_history_change_no_verdict_and_no_proof() {
+    let decided = |events: &[Json]| {
+        let (code, results) = checked(events);
+        let proofs = results.checks.iter().flat_map(|check| &check.violations);
+        let proofs: Vec<_> = proofs.map(|found| (found.ops.clone(), found.under.clone())).collect();
+        let verdicts: Vec<_> = results.checks.iter().map(|check| check.verdict).collect();
+        (code, verdicts, ViolationKind::all(&results), proofs)
+    };
+    for (folder, _) in RUNS {
+        let mut events = events(folder);
+        let before = decided(&events);
+        events.iter_mut().for_each(reword);
+        assert_eq!(decided(&events), before, "{folder}");
+    }
+}
+
+#[test]
+fn a_mismatched_reply_is_found_by_its_member_and_in_older_histories_by_its_error() {
+    for (error, fields, verdict) in [
+        ("other words", json!({"/mismatched": "its type is `echo_ok`"}), Verdict::Invalid),
+        ("the reply does not match its request: its type is `echo_ok`", Json::Null, Verdict::Invalid),
+        ("other words", Json::Null, Verdict::Valid),
+    ] {
+        let mut events = events("e5dee82/lww-valid");
+        events[0]["value"]["checks"] = json!({"replies": "required"});
+        let read = events.iter_mut().find(|event| event["type"] == "ok" && event["f"] == "read").unwrap();
+        (read["type"], read["error"], read["fields"]) = ("fail".into(), error.into(), fields);
+        let (_, results) = checked(&events);
+        let replies = results.checks.iter().find(|check| check.name == "replies").unwrap();
+        assert_eq!(replies.verdict, verdict, "{error}");
+        assert!(replies.violations.iter().all(|found| found.story.ends_with("its type is `echo_ok`.")));
+    }
+}
+
+#[test]
+fn only_older_results_are_read_by_their_sentences() {
+    let picture = "+-> T3 (p0) read x=[]\n|    |\n|    | rw: It missed\n|    | a write.\n+----+";
+    for compared in [Json::Null, json!(true)] {
+        let mut results = stored_results("e5dee82");
+        results["settle"]["compared"] = compared.clone();
+        results["failures"] = json!([{"what": "the client program ended"}]);
+        let found = &mut results["checks"][0]["violations"][0];
+        (found["kind"], found["diagram"]) = ("G2-item".into(), picture.into());
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("results.json"), results.to_string()).unwrap();
+        let read = Results::read(folder.path()).unwrap();
+        assert_eq!(read.failures[0].client_program, compared.is_null());
+
+        let mut reworded = serde_json::to_value(&read).unwrap();
+        reworded["settle"]["compared"] = true.into();
+        reword(&mut reworded);
+        std::fs::write(folder.path().join("results.json"), reworded.to_string()).unwrap();
+        let (_, page, _) = run("report", folder.path(), "--html");
+        let is_drawn =
+            page.contains("<b>T3</b> (p0) read x=[]</p><p class=\"arrow\"><b>rw</b> .etirw a dessim tI</p>");
+        assert_eq!(is_drawn, compared.is_null());
     }
 }
 

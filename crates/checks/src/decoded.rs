@@ -23,8 +23,8 @@ impl DecodedHistory {
 
     /// `whole`: the run that this is left of.
     pub fn of<'d, 'h>(&'d self, whole: &'d Run<'h>) -> DecodedRun<'d, 'h> {
-        let rest = self.rest.as_ref().map(|(why, rest)| (why.as_str(), Run::new(rest)));
-        DecodedRun { whole, rest, unversioned: self.unversioned.as_ref().map(Run::new) }
+        let rest = self.rest.as_ref().map(|(why, rest)| (why.as_str(), whole.of_part(rest)));
+        DecodedRun { whole, rest, unversioned: self.unversioned.as_ref().map(|part| whole.of_part(part)) }
     }
 }
 

@@ -34,7 +34,7 @@ pub use downtime::downtime;
 pub use facts::ends::{End, excuses_end};
 pub use facts::failover::hides_nodes;
 pub use facts::routed::operations as routed_operations;
-pub use findings::diagram::{DiagramEvent, space_time};
+pub use findings::diagram::{Diagram, DiagramEvent, space_time};
 pub use findings::text::{at, list};
 pub use histories::check::{
     MAX_VIOLATIONS, Verdict, budget, catch_panic, counts, generate, isolation, ladder, levels,
@@ -93,7 +93,7 @@ pub struct Violation {
     pub faults: Vec<String>,
     /// Text diagram, where one helps.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub diagram: Option<String>,
+    pub diagram: Option<Diagram>,
     /// Present if it was found in operations alone, where no results folder has the operations to look up.
     #[serde(flatten)]
     pub details: Option<Box<ProofDetails>>,

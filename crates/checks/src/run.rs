@@ -1,6 +1,7 @@
 //! A run as the checks see it.
 
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
@@ -17,6 +18,8 @@ pub struct Run<'h> {
     pub machines: &'h [MachineEvidence],
     /// When the harness stood still, before the last answer was in.
     pub suspensions: &'h [Suspension],
+    /// How a reply answers something else than was asked, by the index of the operation.
+    pub mismatches: &'h BTreeMap<u64, String>,
     facts: OnceCell<Facts<'h>>,
     finals: OnceCell<Result<Finals<'h>, String>>,
     calls: OnceCell<Option<Calls>>,
@@ -24,10 +27,12 @@ pub struct Run<'h> {
 
 impl<'h> Run<'h> {
     pub fn new(history: &'h History) -> Self {
+        static NONE: BTreeMap<u64, String> = BTreeMap::new();
         Run {
             history,
             machines: &[],
             suspensions: &[],
+            mismatches: &NONE,
             facts: OnceCell::new(),
             finals: OnceCell::new(),
             calls: OnceCell::new(),
@@ -45,7 +50,17 @@ impl<'h> Run<'h> {
     pub fn with_observed(self, observed: &'h Observed) -> Self {
         let done_ns = self.history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
         let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);
-        Self { machines: &observed.machines, suspensions: &observed.suspensions[..count], ..self }
+        Self {
+            machines: &observed.machines,
+            suspensions: &observed.suspensions[..count],
+            mismatches: &observed.mismatches,
+            ..self
+        }
+    }
+
+    /// The run of `part`, which is what is left of this history.
+    pub(crate) fn of_part<'p>(&'p self, part: &'p History) -> Run<'p> {
+        Run { mismatches: self.mismatches, ..Run::new(part) }
     }
 
     /// How long the harness stood still in all.

@@ -38,6 +38,8 @@ pub struct Problem {
     pub label: String,
     /// A suggestion.
     pub help: Option<String>,
+    /// If it is a command that cannot be run: the word that names no usable file, and what is wrong with that.
+    pub unrunnable: Option<Box<(String, String)>>,
 }
 
 /// In one line, without its position.
@@ -61,7 +63,7 @@ pub struct Problems {
 impl Problems {
     /// One mistake about the document as a whole, for example that it could not be read.
     pub fn whole(name: &str, title: String, help: Option<String>) -> Self {
-        let problem = Problem { title, at: None, label: String::new(), help };
+        let problem = Problem { title, at: None, label: String::new(), help, unrunnable: None };
         Problems { source: Source { name: name.to_owned(), text: String::new() }, list: vec![problem] }
     }
 

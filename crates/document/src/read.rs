@@ -48,6 +48,7 @@ pub fn parse(name: &str, text: String) -> Result<(Source, Table), Problems> {
             at: Some(Origin::file(range)),
             label: "expected fewer levels".to_owned(),
             help: None,
+            unrunnable: None,
         }],
         None => Vec::new(),
     };
@@ -74,6 +75,7 @@ fn syntax_problems(text: &str, errors: &[toml::de::Error]) -> Vec<Problem> {
         at: Some(Origin::file(at)),
         label: error.message().replace('\n', ", "),
         help: lines.get(line).and_then(|line| lookalike(line)),
+        unrunnable: None,
     };
     located.into_iter().map(problem).collect()
 }

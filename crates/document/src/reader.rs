@@ -40,7 +40,13 @@ impl<'a> Sink<'a> {
         label: impl Into<String>,
         help: Option<String>,
     ) {
-        self.push(Problem { title: title.into(), at: Some(at.clone()), label: label.into(), help });
+        self.push(Problem {
+            title: title.into(),
+            at: Some(at.clone()),
+            label: label.into(),
+            help,
+            unrunnable: None,
+        });
     }
 
     /// The number of mistakes so far.
@@ -227,6 +233,13 @@ impl<'a> Field<'a> {
     /// As [`Field::fail`], with a suggestion.
     pub fn fail_help(&self, title: impl std::fmt::Display, label: impl Into<String>, help: Option<String>) {
         self.sink.fail(&self.node.at, format!("`{}` {title}", self.path), label, help);
+    }
+
+    /// Reports a command that cannot be run because of its `word`.
+    pub fn fail_to_run(&self, word: String, why: String, hint: Option<String>) {
+        let (title, at) = (format!("`{}` cannot be run: {why}", self.path), Some(self.node.at.clone()));
+        let unrunnable = Some(Box::new((word, why)));
+        self.sink.push(Problem { title, at, label: hint.unwrap_or_default(), help: None, unrunnable });
     }
 
     /// Reports a value of the wrong type.

@@ -25,6 +25,7 @@ pub fn split_assignment<'a>(
             at: Some(Origin::flag(flag, start..flag.len())),
             label: format!("expected {what}"),
             help: None,
+            unrunnable: None,
         }),
     }
 }
@@ -44,6 +45,7 @@ pub fn set(root: &mut Table, assignment: &str) -> Result<(), Problem> {
         at: Some(path_at.clone()),
         label: label.to_owned(),
         help: None,
+        unrunnable: None,
     };
     let steps = split_path(path).ok_or_else(|| {
         wrong(format!("`{path}` is not a path of keys"), "expected a path such as load.rate or fault.0.at")
@@ -89,7 +91,7 @@ pub fn unset(root: &mut Table, path: &str) -> Result<(), Problem> {
     let wrong = |title: String, label: String| {
         let flag: Arc<str> = format!("{PREFIX}{path}").into();
         let at = Some(Origin::flag(&flag, PREFIX.len()..flag.len()));
-        Problem { title, at, label, help: None }
+        Problem { title, at, label, help: None, unrunnable: None }
     };
     let steps = split_path(path).unwrap_or_default();
     let Some((last, parents)) = steps.split_last() else {

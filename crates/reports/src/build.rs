@@ -192,6 +192,7 @@ fn fault_row(run: &Run, client_ops: &[&Op], fault: &Fault) -> FaultRow {
     // A harness that was killed could not record the evidence of faults in force.
     let unwitnessed = run.history.torn && fault.ended_ns.is_none();
     FaultRow {
+        id: Some(fault.id),
         f: fault.f.to_string(),
         target: if target.is_empty() { fault.label.clone() } else { target.join(",") },
         label: fault.label.clone(),

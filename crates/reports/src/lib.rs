@@ -35,6 +35,7 @@ mod figures;
 mod layout;
 mod load;
 mod machines;
+mod older;
 mod power;
 pub mod problems;
 mod proof;

@@ -224,7 +224,9 @@ mod tests {
             logged: None,
             ops: ops.to_vec(),
             faults: Vec::new(),
+            under: Vec::new(),
             diagram: None,
+            cycle: Vec::new(),
             proof: Vec::new(),
             now: Vec::new(),
         }

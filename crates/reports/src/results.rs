@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use super::ci_log::{Escape, defuse};
+use checks::isolation::Edge;
 use checks::{Check, CheckMode, Measures, Verdict};
 use histories::history::machine::MachineEvidence;
 use histories::history::model::Settled;
@@ -233,9 +234,15 @@ pub struct ViolationRow {
     pub ops: Vec<u64>,
     /// The faults in force at the time.
     pub faults: Vec<String>,
+    /// The same faults, as indices into [`Results::faults`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub under: Vec<usize>,
     /// A text diagram, for some violations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diagram: Option<String>,
+    /// The cycle of transactions that proves it, if one does.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cycle: Vec<Edge>,
     /// The same operations in detail.
     #[serde(default)]
     pub proof: Vec<ProofRow>,
@@ -290,6 +297,9 @@ pub struct HeldRow {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FaultRow {
+    /// Its number in the schedule and in the history; `None`: the results are of an earlier version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<u64>,
     /// `kill`, `pause`, `partition` …
     pub f: String,
     /// The target nodes, separated by commas; for a fault on links its label.
@@ -510,9 +520,6 @@ pub struct NotUnderstood {
     pub raw: String,
 }
 
-/// How the description of a mistake of the client program begins. In results up to 0.2.0 nothing else marks it.
-pub const CLIENT_PROGRAM: &str = "the client program";
-
 /// A failure that affected the run as a whole.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Failure {
@@ -666,9 +673,7 @@ impl Results {
         }
         let mut results: Self =
             serde_json::from_str(&text).map_err(|source| ReadError::Content { path, source })?;
-        for failure in &mut results.failures {
-            failure.client_program |= failure.what.starts_with(CLIENT_PROGRAM);
-        }
+        super::older::complete(&mut results);
         // Earlier versions wrote values whole.
         Ok(results.shortened())
     }

@@ -255,6 +255,7 @@ mod tests {
 
     fn fault(f: &str, took_effect: bool) -> FaultRow {
         FaultRow {
+            id: None,
             f: f.into(),
             target: "B".into(),
             label: format!("{f} B"),

@@ -13,6 +13,7 @@ pub fn row(history: &History, violation: &Violation) -> ViolationRow {
         Some(op) => Some(proof_row(load, op, key)),
         None => history.delivery(*index).map(delivered_row),
     };
+    let named = |name: &String| history.faults.iter().position(|fault| fault.describe() == *name);
     let mut row = ViolationRow {
         kind: violation.kind.to_owned(),
         key: violation.key.clone(),
@@ -22,7 +23,9 @@ pub fn row(history: &History, violation: &Violation) -> ViolationRow {
         logged: logged::nearby_error(history, violation),
         ops: violation.ops.clone(),
         faults: violation.faults.clone(),
-        diagram: violation.diagram.clone(),
+        under: violation.faults.iter().filter_map(named).collect(),
+        diagram: violation.diagram.as_ref().map(|diagram| diagram.text.clone()),
+        cycle: violation.diagram.as_ref().map(|diagram| diagram.cycle.clone()).unwrap_or_default(),
         proof: violation.ops.iter().filter_map(find).collect(),
         now: key.map(|key| held_now(history, key)).unwrap_or_default(),
     };

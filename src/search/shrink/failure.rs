@@ -103,18 +103,20 @@ impl Failure {
         }
     }
 
-    /// The places of the faults that a violation names, as in `kill leader (B) 8.5–9.8 s` or `pause A from 3.0 s`.
+    /// The places of the faults that a violation names.
     fn under(&self, violation: &ViolationRow) -> Vec<usize> {
-        let place = |text: &String| {
-            let began_s: f64 = text.rsplit(' ').nth(1)?.split('–').next()?.parse().ok()?;
-            let began_ms = ((began_s * 1e3) as u64).saturating_sub(self.load_began_ms());
-            let all = self.workload.faults.iter().enumerate();
-            let alike = all.filter(|(_, fault)| text.starts_with(&fault.label));
-            alike
-                .min_by_key(|(_, fault)| began_ms.abs_diff(fault.at.as_millis() as u64))
-                .map(|(place, _)| place)
+        let place = |at: &usize| {
+            let (row, faults) = (self.results.faults.get(*at)?, &self.workload.faults);
+            let alike = (0..faults.len()).filter(|place| faults[*place].f == row.f);
+            alike.min_by_key(|place| self.distance(row, &faults[*place]))
         };
-        violation.faults.iter().filter_map(place).collect()
+        violation.under.iter().filter_map(place).collect()
+    }
+
+    /// Least for the row that records `fault`. Older results have no ids, so there the time decides.
+    fn distance(&self, row: &FaultRow, fault: &ScheduledFault) -> (bool, u64) {
+        let due_ms = self.load_began_ms() + fault.at.as_millis() as u64;
+        (row.id != Some(fault.id), row.began_ms.abs_diff(due_ms + row.evidence.waited_ms.unwrap_or(0)))
     }
 
     fn is_node(&self, word: &str) -> bool {
@@ -131,14 +133,16 @@ impl Failure {
         }
     }
 
-    /// The one node that had the role at which `fault` is aimed. The results have it in the label: `kill leader (B)`,
-    /// `isolate leader after an election (B | A C): B began to lead`.
+    /// The one node that had the role at which `fault` is aimed: its target, or else the end that all its links share.
     fn node_hit(&self, fault: &ScheduledFault) -> Option<&str> {
-        let due_ms = self.load_began_ms() + fault.at.as_millis() as u64;
-        let off = |row: &&FaultRow| row.began_ms.abs_diff(due_ms + row.evidence.waited_ms.unwrap_or(0));
-        let rows = self.results.faults.iter().filter(|row| row.label.starts_with(&fault.label));
-        let meant = rows.min_by_key(off)?.label[fault.label.len()..].strip_prefix(" (")?.split_once(')')?.0;
-        meant.split(" | ").next().filter(|node| self.is_node(node))
+        let rows = self.results.faults.iter().filter(|row| row.f == fault.f);
+        let row = rows.min_by_key(|row| self.distance(row, fault))?;
+        if self.is_node(&row.target) {
+            return Some(&row.target);
+        }
+        let (links, nodes) = (row.evidence.links.all(), self.results.nodes.iter().map(|node| &*node.id));
+        let mut shared = nodes.filter(|node| links.iter().all(|link| link.from == *node || link.to == *node));
+        shared.next().filter(|_| shared.next().is_none())
     }
 
     /// The workload that carries out `plan`. Settling and all limits stay as they were: less time could make a correct node fail.
@@ -217,5 +221,39 @@ fn replace(value: &mut Value, is_target: &dyn Fn(&str) -> bool, new: &str) {
         table.iter_mut().for_each(|(_, value)| replace(value, is_target, new));
     } else if matches!(words(value)[..], [word] if is_target(word)) {
         *value = new.into();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::nemesis::{Link, Links};
+
+    #[test]
+    fn clues_come_from_the_ids_and_nodes_of_faults_and_not_from_their_labels() {
+        let text = "[cluster]\nnodes = ['n1', 'n2', 'n3']\ncommand = 'sh'\nelect-within = '1s'\n[client]\nprotocol = 'quorum'\n\
+            [load]\nmix = { write = 1, strong-read = 1 }\n[checks]\nlinearizability = 'required'\n[[fault]]\nat = '1s'\nkill = 'n1'\n[[fault]]\nat = '1s'\nkill = 'leader'\n";
+        let workload = Workload::parse(text, Path::new("two.toml"), &Overrides::default()).unwrap();
+        let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/e5dee82/quorum-invalid");
+        let mut results = Results::read(&stored).unwrap();
+        let kind = ViolationKind::all(&results).remove(0);
+        assert_eq!(kind.violations(&results).next().unwrap().under, [0], "older results name it in words");
+        let row = |id: u64, target: &str| FaultRow {
+            id: Some(id),
+            f: "kill".into(),
+            target: target.into(),
+            label: "other words".into(),
+            ..results.faults[0].clone()
+        };
+        results.faults = vec![row(1, "n3"), row(0, "n1")];
+        let mut failure = Failure { workload: PlainWorkload::of(&workload), results, kind };
+        let clues = failure.clues();
+        assert_eq!((&clues.under[0], &clues.aims[1]), (&vec![1], &vec![Aim::Named]));
+        assert_eq!(failure.node_hit(&workload.faults[1]), Some("n3"));
+
+        let links = ["n1", "n3"].map(|to| Link { from: "n2".into(), to: to.into() });
+        let row = &mut failure.results.faults[0];
+        (row.target, row.evidence.links) = (row.label.clone(), Links::Named(links.into()));
+        assert_eq!(failure.node_hit(&workload.faults[1]), Some("n2"));
     }
 }

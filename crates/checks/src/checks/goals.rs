@@ -44,6 +44,8 @@ struct Goal {
     unit: &'static str,
     /// Whether the figure must be at least the limit. Otherwise it must be below.
     is_least: bool,
+    /// Whether the figure is a time in ms, which a stall of the machine lengthens.
+    is_time: bool,
 }
 
 fn routed(history: &History) -> Option<&Routed> {
@@ -52,7 +54,15 @@ fn routed(history: &History) -> Option<&Routed> {
 
 fn goals(run: &Run, routed: &Routed) -> Vec<Goal> {
     let (history, asked) = (run.history, routed.goals);
-    let below = |kind, name, figure, limit, unit| Goal { kind, name, figure, limit, unit, is_least: false };
+    let below = |kind, name, figure, limit, unit| Goal {
+        kind,
+        name,
+        figure,
+        limit,
+        unit,
+        is_least: false,
+        is_time: false,
+    };
     let mut goals = Vec::new();
     if let Some(limit) = asked.msgs_per_op {
         let figure =
@@ -67,7 +77,10 @@ fn goals(run: &Run, routed: &Routed) -> Vec<Goal> {
     let set = set.map(|set| result::of_run(set, run).stats).unwrap_or_default();
     for (kind, name, quantile, limit_ms) in latencies {
         let figure = set.get("visible_after_ms").and_then(|all| all[quantile].as_f64()).map(f64::floor);
-        goals.extend(limit_ms.map(|limit_ms| below(kind, name, figure, limit_ms as f64, " ms")));
+        goals.extend(
+            limit_ms
+                .map(|limit_ms| Goal { is_time: true, ..below(kind, name, figure, limit_ms as f64, " ms") }),
+        );
     }
     if let Some(share) = asked.availability {
         let main = main_phase(history);
@@ -87,7 +100,7 @@ fn check(run: &Run) -> CheckResult {
         return CheckResult::unknown("the run has no goals; `goals` in `[maelstrom]` sets some");
     };
     let (mut proofs, mut rows) = (Proofs::new(run.history), Vec::new());
-    for Goal { kind, name, figure, limit, unit, is_least } in goals(run, routed) {
+    for Goal { kind, name, figure, limit, unit, is_least, is_time } in goals(run, routed) {
         let shown = |number: f64| format!("{}{unit}", (number * 100.0).round() / 100.0);
         let goal = format!("{} {}", if is_least { "at least" } else { "below" }, shown(limit));
         let verdict = match figure {
@@ -98,7 +111,7 @@ fn check(run: &Run) -> CheckResult {
             Some(figure) if (figure >= limit) == is_least => "met",
             Some(figure) => {
                 let missed = format!("{name}: {}, where the goal is {goal}", shown(figure));
-                match excuse(run.history, routed, if unit == " ms" { figure - limit } else { STALL_MS }) {
+                match excuse(run.history, routed, if is_time { figure - limit } else { STALL_MS }) {
                     Some(excuse) => {
                         proofs.doubt(format!("{missed}; but this machine could not keep up: {excuse}"));
                         "unknown"

@@ -1,14 +1,13 @@
 //! `replies`: a reply answers the request that it names.
 //!
 //! **Definition.** Its type is that of the request or an error, and a transaction comes back with the steps that were asked for.
-//! The client compares these, and says so in the operation's error.
+//! The client compares these, and records a mismatch with the operation.
 //!
 //! **Soundness.** By definition.
 
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::at;
 use crate::{Check, CheckResult, Run, Sight, counts};
-use histories::history::routed::MISMATCH;
 
 pub static REPLIES: Check = Check {
     name: "replies",
@@ -24,7 +23,7 @@ pub static REPLIES: Check = Check {
 fn check(run: &Run) -> CheckResult {
     let (mut proofs, mut replies) = (Proofs::new(run.history), 0);
     for op in run.history.ops.iter().filter(|op| op.is_load()) {
-        let mismatch = op.error.as_deref().and_then(|error| error.strip_prefix(MISMATCH));
+        let mismatch = run.mismatches.get(&op.index);
         replies += u64::from(op.is_ok() || mismatch.is_some());
         if let Some(why) = mismatch {
             proofs.add(("mismatched-reply", None), &[op], &[], || {

@@ -1,5 +1,23 @@
 //! Text space-time diagrams: processes as rows, time from left to right (Lamport 1978, figure 1, rotated).
 
+use crate::isolation::Edge;
+
+/// A drawing of a violation in text.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(transparent)]
+pub struct Diagram {
+    pub text: String,
+    /// What it shows, if that is a cycle of transactions.
+    #[serde(skip)]
+    pub cycle: Vec<Edge>,
+}
+
+impl From<String> for Diagram {
+    fn from(text: String) -> Self {
+        Diagram { text, cycle: Vec::new() }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiagramEvent {
     /// Name of the row.

@@ -45,7 +45,7 @@ pub(super) fn of_transactions(answer: PlainResult, history: &Transactions) -> Ch
         let ops = proof.ops.iter().map(|txn| u64::from(history.position(*txn))).collect();
         let listed = told.join("\n");
         let violation = detailed(proof, ops, told, Vec::new());
-        Violation { diagram: violation.diagram.or(Some(listed)), ..violation }
+        Violation { diagram: violation.diagram.or(Some(listed.into())), ..violation }
     })
 }
 
@@ -60,7 +60,16 @@ fn detailed(proof: PlainViolation, ops: Vec<u64>, told: Vec<String>, context: Ve
     Violation { key, details: Some(Box::new(details)), ..bare }
 }
 
-fn check_result(answer: PlainResult, tell: impl Fn(PlainViolation) -> Violation) -> CheckResult {
+fn check_result(mut answer: PlainResult, tell: impl Fn(PlainViolation) -> Violation) -> CheckResult {
+    let mut cycles = isolation::take_cycles(&mut answer);
+    let tell = |proof: PlainViolation| {
+        let cycle = (!proof.states.is_empty()).then(|| cycles.remove(proof.kind)).flatten();
+        let mut violation = tell(proof);
+        if let Some((diagram, cycle)) = violation.diagram.as_mut().zip(cycle) {
+            diagram.cycle = cycle;
+        }
+        violation
+    };
     CheckResult {
         verdict: answer.verdict,
         reason: answer.reason,
@@ -86,7 +95,7 @@ fn violation(proof: &PlainViolation, ops: Vec<u64>) -> Violation {
         cause: Cause::none(),
         ops,
         faults: Vec::new(),
-        diagram: isolation::picture(proof),
+        diagram: isolation::picture(proof).map(Into::into),
         details: None,
     }
 }
@@ -118,10 +127,8 @@ fn positions(indices: &[u32], calls: &Calls) -> Vec<u64> {
 /// Draws the operations of a violation; `None` if there is nothing to draw, or one of them is not among `calls`.
 pub fn picture(calls: &Calls, options: &CheckOptions, violation: &Violation, width: usize) -> Option<String> {
     if let Some(details) = &violation.details {
-        if violation.diagram.is_some() {
-            return violation.diagram.clone();
-        }
-        return linearizability::picture(calls, options, &details.proof, width);
+        let drawn = violation.diagram.as_ref().map(|diagram| diagram.text.clone());
+        return drawn.or_else(|| linearizability::picture(calls, options, &details.proof, width));
     }
     // The report of a run has drawn the cycle already.
     if isolation::is_cycle(violation.kind) {

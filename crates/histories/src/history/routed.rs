@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How the error of an operation begins whose reply answers something else than was asked.
+/// The member of an operation's recorded `fields` that says how its reply answers something else than was asked.
+pub const MISMATCHED: &str = "/mismatched";
+
+/// How the error of such an operation begins in histories up to 0.2.0, which lack that member. These words never change.
 pub const MISMATCH: &str = "the reply does not match its request: ";
 
 /// A line of `sent.jsonl`.

@@ -3,32 +3,20 @@
 use std::fmt::Write as _;
 
 use super::html::shown;
+use checks::isolation::{Edge, MAX_DRAWN};
 
-/// Draws a cycle from its [picture in text](checks::isolation::picture), which is what the results keep.
-pub(super) fn draw(picture: &str) -> String {
-    // Each transaction, and the reason for the arrow that leaves it.
-    let mut hops: Vec<[String; 2]> = Vec::new();
-    for line in picture.lines() {
-        if line.starts_with("+-> ") || line == "|    v" {
-            hops.push(Default::default());
-        }
-        let Some([txn, reason]) = hops.last_mut() else { continue };
-        let (text, row) = match (line.strip_prefix("|    "), line.get(4..)) {
-            (Some(arrow), _) => (reason, arrow.get(1..).unwrap_or_default()),
-            (None, Some(row)) if line != "+----+" => (txn, row),
-            _ => continue,
-        };
-        text.extend([" ", row.trim()]);
-    }
+/// Draws each transaction, and the arrow that leaves it.
+pub(super) fn draw(cycle: &[Edge]) -> String {
     let mut out =
         String::from("<ol class=\"cycle\" aria-label=\"A cycle: each must come before the next\">\n");
-    for [txn, reason] in &hops {
-        let (name, steps) = txn.trim().split_once(' ').unwrap_or((txn, ""));
-        let (dependency, why) = reason.trim().split_once(": ").unwrap_or(("", reason));
-        let [name, steps, dependency, why] = [name, steps, dependency, why].map(shown);
+    for (count, Edge { from, steps, dependency, reason, .. }) in (1..=MAX_DRAWN).zip(cycle) {
+        let [steps, dependency, mut reason] = [steps, dependency, reason].map(|text| shown(text));
+        if count == MAX_DRAWN && cycle.len() > count {
+            let _ = write!(reason, " and so on, through {} more", cycle.len() - count);
+        }
         let _ = writeln!(
             out,
-            "<li><p class=\"txn\"><b>{name}</b> {steps}</p><p class=\"arrow\"><b>{dependency}</b> {why}</p></li>"
+            "<li><p class=\"txn\"><b>T{from}</b> {steps}</p><p class=\"arrow\"><b>{dependency}</b> {reason}</p></li>"
         );
     }
     out + "</ol>\n"
@@ -36,7 +24,7 @@ pub(super) fn draw(picture: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use checks::isolation::{Level, Options, judge, picture};
+    use checks::isolation::{Level, Options, judge, picture, take_cycles};
     use histories::history::import;
 
     #[test]
@@ -48,8 +36,10 @@ mod tests {
             {:process 1, :type :ok, :f :txn, :value [[:r :y []] [:append "<x>" 1]]}"#;
         let history =
             import::read_transactions(history.as_bytes(), "skew".as_ref(), Default::default(), None);
-        let result = judge(&history.unwrap(), Level::Serializable, &Options::default()).unwrap();
-        let html = super::draw(&picture(&result.proofs[0]).unwrap());
+        let mut result = judge(&history.unwrap(), Level::Serializable, &Options::default()).unwrap();
+        let cycle = &take_cycles(&mut result)[result.proofs[0].kind];
+        assert_eq!(*cycle, crate::older::cycle(&picture(&result.proofs[0]).unwrap()));
+        let html = super::draw(cycle);
         assert_eq!(html.matches("<li>").count(), 2, "{html}");
         for part in [
             "<b>T0</b> (p0) read &lt;x&gt;=[], appended 1 to y</p>",

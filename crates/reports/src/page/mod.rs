@@ -253,15 +253,14 @@ fn of_violation(
     }
     let _ = writeln!(out, "<p class=\"story\">{}</p>", shown(&violations::sentence(&violation.story)));
     // A cycle is the proof itself, so it comes before the picture of when its transactions ran.
-    let cycle = violation.diagram.as_ref().filter(|_| checks::isolation::is_cycle(&violation.kind));
-    if let Some(cycle) = cycle {
-        out.push_str(&cycle::draw(cycle));
+    if !violation.cycle.is_empty() {
+        out.push_str(&cycle::draw(&violation.cycle));
     }
     if let Some(drawing) = diagram::draw(results, violation, files) {
         let arrows = if drawing.wide.contains("class=\"message") { ARROWS } else { "" };
         let caption = "What happened, in order; distances between moments are not to scale. Shaded, if any: faults in force.";
         out.push_str(&figure(&drawing, &format!("{caption}{arrows}")));
-    } else if let (Some(text), None) = (&violation.diagram, cycle) {
+    } else if let (Some(text), []) = (&violation.diagram, &violation.cycle[..]) {
         let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(text));
     }
     let _ = writeln!(

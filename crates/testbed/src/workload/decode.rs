@@ -412,6 +412,7 @@ fn section<'a>(top: &Section<'a>, name: &str, keys: &'a [Key], example: &str) ->
             at: None,
             label: String::new(),
             help: Some(format!("add {title} with {example}")),
+            unrunnable: None,
         });
         return None;
     };
@@ -436,6 +437,7 @@ fn name(top: &Section<'_>, path: &Path, sink: &Sink<'_>) -> Option<String> {
             at: None,
             label: String::new(),
             help: Some("add a line such as name = \"outage\"".to_owned()),
+            unrunnable: None,
         });
     }
     stem.map(str::to_owned)
@@ -456,9 +458,8 @@ fn check_templates<'a>(
         match render_with(cluster, vars, index, &facts) {
             Ok(node) => {
                 if let Err(error) = check_command(cluster, &node, &bases) {
-                    let title = format!("cannot be run: {}", error.message);
                     let culprit = variable_with(&command, vars, root, &error.word).unwrap_or(command);
-                    culprit.fail(title, error.hint.unwrap_or_default());
+                    culprit.fail_to_run(error.word, error.message, error.hint);
                     return;
                 }
             }

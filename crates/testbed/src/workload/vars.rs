@@ -49,6 +49,7 @@ pub fn override_vars(root: &mut Table, overrides: &Overrides, problems: &mut Vec
                 at: Some(at),
                 label: "has no effect here".to_owned(),
                 help: Some("define `node` in [vars] and begin the command with {{ node }}".to_owned()),
+                unrunnable: None,
             }),
             None => {
                 let fallback = match names.is_empty() {
@@ -60,6 +61,7 @@ pub fn override_vars(root: &mut Table, overrides: &Overrides, problems: &mut Vec
                     at: Some(Origin::flag(&flag, "--var ".len()..start.saturating_sub(1))),
                     label: did_you_mean(name, names.iter().map(String::as_str), &fallback),
                     help: None,
+                    unrunnable: None,
                 });
             }
         }

@@ -103,7 +103,7 @@ impl MessageFinding<Broadcasts<'_>> for OrderViolation {
             cause: self.cause(facts),
             ops,
             faults: facts.history.faults_during(from_ns, to_ns),
-            diagram: (events.len() > 1).then(|| space_time(&[], &events)),
+            diagram: (events.len() > 1).then(|| space_time(&[], &events).into()),
             details: None,
         }
     }

@@ -12,7 +12,7 @@ use crate::client::answer::{self, Answer};
 use crate::client::interface::{Client, Exchange};
 use crate::client::protocol::Protocol;
 use crate::client::request::Request;
-use histories::history::routed::MISMATCH;
+use histories::history::routed::MISMATCHED;
 use histories::history::{Outcome, Value};
 use loads::{Shape, Step};
 
@@ -87,7 +87,10 @@ impl Client for MaelstromClient {
                     Answer::broken(if is_definite { Outcome::Fail } else { open }, value, text)
                 }
                 Reply::Malformed(why) => refuse(format!("the reply has the wrong form: {why}")),
-                Reply::Mismatched(why) => refuse(format!("{MISMATCH}{why}")),
+                Reply::Mismatched(why) => Answer {
+                    fields: Some(serde_json::json!({ MISMATCHED: why }).to_string()),
+                    ..refuse(format!("the reply does not match its request: {why}"))
+                },
             };
             if let Some(exchange) = exchange {
                 exchange.answered = Some(body);

@@ -10,7 +10,7 @@ use super::links::Links;
 use super::lost::Loss;
 use super::observed::{Choices, INITIAL, Observed};
 use super::options::{Assumption, Options};
-use super::proof::{self, FRACTURED_READ, G2_ITEM};
+use super::proof::{self, Cycle, EDGES, FRACTURED_READ, G2_ITEM};
 use super::search::{self, Failure};
 use super::versions::{self, Fact, Versions};
 use crate::check::budget::Budget;
@@ -26,7 +26,8 @@ const UNPROVEN: &str = "a cycle was found, but not its proof; this is a bug of t
 
 /// Decides whether some execution at `level` could have given the history.
 ///
-/// [`PlainViolation::ops`] are indices of transactions, and [`picture`](super::picture) draws a cycle. `total` counts each
+/// [`PlainViolation::ops`] are indices of transactions. [`picture`](super::picture) draws a cycle, and
+/// [`take_cycles`](super::take_cycles) has its edges. `total` counts each
 /// anomaly without a cycle once for a key, each lost commit, and the cycles that are shown: one of each kind.
 ///
 /// # Errors
@@ -40,9 +41,9 @@ pub fn judge(history: &Transactions, level: Level, options: &Options) -> Result<
 enum Decision {
     /// Without a search, this only says that the known dependencies have no cycle.
     Holds,
-    Cycle(PlainViolation),
+    Cycle(Cycle),
     /// Each order of the open versions leads to a cycle.
-    Refuted(PlainViolation),
+    Refuted(Cycle),
     Unknown(String),
 }
 
@@ -101,7 +102,8 @@ impl<'a> Judge<'a> {
             total += loss.txns.len() as u64;
         }
         let (cycles, undecided) = self.cycles(level, proofs.is_empty(), budget);
-        for cycle in cycles {
+        let mut edges_by_kind = Map::new();
+        for (cycle, edges) in cycles {
             // The two transactions of a lost update each missed the other, but that is no write skew.
             let is_lost =
                 |known: &PlainViolation| known.kind == Kind::LostUpdate.name() && known.key == cycle.key;
@@ -109,6 +111,7 @@ impl<'a> Judge<'a> {
                 // A lost commit has been counted already.
                 let lost = self.loss.as_ref().filter(|_| forbids_loss).map_or(&[][..], |loss| &loss.txns);
                 total += u64::from(cycle.ops.iter().all(|txn| lost.binary_search(txn).is_err()));
+                edges_by_kind.insert(cycle.kind.to_owned(), json!(edges));
                 proofs.push(cycle);
             }
         }
@@ -141,8 +144,9 @@ impl<'a> Judge<'a> {
         evidence
             .extend(self.loss.as_ref().map(|loss| ("never_seen_again".to_owned(), json!(loss.txns.len()))));
         let assumed: Vec<&str> = options.assumptions.iter().map(Assumption::name).collect();
-        let stats: Map<_, _> =
+        let mut stats: Map<_, _> =
             (!assumed.is_empty()).then(|| ("assumptions".to_owned(), json!(assumed))).into_iter().collect();
+        stats.extend((!edges_by_kind.is_empty()).then(|| (EDGES.to_owned(), edges_by_kind.into())));
         PlainResult { verdict, reason, evidence, proofs, total, stats }
     }
 
@@ -159,12 +163,7 @@ impl<'a> Judge<'a> {
     }
 
     /// The cycles that the level forbids, worst first and one of each kind; or why that is not decided.
-    fn cycles(
-        &mut self,
-        level: Level,
-        may_search: bool,
-        budget: Budget,
-    ) -> (Vec<PlainViolation>, Option<String>) {
+    fn cycles(&mut self, level: Level, may_search: bool, budget: Budget) -> (Vec<Cycle>, Option<String>) {
         let (own, weaker) = level.rules();
         // Time guides the search for an order of a register's versions, and most systems do keep to it.
         let is_register = |key: &u32| self.observed.steps.keys[*key as usize].is_register;
@@ -179,7 +178,7 @@ impl<'a> Judge<'a> {
             Decision::Holds => (Vec::new(), None),
             Decision::Unknown(why) => (Vec::new(), Some(why)),
             Decision::Cycle(last) => {
-                let mut cycles: Vec<PlainViolation> = Vec::new();
+                let mut cycles: Vec<Cycle> = Vec::new();
                 for rules in weaker {
                     if let Decision::Cycle(cycle) = self.decide(*rules, false, budget) {
                         cycles.push(cycle);
@@ -190,7 +189,7 @@ impl<'a> Judge<'a> {
                     cycles.push(last);
                 }
                 let mut kinds = Vec::new();
-                cycles.retain(|cycle| {
+                cycles.retain(|(cycle, _)| {
                     let is_new = !kinds.contains(&cycle.kind);
                     kinds.push(cycle.kind);
                     is_new
@@ -231,9 +230,9 @@ impl<'a> Judge<'a> {
             None => Vec::new(),
             Some(Ok(facts)) => facts,
             Some(Err(ring)) => {
-                let Some(proof) = self.prove(Rules::Serial, &[], &ring) else { return unproven() };
+                let Some((proof, edges)) = self.prove(Rules::Serial, &[], &ring) else { return unproven() };
                 let kind = if proof.kind == "G-single" { FRACTURED_READ } else { proof.kind };
-                return Decision::Cycle(PlainViolation { kind, ..proof });
+                return Decision::Cycle((PlainViolation { kind, ..proof }, edges));
             }
         };
         let graph = dependencies::graph(observed, versions, rules, &facts);
@@ -261,7 +260,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    fn prove(&self, rules: Rules, more: &[Fact], ring: &[u32]) -> Option<PlainViolation> {
+    fn prove(&self, rules: Rules, more: &[Fact], ring: &[u32]) -> Option<Cycle> {
         proof::of_cycle(&Links::new(&self.observed, rules, self.versions.facts(rules).chain(more)), ring)
     }
 }

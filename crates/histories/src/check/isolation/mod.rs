@@ -62,4 +62,4 @@ pub use judge::{UNORDERED_WRITES, judge};
 pub use ladder::ladder;
 pub use level::Level;
 pub use options::{Assumption, Options};
-pub use proof::{is_cycle, picture};
+pub use proof::{Edge, MAX_DRAWN, is_cycle, picture, take_cycles};

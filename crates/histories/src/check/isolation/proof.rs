@@ -1,17 +1,21 @@
 //! Turns a cycle of the graph into a proof: shortens it, names it, tells it and draws it.
 
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
 use super::findings::{Kind, violation};
 use super::graph::Edges;
 use super::level::{Order, Rules};
 use super::links::{Dependency, Link, Links};
 use super::versions::Why;
-use crate::check::plain::PlainViolation;
+use crate::check::plain::{PlainResult, PlainViolation};
 use crate::sorted;
 
 /// Up to this length, every shortcut through a cycle is tried.
 const MAX_COMPARED: usize = 200;
 /// The most transactions that are drawn.
-const MAX_DRAWN: usize = 24;
+pub const MAX_DRAWN: usize = 24;
 /// The width of the text in a picture, which with its frame fits a table on a terminal of 80 columns.
 const TEXT_WIDTH: usize = 56;
 
@@ -32,6 +36,31 @@ const CYCLES: [([&str; 3], &str); 5] = [
     ([G2_ITEM, "G2-item-process", "G2-item-realtime"], "Several of them missed what the next one wrote"),
 ];
 
+/// The member of [`PlainResult::stats`] with the edges of each cycle, for which a [`PlainViolation`] has no field.
+pub(super) const EDGES: &str = "cycles";
+
+/// A transaction of a cycle, and why it must come before the next one, or the last before the first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Edge {
+    /// The position of the transaction's invocation in the history.
+    pub from: u64,
+    /// Its process and steps, in words.
+    pub steps: String,
+    /// `wr`, `ww`, `rw`, `process` or `realtime`.
+    pub dependency: String,
+    /// What shows the dependency, in a sentence.
+    pub reason: String,
+}
+
+/// The proof by a cycle, and its edges.
+pub(super) type Cycle = (PlainViolation, Vec<Edge>);
+
+/// Takes the edges of the cycles out of a result, by the [kind](PlainViolation::kind) of their proof. There is one of each kind.
+pub fn take_cycles(result: &mut PlainResult) -> BTreeMap<String, Vec<Edge>> {
+    result.stats.remove(EDGES).and_then(|cycles| serde_json::from_value(cycles).ok()).unwrap_or_default()
+}
+
 /// The drawing of the cycle that proves a violation of an isolation level; `None` for any other violation.
 pub fn picture(proof: &PlainViolation) -> Option<String> {
     (is_cycle(proof.kind) && !proof.states.is_empty()).then(|| proof.states.join("\n"))
@@ -44,7 +73,7 @@ pub fn is_cycle(kind: &str) -> bool {
 }
 
 /// The proof from the transactions of a cycle, in order. `None` if their steps show no cycle.
-pub(super) fn of_cycle(links: &Links<'_>, ring: &[u32]) -> Option<PlainViolation> {
+pub(super) fn of_cycle(links: &Links<'_>, ring: &[u32]) -> Option<Cycle> {
     let (mut ring, is_shortest) = shortened(links, ring)?;
     let history = links.observed.history;
     let first = (0..ring.len()).min_by_key(|at| history.position(ring[*at]))?;
@@ -59,7 +88,14 @@ pub(super) fn of_cycle(links: &Links<'_>, ring: &[u32]) -> Option<PlainViolation
     let txns = ring.iter().copied().chain(witnesses.into_iter().flatten()).collect();
     let proof = violation(history, kind, keys.first().copied().filter(|_| keys.len() == 1), txns, story);
     let minimal = is_shortest && proof.ops.len() == ring.len();
-    Some(PlainViolation { minimal, states: drawn(links, &cycle, &reasons), ..proof })
+    let edge = |(link, reason): (&Link<'_>, String)| Edge {
+        from: history.position(link.txns[0]).into(),
+        steps: history.describe_steps(link.txns[0]),
+        dependency: link.dependency.name().to_owned(),
+        reason,
+    };
+    let edges: Vec<Edge> = cycle.iter().zip(reasons).map(edge).collect();
+    Some((PlainViolation { minimal, states: drawn(&edges), ..proof }, edges))
 }
 
 fn hops(ring: &[u32]) -> impl Iterator<Item = (u32, u32)> {
@@ -164,18 +200,19 @@ fn contradiction(links: &Links<'_>, ring: &[u32]) -> String {
 }
 
 /// The transactions from top to bottom, each arrow with its reason, and a line from the last back to the first.
-fn drawn(links: &Links<'_>, cycle: &[Link<'_>], reasons: &[String]) -> Vec<String> {
+fn drawn(cycle: &[Edge]) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
-    for (at, (link, reason)) in cycle.iter().zip(reasons).take(MAX_DRAWN).enumerate() {
+    for (at, Edge { from, steps, dependency, reason }) in cycle.iter().take(MAX_DRAWN).enumerate() {
         if at > 0 {
             lines.push("|    v".to_owned());
         }
-        for row in wrapped(&links.observed.history.describe(link.txns[0])) {
+        for row in wrapped(&format!("T{from} {steps}")) {
             lines.push(format!("{} {row}", if lines.is_empty() { "+->" } else { "|  " }));
         }
         lines.push("|    |".to_owned());
-        let reason = format!("{}: {reason}", link.dependency.name());
-        lines.extend(wrapped(&reason).into_iter().map(|row| format!("|    | {row}")));
+        lines.extend(
+            wrapped(&format!("{dependency}: {reason}")).into_iter().map(|row| format!("|    | {row}")),
+        );
     }
     if cycle.len() > MAX_DRAWN {
         lines.push(format!("|    : and so on, through {} more", cycle.len() - MAX_DRAWN));

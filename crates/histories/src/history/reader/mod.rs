@@ -15,6 +15,7 @@ mod nodes;
 mod operations;
 mod problem;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, Read};
 use std::path::Path;
@@ -51,6 +52,8 @@ pub struct Observed {
     pub machines: Vec<MachineEvidence>,
     /// When the harness stood still, in order.
     pub suspensions: Vec<Suspension>,
+    /// How a reply answers something else than was asked, by the index of the operation.
+    pub mismatches: BTreeMap<u64, String>,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -158,6 +161,6 @@ impl Reader {
         let Reader { mut history, observed, names, operations, .. } = self;
         drop(names);
         operations.versions.finish(&mut history);
-        (history, observed)
+        (history, Observed { mismatches: operations.mismatches, ..observed })
     }
 }

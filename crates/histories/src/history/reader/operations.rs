@@ -8,15 +8,17 @@ use super::problem::Problem;
 use crate::history::event::{Number, Version};
 use crate::history::model::{Claim, Entry, Held, History, MAX_NOT_UNDERSTOOD, Op, Outcome};
 use crate::history::open::{Invoked, OpenOps, Unpaired};
+use crate::history::routed::{MISMATCH, MISMATCHED};
 use crate::history::spelling::Detector;
 use crate::history::syntax::json::Token;
 use crate::history::syntax::line::Details;
 
 #[derive(Default)]
 pub(super) struct Operations {
-    /// With their positions in the history.
-    open: OpenOps<usize>,
+    /// Invocations that await completion, each with its index in [`History::ops`].
+    pending: OpenOps<usize>,
     pub(super) versions: Detector,
+    pub(super) mismatches: BTreeMap<u64, String>,
 }
 
 impl Operations {
@@ -30,7 +32,7 @@ impl Operations {
         let (f, key) = (Arc::clone(&line.f), line.name("key", line.members.key, names)?);
         let invoked =
             Invoked { f: Names::id(&f), key: key.as_ref().map_or(0, Names::id), pending: history.ops.len() };
-        if let Err(open) = self.open.invoke(process, invoked) {
+        if let Err(open) = self.pending.invoke(process, invoked) {
             return Err(Problem::TwoOpen { process, f: f.to_string(), open: history.ops[open].index });
         }
         history.ops.push(Op {
@@ -62,7 +64,7 @@ impl Operations {
     ) -> Result<(), Problem> {
         let key = line.name("key", line.members.key, names)?;
         let (f_id, key_id) = (Names::id(&line.f), key.as_ref().map(Names::id));
-        let place = self.open.complete(process, Some(f_id), key_id).map_err(|why| match why {
+        let place = self.pending.complete(process, Some(f_id), key_id).map_err(|why| match why {
             Unpaired::NotInvoked => {
                 Problem::NotInvoked { process, f: line.f.to_string(), kind: outcome.name() }
             }
@@ -109,15 +111,29 @@ impl Operations {
         op.claim = claim(line, details.claim, names)?;
         op.error = line.name("error", details.error, names)?;
         let (index, counts) = (op.index, op.is_ok() || &*line.f == "snapshot");
+        let mismatch = if op.is_ok() { None } else { mismatch(line, details.fields, op.error.as_deref())? };
         if let Some(raw) = line.text("raw", details.raw)? {
             let end = if history.not_understood.len() < MAX_NOT_UNDERSTOOD { raw.len() } else { 0 };
             history.not_understood.insert(index, Arc::from(&raw[..end]));
         }
-        if counts && !details.fields.is_null() {
+        if let Some(how) = mismatch {
+            self.mismatches.insert(index, how);
+        } else if counts && !details.fields.is_null() {
             self.versions.add(history, place, details.fields);
         }
         Ok(())
     }
+}
+
+/// How a reply answers something else than was asked. Histories up to 0.2.0 say so only in the `error`.
+fn mismatch<'a>(
+    line: &RunLine<'a>,
+    fields: Token<'a>,
+    error: Option<&str>,
+) -> Result<Option<String>, Problem> {
+    let [how] = fields.pick([MISMATCHED]).unwrap_or_default();
+    let older = || error?.strip_prefix(MISMATCH).map(str::to_owned);
+    Ok(line.text(MISMATCHED, how)?.map(String::from).or_else(older))
 }
 
 /// The value of an `ok` `snapshot`: `{"k1":{"value":17,"version":…}, …}`.

@@ -109,8 +109,13 @@ impl Transactions {
     /// # Panics
     /// If there is no such transaction.
     pub fn describe(&self, txn: u32) -> String {
+        format!("T{} {}", self.position(txn), self.describe_steps(txn))
+    }
+
+    /// The same without its name.
+    pub(crate) fn describe_steps(&self, txn: u32) -> String {
         const MAX_STEPS: usize = 8;
-        let Call { invoke, process, outcome, .. } = self.calls[txn as usize];
+        let Call { process, outcome, .. } = self.calls[txn as usize];
         let all = self.steps.of(txn);
         let mut told: Vec<String> = all.clone().take(MAX_STEPS).map(|step| self.steps.show(step)).collect();
         told.extend((all.len() > MAX_STEPS).then(|| format!("and {} more", all.len() - MAX_STEPS)));
@@ -119,6 +124,6 @@ impl Transactions {
             Outcome::Fail => ", failed",
             Outcome::Info => ", outcome unknown",
         };
-        format!("T{invoke} (p{process}{outcome}) {}", told.join(", "))
+        format!("(p{process}{outcome}) {}", told.join(", "))
     }
 }

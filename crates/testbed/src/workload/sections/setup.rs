@@ -87,7 +87,7 @@ fn step(
     let bases: Vec<PathBuf> = bases(cluster, path);
     let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
     if let Err(error) = command::find_command(&argv[0], &bases, std::env::var_os("PATH").as_deref()) {
-        field.fail(format!("cannot be run: {}", error.message), error.hint.unwrap_or_default());
+        field.fail_to_run(error.word, error.message, error.hint);
         return None;
     }
     Some(step)

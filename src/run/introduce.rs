@@ -10,8 +10,8 @@ use super::time_limit::CpuAwareTimeout;
 const POLL: Duration = Duration::from_millis(20);
 /// A node that is still busy after this long may never rest, and gets `init` nonetheless.
 const UP_WITHIN: Duration = Duration::from_secs(2);
-/// For this long after `init` the process table is not read. Doing so for each node would hold up the others' `topology`.
-const UNDISTURBED: Duration = Duration::from_secs(1);
+/// Delay after `init` before polling CPU waits. Scanning `/proc` earlier would delay the other nodes' `topology` messages.
+const CPU_POLL_DELAY: Duration = Duration::from_secs(1);
 
 /// Introduces the process `pid` of the node with index `place`. Returns when it is ready, has ended or has made a slip.
 pub(super) async fn introduce(shared: &RunContext, routing: &Routing, place: usize, pid: u32) {
@@ -21,9 +21,9 @@ pub(super) async fn introduce(shared: &RunContext, routing: &Routing, place: usi
         // After a restart a fault may hold it up, and it must still be able to serve when that is over.
         let is_first = !nodes.router.was_restarted(place);
         let end = async {
-            let undisturbed = UNDISTURBED.min(shared.ready_within);
-            tokio::time::sleep(undisturbed).await;
-            let rest = shared.ready_within.saturating_sub(undisturbed);
+            let delay = CPU_POLL_DELAY.min(shared.ready_within);
+            tokio::time::sleep(delay).await;
+            let rest = shared.ready_within.saturating_sub(delay);
             let time_limit = CpuAwareTimeout::new(rest, shared, &nodes.ids);
             until(|| is_first && time_limit.is_over()).await;
         };

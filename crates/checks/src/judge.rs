@@ -74,7 +74,7 @@ fn saw_the_end(history: &History, check: &Check, mut result: CheckResult) -> Che
         let Some(read) = ops().find(|op| finals.binary_search(&op.index).is_ok()) else { return false };
         // The first operation may be a read, which saw what had been added earlier.
         let added = ops().find(|op| loads::spec(&op.f).mutates());
-        let excuse = final_answers::excuse(history, added.map_or(0, |op| op.invoked_ns), read);
+        let excuse = final_answers::why_loss_is_unproven(history, added.map_or(0, |op| op.invoked_ns), read);
         let is_proved = excuse.is_none();
         doubt = doubt.take().or(excuse);
         is_proved

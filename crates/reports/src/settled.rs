@@ -108,7 +108,7 @@ pub(super) fn settled(results: &Results) -> Option<String> {
         }
         Agreement::Unseen => {
             format!(
-                "The replicas had not agreed after {} s, and talked past their links",
+                "The replicas had not agreed after {} s, and their messages bypassed the links",
                 seconds(end.took_ms)
             )
         }

@@ -53,7 +53,7 @@ impl<'h> LastReads<'h> {
             .or_else(|| {
                 stopped.map(|last| format!("{} stopped answering before it had shown everything", node(last)))
             })
-            .or_else(|| final_answers::excuse(history, change.invoked_ns, read));
+            .or_else(|| final_answers::why_loss_is_unproven(history, change.invoked_ns, read));
         doubt.map(|doubt| proofs.doubt(doubt)).is_none()
     }
 

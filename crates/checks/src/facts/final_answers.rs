@@ -62,8 +62,8 @@ pub fn gap(history: &History) -> Option<String> {
     ))
 }
 
-/// Why it proves nothing that `read` lacks what was there since `from_ns`; `None` if it proves a loss.
-pub fn excuse(history: &History, from_ns: u64, read: &Op) -> Option<String> {
+/// Explains why a value written at `from_ns` may rightly be missing from the final `read`. `None` means that it is lost.
+pub fn why_loss_is_unproven(history: &History, from_ns: u64, read: &Op) -> Option<String> {
     let runs = |node: &String| {
         let life = history.lives.get(node.as_str()).and_then(|lives| lives.last());
         life.is_none_or(|life| life.ready_ns.is_some() && life.ended_ns.is_none_or(|ns| ns > read.end_ns()))

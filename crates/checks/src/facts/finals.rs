@@ -67,7 +67,7 @@ fn no_final_reads(history: &History) -> &'static str {
     if history.phases.is_empty() {
         "the history does not say when the load was over, so it is not known what each node held in the end"
     } else if history.phase_began_ns(Phase::Done).is_none() {
-        "the run was ended before it was read what each node holds in the end, or still goes on; to have that judged, let it \
+        "the run was ended before the final state of each node was read, or still goes on; to have that judged, let it \
          go on until it ends by itself"
     } else {
         "it was not read what each node holds in the end; that needs `[read]`, `[eventual-read]` or `[snapshot]` in the \

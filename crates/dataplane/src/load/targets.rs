@@ -194,7 +194,7 @@ impl Targets {
         }
     }
 
-    /// Of what was added to `key` and then acknowledged, delivered or shown: how much is in `held`, and how much is missing.
+    /// Returns `(present, missing)` for the values of `key` that `held` must contain: those acknowledged, delivered or read.
     pub fn count_expected(&self, key: &str, held: &[Value]) -> (u64, u64) {
         self.messages.count_expected(key, held)
     }

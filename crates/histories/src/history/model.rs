@@ -498,7 +498,7 @@ impl History {
                 took_s(settled)
             )),
             Agreement::Unseen => Some(format!(
-                "the nodes had not agreed after {:.0} s, and talked past their links, where it cannot be seen whether they were done",
+                "the nodes had not agreed after {:.0} s, and their messages bypassed the links, so it cannot be seen whether they were done",
                 took_s(settled)
             )),
         })

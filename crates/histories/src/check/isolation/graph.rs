@@ -34,8 +34,8 @@ impl Shape {
         self.begin(txn) + self.split
     }
 
-    /// Whether an edge is known to be an rw, which it shows only if a transaction is two vertices.
-    pub(super) fn is_miss(self, from: u32, to: u32) -> bool {
+    /// Whether this is an rw edge. Always false unless transactions are split into begin and commit vertices.
+    pub(super) fn is_anti_dependency(self, from: u32, to: u32) -> bool {
         self.txn(from).is_some_and(|txn| from != self.commit(txn) && to != self.commit(txn))
     }
 

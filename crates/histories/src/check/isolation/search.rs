@@ -300,7 +300,7 @@ impl Search<'_> {
         let mut misses = usize::from(closing > 0);
         while vertex != NONE {
             let (_, before, choice) = self.reached[vertex as usize];
-            misses += usize::from(before != NONE && self.graph.shape.is_miss(before, vertex));
+            misses += usize::from(before != NONE && self.graph.shape.is_anti_dependency(before, vertex));
             txns.extend(self.graph.shape.txn(vertex));
             if let Some((_, more)) = self.choices.get(&choice) {
                 grounds.add(more);

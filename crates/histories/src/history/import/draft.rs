@@ -74,7 +74,7 @@ impl Field {
     }
 
     /// Whether a [`Watch`](super::Watch) gets it among the other fields.
-    pub(super) fn is_further(self) -> bool {
+    pub(super) fn is_extra(self) -> bool {
         matches!(self, Field::Error | Field::Final | Field::Other)
     }
 }
@@ -88,7 +88,7 @@ impl Draft {
         self.number.is_some() || self.name.is_some()
     }
 
-    /// As [`Draft::set`], but faster, for a field that is not [further](Field::is_further).
+    /// Fast path of [`Draft::set`] for integers. Not for an [extra](Field::is_extra) field.
     #[inline]
     pub(super) fn set_integer(&mut self, field: Field, integer: i64, pairing: &mut Pairing) {
         match (field, u32::try_from(integer)) {

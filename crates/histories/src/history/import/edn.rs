@@ -167,7 +167,7 @@ impl<'a, R: Read> Edn<'a, R> {
                 draft.set_name(field, &self.token, pairing);
                 continue;
             }
-            if !field.is_further()
+            if !field.is_extra()
                 && let Some(integer) = self.bytes.short_integer()
             {
                 draft.set_integer(field, integer, pairing);
@@ -179,7 +179,7 @@ impl<'a, R: Read> Edn<'a, R> {
                 self.bytes.skip(length);
                 continue;
             }
-            let name = (field.is_further() && pairing.watched()).then(|| text(&self.token).into_owned());
+            let name = (field.is_extra() && pairing.watched()).then(|| text(&self.token).into_owned());
             self.flaw = None;
             draft.set(field, name, self.value()?, pairing);
             if self.flaw.is_some() && matches!(field, Field::Value | Field::Key) {

@@ -193,7 +193,7 @@ fn add_draft(line: &Line, source: &[u8], number: u64, pairing: &mut Pairing) -> 
     if pairing.watched() {
         for (name, value) in Token::of(source).members().into_iter().flatten() {
             let field = Field::named(name.as_bytes());
-            draft.set(field, field.is_further().then(|| name.into_owned()), value.to_json(), pairing);
+            draft.set(field, field.is_extra().then(|| name.into_owned()), value.to_json(), pairing);
         }
         return draft.finish(Spelling::Json, pairing);
     }

@@ -79,7 +79,7 @@ pub async fn seal(node: &Arc<Node>, term: u64) -> Result<(), Failure> {
         let Some(number) = root.as_deref().filter(|root| is_full(root)).map(|root| root.version.0) else {
             return Ok(None);
         };
-        Ok(Some((number, store(state, now, seal_name(number), parts(&root).0.into())?)))
+        Ok(Some((number, store(state, now, snapshot_key(number), parts(&root).0.into())?)))
     })?;
     let Some((number, (copy, seq))) = copied else { return Ok(()) };
     if !write::gather(node, &copy, (term, seq), deadline).await.achieved {
@@ -113,14 +113,14 @@ fn parts(root: &Root) -> (serde_json::Map<String, Json>, Vec<Json>) {
 /// The keys of its seals, the oldest first.
 fn seals(root: &Root) -> impl DoubleEndedIterator<Item = String> {
     let numbers = root.as_ref().and_then(|root| root.value["sealed"].as_array());
-    numbers.into_iter().flatten().filter_map(Json::as_u64).map(seal_name)
+    numbers.into_iter().flatten().filter_map(Json::as_u64).map(snapshot_key)
 }
 
 fn missing_seals(state: &State, root: &Root) -> Vec<String> {
     seals(root).filter(|name| state.get(name).is_none()).collect()
 }
 
-/// `number`: the version of the object that it copies.
-fn seal_name(number: u64) -> String {
+/// Returns the key of the immutable snapshot taken at database version `number`.
+fn snapshot_key(number: u64) -> String {
     format!("{ROOT} {number}")
 }

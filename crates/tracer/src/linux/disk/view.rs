@@ -141,7 +141,7 @@ impl View {
         Ok((self.medium(&path) == Medium::Disk && is_disk(&opened.link)?).then_some(path))
     }
 
-    /// As far as the path tells.
+    /// Classifies a file as on disk, in shared memory or neither, from its path alone.
     pub(super) fn medium(&self, path: &Path) -> Medium {
         let bytes = path.as_os_str().as_bytes();
         // A folder in /dev/shm may be where the whole run takes place.

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use harness::check::Verdict;
 use harness::report::results::Results;
-use harness::search::kind::ViolationKind;
 use harness::workload::{Overrides, Workload};
 use serde_json::{Value as Json, json};
 
@@ -119,7 +117,7 @@ fn reword(json: &mut Json) {
 }
 
 /// The exit code of `harness check` and its results, for a history of these events.
-fn checked(events: &[Json]) -> (Option<i32>, Results) {
+fn checked(events: &[Json]) -> (Option<i32>, Json) {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("history.jsonl");
     std::fs::write(&path, events.iter().map(|event| event.to_string() + "\n").collect::<String>()).unwrap();
@@ -136,10 +134,10 @@ fn events(folder: &str) -> Vec<Json> {
 fn other_words_in_a_history_change_no_verdict_and_no_proof() {
     let decided = |events: &[Json]| {
         let (code, results) = checked(events);
-        let proofs = results.checks.iter().flat_map(|check| &check.violations);
-        let proofs: Vec<_> = proofs.map(|found| (found.ops.clone(), found.under.clone())).collect();
-        let verdicts: Vec<_> = results.checks.iter().map(|check| check.verdict).collect();
-        (code, verdicts, ViolationKind::all(&results), proofs)
+        let proof = |found: &Json| json!([found["kind"], found["nodes"], found["ops"]]);
+        let of_check =
+            |check: &Json| (check["verdict"].clone(), violations(check).iter().map(proof).collect());
+        (code, checks(&results).iter().map(of_check).collect::<Vec<(Json, Vec<Json>)>>())
     };
     for (folder, _) in RUNS {
         let mut events = events(folder);
@@ -152,18 +150,19 @@ fn other_words_in_a_history_change_no_verdict_and_no_proof() {
 #[test]
 fn a_mismatched_reply_is_found_by_its_member_and_in_older_histories_by_its_error() {
     for (error, fields, verdict) in [
-        ("other words", json!({"/mismatched": "its type is `echo_ok`"}), Verdict::Invalid),
-        ("the reply does not match its request: its type is `echo_ok`", Json::Null, Verdict::Invalid),
-        ("other words", Json::Null, Verdict::Valid),
+        ("other words", json!({"/mismatched": "its type is `echo_ok`"}), "invalid"),
+        ("the reply does not match its request: its type is `echo_ok`", Json::Null, "invalid"),
+        ("other words", Json::Null, "valid"),
     ] {
         let mut events = events("e5dee82/lww-valid");
         events[0]["value"]["checks"] = json!({"replies": "required"});
         let read = events.iter_mut().find(|event| event["type"] == "ok" && event["f"] == "read").unwrap();
         (read["type"], read["error"], read["fields"]) = ("fail".into(), error.into(), fields);
         let (_, results) = checked(&events);
-        let replies = results.checks.iter().find(|check| check.name == "replies").unwrap();
-        assert_eq!(replies.verdict, verdict, "{error}");
-        assert!(replies.violations.iter().all(|found| found.story.ends_with("its type is `echo_ok`.")));
+        let replies = checks(&results).iter().find(|check| check["name"] == "replies").unwrap();
+        assert_eq!(replies["verdict"], verdict, "{error}");
+        let is_told = |found: &Json| found["story"].as_str().unwrap().ends_with("its type is `echo_ok`.");
+        assert!(violations(replies).iter().all(is_told));
     }
 }
 

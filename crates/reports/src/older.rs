@@ -3,19 +3,21 @@
 use super::results::{FaultRow, Results};
 use checks::isolation::{Edge, is_cycle};
 
-/// Fills the fields that such results lack, and leaves later ones as they are.
-pub(super) fn complete(results: &mut Results) {
-    // All later versions write this field.
-    if results.settle.compared.is_some() {
-        return;
-    }
-    for failure in &mut results.failures {
-        failure.client_program |= failure.what.starts_with("the client program");
-    }
-    for violation in results.checks.iter_mut().flat_map(|check| &mut check.violations) {
-        violation.under = violation.faults.iter().filter_map(|name| fault(name, &results.faults)).collect();
-        let picture = violation.diagram.as_deref().filter(|_| is_cycle(&violation.kind));
-        violation.cycle = picture.map(cycle).unwrap_or_default();
+impl Results {
+    /// Fills the fields that such results lack, and leaves later ones as they are.
+    pub(crate) fn complete_older(&mut self) {
+        // All later versions write this field.
+        if self.settle.compared.is_some() {
+            return;
+        }
+        for failure in &mut self.failures {
+            failure.client_program |= failure.what.starts_with("the client program");
+        }
+        for violation in self.checks.iter_mut().flat_map(|check| &mut check.violations) {
+            violation.under = violation.faults.iter().filter_map(|name| fault(name, &self.faults)).collect();
+            let picture = violation.diagram.as_deref().filter(|_| is_cycle(&violation.kind));
+            violation.cycle = picture.map(cycle).unwrap_or_default();
+        }
     }
 }
 

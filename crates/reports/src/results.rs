@@ -673,7 +673,7 @@ impl Results {
         }
         let mut results: Self =
             serde_json::from_str(&text).map_err(|source| ReadError::Content { path, source })?;
-        super::older::complete(&mut results);
+        results.complete_older();
         // Earlier versions wrote values whole.
         Ok(results.shortened())
     }

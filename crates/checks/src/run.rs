@@ -1,6 +1,7 @@
 //! A run as the checks see it.
 
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
@@ -20,6 +21,8 @@ pub struct Run<'h> {
     pub machines: &'h [MachineEvidence],
     /// When the harness stood still, before the last answer was in.
     pub suspensions: &'h [Suspension],
+    /// How a reply answers something else than was asked, by the index of the operation.
+    pub mismatches: &'h BTreeMap<u64, String>,
     facts: OnceCell<Facts<'h>>,
     finals: OnceCell<Result<Finals<'h>, String>>,
     calls: OnceCell<Option<Calls>>,
@@ -40,21 +43,23 @@ impl<'h> Run<'h> {
         let done_ns = history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
         let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);
         let (machines, suspensions) = (&observed.machines[..], &observed.suspensions[..count]);
-        Self { machines, suspensions, ..Self::of(history, load, *goals) }
+        Self { machines, suspensions, mismatches: &observed.mismatches, ..Self::of(history, load, *goals) }
     }
 
     /// A part of this run's history, to be judged by itself.
-    pub(crate) fn part<'p>(&self, history: &'p History) -> Run<'p> {
-        Run::of(history, self.load, self.goals)
+    pub(crate) fn part<'p>(&'p self, history: &'p History) -> Run<'p> {
+        Run { mismatches: self.mismatches, ..Run::of(history, self.load, self.goals) }
     }
 
     fn of(history: &'h History, load: &'static Load, goals: Goals) -> Self {
+        static NONE: BTreeMap<u64, String> = BTreeMap::new();
         Run {
             history,
             load,
             goals,
             machines: &[],
             suspensions: &[],
+            mismatches: &NONE,
             facts: OnceCell::new(),
             finals: OnceCell::new(),
             calls: OnceCell::new(),

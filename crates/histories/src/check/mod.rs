@@ -2,6 +2,7 @@
 
 pub mod budget;
 pub mod generate;
+mod groups;
 pub mod isolation;
 pub mod ladder;
 pub mod levels;

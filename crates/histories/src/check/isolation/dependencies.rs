@@ -6,10 +6,10 @@
 //! - rw: one read a version, and the other wrote a newer one.
 
 use super::graph::{Edges, Graph};
-use super::groups::NONE;
 use super::level::{Order, Rules};
 use super::observed::{INITIAL, Observed};
 use super::versions::{Fact, Versions};
+use crate::check::groups::NONE;
 use crate::history::Outcome;
 use crate::history::hash::FastMap;
 

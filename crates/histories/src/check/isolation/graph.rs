@@ -9,8 +9,8 @@
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 
-use super::groups::{Groups, NONE};
 use super::level::Rules;
+use crate::check::groups::{Groups, NONE};
 
 /// Once a cycle is found, so many more edges are followed in search of a shorter one.
 const MAX_EFFORT: usize = 20_000_000;
@@ -88,7 +88,7 @@ impl Edges {
     }
 
     pub(super) fn finish(self) -> Graph {
-        Graph { shape: self.shape, next: Groups::new(self.vertices as usize, &self.pairs) }
+        Graph { shape: self.shape, next: Groups::new(self.vertices as usize, self.pairs.iter().copied()) }
     }
 }
 
@@ -98,55 +98,18 @@ pub(super) struct Graph {
 }
 
 impl Graph {
-    /// For each vertex on a cycle a number that names its strongly connected component (Tarjan 1972), and [`NONE`] for the
+    /// For each vertex on a cycle a number that names its strongly connected component, and [`NONE`] for the
     /// others. Empty if there is no cycle.
     fn components(&self) -> Vec<u32> {
-        const DONE: u32 = u32::MAX;
-        let count = self.next.count();
-        let (mut index, mut components) = (vec![0_u32; count], Vec::new());
-        // A vertex, how many of its edges have been followed, and the lowest index that these lead to.
-        let mut frames: Vec<(u32, usize, u32)> = Vec::new();
-        let (mut stack, mut visited) = (Vec::new(), 0);
-        // Most edges lead to later transactions, so a search that starts with the last stays shallow.
-        for root in (0..count as u32).rev() {
-            let mut entering = Some(root).filter(|root| index[*root as usize] == 0);
-            loop {
-                if let Some(vertex) = entering.take() {
-                    visited += 1;
-                    index[vertex as usize] = visited;
-                    stack.push(vertex);
-                    frames.push((vertex, 0, visited));
-                }
-                let Some((vertex, followed, low)) = frames.last_mut() else { break };
-                for next in &self.next.get(*vertex)[*followed..] {
-                    *followed += 1;
-                    if index[*next as usize] == 0 {
-                        entering = Some(*next);
-                        break;
-                    }
-                    *low = (*low).min(index[*next as usize]);
-                }
-                if entering.is_some() {
-                    continue;
-                }
-                let (vertex, low) = (*vertex, *low);
-                frames.pop();
-                if let Some((_, _, above)) = frames.last_mut() {
-                    *above = (*above).min(low);
-                }
-                if low == index[vertex as usize] {
-                    let start = stack.iter().rposition(|member| *member == vertex).unwrap_or(0);
-                    let is_cyclic = start + 1 < stack.len();
-                    for member in stack.drain(start..) {
-                        index[member as usize] = DONE;
-                        if is_cyclic {
-                            components.resize(count, NONE);
-                            components[member as usize] = vertex;
-                        }
-                    }
-                }
+        let (count, mut components) = (self.next.count(), Vec::new());
+        let name = |members: &[u32]| {
+            if members.len() > 1 {
+                components.resize(count, NONE);
+                members.iter().for_each(|member| components[*member as usize] = members[0]);
             }
-        }
+        };
+        // Most edges lead to later transactions, so a search that starts with the last stays shallow.
+        self.next.components((0..count as u32).rev(), |to| to, name);
         components
     }
 

@@ -2,10 +2,10 @@
 //! cycle are found again here.
 
 use super::findings::{told, who};
-use super::groups::NONE;
 use super::level::{Order, Rules};
 use super::observed::{INITIAL, Observed, STRAY};
 use super::versions::{Fact, Why};
+use crate::check::groups::NONE;
 use crate::history::Outcome;
 use crate::history::hash::FastMap;
 use crate::sorted;

@@ -6,8 +6,8 @@
 //! the writer began. What a final read shows is not lost: the replica that was read last may only lag.
 
 use super::findings::{told, violation, who};
-use super::groups::NONE;
 use super::observed::{INITIAL, Observed};
+use crate::check::groups::NONE;
 use crate::check::plain::PlainViolation;
 use crate::history::Outcome;
 use crate::history::calls::{Call, OPEN};

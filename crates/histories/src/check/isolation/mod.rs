@@ -41,7 +41,6 @@ mod dependencies;
 mod findings;
 pub mod generate;
 mod graph;
-mod groups;
 mod judge;
 mod ladder;
 mod level;

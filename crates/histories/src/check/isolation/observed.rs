@@ -2,7 +2,7 @@
 //! unknown outcome committed. On the way it finds the anomalies that need no cycle.
 
 use super::findings::{Findings, Kind, told, who};
-use super::groups::{Groups, NONE};
+use crate::check::groups::{Groups, NONE};
 use crate::check::models::Initial;
 use crate::history::Outcome;
 use crate::history::calls::ValueId;

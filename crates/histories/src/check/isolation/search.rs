@@ -13,10 +13,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
 use super::graph::Graph;
-use super::groups::NONE;
 use super::observed::Observed;
 use super::versions::{Fact, Versions, Why};
 use crate::check::budget::Budget;
+use crate::check::groups::NONE;
 use crate::history::Outcome;
 use crate::history::hash::{FastMap, FastSet};
 

@@ -2,10 +2,10 @@
 //! transaction's last write of a key.
 
 use super::findings::{Kind, told};
-use super::groups::{Groups, NONE};
 use super::level::Rules;
 use super::observed::{INITIAL, Observed, STRAY, UNSEEN};
 use super::options::Assumption;
+use crate::check::groups::{Groups, NONE};
 use crate::history::Outcome;
 use crate::history::hash::FastMap;
 
@@ -82,9 +82,12 @@ impl Versions {
             assume(observed, assumption, &mut facts);
         }
         Versions {
-            open: Groups::new(steps.keys.len(), &open),
-            before_open: Groups::new(steps.keys.len(), &before_open),
-            readers: Groups::new(if readers.is_empty() { 0 } else { steps.all.len() }, &readers),
+            open: Groups::new(steps.keys.len(), open.iter().copied()),
+            before_open: Groups::new(steps.keys.len(), before_open.iter().copied()),
+            readers: Groups::new(
+                if readers.is_empty() { 0 } else { steps.all.len() },
+                readers.iter().copied(),
+            ),
             facts,
         }
     }

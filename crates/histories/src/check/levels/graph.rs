@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use crate::check::groups::Groups;
 use crate::history::hash::FastMap;
 
 /// `from` precedes `to`.
@@ -14,44 +15,26 @@ pub(super) struct Edge {
     pub(super) via: u32,
 }
 
-/// Adjacency lists, stored contiguously.
-pub(super) struct Graph {
-    starts: Vec<u32>,
-    /// (to, via)
-    targets: Vec<(u32, u32)>,
-}
+/// Adjacency lists of (to, via).
+pub(super) struct Graph(Groups<(u32, u32)>);
 
 impl Graph {
     pub(super) fn new(nodes: usize, edges: &[Edge]) -> Self {
-        let mut starts = vec![0_u32; nodes + 1];
-        for edge in edges {
-            starts[edge.from as usize + 1] += 1;
-        }
-        for at in 1..starts.len() {
-            starts[at] += starts[at - 1];
-        }
-        let mut next = starts.clone();
-        let mut targets = vec![(0, 0); edges.len()];
-        for edge in edges {
-            let slot = &mut next[edge.from as usize];
-            targets[*slot as usize] = (edge.to, edge.via);
-            *slot += 1;
-        }
-        Graph { starts, targets }
+        Graph(Groups::new(nodes, edges.iter().map(|edge| (edge.from, (edge.to, edge.via)))))
     }
 
     pub(super) fn len(&self) -> usize {
-        self.starts.len() - 1
+        self.0.count()
     }
 
     pub(super) fn edges_from(&self, node: u32) -> &[(u32, u32)] {
-        &self.targets[self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize]
+        self.0.get(node)
     }
 
     /// A topological order; `None` if there is a cycle. Linear.
     pub(super) fn topological_order(&self) -> Option<Vec<u32>> {
         let mut incoming = vec![0_u32; self.len()];
-        for (to, _) in &self.targets {
+        for (to, _) in (0..self.len() as u32).flat_map(|node| self.edges_from(node)) {
             incoming[*to as usize] += 1;
         }
         let mut order: Vec<u32> =
@@ -70,51 +53,14 @@ impl Graph {
         (order.len() == self.len()).then_some(order)
     }
 
-    /// The strongly connected component of each node (Tarjan 1972), without recursion. Linear.
+    /// The strongly connected component of each node. Linear.
     pub(super) fn components(&self) -> Vec<u32> {
-        const UNSEEN: u32 = u32::MAX;
-        let nodes = self.len();
-        let mut index = vec![UNSEEN; nodes];
-        let mut low = vec![0_u32; nodes];
-        let mut component = vec![UNSEEN; nodes];
-        let (mut open, mut walk): (Vec<u32>, Vec<(u32, u32)>) = (Vec::new(), Vec::new());
-        let (mut counter, mut components) = (0, 0);
-        for root in 0..nodes as u32 {
-            if index[root as usize] != UNSEEN {
-                continue;
-            }
-            walk.push((root, 0));
-            while let Some((node, step)) = walk.pop() {
-                let at = node as usize;
-                if step == 0 {
-                    index[at] = counter;
-                    low[at] = counter;
-                    counter += 1;
-                    open.push(node);
-                }
-                if let Some((to, _)) = self.edges_from(node).get(step as usize) {
-                    walk.push((node, step + 1));
-                    if index[*to as usize] == UNSEEN {
-                        walk.push((*to, 0));
-                    } else if component[*to as usize] == UNSEEN {
-                        low[at] = low[at].min(index[*to as usize]);
-                    }
-                    continue;
-                }
-                if low[at] == index[at] {
-                    while let Some(member) = open.pop() {
-                        component[member as usize] = components;
-                        if member == node {
-                            break;
-                        }
-                    }
-                    components += 1;
-                }
-                if let Some((parent, _)) = walk.last() {
-                    low[*parent as usize] = low[*parent as usize].min(low[at]);
-                }
-            }
-        }
+        let (mut component, mut count) = (vec![0; self.len()], 0);
+        let number = |members: &[u32]| {
+            members.iter().for_each(|member| component[*member as usize] = count);
+            count += 1;
+        };
+        self.0.components(0..self.len() as u32, |(to, _)| to, number);
         component
     }
 

@@ -23,6 +23,7 @@
 use std::time::Instant;
 
 use super::open::{Open, has, is_subset, members, set, unset, without};
+use crate::check::groups::Groups;
 use crate::check::machine::{Machine, NONE, SearchOp};
 use crate::history::calls::OPEN;
 use crate::history::hash::FastMap;
@@ -412,77 +413,22 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
 
 /// The origins of each configuration of a step: its own and those of all configurations that lead to it.
 fn components<const W: usize>(step: &ConfigGraph<W>, origins: &mut Origins) -> Vec<u32> {
-    const NEW: u32 = u32::MAX;
     const INCOMPLETE: u32 = u32::MAX;
     let count = step.configs.len();
-    // Incoming edges of each configuration.
-    let mut starts = vec![0_u32; count + 1];
-    for (_, to) in &step.edges {
-        starts[*to as usize + 1] += 1;
-    }
-    for at in 0..count {
-        starts[at + 1] += starts[at];
-    }
-    let mut next = starts.clone();
-    let mut leading = vec![0_u32; step.edges.len()];
-    for (from, to) in &step.edges {
-        leading[next[*to as usize] as usize] = *from;
-        next[*to as usize] += 1;
-    }
-    let leading = |at: u32| &leading[starts[at as usize] as usize..starts[at as usize + 1] as usize];
-    // Tarjan's algorithm without recursion. A component is complete once all its predecessors are.
+    // Along incoming edges, so that a component is complete once all its predecessors are.
+    let leading = Groups::new(count, step.edges.iter().map(|(from, to)| (*to, *from)));
     let mut found = vec![INCOMPLETE; count];
-    let (mut index, mut low, mut counter) = (vec![NEW; count], vec![0_u32; count], 0);
-    let (mut path, mut open, mut is_open) = (Vec::<(u32, usize)>::new(), Vec::new(), vec![false; count]);
-    for root in 0..count as u32 {
-        if index[root as usize] != NEW {
-            continue;
+    let complete = |members: &[u32]| {
+        let mut parts = Vec::new();
+        for member in members {
+            parts.push(step.own[*member as usize]);
+            // Predecessors that are not complete belong to this component.
+            let before = leading.get(*member).iter().map(|other| found[*other as usize]);
+            parts.extend(before.filter(|origin| *origin != INCOMPLETE));
         }
-        path.push((root, 0));
-        while let Some((at, edge)) = path.last_mut() {
-            let me = *at as usize;
-            if *edge == 0 && index[me] == NEW {
-                (index[me], low[me]) = (counter, counter);
-                counter += 1;
-                open.push(*at);
-                is_open[me] = true;
-            }
-            if let Some(other) = leading(*at).get(*edge) {
-                *edge += 1;
-                let other_at = *other as usize;
-                if index[other_at] == NEW {
-                    path.push((*other, 0));
-                } else if is_open[other_at] {
-                    low[me] = low[me].min(index[other_at]);
-                }
-                continue;
-            }
-            path.pop();
-            if let Some((above, _)) = path.last() {
-                low[*above as usize] = low[*above as usize].min(low[me]);
-            }
-            if low[me] == index[me] {
-                let mut members = Vec::new();
-                while let Some(member) = open.pop() {
-                    members.push(member);
-                    if member as usize == me {
-                        break;
-                    }
-                }
-                let mut parts = Vec::new();
-                for member in &members {
-                    is_open[*member as usize] = false;
-                    parts.push(step.own[*member as usize]);
-                    // Predecessors that are not complete belong to this component.
-                    let complete = leading(*member).iter().map(|other| found[*other as usize]);
-                    parts.extend(complete.filter(|origin| *origin != INCOMPLETE));
-                }
-                let origin = origins.union(parts);
-                for member in members {
-                    found[member as usize] = origin;
-                }
-            }
-        }
-    }
+        let origin = origins.union(parts);
+        members.iter().for_each(|member| found[*member as usize] = origin);
+    };
+    leading.components(0..count as u32, |from| from, complete);
     found
 }

@@ -1,4 +1,4 @@
-//! Node processes on free ports, and requests to them.
+//! Node processes on free ports, and requests to those that speak HTTP.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -30,20 +30,12 @@ pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Result<T, String
     }
 }
 
-/// Sends a signal. After SIGSTOP it waits until all threads have stopped, which takes a while on a busy machine.
-pub fn send(child: &Child, signal: Signal) {
-    let pid = Pid::from_raw(child.id() as i32);
-    kill(pid, signal).unwrap();
-    if signal == Signal::SIGSTOP {
-        waitpid(pid, Some(WaitPidFlag::WUNTRACED)).unwrap();
-    }
-}
-
 /// One node: a command, a directory, a port. Killed when dropped.
 pub struct Node {
     pub id: String,
     pub port: u16,
     pub dir: PathBuf,
+    pub env: Vec<(&'static str, &'static str)>,
     command: Vec<String>,
     child: Option<Child>,
 }
@@ -55,34 +47,47 @@ impl Drop for Node {
 }
 
 impl Node {
-    /// A node that is not started yet. `command` precedes `--id`.
-    pub fn new(command: &[&str], id: &str, port: u16, peers: &[u16], root: &Path) -> Self {
-        let peers: Vec<_> = peers.iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
-        let mut command: Vec<String> = command.iter().map(|&word| word.to_owned()).collect();
-        let port_text = port.to_string();
-        command.extend(["--id", id, "--port", &port_text, "--peers", &peers.join(",")].map(str::to_owned));
+    /// A node that is not started yet, with a folder below `root`.
+    pub fn of_command(command: &[&str], id: &str, port: u16, root: &Path) -> Self {
+        let command = command.iter().map(|&word| word.to_owned()).collect();
         let dir = root.join(id);
         std::fs::create_dir_all(&dir).unwrap();
-        Node { id: id.to_owned(), port, dir, command, child: None }
+        Node { id: id.to_owned(), port, dir, env: Vec::new(), command, child: None }
+    }
+
+    /// The same for a node that speaks HTTP. `command` precedes `--id`.
+    pub fn new(command: &[&str], id: &str, port: u16, peers: &[u16], root: &Path) -> Self {
+        let peers: Vec<_> = peers.iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
+        let flags = ["--id", id, "--port", &port.to_string(), "--peers", &peers.join(",")];
+        Node::of_command(&[command, &flags[..]].concat(), id, port, root)
     }
 
     pub fn command(&self) -> Command {
         let mut command = Command::new(&self.command[0]);
-        command.args(&self.command[1..]).current_dir(&self.dir).stdin(Stdio::null());
+        command.args(&self.command[1..]).envs(self.env.clone()).current_dir(&self.dir).stdin(Stdio::null());
         command
+    }
+
+    /// Starts it with its output in its log, or with pipes for standard input and output.
+    pub fn spawn(&mut self, piped: bool) -> &mut Child {
+        let log = std::fs::File::options().create(true).append(true).open(self.dir.join("stderr")).unwrap();
+        let mut command = self.command();
+        command.stdout(log.try_clone().unwrap()).stderr(log);
+        if piped {
+            command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        }
+        self.child.insert(command.spawn().unwrap())
     }
 
     /// Starts it and waits until it accepts connections.
     pub fn start(&mut self) {
-        let log = std::fs::File::options().create(true).append(true).open(self.dir.join("stderr")).unwrap();
-        let mut child = self.command().stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
+        self.spawn(false);
         eventually(&format!("{} listens", self.id), || {
-            if let Some(status) = child.try_wait().unwrap() {
+            if let Some(status) = self.child.as_mut().unwrap().try_wait().unwrap() {
                 panic!("{} ended with {status}: {}", self.id, self.log());
             }
             TcpStream::connect(("127.0.0.1", self.port)).map_err(|error| error.to_string())
         });
-        self.child = Some(child);
     }
 
     pub fn log(&self) -> String {
@@ -97,8 +102,13 @@ impl Node {
         }
     }
 
+    /// After SIGSTOP it waits until all threads have stopped, which takes a while on a busy machine.
     pub fn signal(&self, signal: Signal) {
-        send(self.child.as_ref().unwrap(), signal);
+        let pid = Pid::from_raw(self.child.as_ref().unwrap().id() as i32);
+        kill(pid, signal).unwrap();
+        if signal == Signal::SIGSTOP {
+            waitpid(pid, Some(WaitPidFlag::WUNTRACED)).unwrap();
+        }
     }
 
     pub fn wait(&mut self) -> ExitStatus {
@@ -189,4 +199,15 @@ pub fn three(command: &[&str], root: &Path) -> Vec<Node> {
         .zip(ports)
         .map(|(id, port)| Node::new(command, id, port, &others(port), root))
         .collect()
+}
+
+/// Waits until the nodes `among` agree on a leader and its term; returns it. `id` and `leader` name members of a status.
+pub fn agreed_leader(among: &[usize], [id, leader]: [&str; 2], status: impl Fn(usize) -> Json) -> usize {
+    eventually("one leads", || {
+        let all: Vec<Json> = among.iter().map(|&at| status(at)).collect();
+        let agreed = all.iter().position(|status| status["role"] == "leader").filter(|&at| {
+            all.iter().all(|status| status[leader] == all[at][id] && status["term"] == all[at]["term"])
+        });
+        agreed.map(|at| among[at]).ok_or_else(|| format!("{all:?}"))
+    })
 }

@@ -14,14 +14,14 @@ fn talk(bug: &str, loss: u64, rounds: usize, meanwhile: impl Fn(&Chat, usize)) -
     let root = tempfile::tempdir().unwrap();
     let flags = ["--evict-after", "0", "--bug", bug];
     let mut chat = Chat::start(3, if bug.is_empty() { &flags[..2] } else { &flags }, root.path());
-    chat.lose_to(2, loss);
+    chat.links.lose(loss, |[_, to]| to == 2);
     for round in 0..rounds {
         meanwhile(&chat, round);
         for process in &mut chat.processes {
-            process.say(&format!("{} {round:03}", process.id));
+            process.say(&format!("{} {round:03}", process.node.id));
         }
     }
-    chat.lose_to(2, 0);
+    chat.links.lose(0, |[_, to]| to == 2);
     let count = |chat: &Chat| chat.processes.iter().map(|process| process.texts().len()).collect::<Vec<_>>();
     let mut last = (count(&chat), 0);
     // With a bug, wait for two seconds without deliveries. Without one, the total is known.
@@ -75,13 +75,13 @@ fn the_correct_node_shows_no_bug_under_loss() {
 fn a_fallback_shows_under_a_pause_too() {
     let pause = |chat: &Chat, round: usize| {
         if round % 20 == 10 {
-            chat.processes[1].signal(Signal::SIGSTOP);
+            chat.processes[1].node.signal(Signal::SIGSTOP);
         }
         if round % 20 == 15 {
             let last = format!("p1 {:03}", round - 1);
             chat.processes[0].hears(&last);
             chat.processes[2].hears(&last);
-            chat.processes[1].signal(Signal::SIGCONT);
+            chat.processes[1].node.signal(Signal::SIGCONT);
         }
     };
     assert!(differ(&talk("timeout-fallback", 0, 60, pause)));
@@ -98,7 +98,7 @@ fn a_reply_comes_before_what_it_answers() {
         chat.agree(&[0, 1, 2], 1);
         for round in 0..rounds {
             // Most of p1's datagrams are lost, so its last message reaches the others at different times.
-            chat.lose_from(0, 600);
+            chat.links.lose(600, |[from, _]| from == 0);
             chat.processes[0].say(&format!("question {round}"));
             eventually("somebody hears it", || {
                 let heard = |rank: usize| chat.processes[rank].texts().contains(&format!("question {round}"));
@@ -107,7 +107,7 @@ fn a_reply_comes_before_what_it_answers() {
             let quick = if chat.processes[1].texts().contains(&format!("question {round}")) { 1 } else { 2 };
             chat.processes[quick].say(&format!("reply {round}"));
             chat.processes[3 - quick].hears(&format!("reply {round}"));
-            chat.lose_from(0, 0);
+            chat.links.lose(0, |[from, _]| from == 0);
             chat.processes[3 - quick].hears(&format!("question {round}"));
             let texts = chat.processes[3 - quick].texts();
             let at = |text: String| texts.iter().position(|heard| *heard == text);

@@ -10,7 +10,7 @@ fn a_killed_process_is_removed_and_its_next_life_let_in(flags: &[&str]) {
     let mut chat = Chat::start(3, flags, root.path());
     chat.processes[1].say("before");
     chat.agree(&[0, 1, 2], 1);
-    chat.processes[1].kill();
+    chat.processes[1].node.kill();
     chat.processes[0].say("while it is dead");
     chat.view(&[0, 2], "p1,p3");
     chat.agree(&[0, 2], 2);
@@ -41,15 +41,15 @@ fn a_killed_process_is_removed_and_its_next_life_let_in_over_tcp() {
 fn a_silent_process_is_waited_for_if_asked_for_and_a_new_life_of_it_is_not_silence() {
     let root = tempfile::tempdir().unwrap();
     let mut chat = Chat::start(3, &["--evict-after", "0"], root.path());
-    chat.processes[2].signal(Signal::SIGSTOP);
+    chat.processes[2].node.signal(Signal::SIGSTOP);
     chat.processes[0].say("one");
     chat.processes[0].tells("SENT", "one");
     chat.processes[1].say("two");
     chat.processes[1].tells("SENT", "two");
     assert_eq!(chat.processes[0].texts().len() + chat.processes[1].texts().len(), 0);
-    chat.processes[2].signal(Signal::SIGCONT);
+    chat.processes[2].node.signal(Signal::SIGCONT);
     chat.agree(&[0, 1, 2], 2);
-    chat.processes[2].kill();
+    chat.processes[2].node.kill();
     chat.processes[2].start();
     chat.whole();
     chat.processes[2].say("three");
@@ -85,7 +85,7 @@ fn left_behind(flags: &[&str], leave: impl Fn(&Chat, bool)) {
 }
 
 fn freeze(chat: &Chat, frozen: bool) {
-    chat.processes[2].signal(if frozen { Signal::SIGSTOP } else { Signal::SIGCONT });
+    chat.processes[2].node.signal(if frozen { Signal::SIGSTOP } else { Signal::SIGCONT });
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn a_paused_process_learns_of_its_eviction_and_is_let_in_again_over_tcp() {
 #[test]
 #[ignore = "slow tier: needs answers before the eviction timeout"]
 fn an_isolated_process_learns_of_its_eviction_and_is_let_in_again() {
-    left_behind(&["--evict-after", "1000"], |chat, cut| chat.isolate(2, cut));
+    left_behind(&["--evict-after", "1000"], |chat, cut| chat.links.isolate(2, cut));
 }
 
 #[test]
@@ -112,12 +112,12 @@ fn a_pause_shorter_than_the_patience_costs_nothing() {
     // Longer than this test may take.
     let mut chat = Chat::start(3, &["--evict-after", "120000"], root.path());
     for round in 0..5 {
-        chat.processes[1].signal(Signal::SIGSTOP);
+        chat.processes[1].node.signal(Signal::SIGSTOP);
         for process in &mut chat.processes {
-            process.say(&format!("{} {round}", process.id));
+            process.say(&format!("{} {round}", process.node.id));
         }
         chat.processes[0].tells("SENT", &format!("p1 {round}"));
-        chat.processes[1].signal(Signal::SIGCONT);
+        chat.processes[1].node.signal(Signal::SIGCONT);
         chat.agree(&[0, 1, 2], (round + 1) * 3);
     }
     assert!(chat.processes.iter().all(|process| process.told("VIEW").len() == 1));
@@ -128,8 +128,8 @@ fn a_pause_shorter_than_the_patience_costs_nothing() {
 fn half_of_four_cannot_go_on_and_do_not() {
     let root = tempfile::tempdir().unwrap();
     let mut chat = Chat::start(4, &["--evict-after", "300"], root.path());
-    chat.processes[3].signal(Signal::SIGSTOP);
-    chat.processes[2].signal(Signal::SIGSTOP);
+    chat.processes[3].node.signal(Signal::SIGSTOP);
+    chat.processes[2].node.signal(Signal::SIGSTOP);
     chat.processes[0].say("is anybody there");
     chat.processes[0].tells("SENT", "is anybody there");
     // time itself is tested: ten times the suspicion timeout
@@ -137,9 +137,9 @@ fn half_of_four_cannot_go_on_and_do_not() {
     for process in &chat.processes[..2] {
         assert_eq!((process.texts().len(), process.told("VIEW").len()), (0, 1), "{:?}", process.lines());
     }
-    chat.processes[2].signal(Signal::SIGCONT);
+    chat.processes[2].node.signal(Signal::SIGCONT);
     chat.processes[1].hears("is anybody there");
-    chat.processes[3].signal(Signal::SIGCONT);
+    chat.processes[3].node.signal(Signal::SIGCONT);
     chat.whole();
 }
 
@@ -153,8 +153,8 @@ fn when_a_majority_dies_the_rest_say_so_and_all_begin_again() {
     let group =
         |process: &Process| process.told("VIEW").last().unwrap().split(' ').next().unwrap().to_owned();
     let first = group(&chat.processes[2]);
-    chat.processes[0].kill();
-    chat.processes[1].kill();
+    chat.processes[0].node.kill();
+    chat.processes[1].node.kill();
     chat.processes[0].start();
     chat.processes[1].start();
     chat.processes[2].tells("DISSOLVED", "");
@@ -176,7 +176,7 @@ fn two_go_on_when_one_was_killed_and_is_back() {
     let mut chat = Chat::start(2, &[], root.path());
     chat.processes[1].say("before");
     chat.agree(&[0, 1], 1);
-    chat.processes[1].kill();
+    chat.processes[1].node.kill();
     chat.processes[0].say("nobody hears this yet");
     chat.processes[0].tells("SENT", "nobody");
     chat.processes[1].start();

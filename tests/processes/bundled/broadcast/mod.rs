@@ -33,8 +33,8 @@ fn lines_in_deliveries_out(flags: &[&str]) {
     chat.processes[2].close_stdin();
     chat.processes[0].say("nobody speaks there any more");
     chat.processes[2].hears("nobody speaks there any more");
-    chat.processes[2].signal(Signal::SIGTERM);
-    assert_eq!(chat.processes[2].wait().code(), Some(0));
+    chat.processes[2].node.signal(Signal::SIGTERM);
+    assert_eq!(chat.processes[2].node.wait().code(), Some(0));
 }
 
 #[test]
@@ -98,10 +98,10 @@ fn what_cannot_be_started_says_why() {
 fn ten_talk_at_once_over_a_network_that_loses_and_doubles() {
     let root = tempfile::tempdir().unwrap();
     let mut chat = Chat::start(10, &[], root.path());
-    chat.lose(100);
+    chat.links.lose(100, |_| true);
     for round in 0..10 {
         for process in &mut chat.processes {
-            process.say(&format!("{} {round}", process.id));
+            process.say(&format!("{} {round}", process.node.id));
         }
     }
     let texts = chat.agree(&(0..10).collect::<Vec<_>>(), 100);
@@ -117,7 +117,7 @@ fn ten_talk_at_once_over_a_network_that_loses_and_doubles() {
 fn more_is_not_taken_than_can_be_kept() {
     let root = tempfile::tempdir().unwrap();
     let mut chat = Chat::start(2, &["--evict-after", "0"], root.path());
-    chat.isolate(1, true);
+    chat.links.isolate(1, true);
     // Fits in the pipe buffer.
     for line in 0..1000 {
         chat.processes[0].say(&format!("line {line}"));
@@ -127,7 +127,7 @@ fn more_is_not_taken_than_can_be_kept() {
         if sent(&chat) == 128 { Ok(()) } else { Err(sent(&chat).to_string()) }
     });
     assert_eq!(chat.processes[0].texts().len(), 0, "and none is delivered while one cannot be heard");
-    chat.isolate(1, false);
+    chat.links.isolate(1, false);
     let expected: Vec<String> = (0..1000).map(|line| format!("line {line}")).collect();
     assert_eq!(chat.agree(&[0, 1], 1000), expected);
 }

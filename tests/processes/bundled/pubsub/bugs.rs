@@ -2,8 +2,8 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::support::{Client, Cluster, Message, ids};
-use crate::bundled::support::eventually;
+use super::support::{Client, Cluster, Message, Pubsub as _, ids};
+use crate::bundled::support::{Node, eventually};
 
 /// Runs `act` on a cluster without the bug (`true`) and with it.
 fn compare<T>(bug: &str, act: impl Fn(&mut Cluster, bool) -> T) -> (T, T) {
@@ -22,7 +22,7 @@ fn two_logs(cluster: &Cluster) -> (usize, Vec<Client>) {
     cluster.publish("t", "first");
     let old = cluster.leader();
     let mut waiting: Vec<Client> = (0..3).map(|_| cluster.nodes[old].client()).collect();
-    cluster.isolate(old, true);
+    cluster.links.isolate(old, true);
     for (n, client) in waiting.iter_mut().enumerate() {
         client.send(&format!("PUB t --id cut-{n} text")).unwrap();
     }
@@ -55,7 +55,7 @@ const AGREED: [&str; 4] = ["first", "new-0", "new-1", "new-2"];
 fn acknowledged_before_it_is_committed() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (old, mut waiting) = two_logs(cluster);
-        cluster.isolate(old, false);
+        cluster.links.isolate(old, false);
         let answers = waiting.iter_mut().map(|client| client.line().unwrap());
         let acknowledged = answers.filter(|answer| answer.starts_with("OK published cut-")).count();
         (acknowledged, ids(&cluster.agree("t")) == AGREED)
@@ -72,7 +72,7 @@ fn a_term_has_two_leaders() {
     let act = |cluster: &mut Cluster, _: bool| {
         let old = cluster.leader();
         let term = cluster.nodes[old].status()["term"].as_u64().unwrap();
-        cluster.nodes.iter_mut().for_each(super::support::Node::kill);
+        cluster.nodes.iter_mut().for_each(Node::kill);
         for other in cluster.others(old) {
             cluster.nodes[other].start();
         }
@@ -87,7 +87,7 @@ fn a_term_has_two_leaders() {
 fn older_entries_count_as_committed() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (old, _waiting) = two_logs(cluster);
-        cluster.isolate(old, false);
+        cluster.links.isolate(old, false);
         shown(cluster, old, "new-2")
     };
     let (correct, wrong) = compare("commits-old-term", act);
@@ -100,7 +100,7 @@ fn older_entries_count_as_committed() {
 fn one_entry_too_many_is_kept() {
     let act = |cluster: &mut Cluster, _: bool| {
         let (old, _waiting) = two_logs(cluster);
-        cluster.isolate(old, false);
+        cluster.links.isolate(old, false);
         shown(cluster, old, "new-2")
     };
     let (correct, wrong) = compare("off-by-one-truncate", act);
@@ -120,7 +120,7 @@ fn history_shows_what_is_not_committed() {
             if status["role"] == "leader" { Err(status.to_string()) } else { Ok(()) }
         });
         let dirty = cluster.nodes[old].client().history("t 100").unwrap();
-        cluster.isolate(old, false);
+        cluster.links.isolate(old, false);
         (dirty.len(), ids(&cluster.agree("t")) == AGREED)
     };
     assert_eq!(compare("dirty-history", act), ((1, true), (4, true)));
@@ -182,14 +182,14 @@ fn caught_up(cluster: &Cluster) -> (Client, Vec<Message>) {
     let behind = cluster.others(leader)[0];
     let mut subscriber = cluster.nodes[behind].client();
     assert_eq!(subscriber.ask("SUB t"), "OK subscribed t");
-    cluster.isolate(behind, true);
+    cluster.links.isolate(behind, true);
     let mut producer = cluster.nodes[leader].client();
     for n in 0..40 {
         assert_eq!(producer.ask(&format!("PUB t --id m{n} text")), format!("OK published m{n}"));
     }
     let last = producer.history("t 1").unwrap()[0].hybrid.0;
     eventually("the messages are old", || if now_ms() > last + 400 { Ok(()) } else { Err(String::new()) });
-    cluster.isolate(behind, false);
+    cluster.links.isolate(behind, false);
     shown(cluster, behind, "m39");
     cluster.publish("t", "end");
     shown(cluster, behind, "end");

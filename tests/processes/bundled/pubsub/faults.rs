@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use super::support::{Client, Cluster, ids};
-use crate::bundled::support::eventually;
+use super::support::{Client, Cluster, Pubsub as _, ids};
+use crate::bundled::support::{Node, eventually};
 
 /// Messages published before and after a fault.
 const SOME: usize = 12;
@@ -48,8 +48,8 @@ fn all_of_it_survives_a_restart_of_all() {
     let mut cluster = Cluster::start(3, &["--keep-entries", "5"], root.path());
     for round in 0..3 {
         publish_some(&cluster, round * SOME);
-        cluster.nodes.iter_mut().for_each(super::support::Node::kill);
-        cluster.nodes.iter_mut().for_each(super::support::Node::start);
+        cluster.nodes.iter_mut().for_each(Node::kill);
+        cluster.nodes.iter_mut().for_each(Node::start);
     }
     assert_eq!(cluster.publish("t", "m0"), "OK duplicate m0");
     expect_all(&cluster, 3 * SOME);
@@ -63,7 +63,7 @@ fn a_leader_in_the_minority_acknowledges_nothing_and_shows_nothing_uncommitted()
     let old = cluster.leader();
     publish_some(&cluster, 0);
     let mut producer = cluster.nodes[old].client();
-    cluster.isolate(old, true);
+    cluster.links.isolate(old, true);
     producer.send("PUB t --id cut-off text").unwrap();
     let new = cluster.leader_among(&cluster.others(old));
     let mut reader = cluster.nodes[old].client();
@@ -80,7 +80,7 @@ fn a_leader_in_the_minority_acknowledges_nothing_and_shows_nothing_uncommitted()
     });
     let mut refused = cluster.nodes[old].client();
     assert_eq!(refused.ask("PUB t --id refused text"), "ERR unavailable no leader is known");
-    cluster.isolate(old, false);
+    cluster.links.isolate(old, false);
     let answer = producer.line().unwrap();
     // The error depends on how long the election took.
     assert!(answer.starts_with("ERR timeout cut-off ") || answer.starts_with("ERR not_committed cut-off "));
@@ -137,9 +137,9 @@ fn a_subscriber_misses_nothing(words: &[&str], behind_by: usize, by_state: bool)
         count += more;
     };
     publish(SOME);
-    cluster.isolate(behind, true);
+    cluster.links.isolate(behind, true);
     publish(behind_by);
-    cluster.isolate(behind, false);
+    cluster.links.isolate(behind, false);
     cluster.nodes[behind].signal(Signal::SIGSTOP);
     publish(SOME);
     cluster.nodes[behind].signal(Signal::SIGCONT);

@@ -6,9 +6,9 @@ mod support;
 
 use std::process::{Command, Stdio};
 
-use crate::bundled::support::eventually;
+use crate::bundled::support::{Node, eventually};
 use crate::common::harness;
-use support::{Client, Cluster, ids};
+use support::{Client, Cluster, Pubsub as _, ids};
 
 #[test]
 #[ignore = "slow tier: needs elections and answers in time"]
@@ -104,8 +104,8 @@ fn a_table_without_the_node_is_bad_usage() {
 fn corrected_time_is_the_cluster_s() {
     let root = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::new(3, &[], root.path());
-    cluster.nodes[1].skew_ms = -60_000;
-    cluster.nodes.iter_mut().for_each(support::Node::start);
+    cluster.nodes[1].env.push(("NODE_CLOCK_SKEW_MS", "-60000"));
+    cluster.nodes.iter_mut().for_each(Node::start);
     eventually("the node with the wrong clock knows it", || {
         let offset_us = cluster.nodes[1].status()["clock_offset_us"].as_i64().unwrap();
         if (59_000_000..61_000_000).contains(&offset_us) { Ok(()) } else { Err(offset_us.to_string()) }
@@ -133,7 +133,8 @@ fn a_clean_stop_is_one() {
     let mut cluster = Cluster::start(1, &["--bug", "no-fsync"], root.path());
     cluster.leader();
     cluster.publish("t", "m");
-    assert_eq!(cluster.nodes[0].stop(), Some(0));
+    cluster.nodes[0].signal(nix::sys::signal::Signal::SIGTERM);
+    assert_eq!(cluster.nodes[0].wait().code(), Some(0));
     assert!(cluster.nodes[0].log().ends_with("n1: stopped\n"));
     cluster.nodes[0].start();
     cluster.leader();

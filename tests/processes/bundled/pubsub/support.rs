@@ -1,17 +1,15 @@
 //! Pubsub clusters: kills, pauses, partitions and a line protocol client.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
 use std::time::Duration;
 
-use nix::sys::signal::Signal;
 use serde_json::Value as Json;
 
-use crate::bundled::quorum::support::Link;
-use crate::bundled::support::{eventually, send};
+use crate::bundled::links::{Links, Transport};
+use crate::bundled::support::{Node, agreed_leader, eventually};
 use crate::common::harness;
 use crate::ports::free_port;
 
@@ -86,66 +84,19 @@ impl Client {
     }
 }
 
-/// A node process. Killed when dropped.
-pub struct Node {
-    pub id: String,
-    pub port: u16,
-    words: Vec<String>,
-    dir: PathBuf,
-    child: Option<Child>,
-    pub skew_ms: i64,
+/// What a pubsub node can be asked.
+pub trait Pubsub {
+    fn client(&self) -> Client;
+    /// STATUS; null without a response.
+    fn status(&self) -> Json;
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
-
-impl Node {
-    pub fn start(&mut self) {
-        let log = File::options().create(true).append(true).open(self.dir.join("stderr")).unwrap();
-        let child = Command::new(harness())
-            .args(["node", "pubsub", "--id", &self.id, "--config", "cluster.yaml", "--data-root", "data"])
-            .args(&self.words)
-            .env("NODE_CLOCK_SKEW_MS", self.skew_ms.to_string())
-            .current_dir(&self.dir)
-            .stdin(Stdio::null())
-            .stderr(log)
-            .spawn();
-        self.child = Some(child.unwrap());
-        eventually(&format!("{} listens", self.id), || {
-            Client::to(self.port).map_err(|error| error.to_string())
-        });
-    }
-
-    pub fn log(&self) -> String {
-        fs::read_to_string(self.dir.join("stderr")).unwrap()
-    }
-
-    pub fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            let _ = child.kill();
-            child.wait().unwrap();
-        }
-    }
-
-    /// Sends SIGTERM; returns the exit code.
-    pub fn stop(&mut self) -> Option<i32> {
-        self.signal(Signal::SIGTERM);
-        self.child.take().unwrap().wait().unwrap().code()
-    }
-
-    pub fn signal(&self, signal: Signal) {
-        send(self.child.as_ref().unwrap(), signal);
-    }
-
-    pub fn client(&self) -> Client {
+impl Pubsub for Node {
+    fn client(&self) -> Client {
         Client::to(self.port).unwrap_or_else(|error| panic!("{}: {error}", self.id))
     }
 
-    /// STATUS; null without a response.
-    pub fn status(&self) -> Json {
+    fn status(&self) -> Json {
         let answer = Client::to(self.port).and_then(|mut client| {
             client.send("STATUS")?;
             client.line()
@@ -157,7 +108,7 @@ impl Node {
 /// Nodes n1, n2 …, with a link for each ordered pair.
 pub struct Cluster {
     pub nodes: Vec<Node>,
-    links: Vec<Vec<Option<Link>>>,
+    pub links: Links,
 }
 
 impl Cluster {
@@ -169,24 +120,23 @@ impl Cluster {
 
     pub fn new(count: usize, words: &[&str], root: &Path) -> Cluster {
         let ports: Vec<[u16; 3]> = (0..count).map(|_| [free_port(), free_port(), free_port()]).collect();
-        let way = |from: usize, to: usize| (from != to).then(|| Link::to(ports[to][1]));
-        let links: Vec<Vec<_>> =
-            (0..count).map(|from| (0..count).map(|to| way(from, to)).collect()).collect();
+        let links = Links::new(&ports.iter().map(|[_, rpc, _]| *rpc).collect::<Vec<_>>(), Transport::Tcp);
         let node = |from: usize| {
             let row = |to: usize| {
-                let [port, rpc, timesync] = ports[to];
-                let rpc = links[from][to].as_ref().map_or(rpc, |link| link.port);
+                let [port, _, timesync] = ports[to];
+                let rpc = links.port(from, to);
                 format!(
                     "  - id: n{}\n    host: 127.0.0.1\n    port: {port}\n    rpc_port: {rpc}\n    timesync_port: {timesync}\n",
                     to + 1
                 )
             };
             let table: String = (0..count).map(row).collect();
-            let dir = root.join(format!("n{}", from + 1));
-            fs::create_dir_all(&dir).unwrap();
-            fs::write(dir.join("cluster.yaml"), format!("nodes:\n{table}")).unwrap();
-            let words = words.iter().map(|&word| word.to_owned()).collect();
-            Node { id: format!("n{}", from + 1), port: ports[from][0], words, dir, child: None, skew_ms: 0 }
+            let id = format!("n{}", from + 1);
+            let own =
+                [harness(), "node", "pubsub", "--id", &id, "--config", "cluster.yaml", "--data-root", "data"];
+            let node = Node::of_command(&[&own[..], words].concat(), &id, ports[from][0], root);
+            fs::write(node.dir.join("cluster.yaml"), format!("nodes:\n{table}")).unwrap();
+            node
         };
         Cluster { nodes: (0..count).map(node).collect(), links }
     }
@@ -197,29 +147,11 @@ impl Cluster {
 
     /// Waits until `among` agree on a leader that has committed in its term; returns it.
     pub fn leader_among(&self, among: &[usize]) -> usize {
-        eventually("one leads", || {
-            let all: Vec<Json> = among.iter().map(|&at| self.nodes[at].status()).collect();
-            let leader = all.iter().position(|status| status["role"] == "leader");
-            let followed = leader.filter(|&leader| {
-                all.iter().all(|status| {
-                    (&status["leader"], &status["term"]) == (&all[leader]["id"], &all[leader]["term"])
-                })
-            });
-            followed.map(|leader| among[leader]).ok_or_else(|| format!("{all:?}"))
-        })
+        agreed_leader(among, ["id", "leader"], |at| self.nodes[at].status())
     }
 
     pub fn leader(&self) -> usize {
         self.leader_among(&(0..self.nodes.len()).collect::<Vec<_>>())
-    }
-
-    /// Isolates or reconnects a node.
-    pub fn isolate(&self, node: usize, cut: bool) {
-        for other in self.others(node) {
-            for (from, to) in [(node, other), (other, node)] {
-                self.links[from][to].as_ref().unwrap().cut(cut);
-            }
-        }
     }
 
     /// Waits until all nodes have applied the same entries; returns the topic's messages.

@@ -5,10 +5,9 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
-use super::support::{
-    Cluster, Linked, ask, command, internal, put, put_ok, read, repair, status, store, value,
-};
+use super::support::{Cluster, ask, command, internal, put, put_ok, read, repair, status, store, value};
 use super::voter;
+use crate::bundled::links::Transport;
 use crate::bundled::support::{Node, eventually};
 use crate::ports::free_port;
 
@@ -22,10 +21,10 @@ fn compare<T>(w: &str, bug: &str, act: impl Fn(&mut Cluster, bool) -> T) -> (T, 
 }
 
 /// [`compare`] with links that can be cut.
-fn compare_linked<T>(bug: &str, act: impl Fn(&Linked, bool) -> T) -> (T, T) {
+fn compare_linked<T>(bug: &str, act: impl Fn(&Cluster, bool) -> T) -> (T, T) {
     let run = |bug: &str| {
         let root = tempfile::tempdir().unwrap();
-        act(&Linked::start(&command("2", "2", bug), root.path()), bug.is_empty())
+        act(&Cluster::start_with(Transport::Tcp, &command("2", "2", bug), root.path()), bug.is_empty())
     };
     (run(""), run(bug))
 }
@@ -151,11 +150,10 @@ fn a_write_of_an_old_term_is_taken() {
 #[test]
 #[ignore = "slow tier: needs elections and answers in time"]
 fn each_side_has_a_leader() {
-    let both_sides = |linked: &Linked, correct: bool| {
-        let cluster = &linked.cluster;
+    let both_sides = |cluster: &Cluster, correct: bool| {
         cluster.leader();
         // n1 has the lowest id and leads its side again; the lower of the other two leads theirs.
-        linked.isolate(0, true);
+        cluster.links.isolate(0, true);
         let leaders = eventually("a leader on the larger side, and maybe on the other", || {
             let statuses: Vec<Json> = cluster.nodes.iter().map(status).collect();
             let leads = |at: usize| statuses[at]["role"] == "leader";
@@ -166,7 +164,7 @@ fn each_side_has_a_leader() {
                 if correct { other && lonely } else { other && terms.len() == 2 && terms[0] == terms[1] };
             if found { Ok(terms.len()) } else { Err(format!("{statuses:?}")) }
         });
-        linked.isolate(0, false);
+        cluster.links.isolate(0, false);
         cluster.leader();
         leaders
     };
@@ -191,14 +189,13 @@ fn nobody_leads() {
 #[test]
 #[ignore = "slow tier: needs elections and answers in time"]
 fn a_healed_leader_pushes_its_old_map() {
-    let after_heal = |linked: &Linked, correct: bool| {
-        let cluster = &linked.cluster;
+    let after_heal = |cluster: &Cluster, correct: bool| {
         let old = cluster.leader();
         put_ok(&cluster.nodes[old], "k", "old");
-        linked.isolate(old, true);
+        cluster.links.isolate(old, true);
         let new = cluster.leader_among(&cluster.others(old));
         put_ok(&cluster.nodes[new], "k", "new");
-        linked.isolate(old, false);
+        cluster.links.isolate(old, false);
         let expected = if correct { "new" } else { "old" };
         cluster.agree(|store| store["store"]["k"]["value"] == expected)["store"]["k"]["value"].clone()
     };

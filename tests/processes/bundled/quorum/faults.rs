@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use nix::sys::signal::Signal;
 use serde_json::{Value as Json, json};
 
-use super::support::{Cluster, Linked, ask, command, put, put_ok, put_somewhere, read, status, store, value};
+use super::support::{Cluster, ask, command, put, put_ok, put_somewhere, read, status, store, value};
+use crate::bundled::links::Transport;
 use crate::bundled::support::{Node, answer, eventually, parse, request};
 
 #[test]
@@ -133,17 +134,17 @@ fn r_is_what_it_says() {
 #[ignore = "slow tier: needs elections and answers in time"]
 fn few_replicas_read_stale() {
     let root = tempfile::tempdir().unwrap();
-    let linked = Linked::start(&command("1", "1", ""), root.path());
-    let leader = linked.cluster.leader();
-    let [lonely, other] = linked.cluster.others(leader);
-    let nodes = &linked.cluster.nodes;
+    let cluster = Cluster::start_with(Transport::Tcp, &command("1", "1", ""), root.path());
+    let leader = cluster.leader();
+    let [lonely, other] = cluster.others(leader);
+    let nodes = &cluster.nodes;
     put_ok(&nodes[leader], "k", "old");
-    linked.cluster.agree(|store| store["store"]["k"]["value"] == "old");
-    linked.isolate(lonely, true);
+    cluster.agree(|store| store["store"]["k"]["value"] == "old");
+    cluster.links.isolate(lonely, true);
     put_ok(&nodes[leader], "k", "new");
     assert_eq!(value(&nodes[lonely], "k", "consistency=strong"), Some(json!("old")));
-    linked.isolate(lonely, false);
-    linked.cluster.agree(|store| store["store"]["k"]["value"] == "new");
+    cluster.links.isolate(lonely, false);
+    cluster.agree(|store| store["store"]["k"]["value"] == "new");
     assert_eq!(value(&nodes[other], "k", "consistency=strong"), Some(json!("new")));
 }
 
@@ -151,21 +152,21 @@ fn few_replicas_read_stale() {
 #[ignore = "slow tier: needs elections and answers in time"]
 fn many_replicas_do_not_read_stale() {
     let root = tempfile::tempdir().unwrap();
-    let linked = Linked::start(&command("2", "2", ""), root.path());
-    let leader = linked.cluster.leader();
-    let [lonely, other] = linked.cluster.others(leader);
-    let nodes = &linked.cluster.nodes;
+    let cluster = Cluster::start_with(Transport::Tcp, &command("2", "2", ""), root.path());
+    let leader = cluster.leader();
+    let [lonely, other] = cluster.others(leader);
+    let nodes = &cluster.nodes;
     put_ok(&nodes[leader], "k", "old");
-    linked.cluster.agree(|store| store["store"]["k"]["value"] == "old");
-    linked.isolate(lonely, true);
+    cluster.agree(|store| store["store"]["k"]["value"] == "old");
+    cluster.links.isolate(lonely, true);
     let version = put_ok(&nodes[leader], "k", "new");
     assert_eq!(read(&nodes[lonely], "k", "consistency=strong").0, 503);
     assert_eq!(read(&nodes[lonely], "k", &format!("consistency=read_your_writes&token={version}")).0, 503);
     assert_eq!(read(&nodes[lonely], "k", "consistency=read_your_writes").0, 200, "no token, no demand");
     assert_eq!(value(&nodes[other], "k", "consistency=strong"), Some(json!("new")));
-    linked.isolate(lonely, false);
-    linked.cluster.agree(|store| store["store"]["k"]["value"] == "new");
-    assert_eq!(linked.cluster.leader(), leader, "whoever was cut off deposes nobody");
+    cluster.links.isolate(lonely, false);
+    cluster.agree(|store| store["store"]["k"]["value"] == "new");
+    assert_eq!(cluster.leader(), leader, "whoever was cut off deposes nobody");
 }
 
 #[test]

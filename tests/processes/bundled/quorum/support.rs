@@ -1,19 +1,18 @@
 //! Quorum clusters: reads, writes and partitions.
 
-use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex};
 
 use serde_json::{Value as Json, json};
 
-use crate::bundled::support::{Node, answer, eventually, parse, request};
+use crate::bundled::links::{Links, Transport};
+use crate::bundled::support::{Node, agreed_leader, answer, eventually, parse, request};
 use crate::common::harness;
 use crate::ports::free_port;
 
 /// Three nodes, n1 to n3.
 pub struct Cluster {
     pub nodes: Vec<Node>,
+    pub links: Links,
 }
 
 /// The arguments before `--id`.
@@ -27,37 +26,24 @@ pub fn command<'a>(w: &'a str, r: &'a str, bug: &'a str) -> Vec<&'a str> {
 
 impl Cluster {
     pub fn start(words: &[&str], root: &Path) -> Cluster {
-        let ports = [free_port(), free_port(), free_port()];
-        Cluster::start_with(words, root, ports, |from, to| if from == to { None } else { Some(ports[to]) })
+        Cluster::start_with(Transport::Direct, words, root)
     }
 
-    /// `way` gives the port at which one node reaches another.
-    pub fn start_with(
-        words: &[&str],
-        root: &Path,
-        ports: [u16; 3],
-        way: impl Fn(usize, usize) -> Option<u16>,
-    ) -> Cluster {
+    pub fn start_with(transport: Transport, words: &[&str], root: &Path) -> Cluster {
+        let ports = [free_port(), free_port(), free_port()];
+        let links = Links::new(&ports, transport);
         let node = |from: usize| {
-            let peers: Vec<u16> = (0..3).filter_map(|to| way(from, to)).collect();
+            let peers: Vec<u16> = (0..3).filter(|to| *to != from).map(|to| links.port(from, to)).collect();
             Node::new(words, &format!("n{}", from + 1), ports[from], &peers, root)
         };
         let mut nodes: Vec<Node> = (0..3).map(node).collect();
         nodes.iter_mut().for_each(Node::start);
-        Cluster { nodes }
+        Cluster { nodes, links }
     }
 
     /// Waits until `among` agree on a leader that accepts writes; returns it.
     pub fn leader_among(&self, among: &[usize]) -> usize {
-        eventually("one leads", || {
-            let statuses: Vec<Json> = among.iter().map(|&at| status(&self.nodes[at])).collect();
-            let leader = statuses.iter().position(|status| status["role"] == "leader");
-            let agreed = leader.filter(|&leader| {
-                let (id, term) = (&statuses[leader]["nodeId"], &statuses[leader]["term"]);
-                statuses.iter().all(|status| status["leaderId"] == *id && status["term"] == *term)
-            });
-            agreed.map(|leader| among[leader]).ok_or_else(|| format!("{statuses:?}"))
-        })
+        agreed_leader(among, ["nodeId", "leaderId"], |at| status(&self.nodes[at]))
     }
 
     pub fn leader(&self) -> usize {
@@ -139,82 +125,4 @@ pub fn internal(node: &Node, message: &str, body: &Json) -> (u16, Json) {
 pub fn repair(node: &Node, key: &str, value: impl Into<Json>, version: u64) {
     let item = json!({"item": {"key": key, "value": value.into(), "version": version}});
     assert_eq!(internal(node, "repair", &item).0, 200);
-}
-
-/// A link between two nodes. While it is cut, bytes are held without an error.
-pub struct Link {
-    pub port: u16,
-    gate: Arc<Gate>,
-}
-
-/// Shut while the link is cut. Waiters block, as a cut link accumulates hundreds of connections.
-#[derive(Default)]
-struct Gate {
-    shut: Mutex<bool>,
-    opened: Condvar,
-}
-
-impl Link {
-    pub fn to(target: u16) -> Link {
-        let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
-        let port = listener.local_addr().unwrap().port();
-        let gate = Arc::new(Gate::default());
-        let held = Arc::clone(&gate);
-        std::thread::spawn(move || {
-            for near in listener.incoming().flatten() {
-                let Ok(far) = TcpStream::connect(("127.0.0.1", target)) else { continue };
-                for (from, to) in [(&near, &far), (&far, &near)] {
-                    let (from, to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
-                    let held = Arc::clone(&held);
-                    std::thread::spawn(move || forward(from, to, &held));
-                }
-            }
-        });
-        Link { port, gate }
-    }
-
-    pub fn cut(&self, cut: bool) {
-        *self.gate.shut.lock().unwrap() = cut;
-        self.gate.opened.notify_all();
-    }
-}
-
-fn forward(mut from: TcpStream, mut to: TcpStream, gate: &Gate) {
-    let mut bytes = [0; 16 << 10];
-    loop {
-        let count = from.read(&mut bytes).unwrap_or(0);
-        drop(gate.opened.wait_while(gate.shut.lock().unwrap(), |shut| *shut).unwrap());
-        if count == 0 || to.write_all(&bytes[..count]).is_err() {
-            // The other end may be gone already.
-            let _ = to.shutdown(std::net::Shutdown::Both);
-            return;
-        }
-    }
-}
-
-/// A cluster with a link for each pair of nodes.
-pub struct Linked {
-    pub cluster: Cluster,
-    links: Vec<Vec<Option<Link>>>,
-}
-
-impl Linked {
-    pub fn start(words: &[&str], root: &Path) -> Linked {
-        let ports = [free_port(), free_port(), free_port()];
-        let links: Vec<Vec<Option<Link>>> =
-            (0..3).map(|from| (0..3).map(|to| (from != to).then(|| Link::to(ports[to]))).collect()).collect();
-        let cluster = Cluster::start_with(words, root, ports, |from, to| {
-            links[from][to].as_ref().map(|link| link.port)
-        });
-        Linked { cluster, links }
-    }
-
-    /// Isolates or reconnects a node.
-    pub fn isolate(&self, node: usize, cut: bool) {
-        for other in self.cluster.others(node) {
-            for (from, to) in [(node, other), (other, node)] {
-                self.links[from][to].as_ref().unwrap().cut(cut);
-            }
-        }
-    }
 }

@@ -115,17 +115,13 @@ fn check_files(file: &Path, output: Option<&Path>, force: bool) -> Result<(), St
 }
 
 fn print_notes(converted: &Converted) {
-    let plural = |count: u64| if count == 1 { "event" } else { "events" };
     if converted.snapshots_left_out > 0 {
-        let count = converted.snapshots_left_out;
-        eprintln!("{count} {} of snapshots left out: other tools do not support them", plural(count));
+        let events = checks::counted(converted.snapshots_left_out, "event");
+        eprintln!("{events} of snapshots left out: other tools do not support them");
     }
     if converted.without_time > 0 {
-        let count = converted.without_time;
-        eprintln!(
-            "{count} {} without a time: their position among the events is used instead",
-            plural(count)
-        );
+        let events = checks::counted(converted.without_time, "event");
+        eprintln!("{events} without a time: their position among the events is used instead");
     }
     if let Some(key) = &converted.key_left_out {
         eprintln!("the only key, {}, is left out of the values", clean(key));

@@ -23,6 +23,7 @@ use crate::run::engine::{Finished, INTERRUPTED};
 use crate::run::interrupt::Interrupt;
 use crate::run::options::Options;
 use crate::workload::{Overrides, Workload};
+use checks::counted;
 
 /// Run a cluster and control it in the browser: kill nodes, cut links, send requests, check what happened
 #[derive(Args, Clone, Debug)]
@@ -184,9 +185,8 @@ fn show(finished: &Finished) {
 /// What a session leaves that was ended with Ctrl-C. That is the usual way out and no failure, so there is no verdict,
 /// but whatever was found or went wrong is named.
 fn left(results: &Results, style: &Style) -> String {
-    let count = |count: u64, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
-    let operations = count(results.load.ok + results.load.fail + results.load.info, "operation");
-    let faults = count(results.faults.len() as u64, "fault");
+    let operations = counted(results.load.ok + results.load.fail + results.load.info, "operation");
+    let faults = counted(results.faults.len(), "fault");
     let mut lines = vec![format!("The session recorded {operations} and {faults}.")];
     let problems = problems::group(&results.checks);
     let found = problems.iter().filter(|problem| problem.mode.forbids_violations());

@@ -1,5 +1,6 @@
 //! The rubric by which a class is graded.
 
+use checks::counted;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -90,13 +91,12 @@ pub enum Credit {
 impl Rubric {
     /// A one-line summary: the number of items, of runs per submission, and of points.
     pub fn summary(&self) -> String {
-        let count = |count: u64, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
-        let runs = self.items.iter().map(|item| u64::from(item.repeats)).sum();
+        let runs: u64 = self.items.iter().map(|item| u64::from(item.repeats)).sum();
         format!(
             "{}: {}, {} a submission, {} points, seed {}",
             self.name,
-            count(self.items.len() as u64, "item"),
-            count(runs, "run"),
+            counted(self.items.len(), "item"),
+            counted(runs, "run"),
             self.points(),
             self.seed
         )

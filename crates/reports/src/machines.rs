@@ -1,6 +1,7 @@
 //! What reports say of power losses, disks, damaged files and clocks.
 
 use super::results::FaultRow;
+use checks::counted_as;
 use histories::history::machine::{LostBytes, MachineEvidence, Seen};
 use histories::history::{Durability, Fault, Harm, History, Impact};
 
@@ -62,7 +63,7 @@ pub fn describe(MachineEvidence { node, seen, .. }: &MachineEvidence) -> Option<
             format!("{path} of {node} cut from {length} to {to} bytes")
         }
         Seen::CorruptFile { path, flipped, .. } => {
-            format!("{} flipped in {path} of {node}", count(flipped.len() as u64, "bit", "bits"))
+            format!("{} flipped in {path} of {node}", counted_as(flipped.len(), "bit", "bits"))
         }
         Seen::Disk { failed_syncs, slowed_syncs, refused_writes } => {
             let counts = [
@@ -71,18 +72,19 @@ pub fn describe(MachineEvidence { node, seen, .. }: &MachineEvidence) -> Option<
                 (*refused_writes, "write found no space", "writes found no space"),
             ];
             let some = counts.into_iter().filter(|(number, ..)| *number > 0);
-            let some: Vec<String> = some.map(|(number, one, several)| count(number, one, several)).collect();
+            let some: Vec<String> =
+                some.map(|(number, one, several)| counted_as(number, one, several)).collect();
             (!some.is_empty()).then(|| format!("{} at {node}", some.join(", ")))?
         }
         Seen::Clock { processes } => {
-            format!("{} of {node} had that clock", count(*processes, "process", "processes"))
+            format!("{} of {node} had that clock", counted_as(*processes, "process", "processes"))
         }
         _ => return None,
     })
 }
 
 fn lost(files: &[LostBytes], names: &[String]) -> Option<String> {
-    let bytes = count(files.iter().map(|file| file.bytes).sum(), "byte", "bytes");
+    let bytes = counted_as(files.iter().map(|file| file.bytes).sum::<u64>(), "byte", "bytes");
     let content = match files {
         [] => None,
         [only] => Some(format!("{bytes} of {}", only.path)),
@@ -94,10 +96,6 @@ fn lost(files: &[LostBytes], names: &[String]) -> Option<String> {
         several => Some(format!("{} changes of names", several.len())),
     };
     content.into_iter().chain(names).reduce(|content, names| format!("{content} and {names}"))
-}
-
-fn count(number: u64, one: &str, several: &str) -> String {
-    format!("{number} {}", if number == 1 { one } else { several })
 }
 
 #[cfg(test)]

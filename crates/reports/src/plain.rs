@@ -92,9 +92,8 @@ fn violations(Judged { check, options, result }: &Judged, calls: &Calls, style: 
         return String::new();
     }
     let total = result.violations_total.max(result.violations.len() as u64);
-    let plural = if total == 1 { "violation" } else { "violations" };
     let mut out = String::new();
-    let heading = format!("{}: {total} {plural}", check.name);
+    let heading = format!("{}: {}", check.name, checks::counted(total, "violation"));
     let _ = writeln!(out, "\n{}", style.paint(Paint::Strong, &heading));
     let _ = writeln!(out, "{}", style.wrap(&format!("promised: {}", check.about), 2));
     // One per kind: others of the same kind usually tell the same about another key.

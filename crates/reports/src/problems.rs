@@ -204,8 +204,7 @@ impl CheckRow {
             false if of_keys && !is_of_answers => "wrong key",
             false => "violation",
         };
-        let plural = if self.violations_total == 1 { "" } else { "s" };
-        format!("{} {what}{plural}", self.violations_total)
+        checks::counted(self.violations_total, what)
     }
 }
 

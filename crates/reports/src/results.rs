@@ -205,12 +205,12 @@ impl CheckRow {
 
     /// What was excused, and by which declaration, if anything.
     pub(super) fn excuse(&self) -> Option<String> {
-        let plural = if self.excused == 1 { "loss" } else { "losses" };
         let by = match self.reads(Replica::Deliveries) {
             true => "`views`: the group may remove a node that it did not hear for a while",
             false => "the declared durability",
         };
-        (self.excused > 0).then(|| format!("{} {plural} excused by {by}", self.excused))
+        (self.excused > 0)
+            .then(|| format!("{} excused by {by}", checks::counted_as(self.excused, "loss", "losses")))
     }
 }
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::results::Results;
 use checks::Verdict;
+use checks::counted;
 
 /// The name of the file in the folder of a shrunk run.
 pub const FILE_NAME: &str = "shrunk.json";
@@ -83,13 +84,6 @@ pub fn command(results: &Results) -> Option<String> {
     let can_return = results.verdict == Verdict::Invalid && is_violated && !results.rerun.is_empty();
     let folder = results.folder.as_ref().filter(|_| can_return)?;
     Some(format!("harness shrink {}", shell_words::quote(folder)))
-}
-
-fn counted(count: impl TryInto<u64>, one: &str) -> String {
-    match count.try_into().unwrap_or(u64::MAX) {
-        1 => format!("1 {one}"),
-        count => format!("{count} {one}s"),
-    }
 }
 
 fn seconds(ms: u64) -> String {

@@ -471,7 +471,7 @@ fn troubles(results: &Results, style: &Style, log_lines: usize) -> String {
     }
     if notes.len() > most {
         let more = notes.len() - most;
-        let _ = writeln!(out, "and {more} more {}", if more == 1 { "note" } else { "notes" });
+        let _ = writeln!(out, "and {}", checks::counted(more, "more note"));
     }
     out
 }

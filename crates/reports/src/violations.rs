@@ -193,8 +193,7 @@ pub fn proof(violation: &ViolationRow) -> String {
     }
     let missing = violation.ops.len().saturating_sub(all.len());
     if missing > 0 {
-        let plural = if missing == 1 { "operation" } else { "operations" };
-        let _ = writeln!(out, "({missing} {plural} of it not found in the history)");
+        let _ = writeln!(out, "({} of it not found in the history)", checks::counted(missing, "operation"));
     }
     out.trim_end().to_owned()
 }

@@ -61,10 +61,9 @@ impl Foreign {
 
     /// The heading for this file.
     pub(super) fn head(&self, style: &Style) -> String {
-        let count = self.operations.calls.calls.len();
-        let plural = if count == 1 { "operation" } else { "operations" };
+        let count = checks::counted(self.operations.calls.calls.len(), "operation");
         let format = self.format.map_or("unknown format", Format::name);
-        let mut text = format!("{}: {count} {plural} ({format})\n", style.text(&self.name));
+        let mut text = format!("{}: {count} ({format})\n", style.text(&self.name));
         text.push_str(&self.model_line(style));
         for note in &self.operations.calls.notes {
             let _ = writeln!(text, "{}", style.wrap(&format!("note: {note}"), 2));

@@ -103,9 +103,9 @@ fn head(
     options: &Options,
     style: &Style,
 ) -> String {
-    let plural = if history.len() == 1 { "transaction" } else { "transactions" };
+    let count = checks::counted(history.len(), "transaction");
     let format = format.map_or("unknown format", Format::name);
-    let mut text = format!("{}: {} {plural} ({format})\n", style.text(name), history.len());
+    let mut text = format!("{}: {count} ({format})\n", style.text(name));
     if options.initial == Initial::Default && history.has_registers() {
         let start = "registers begin as nil; --initial 0 or --initial x=0,y=0 chooses other values";
         let _ = writeln!(text, "{}", style.wrap(start, 2));

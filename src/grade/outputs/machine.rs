@@ -44,7 +44,6 @@ pub fn summary(known: &KnownResults) -> String {
     if units.is_empty() {
         return String::new();
     }
-    let runs = |count: usize| if count == 1 { "1 run".to_owned() } else { format!("{count} runs") };
     let busy = units.iter().map(|unit| unit.host.busy).sum::<f64>() / units.len() as f64;
     let late = units.iter().map(|unit| unit.host.late_ms).max().unwrap_or(0);
     let repeated = units.iter().filter(|unit| unit.attempts > 1).count();
@@ -57,7 +56,7 @@ pub fn summary(known: &KnownResults) -> String {
     };
     format!(
         "{}{again}; the machine was busy {:.0}% of the time, and a thread that could run waited up to {late} ms; kept from nodes: {}",
-        runs(units.len()),
+        checks::counted(units.len(), "run"),
         busy * 100.0,
         if kept.is_empty() { "not known".to_owned() } else { kept.join(", or ") }
     )

@@ -16,6 +16,17 @@ pub fn times<const N: usize>(all_ns: [u64; N]) -> [String; N] {
     [3, 6].map(shown).into_iter().find(|shown| different(shown) == all).unwrap_or_else(|| shown(9))
 }
 
+/// `1 run`, `2 runs`
+pub fn counted(count: impl TryInto<u64>, one: &str) -> String {
+    counted_as(count, one, &format!("{one}s"))
+}
+
+/// `1 key ends`, `2 keys end`
+pub fn counted_as(count: impl TryInto<u64>, one: &str, several: &str) -> String {
+    let count = count.try_into().unwrap_or(u64::MAX);
+    format!("{count} {}", if count == 1 { one } else { several })
+}
+
 /// `A`, `A and B`, `A, B and C`
 pub fn list<S: AsRef<str>>(names: &[S]) -> String {
     match names {

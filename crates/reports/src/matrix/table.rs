@@ -28,7 +28,8 @@ impl MatrixSummary {
         } else {
             format!("{} of {planned} cells", self.cells.len())
         };
-        let line = format!("{} · {} · {cells} · {}", self.workload, names.join(" × "), count(runs, "run"));
+        let line =
+            format!("{} · {} · {cells} · {}", self.workload, names.join(" × "), checks::counted(runs, "run"));
         let mut out = format!("{}\n", style.paint(Paint::Strong, &style.wrap(&line, 2)));
         out.push_str(&self.tables(self.columns(), style));
         for level in self.stale_levels() {
@@ -256,10 +257,6 @@ fn laid_out<'c>(axes: &'c [Column], group: &[&'c Column]) -> (Vec<&'c str>, Vec<
     let row =
         |at: usize| all.iter().map(|column| column.texts.get(at).cloned().unwrap_or_default()).collect();
     (heads, (0..count).map(row).collect())
-}
-
-fn count(number: usize, one: &str) -> String {
-    format!("{number} {one}{}", if number == 1 { "" } else { "s" })
 }
 
 fn or_dash(text: Option<String>) -> String {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::fault::{ScheduledFault, Traced};
 use crate::sandbox::Limits;
 pub use checks::CheckMode;
+use checks::counted;
 use dataplane::client::Protocol;
 use dataplane::client::maelstrom::{Dialect, Topology};
 use dataplane::load::{LoadSpec, SingleRequest};
@@ -107,17 +108,16 @@ impl Workload {
 
     /// A summary in one line: nodes, load, faults, checks and seed.
     pub fn summary(&self) -> String {
-        let count = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
         let rate =
             if self.load.rate == 0.0 { "unlimited".to_owned() } else { format!("{} ops/s", self.load.rate) };
         format!(
             "{}: {}, {}, {rate} for {}, {}, {}, seed {}",
             self.name,
-            count(self.cluster.nodes.len(), "node"),
-            count(self.load.clients as usize, "client"),
+            counted(self.cluster.nodes.len(), "node"),
+            counted(self.load.clients, "client"),
             show_duration(self.load.duration),
-            count(self.faults.len(), "fault"),
-            count(self.checks.len(), "check"),
+            counted(self.faults.len(), "fault"),
+            counted(self.checks.len(), "check"),
             self.seed
         )
     }

@@ -419,7 +419,7 @@ fn compare(
     let pending = facts.history.uncommitted.get(&here.index).map_or(&[][..], |values| values);
     let count = theirs.difference(&ours).filter(|value| pending.contains(value)).count();
     if count > 0 && count == lacks {
-        let them = if count == 1 { "1 message".to_owned() } else { format!("{count} messages") };
+        let them = crate::counted(count, "message");
         return twice.and(Cause::when(true, || {
             format!("{node} has {them} more of {keeper}'s log, but does not show them as committed.")
         }));

@@ -55,7 +55,7 @@ impl UnclearWrites {
         let held = held.find(|id| facts.observation(*id).writer != Some(*write));
         let held = held.map_or("nothing".to_owned(), |id| facts.observation(id).value.to_string());
         let count = self.0.len();
-        let end = if count == 1 { "1 key ends".to_owned() } else { format!("{count} keys end") };
+        let end = crate::counted_as(count, "key ends", "keys end");
         let why = match facts.write(*write).stamp {
             Some(_) => {
                 "That is a loss, unless a node that was restarted had forgotten its versions, as `durability` allows"

@@ -16,13 +16,11 @@ pub struct Check {
     /// How it judges a recorded history for which no checks were named. `None`: not at all, because the history does not
     /// show that the system promises what it checks.
     pub default_mode: fn(&History) -> Option<CheckMode>,
-    /// What it judges.
-    pub subject: Subject,
     /// Whether it is part of every run: as `optional`, unless `[checks]` names it. If it is `unknown`, so is the run.
     pub is_of_every_run: bool,
     /// What it needs to see besides operations.
     pub needs: &'static [Need],
-    /// What a run must have shown for it to say `valid`.
+    /// What a run must have shown for it to say `valid`. Nothing, if it judges only whether nodes run and what they log.
     pub must_see: &'static [Sight],
     /// Whether its violations are proofs however slow the machine was: it compares values and does not depend on time.
     pub timeless: bool,
@@ -57,15 +55,6 @@ pub enum Sight {
 impl Sight {
     /// What a check of the values in answers must see.
     pub(crate) const ALL: &[Sight] = &[Sight::Answer, Sight::Effect, Sight::AnswerAfterFault];
-}
-
-/// What a check judges.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Subject {
-    /// What the nodes answer, deliver or send.
-    Answers,
-    /// Whether they run, and what they log. Its `valid` says nothing about their answers.
-    Processes,
 }
 
 /// What a check needs to see. `harness try` looks whether a system shows it, and otherwise does not require the check.
@@ -135,7 +124,6 @@ impl Check {
         name: "",
         about: "",
         default_mode: |_| Some(CheckMode::Required),
-        subject: Subject::Answers,
         is_of_every_run: false,
         needs: &[],
         must_see: Sight::ALL,

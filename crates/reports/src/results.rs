@@ -163,7 +163,7 @@ impl CheckRow {
 
     /// Whether it judges the nodes' processes rather than their answers.
     pub fn is_of_processes(&self) -> bool {
-        checks::find(&self.name).is_some_and(|check| check.subject == checks::Subject::Processes)
+        checks::find(&self.name).is_some_and(|check| check.must_see.is_empty())
     }
 
     /// See [`Check::is_of_every_run`].

@@ -14,7 +14,7 @@ use crate::causes::Cause;
 use crate::facts::ends::{End, excuses_end, watched_since_ns};
 use crate::findings::last_words::last_words;
 use crate::findings::text::at;
-use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Subject, Verdict, Violation, counts};
+use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Verdict, Violation, counts};
 use histories::history::{Durability, Fault, Harm, History, Impact, Life, Phase};
 
 /// How long a node may take to act on what it finds when a fault is lifted, or when it has opened its port, ns.
@@ -28,7 +28,6 @@ pub static CRASHES: Check = Check {
     name: "crashes",
     about: "No node gets a fatal signal, ends without a fault in force, or fails to start again.",
     default_mode: |_| None,
-    subject: Subject::Processes,
     must_see: &[],
     is_of_every_run: true,
     timeless: true,

@@ -7,7 +7,7 @@
 use crate::causes::Cause;
 use crate::facts::ends::watched_since_ns;
 use crate::findings::text::{at, without_escapes};
-use crate::{Check, CheckResult, MAX_VIOLATIONS, Run, Subject, Verdict, Violation, counts};
+use crate::{Check, CheckResult, MAX_VIOLATIONS, Run, Verdict, Violation, counts};
 use histories::history::Phase;
 use histories::history::hash::FastSet;
 
@@ -15,7 +15,6 @@ pub static FORBIDDEN_LINES: Check = Check {
     name: "forbidden-lines",
     about: "No node prints a line that matches a pattern of `cluster.forbid-in-log`.",
     default_mode: |_| None,
-    subject: Subject::Processes,
     must_see: &[],
     timeless: true,
     of_whole_run: true,

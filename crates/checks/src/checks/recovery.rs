@@ -12,7 +12,7 @@
 use crate::causes::Cause;
 use crate::findings::last_words::last_words;
 use crate::findings::text::{at, ended, list, without_escapes};
-use crate::{Check, CheckMode, CheckResult, Run, Subject, Verdict, Violation, counts};
+use crate::{Check, CheckMode, CheckResult, Run, Verdict, Violation, counts};
 use histories::history::hash::FastSet;
 use histories::history::machine::{LostBytes, Seen};
 use histories::history::printed::last_panic;
@@ -31,7 +31,6 @@ pub static RECOVERY: Check = Check {
         let has_lost_power = |node: &String| losses(history, node).next().is_some();
         history.contract.nodes.iter().any(has_lost_power).then_some(CheckMode::Required)
     },
-    subject: Subject::Processes,
     timeless: true,
     of_whole_run: true,
     counted: &[("power_losses", "time that a node lost its power", "times that a node lost its power")],

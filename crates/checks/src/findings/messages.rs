@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json};
 
-use crate::{CheckResult, MAX_VIOLATIONS, Verdict, Violation};
+use crate::{CheckResult, MAX_VIOLATIONS, Violation};
 use histories::history::Value;
 use histories::history::hash::FastSet;
 
@@ -37,18 +37,5 @@ pub fn conclude<F, L: MessageFinding<F>>(
     found.retain(|found| seen.insert((found.kind(), found.about(facts))));
     let violations: Vec<_> =
         found.iter().take(MAX_VIOLATIONS).map(|found| found.to_violation(facts)).collect();
-    let verdict = match (violations.is_empty(), unknown) {
-        (false, _) => Verdict::Invalid,
-        (true, Some(_)) => Verdict::Unknown,
-        (true, None) => Verdict::Valid,
-    };
-    CheckResult {
-        verdict,
-        reason: unknown.filter(|_| verdict == Verdict::Unknown).map(str::to_owned),
-        evidence,
-        violations,
-        violations_total,
-        excused: 0,
-        stats: Map::new(),
-    }
+    super::conclusion(violations, violations_total, evidence, unknown.map(str::to_owned))
 }

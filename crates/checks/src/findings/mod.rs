@@ -53,7 +53,6 @@ impl<V: Finding> Findings<V> {
         }
     }
 
-    /// Invalid if there is any violation, else unknown if there is a reason, else valid.
     pub fn conclude(
         self,
         facts: &Facts,
@@ -76,14 +75,21 @@ impl<V: Finding> Findings<V> {
             };
             Violation { story, ..violation }
         });
-        let violations: Vec<_> = told.collect();
-        let verdict = match (&violations[..], &unknown) {
-            ([_, ..], _) => Verdict::Invalid,
-            ([], Some(_)) => Verdict::Unknown,
-            ([], None) => Verdict::Valid,
-        };
-        let reason = unknown.filter(|_| verdict == Verdict::Unknown);
-        let stats = Map::new();
-        CheckResult { verdict, reason, evidence, violations, violations_total, excused: 0, stats }
+        conclusion(told.collect(), violations_total, evidence, unknown)
     }
+}
+
+/// Invalid if there is any violation, else unknown if there is a reason, else valid.
+fn conclusion(
+    violations: Vec<Violation>,
+    violations_total: u64,
+    evidence: Map<String, Json>,
+    unknown: Option<String>,
+) -> CheckResult {
+    let (verdict, reason) = match unknown {
+        _ if !violations.is_empty() => (Verdict::Invalid, None),
+        Some(reason) => (Verdict::Unknown, Some(reason)),
+        None => (Verdict::Valid, None),
+    };
+    CheckResult { verdict, reason, evidence, violations, violations_total, excused: 0, stats: Map::new() }
 }

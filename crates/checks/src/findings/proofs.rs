@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json};
 
-use crate::{Cause, CheckResult, MAX_VIOLATIONS, Verdict, Violation};
+use crate::{Cause, CheckResult, MAX_VIOLATIONS, Violation};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{History, Op, Outcome};
 
@@ -63,20 +63,9 @@ impl<'h> Proofs<'h> {
     pub fn conclude(mut self, evidence: Map<String, Json>) -> CheckResult {
         self.shown.sort_by_key(|(place, _)| *place);
         let affected: FastSet<&Option<String>> = self.found.values().flatten().collect();
-        let verdict = match (affected.len(), &self.unknown) {
-            (1.., _) => Verdict::Invalid,
-            (0, Some(_)) => Verdict::Unknown,
-            (0, None) => Verdict::Valid,
-        };
-        CheckResult {
-            verdict,
-            reason: self.unknown.filter(|_| verdict == Verdict::Unknown),
-            evidence,
-            violations: self.shown.into_iter().map(|(_, violation)| violation).take(MAX_VIOLATIONS).collect(),
-            violations_total: affected.len() as u64,
-            excused: 0,
-            stats: Map::new(),
-        }
+        let violations =
+            self.shown.into_iter().map(|(_, violation)| violation).take(MAX_VIOLATIONS).collect();
+        super::conclusion(violations, affected.len() as u64, evidence, self.unknown)
     }
 }
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+use super::axes::{in_steps, level, nice, svg_start, tick};
 use super::html::{Drawing, rows};
-use super::series::nice;
-use super::{escape, shown};
+use super::shown;
 use crate::results::Results;
 use crate::style::{clean, one_line};
 use checks::Measures;
@@ -70,40 +70,21 @@ fn svg(axes: &Axes<'_>, curves: &[Curve], is_narrow: bool) -> String {
         false => (right + 14.0, TOP + 6.0 + 18.0 * number as f64),
     };
     let height = bottom.max(legend(curves.len().saturating_sub(1)).1 + 10.0);
-    let mut out = format!(
-        "<svg class=\"{class}\" viewBox=\"0 0 {width} {height}\" role=\"img\" aria-label=\"{}\">",
-        escape(axes.about)
-    );
+    let mut out = svg_start(class, [width, height], axes.about);
     let step = nice(axes.most / 4.0);
-    let mut level = 0.0;
-    while level <= axes.most * 1.001 {
-        let _ = write!(
-            out,
-            "<line class=\"lane\" x1=\"{left}\" y1=\"{0:.1}\" x2=\"{1:.1}\" y2=\"{0:.1}\"/>\
-             <text class=\"level\" x=\"{2:.1}\" y=\"{3:.1}\">{4}{5}</text>",
-            y(level),
-            right,
-            left - 6.0,
-            y(level) + 4.0,
-            (level * 1e6).round() / 1e6,
-            axes.unit
-        );
-        level += step;
+    let mut value = 0.0;
+    while value <= axes.most * 1.001 {
+        level(&mut out, [left, right], y(value), &format!("{}{}", (value * 1e6).round() / 1e6, axes.unit));
+        value += step;
     }
     for (share, name) in
         axes.across.iter().step_by(if is_narrow { axes.across.len().div_ceil(4).max(1) } else { 1 })
     {
-        let _ = write!(
-            out,
-            "<text class=\"tick-name\" x=\"{:.1}\" y=\"{:.1}\">{}</text>",
-            x(*share),
-            floor + 16.0,
-            shown(name)
-        );
+        tick(&mut out, x(*share), floor + 16.0, name);
     }
     for (at, row) in below.iter().enumerate() {
         let (x, y) = (if is_narrow { width / 2.0 } else { x(0.5) }, floor + 34.0 + 14.0 * at as f64);
-        let _ = write!(out, "<text class=\"tick-name\" x=\"{x:.1}\" y=\"{y:.1}\">{}</text>", shown(row));
+        tick(&mut out, x, y, row);
     }
     for (number, curve) in curves.iter().enumerate() {
         let colour = number % COLOURS;
@@ -223,12 +204,11 @@ fn over_time(history: &History, from_ns: u64, what: &str, since: &str, lacks: La
     let most = highest(&curves).filter(|most| *most > 0.0)?;
     let seconds = (to_ns - from_ns) as f64 / 1e9;
     let step = nice(seconds / 6.0);
-    let digits = if step < 1.0 { (-step.log10()).ceil() as usize } else { 0 };
     let ticks = (0..=(seconds / step) as u64).map(|at| at as f64 * step);
     let axes = Axes {
         about: &format!("Convergence: {what}"),
         below: &format!("{what}, by seconds {since}"),
-        across: ticks.map(|at| (at / seconds, format!("{at:.digits$}"))).collect(),
+        across: ticks.map(|at| (at / seconds, in_steps(at, step))).collect(),
         most: nice(most),
         unit: "",
         steps: true,

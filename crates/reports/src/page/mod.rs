@@ -4,6 +4,7 @@
 //! Everything written by nodes, workloads or users passes through [`clean`](super::style::clean), which makes control characters
 //! visible, and [`escape`]. The data for the script contains no `<`.
 
+mod axes;
 mod columns;
 mod curves;
 mod cycle;

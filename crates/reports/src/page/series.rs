@@ -2,8 +2,9 @@
 
 use std::fmt::Write as _;
 
+use super::axes::{in_steps, level, nice, svg_start, tick};
 use super::html::shaded;
-use super::{escape, shown};
+use super::shown;
 use crate::style::{clean, one_line};
 use histories::history::{History, Op, Outcome, Phase};
 
@@ -107,10 +108,7 @@ impl<'a> Frame<'a> {
     /// Draws the frame, faults and times around `inside`.
     fn drawn(&self, about: &str, inside: &str) -> String {
         let floor = self.floor();
-        let mut out = format!(
-            "<svg class=\"diagram\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" role=\"img\" aria-label=\"{}\">",
-            escape(about)
-        );
+        let mut out = svg_start("diagram", [WIDTH, HEIGHT], about);
         out.push_str(&shaded(self.history.faults.iter().filter_map(|fault| {
             let (left, right) = self.of_fault(fault.began_ns, fault.ended_ns);
             let is_shown = fault.began_ns <= self.to_ns && right > LEFT;
@@ -150,28 +148,11 @@ impl<'a> Frame<'a> {
         while at as f64 * step * 1e9 <= self.to_ns as f64 {
             let seconds = at as f64 * step;
             let x = self.x((seconds * 1e9) as u64);
-            let digits = if step < 1.0 { (-step.log10()).ceil() as usize } else { 0 };
-            let _ = write!(
-                out,
-                "<text class=\"tick-name\" x=\"{x:.1}\" y=\"{:.1}\">{seconds:.digits$} s</text>",
-                floor + 16.0
-            );
+            tick(&mut out, x, floor + 16.0, &format!("{} s", in_steps(seconds, step)));
             at += 1;
         }
         out.push_str("</svg>");
         out
-    }
-
-    /// Draws a labelled horizontal grid line.
-    fn level(out: &mut String, y: f64, name: &str) {
-        let _ = write!(
-            out,
-            "<line class=\"lane\" x1=\"{LEFT}\" y1=\"{y:.1}\" x2=\"{:.1}\" y2=\"{y:.1}\"/>\
-             <text class=\"level\" x=\"{:.1}\" y=\"{:.1}\">{name}</text>",
-            WIDTH - RIGHT,
-            LEFT - 6.0,
-            y + 4.0
-        );
     }
 
     fn rate(&self, ops: &[&Op]) -> String {
@@ -186,7 +167,12 @@ impl<'a> Frame<'a> {
         let step = nice(most / seconds / 3.0);
         let mut rate = step;
         while rate <= most / seconds {
-            Self::level(&mut inside, self.floor() - rate * seconds / most * room, &format!("{rate}/s"));
+            level(
+                &mut inside,
+                [LEFT, WIDTH - RIGHT],
+                self.floor() - rate * seconds / most * room,
+                &format!("{rate}/s"),
+            );
             rate += step;
         }
         let width = (WIDTH - LEFT - RIGHT) / self.buckets as f64;
@@ -233,7 +219,7 @@ impl<'a> Frame<'a> {
         let mut inside = String::new();
         for decade in low as u32..=high as u32 {
             let ns = 10_u64.pow(decade);
-            Self::level(&mut inside, y(ns), &time(ns));
+            level(&mut inside, [LEFT, WIDTH - RIGHT], y(ns), &time(ns));
         }
         let lines = [("p50", 0.5), ("p95", 0.95), ("p99", 0.99)];
         for (class, quantile) in lines {
@@ -288,31 +274,11 @@ fn place(outcome: Outcome) -> usize {
     }
 }
 
-/// Rounds up to 1, 2 or 5 times a power of ten.
-pub(super) fn nice(rough: f64) -> f64 {
-    let power = 10_f64.powf(rough.max(1e-9).log10().floor());
-    let steps = [1.0, 2.0, 5.0, 10.0].map(|factor| factor * power);
-    steps.into_iter().find(|step| *step >= rough * 0.999).unwrap_or(power * 10.0)
-}
-
 /// Formats a power of ten of nanoseconds.
 fn time(ns: u64) -> String {
     match ns {
         ns if ns >= 1_000_000_000 => format!("{} s", ns / 1_000_000_000),
         ns if ns >= 1_000_000 => format!("{} ms", ns / 1_000_000),
         ns => format!("{} µs", ns / 1_000),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn steps_are_rounded_up_to_1_2_or_5_times_a_power_of_ten() {
-        for (rough, step) in [(0.7, 1.0), (1.0, 1.0), (1.1, 2.0), (0.03, 0.05), (60.0, 100.0), (450.0, 500.0)]
-        {
-            assert!((nice(rough) - step).abs() < 1e-9, "{rough}: {}", nice(rough));
-        }
     }
 }

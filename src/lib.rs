@@ -32,11 +32,14 @@ pub mod run;
 pub mod runner;
 pub mod search;
 
+// The modules of this package name the other crates by these paths, as users do.
 pub use checks as check;
-pub use dataplane::{client, load, machine, network, traffic};
-pub use document;
+pub use clients::{client, load, traffic};
+pub use cluster::{self, sandbox};
+pub use config as document;
 pub use histories::{history, seed};
 pub use loads;
+pub use network::{self, machine};
 pub use nodes as node;
 pub use reports as report;
-pub use testbed::{cluster, fault, sandbox, workload};
+pub use workload::{self, fault};

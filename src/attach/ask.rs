@@ -498,7 +498,7 @@ pub(super) fn meaning(f: &str, answer: &Answer) -> String {
         }
         (Outcome::Ok, None, _) if Level::from_name(f).is_some() => parts.push(answer.value.to_string()),
         (Outcome::Ok, None, _) => parts.push("done".into()),
-        (Outcome::Fail, ..) if !loads::spec(f).mutates() && f != "snapshot" => {
+        (Outcome::Fail, ..) if !crate::loads::spec(f).mutates() && f != "snapshot" => {
             parts.push(format!("failed: {error}"))
         }
         (Outcome::Fail, ..) => parts.push(format!("not done: {error}")),

@@ -44,7 +44,7 @@ pub(super) struct Session {
     /// The results folder.
     pub folder: PathBuf,
     pub plan: Arc<Plan>,
-    pub kind: &'static loads::Load,
+    pub kind: &'static crate::loads::Load,
     shared: Weak<RunContext>,
     nemesis: Mutex<Sender<Message>>,
     epoch: Instant,

@@ -5,6 +5,7 @@
 
 mod circles;
 mod operations;
+mod paths;
 
 use std::collections::HashSet;
 use std::fs;
@@ -12,20 +13,15 @@ use std::path::{Path, PathBuf};
 
 use regex::Regex;
 
-/// The crates whose modules are layers.
-const LAYERED: [&str; 3] = ["src/", "crates/testbed/src/", "crates/dataplane/src/"];
-/// What each module of `dataplane` and `testbed` may import from these two crates and `document`.
-const MAY_IMPORT: &[(&str, &[&str])] = &[
-    ("machine", &[]),
-    ("log", &[]),
-    ("client", &["document", "machine", "network"]),
-    ("network", &["machine"]),
-    ("load", &["client", "document"]),
-    ("traffic", &["load", "network"]),
-    ("sandbox", &["machine"]),
-    ("fault", &["document", "network", "traffic"]),
-    ("workload", &["client", "document", "fault", "load", "network", "sandbox"]),
-    ("cluster", &["log", "machine", "sandbox"]),
+/// The modules that are layers within a crate, and what each may import from the rest of it.
+const MAY_IMPORT: [(&str, &[&str]); 7] = [
+    ("crates/clients/src/client/", &[]),
+    ("crates/clients/src/load/", &["client"]),
+    ("crates/clients/src/traffic/", &["load"]),
+    ("crates/cluster/src/log/", &[]),
+    ("crates/cluster/src/sandbox/", &[]),
+    ("crates/network/src/machine/", &[]),
+    ("crates/workload/src/fault/", &[]),
 ];
 /// Modules of the harness itself: each may import those before it.
 const ON_TOP: [&str; 7] = ["runner", "grade", "run", "search", "attach", "lab", "cli"];
@@ -238,24 +234,23 @@ fn report(rule: &str, problems: Vec<String>) {
     assert!(problems.is_empty(), "{rule}\n  {}\n", problems.join("\n  "));
 }
 
-/// The module a source file belongs to; `None` for the roots, and for crates without layers of their own.
+/// The module a source file belongs to; `None` for the roots.
 fn module(path: &str) -> Option<&str> {
-    let inside = LAYERED.iter().find_map(|folder| path.strip_prefix(folder))?;
+    let inside = path.split_once("src/")?.1;
     let name = inside.split_once('/').map_or_else(|| inside.trim_end_matches(".rs"), |(folder, _)| folder);
     (!["lib", "main"].contains(&name)).then_some(name)
 }
 
-/// Top-level modules that one line of code names: `crate::a::b`, `crate::{a, b::c}`, and `super` as far as the root.
+/// Top-level modules and items that one line of code names: `crate::a::b`, `crate::{a, b::c}`, and `super` as far as the root.
 fn imports(path: &str, code: &str) -> Vec<(usize, String)> {
-    let one = Regex::new(r"\b(?:crate|dataplane)::([a-z_][a-z0-9_]*)").unwrap();
-    let group = Regex::new(r"\b(?:crate|dataplane)::\{([^;]*)\}").unwrap();
-    let supers = Regex::new(r"((?:super::)+)([a-z_][a-z0-9_]*)").unwrap();
+    let one = Regex::new(r"\bcrate::(\w+)").unwrap();
+    let group = Regex::new(r"\bcrate::\{([^;]*)\}").unwrap();
+    let supers = Regex::new(r"((?:super::)+)(\w+)").unwrap();
     let line = |at: usize| code[..at].matches('\n').count() + 1;
     let mut found = Vec::new();
     for hit in one.captures_iter(code) {
         found.push((line(hit.get(0).unwrap().start()), hit[1].to_owned()));
     }
-    found.extend(code.match_indices("document::").map(|(at, _)| (line(at), "document".to_owned())));
     for hit in group.captures_iter(code) {
         let mut depth = 0;
         for part in hit[1].split_inclusive([',', '{', '}']) {
@@ -279,27 +274,22 @@ fn imports(path: &str, code: &str) -> Vec<(usize, String)> {
 
 #[test]
 fn imports_flow_one_way() {
-    let sources = sources();
-    let modules: Vec<&str> =
-        sources.iter().filter_map(|source| module(&source.path)).chain(["document"]).collect();
     let mut problems = Vec::new();
-    for source in &sources {
+    for source in sources() {
         let Some(from) = module(&source.path) else { continue };
         let product: Vec<&str> = (0..source.code.len())
             .map(|at| if source.test[at] { "" } else { source.code[at].as_str() })
             .collect();
         for (line, to) in imports(&source.path, &product.join("\n")) {
-            if to == from || !modules.contains(&to.as_str()) {
-                continue;
-            }
-            let allowed = match MAY_IMPORT.iter().find(|(name, _)| *name == from) {
+            let height = |name: &str| ON_TOP.iter().position(|top| *top == name);
+            let allowed = match MAY_IMPORT.iter().find(|(folder, _)| source.path.starts_with(folder)) {
                 Some((_, allowed)) => allowed.contains(&to.as_str()),
-                None => {
-                    let height = |name: &str| ON_TOP.iter().position(|top| *top == name);
-                    height(&to).is_none_or(|below| height(from).is_some_and(|above| below < above))
+                None if source.path.starts_with("src/") => {
+                    height(&to).is_none() || height(&to) < height(from)
                 }
+                None => true,
             };
-            if !allowed {
+            if to != from && !allowed {
                 problems.push(format!("{}:{line}: {from} imports {to}", source.path));
             }
         }

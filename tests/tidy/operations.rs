@@ -11,8 +11,8 @@ use crate::{root, sources};
 /// Where operations may be spelled: the loads, the checks with their facts, causes and hints, the library of formats and
 /// checks, the systems under test, and what speaks Maelstrom's protocol.
 const MAY_SPELL: [&str; 11] = [
-    "crates/dataplane/src/client/maelstrom/",
-    "crates/dataplane/src/network/router/",
+    "crates/clients/src/client/maelstrom/",
+    "crates/network/src/router/",
     "src/cli/maelstrom/",
     "crates/loads/",
     "crates/checks/src/checks/",
@@ -43,9 +43,9 @@ const MAY_USE_ITEMS: [(&str, &str); 7] = [
     ("crates/checks/src/facts/misread.rs", "the values that reads of a store may return"),
     ("src/attach/", "the search for the protocol of a store, a chat or a log"),
     ("src/run/stage.rs", "the last reads of a store"),
-    ("crates/dataplane/src/client/protocol.rs", "the read of which a snapshot is made"),
-    ("crates/dataplane/src/load/probe.rs", "the same"),
-    ("crates/dataplane/src/load/spec.rs", "the default load"),
+    ("crates/clients/src/client/protocol.rs", "the read of which a snapshot is made"),
+    ("crates/clients/src/load/probe.rs", "the same"),
+    ("crates/clients/src/load/spec.rs", "the default load"),
 ];
 
 #[test]

@@ -1,0 +1,650 @@
+//! [`Cluster`]: controls the node processes of a run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, PipeReader, PipeWriter};
+use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{SigHandler, killpg, signal};
+
+use super::cpu_waits::CpuWaits;
+use super::drain::Drain;
+use super::error::ClusterError;
+use super::life::{ClusterState, Life, NodeProcess, Stage};
+use super::process::{self, NODE_VARIABLE, Pid, RUN_VARIABLE};
+use super::wire::{Inbox, Report, Request};
+use super::{
+    ExitStatus, Launch, LogStats, NodeEvent, NodeSpec, NodeState, Signal, SignalEvidence, StopEvidence,
+    UNBUFFERED, files, life, sleepers, stray, terminal, warden, watch,
+};
+use crate::log::{Forbidden, Log};
+use crate::sandbox::Jail;
+
+/// How long the warden may take to start, and to answer a start request. Far longer than a healthy machine needs.
+const ANSWER_LIMIT: Duration = Duration::from_secs(30);
+/// How long ending all processes may take. Normally milliseconds, but an overloaded machine must not make the run fail.
+const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10);
+/// How long to wait for a process to end after SIGKILL.
+const KILL_LIMIT: Duration = Duration::from_secs(2);
+/// How often the process table is read while waiting for a state.
+const STATE_POLL: Duration = Duration::from_millis(1);
+
+/// The processes of a run. Can be used from any thread; dropping it kills them all.
+#[derive(Debug)]
+pub struct Cluster {
+    shared: Arc<ClusterState>,
+    warden: Mutex<Option<Child>>,
+    watcher: Mutex<Option<JoinHandle<()>>>,
+}
+
+impl Cluster {
+    /// Starts the warden and creates the nodes' directories and logs. Does not start any node.
+    ///
+    /// # Errors
+    /// The warden, a directory or a log file cannot be created, or two nodes have the same id.
+    pub fn launch(
+        launch: Launch,
+        specs: Vec<NodeSpec>,
+        on_event: Sender<NodeEvent>,
+    ) -> Result<Self, ClusterError> {
+        let guarded_ports: BTreeSet<u16> = specs.iter().flat_map(|spec| spec.ports.iter().copied()).collect();
+        let nodes = prepare(specs, launch.epoch, &on_event)?;
+        let (child, stream) = start_warden(&launch).map_err(ClusterError::Warden)?;
+        let mut starting = Starting(Some(child));
+        let mark = unique_mark(&launch.run_id);
+        let shared = ClusterState {
+            mark: mark.clone(),
+            warden: starting.pid(),
+            requests: Mutex::new(stream.try_clone().map_err(ClusterError::Warden)?),
+            nodes,
+            events: on_event,
+            closing: AtomicBool::new(false),
+            lost: AtomicBool::new(false),
+        };
+        let hello = Request::Hello { run: mark, guarded_ports: guarded_ports.into_iter().collect() };
+        shared.request(&hello, &[]).map_err(ClusterError::Warden)?;
+        let mut inbox = Inbox::default();
+        stream.set_read_timeout(Some(ANSWER_LIMIT)).map_err(ClusterError::Warden)?;
+        match inbox.receive::<Report>(&stream) {
+            Ok(Some(Report::Ready)) => {}
+            Ok(_) => {
+                let error = io::Error::new(io::ErrorKind::UnexpectedEof, "it ended at once");
+                return Err(ClusterError::Warden(error));
+            }
+            Err(error) => return Err(ClusterError::Warden(error)),
+        }
+        stream.set_read_timeout(None).map_err(ClusterError::Warden)?;
+        let shared = Arc::new(shared);
+        let seen = Arc::clone(&shared);
+        let watcher = std::thread::Builder::new()
+            .name("warden watch".into())
+            .spawn(move || watch::watch(&seen, &stream, inbox))
+            .map_err(ClusterError::Warden)?;
+        let warden = Mutex::new(starting.0.take());
+        Ok(Self { shared, warden, watcher: Mutex::new(Some(watcher)) })
+    }
+
+    /// The warden's process id.
+    pub fn warden_pid(&self) -> u32 {
+        self.shared.warden.cast_unsigned()
+    }
+
+    /// The value of `HARNESS_RUN` in the environment of the run's processes.
+    pub fn run_mark(&self) -> &str {
+        &self.shared.mark
+    }
+
+    /// Starts or restarts a node. Returns the pid of its main process, which leads its process group.
+    ///
+    /// # Errors
+    /// The node is running already, cannot be executed, or the warden is gone.
+    pub fn start(&self, node: &str) -> Result<u32, ClusterError> {
+        self.start_with(node, None)
+    }
+
+    /// Like [`start`](Self::start), but returns its standard input and output. Only its standard error is logged.
+    pub fn start_piped(&self, node: &str) -> Result<(PipeWriter, PipeReader), ClusterError> {
+        let pipe = || io::pipe().map_err(|error| ClusterError::Io { node: node.to_owned(), error });
+        let ((stdin, input), (output, stdout)) = (pipe()?, pipe()?);
+        self.start_with(node, Some((stdin.into(), stdout.into())))?;
+        Ok((input, output))
+    }
+
+    /// `piped`: its standard input and output, if they are the caller's.
+    fn start_with(&self, node: &str, piped: Option<(OwnedFd, OwnedFd)>) -> Result<u32, ClusterError> {
+        self.shared.check_open()?;
+        let known = self.shared.node(node)?;
+        let spec = &known.spec;
+        let deadline = Instant::now() + ANSWER_LIMIT;
+        let mut life = known.wait_until(deadline, |life| !matches!(life.stage, Stage::Ending(_)));
+        let before = match life.stage {
+            Stage::Never | Stage::Ended(_) => life.stage,
+            Stage::Starting | Stage::Running | Stage::Ending(_) => {
+                let pid = life.pid.cast_unsigned();
+                return Err(ClusterError::AlreadyRunning { node: node.to_owned(), pid });
+            }
+        };
+        let number = if life.stage == Stage::Never { 0 } else { life.number + 1 };
+        let boot_id = life.boot_id.take();
+        *life = Life { stage: Stage::Starting, pid: life.pid, number, boot_id, ..Life::default() };
+        drop(life);
+        let command = shell_words::join(&spec.argv);
+        known.log.begin_life();
+        known.log.remark(&format!("starting: {command}"));
+        let outcome = self.request_start(known, number, piped).and_then(|()| {
+            let answered = |life: &Life| life.answer.is_some() || self.shared.check_open().is_err();
+            let answer = known.wait_until(deadline, answered).answer.take();
+            match answer {
+                Some(Ok(pid)) => Ok(pid.cast_unsigned()),
+                Some(Err(error)) => Err(ClusterError::Start { node: node.to_owned(), command, error }),
+                None => Err(self.shared.check_open().err().unwrap_or(ClusterError::WardenLost)),
+            }
+        });
+        if let Err(error) = &outcome {
+            known.log.remark(&error.to_string());
+            known.update(|life| {
+                life.drain = None;
+                if life.stage == Stage::Starting {
+                    life.stage = before;
+                }
+            });
+        }
+        outcome
+    }
+
+    fn request_start(
+        &self,
+        node: &NodeProcess,
+        life: u64,
+        piped: Option<(OwnedFd, OwnedFd)>,
+    ) -> Result<(), ClusterError> {
+        let spec = &node.spec;
+        let failed = |error| ClusterError::Io { node: spec.id.clone(), error };
+        let reads_lines = spec.console.as_ref().is_some_and(|console| console.reads_lines());
+        let terminal = reads_lines.then(terminal::open).and_then(Result::ok);
+        let is_terminal = terminal.is_some();
+        let (out, out_writer) = match terminal {
+            Some(ends) => ends,
+            None => io::pipe().map(|(out, writer)| (out, writer.into())).map_err(failed)?,
+        };
+        let (err, err_writer) = io::pipe().map_err(failed)?;
+        let stdin = match &spec.console {
+            None => OwnedFd::from(std::fs::File::open("/dev/null").map_err(failed)?),
+            Some(console) => {
+                let (stdin, input) = io::pipe().map_err(failed)?;
+                console.opened(life, input);
+                stdin.into()
+            }
+        };
+        let heard = spec.console.clone().map(|console| (console, life));
+        let drain = Drain::start(&spec.id, Arc::clone(&node.log), out, err, heard).map_err(failed)?;
+        node.lock().drain = Some(drain);
+        let boot_id = node.lock().boot_id.clone();
+        let start = Request::Start {
+            node: spec.id.clone(),
+            argv: spec.argv.clone(),
+            env: environment(spec, &self.shared.mark, is_terminal),
+            cwd: spec.cwd.clone().into_os_string(),
+            links: spec.links.clone(),
+            jail: Box::new(Jail { boot_id, ..spec.jail.clone() }),
+            traced: spec.tracer.as_ref().map(|(_, traced)| *traced),
+        };
+        let (stdin, out_writer) = piped.unwrap_or((stdin, out_writer));
+        let stdio = [stdin, out_writer, err_writer.into()];
+        let entrance =
+            spec.tracer.as_ref().map(|(tracer, _)| tracer.entrance()).transpose().map_err(failed)?;
+        let fds: Vec<_> = stdio.iter().chain(&entrance).map(OwnedFd::as_raw_fd).collect();
+        let sent = self.shared.request(&start, &fds);
+        sent.map_err(|_| self.shared.check_open().err().unwrap_or(ClusterError::WardenLost))
+    }
+
+    /// From its next start on, a node with a /proc of its own reads another `boot_id` there.
+    ///
+    /// # Errors
+    /// There is no such node, or the kernel gives no id.
+    pub fn renew_boot_id(&self, node: &str) -> Result<(), ClusterError> {
+        let id = std::fs::read_to_string("/proc/sys/kernel/random/uuid");
+        let id = id.map_err(|error| ClusterError::Io { node: node.to_owned(), error })?;
+        self.shared.node(node)?.lock().boot_id = Some(id);
+        Ok(())
+    }
+
+    /// Sends a signal to the node's process group, then to its processes outside the group.
+    ///
+    /// # Errors
+    /// The node is not running, or kill(2) fails.
+    pub fn signal(&self, node: &str, signal: Signal) -> Result<SignalEvidence, ClusterError> {
+        let mut sent = self.signal_together(&[(node, signal)]);
+        sent.pop().unwrap_or(Err(ClusterError::NotRunning { node: node.to_owned() }))
+    }
+
+    /// Like [`signal`](Self::signal), for several nodes: all process groups are signalled before any slow
+    /// lookup of other processes.
+    pub fn signal_together(&self, orders: &[(&str, Signal)]) -> Vec<Result<SignalEvidence, ClusterError>> {
+        // Once the leader is dead, its descendants can no longer be attributed to it.
+        let glance = |(node, signal): &(&str, Signal)| {
+            let leader = self.shared.nodes.get(*node).map(|known| known.lock().pid);
+            leader.filter(|_| ends(*signal)).map(stray::list_descendants).unwrap_or_default()
+        };
+        let seen: Vec<_> = orders.iter().map(glance).collect();
+        let mut sent: Vec<_> = orders.iter().map(|(node, signal)| self.signal_group(node, *signal)).collect();
+        let (mut strays, mut evidence) = (Vec::new(), Vec::new());
+        for (sent, seen) in sent.iter_mut().zip(seen) {
+            if let Ok((node, sent)) = sent {
+                let (leader, signal) = (sent.pid.cast_signed(), sent.signal);
+                strays.push(stray::StraySignal { node, leader, signal, seen, signalled: Vec::new() });
+                evidence.push(sent);
+            }
+        }
+        stray::signal_all(&self.shared, &mut strays);
+        for (evidence, mut stray_signal) in evidence.into_iter().zip(strays) {
+            stray_signal.signalled.sort_unstable();
+            evidence.strays = stray_signal.signalled.into_iter().map(Pid::cast_unsigned).collect();
+        }
+        let continued = orders.iter().filter(|(_, signal)| *signal == Signal::SIGCONT);
+        stray::keep_running(&self.shared, continued.map(|(node, _)| (*node).to_owned()).collect());
+        sent.into_iter().map(|sent| sent.map(|(_, evidence)| evidence)).collect()
+    }
+
+    fn signal_group(
+        &self,
+        node: &str,
+        signal: Signal,
+    ) -> Result<(&NodeProcess, SignalEvidence), ClusterError> {
+        self.shared.check_open()?;
+        let known = self.shared.node(node)?;
+        let mut life = known.lock();
+        if life.stage != Stage::Running {
+            return Err(ClusterError::NotRunning { node: node.to_owned() });
+        }
+        let pid = life.pid.cast_unsigned();
+        // Sent under the lock, so that the pid cannot be reused before.
+        killpg(nix::unistd::Pid::from_raw(life.pid), signal).map_err(|errno| ClusterError::Signal {
+            node: node.to_owned(),
+            pid,
+            signal: signal.as_str(),
+            error: errno.into(),
+        })?;
+        life.asked |= ends(signal);
+        life.paused = signal == Signal::SIGSTOP || (life.paused && signal != Signal::SIGCONT);
+        Ok((known, SignalEvidence { pid, signal, at: Instant::now(), strays: Vec::new() }))
+    }
+
+    /// Sends SIGKILL to all of the node's processes.
+    pub fn kill(&self, node: &str) -> Result<SignalEvidence, ClusterError> {
+        self.signal(node, Signal::SIGKILL)
+    }
+
+    /// Sends SIGTERM, and SIGKILL if the node has not ended after `grace`. Waits for it to end.
+    ///
+    /// A paused node receives the SIGTERM only when it is continued.
+    pub fn stop(&self, node: &str, grace: Duration) -> Result<StopEvidence, ClusterError> {
+        let term = self.signal(node, Signal::SIGTERM)?;
+        if let Some(status) = self.wait_exit(node, Instant::now() + grace) {
+            return Ok(StopEvidence { term, kill: None, status: Some(status) });
+        }
+        let kill = match self.kill(node) {
+            Ok(kill) => Some(kill),
+            // It ended between the two signals.
+            Err(ClusterError::NotRunning { .. }) => None,
+            Err(error) => return Err(error),
+        };
+        let status = self.wait_exit(node, Instant::now() + KILL_LIMIT);
+        Ok(StopEvidence { term, kill, status })
+    }
+
+    /// The state of the node. `None`: there is no such node.
+    pub fn state(&self, node: &str) -> Option<NodeState> {
+        let known = self.shared.nodes.get(node)?;
+        let (stage, leader) = {
+            let life = known.lock();
+            (life.stage, life.pid)
+        };
+        Some(match stage {
+            Stage::Never | Stage::Starting => NodeState::NotStarted,
+            Stage::Ending(_) => NodeState::Ending,
+            Stage::Ended(status) => NodeState::Ended(status),
+            Stage::Running => {
+                let processes = self.shared.processes(known, leader);
+                if processes.is_empty() {
+                    NodeState::Ending
+                } else if processes.iter().all(process::is_still) {
+                    NodeState::Stopped
+                } else {
+                    NodeState::Running
+                }
+            }
+        })
+    }
+
+    /// Whether the node has started and not ended yet. Cheap, unlike [`Self::state`], which reads the process table.
+    pub fn is_started(&self, node: &str) -> bool {
+        let known = self.shared.nodes.get(node);
+        known.is_some_and(|known| matches!(known.lock().stage, Stage::Running | Stage::Ending(_)))
+    }
+
+    /// Whether the node will do nothing for `within` unless it receives a message: none of its threads is running,
+    /// runnable, waiting for a disk, or sleeping with a timeout below `within`. Timeouts are visible on Linux only.
+    pub fn is_idle(&self, node: &str, within: Duration) -> bool {
+        let processes = self.processes(node);
+        // A node that has ended is not idle, although none of its threads is busy.
+        !processes.is_empty()
+            && !processes.iter().any(process::is_busy)
+            && self.longest_sleep(node, within).is_none()
+    }
+
+    /// Those of `nodes` of which a thread is running, runnable or waiting for a disk. Reads the process table once.
+    pub fn busy(&self, nodes: &[String]) -> Vec<String> {
+        let table = process::table();
+        let is_busy = |node: &&String| {
+            let own = process::descendants(&table, self.pid(node).map(u32::cast_signed));
+            table.iter().filter(|process| own.contains(&process.pid)).any(process::is_busy)
+        };
+        nodes.iter().filter(is_busy).cloned().collect()
+    }
+
+    /// Waits until the node is in `state` or the deadline has passed; returns whether it is. Confirms the
+    /// effect of a signal, which is delayed.
+    pub fn wait_state(&self, node: &str, state: NodeState, deadline: Instant) -> bool {
+        loop {
+            if self.state(node) == Some(state) {
+                return true;
+            }
+            if Instant::now() >= deadline {
+                return false;
+            }
+            std::thread::sleep(STATE_POLL);
+        }
+    }
+
+    /// The node's living processes according to the process table. Empty if it is not running.
+    pub fn processes(&self, node: &str) -> Vec<super::Process> {
+        let Some(known) = self.shared.nodes.get(node) else { return Vec::new() };
+        let (stage, leader) = {
+            let life = known.lock();
+            (life.stage, life.pid)
+        };
+        match stage {
+            Stage::Running | Stage::Ending(_) => self.shared.processes(known, leader),
+            Stage::Never | Stage::Starting | Stage::Ended(_) => Vec::new(),
+        }
+    }
+
+    /// Ids of the node's living processes, without the helper processes of its sandbox (see [`crate::sandbox`]).
+    pub fn program_pids(&self, node: &str) -> Vec<u32> {
+        let mut processes = self.processes(node);
+        let Some(known) = self.shared.nodes.get(node).filter(|node| node.spec.jail.is_alone()) else {
+            return processes.into_iter().map(|process| process.pid.cast_unsigned()).collect();
+        };
+        // The keeper is the group leader, and the sandbox's init is its only child.
+        let keeper = known.lock().pid;
+        processes.retain(|process| process.pid != keeper && process.parent != keeper);
+        processes.into_iter().map(|process| process.pid.cast_unsigned()).collect()
+    }
+
+    /// The main process of the node's current or last life.
+    pub fn pid(&self, node: &str) -> Option<u32> {
+        Some(self.shared.nodes.get(node)?.lock().pid.cast_unsigned())
+    }
+
+    /// What the kernel has refused the node so far because of its limits.
+    pub fn refusals(&self, node: &str) -> crate::sandbox::Refusals {
+        crate::sandbox::refusals(self.shared.warden.cast_unsigned(), node)
+    }
+
+    /// The node's own directories, to which it may write.
+    pub fn directories(&self, node: &str) -> Option<Vec<PathBuf>> {
+        let NodeSpec { cwd, jail, .. } = &self.shared.nodes.get(node)?.spec;
+        Some(if jail.own.is_empty() { vec![cwd.clone()] } else { jail.own.clone() })
+    }
+
+    /// The ids of the node's living processes.
+    pub fn pids(&self, node: &str) -> Vec<u32> {
+        self.processes(node).into_iter().map(|process| process.pid.cast_unsigned()).collect()
+    }
+
+    /// How long the threads of the node have been waiting for a CPU in its current life. Includes the warden for a
+    /// guarded node, which waits for the warden's answers. `None`: threads of the harness, which forwards all messages
+    /// between nodes.
+    pub fn cpu_waits(&self, node: Option<&str>) -> CpuWaits {
+        let Some(node) = node else {
+            return CpuWaits::of([std::process::id().cast_signed()]);
+        };
+        let leader =
+            self.shared.nodes.get(node).map(|known| known.lock().pid).filter(|_| self.is_started(node));
+        let processes = leader.into_iter().chain(leader.map(stray::list_descendants).into_iter().flatten());
+        let warden = leader.filter(|_| self.is_guarded(node)).map(|_| self.shared.warden);
+        CpuWaits::of(processes.chain(warden))
+    }
+
+    /// The longest timeout with which a thread of the node is sleeping, among those up to `longest`. `None`:
+    /// no thread sleeps with such a timeout, or the system is not Linux.
+    pub fn longest_sleep(&self, node: &str, longest: Duration) -> Option<Duration> {
+        let sleeps = self.program_pids(node).into_iter();
+        sleeps.filter_map(|pid| sleepers::longest_sleep(pid.cast_signed(), longest)).max()
+    }
+
+    /// Waits until the node's current life and all processes it left behind have ended. `None`: it is still
+    /// running at the deadline, or was never started.
+    pub fn wait_exit(&self, node: &str, deadline: Instant) -> Option<ExitStatus> {
+        let known = self.shared.nodes.get(node)?;
+        let life = known.wait_until(deadline, |life| matches!(life.stage, Stage::Ended(_) | Stage::Never));
+        match life.stage {
+            Stage::Ended(status) => Some(status),
+            _ => None,
+        }
+    }
+
+    /// Whether the node's binds and connects are intercepted by the warden in its current or last life:
+    /// wildcard binds are narrowed to loopback, and connections and datagrams that bypass the links are
+    /// reported as [`NodeEvent::BypassesLink`].
+    pub fn is_guarded(&self, node: &str) -> bool {
+        self.shared.nodes.get(node).is_some_and(|node| node.lock().guard)
+    }
+
+    /// Whether the node is waiting for its standard input. Visible on Linux only.
+    pub fn reads_input(&self, node: &str) -> bool {
+        self.processes(node).iter().any(|process| sleepers::reads_input(process.pid))
+    }
+
+    /// The words of the node's command.
+    pub fn argv(&self, node: &str) -> &[String] {
+        self.shared.nodes.get(node).map_or(&[], |node| &node.spec.argv)
+    }
+
+    /// The node's last `count` lines of output, oldest first, truncated and without control characters; at
+    /// most [`RING_LINES`](super::RING_LINES).
+    pub fn log_tail(&self, node: &str, count: usize) -> Vec<String> {
+        self.shared.nodes.get(node).map(|node| node.log.tail(count)).unwrap_or_default()
+    }
+
+    /// The node's recent lines whose number is at least `number`, with the remarks of the harness.
+    pub fn log_since(&self, node: &str, number: u64) -> Vec<super::LogLine> {
+        self.shared.nodes.get(node).map(|node| node.log.since(number)).unwrap_or_default()
+    }
+
+    /// Searches all that the node prints from now on.
+    pub fn forbid_in_log(&self, node: &str, forbidden: Forbidden) {
+        if let Some(node) = self.shared.nodes.get(node) {
+            node.log.forbid(forbidden);
+        }
+    }
+
+    /// The amount of output of the node.
+    pub fn log_stats(&self, node: &str) -> LogStats {
+        self.shared.nodes.get(node).map(|node| node.log.stats()).unwrap_or_default()
+    }
+
+    /// Kills all processes of the run and verifies that none is left, within about 2 s. Further calls do nothing.
+    ///
+    /// # Errors
+    /// [`ClusterError::Survivors`] if a process cannot be killed.
+    pub fn shutdown(&self) -> Result<(), ClusterError> {
+        let mut warden = self.warden.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(mut child) = warden.take() else { return Ok(()) };
+        let deadline = Instant::now() + SHUTDOWN_LIMIT;
+        self.shared.closing.store(true, Ordering::Release);
+        for node in self.shared.nodes.values() {
+            let life = node.lock();
+            if life.stage == Stage::Running {
+                let _ = killpg(nix::unistd::Pid::from_raw(life.pid), Signal::SIGKILL);
+            }
+        }
+        // To the warden, the end of the stream is the end of the run.
+        let requests = self.shared.requests.lock().unwrap_or_else(PoisonError::into_inner);
+        let _ = requests.shutdown(std::net::Shutdown::Write);
+        drop(requests);
+        while matches!(process::peek_end(self.shared.warden), Ok(None)) {
+            if Instant::now() >= deadline {
+                life::send(self.shared.warden, Signal::SIGKILL);
+                break;
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        let survivors = self.shared.sweep(deadline.max(Instant::now() + Duration::from_millis(100)));
+        if let Some(watcher) = self.watcher.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            let _ = watcher.join();
+        }
+        // Reaped only now, as the warden's pid was in use until here and could be reused afterwards.
+        let _ = child.wait();
+        self.shared.nodes.values().for_each(finish);
+        if survivors.is_empty() {
+            return Ok(());
+        }
+        Err(ClusterError::Survivors { pids: survivors.into_iter().map(Pid::cast_unsigned).collect() })
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        // Survivors cannot be reported here; the warden and the kernel clean up as far as possible.
+        let _ = self.shutdown();
+    }
+}
+
+/// Kills the warden if launching the [`Cluster`] fails.
+struct Starting(Option<Child>);
+
+impl Starting {
+    fn pid(&self) -> Pid {
+        self.0.as_ref().map_or(0, |child| child.id().cast_signed())
+    }
+}
+
+impl Drop for Starting {
+    fn drop(&mut self) {
+        if let Some(child) = &mut self.0 {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+/// Whether the purpose of a signal is to end a node.
+fn ends(signal: Signal) -> bool {
+    matches!(signal, Signal::SIGKILL | Signal::SIGTERM)
+}
+
+fn prepare(
+    specs: Vec<NodeSpec>,
+    epoch: Instant,
+    events: &Sender<NodeEvent>,
+) -> Result<BTreeMap<String, NodeProcess>, ClusterError> {
+    let mut nodes = BTreeMap::new();
+    for spec in specs {
+        let id = spec.id.clone();
+        let failed = |path: &std::path::Path| {
+            let (node, path) = (id.clone(), path.to_owned());
+            move |error| ClusterError::Create { node, path, error }
+        };
+        std::fs::create_dir_all(&spec.cwd).map_err(failed(&spec.cwd))?;
+        let log = Log::create(&spec.log_path, spec.log_limit_bytes, epoch).map_err(failed(&spec.log_path))?;
+        let (node, events) = (id.clone(), events.clone());
+        // Sending fails only if there is no receiver any more.
+        let log = log
+            .with_listener(move |error| drop(events.send(NodeEvent::Logged { node: node.clone(), error })));
+        if nodes.insert(id.clone(), NodeProcess::new(spec, log)).is_some() {
+            return Err(ClusterError::DuplicateNode(id));
+        }
+    }
+    Ok(nodes)
+}
+
+/// Completes the log of a node that ran until the end of the run.
+fn finish(node: &NodeProcess) {
+    let drain = node.lock().drain.take();
+    if let Some(drain) = drain {
+        drain.wait(Duration::from_millis(300));
+    }
+    let ran = node.update(|life| {
+        let ran = !matches!(life.stage, Stage::Never | Stage::Ended(_));
+        if ran {
+            life.stage = Stage::Ended(ExitStatus { code: None, signal: Some(Signal::SIGKILL as i32) });
+        }
+        ran
+    });
+    if ran {
+        node.log.remark("ended with the run");
+    }
+    node.log.close_off();
+}
+
+/// Unique on this machine whatever the caller names the run, as processes are killed by this mark.
+fn unique_mark(run_id: &str) -> String {
+    static LAUNCHES: AtomicU64 = AtomicU64::new(0);
+    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    let number = LAUNCHES.fetch_add(1, Ordering::Relaxed);
+    // Environment variables cannot contain NUL.
+    let name = run_id.replace('\0', "");
+    format!("{name}.{}.{number}.{:x}", std::process::id(), now.as_nanos())
+}
+
+fn environment(spec: &NodeSpec, mark: &str, has_terminal: bool) -> Vec<(String, String)> {
+    let mut env = spec.env.clone();
+    // At a terminal Python writes whole lines. Unbuffered, it would write each argument of `print` by itself, and the lines
+    // of several threads would run together. Empty means unset.
+    if has_terminal {
+        env.entry(UNBUFFERED.into()).or_default();
+    } else if std::env::var_os(UNBUFFERED).is_none() {
+        env.entry(UNBUFFERED.into()).or_insert_with(|| "1".into());
+    }
+    env.insert(RUN_VARIABLE.into(), mark.into());
+    env.insert(NODE_VARIABLE.into(), spec.id.clone());
+    env.into_iter().collect()
+}
+
+fn start_warden(launch: &Launch) -> io::Result<(Child, UnixStream)> {
+    let (own, its) = UnixStream::pair()?;
+    let program = match &launch.program {
+        Some(program) => program.clone(),
+        // The executable of this process, even if the file has been replaced since.
+        None if cfg!(target_os = "linux") => "/proc/self/exe".into(),
+        None => std::env::current_exe()?,
+    };
+    let mut command = Command::new(program);
+    // Renamed, so that `pkill harness` does not kill it.
+    command.arg0("warden").arg("warden").current_dir("/");
+    command.env_remove(RUN_VARIABLE).env_remove(NODE_VARIABLE);
+    command.stdin(Stdio::from(OwnedFd::from(its))).stdout(Stdio::null()).stderr(Stdio::inherit());
+    // SAFETY: between fork and exec only setsid(2), signal(2), getrlimit(2) and setrlimit(2) are called,
+    // which are all async-signal-safe.
+    unsafe {
+        command.pre_exec(|| {
+            nix::unistd::setsid()?;
+            files::restore()?;
+            for ignored in warden::IGNORED {
+                signal(ignored, SigHandler::SigIgn)?;
+            }
+            Ok(())
+        });
+    }
+    Ok((command.spawn()?, own))
+}

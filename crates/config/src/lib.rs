@@ -1,0 +1,28 @@
+//! Decoding TOML with the position of every mistake.
+//!
+//! serde loses spans at internally tagged, flattened and untagged enums. So a document is a tree of [`Node`]s, each
+//! with its [`Origin`] (a range of the file, or of a flag such as `--set`). It is decoded manually with [`Section`]
+//! and [`Field`], which collect all [`Problem`]s instead of stopping at the first.
+//!
+//! Where a file of `workloads/` is missing, a [built-in](built_in) one is read instead.
+//!
+//! This crate is internal to the harness: its items may change in any version.
+
+pub mod built_in;
+mod depth;
+mod node;
+mod problem;
+mod read;
+mod reader;
+mod set;
+mod text;
+pub mod units;
+mod words;
+
+pub use node::{Entry, Node, Origin, Table, Val};
+pub use problem::{Problem, Problems, Source};
+pub use read::{MAX_FILE_BYTES, parse, read, read_as};
+pub use reader::{Field, Key, Section, Sink, document_schema, key, table_schema};
+pub use set::{set, split_assignment, unset};
+pub use text::decode_text;
+pub use words::{did_you_mean, list, nearest};

@@ -1,0 +1,221 @@
+//! Listening addresses of links: the addresses a node is given for its peers.
+
+use std::collections::HashSet;
+use std::io::{self, ErrorKind};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use socket2::{Domain, Protocol, Socket, Type};
+
+use super::error::NetworkError;
+use super::sockets::Sockets;
+use super::udp;
+use crate::machine::{Machine, Namespace, Site};
+use histories::seed::Rng;
+
+/// A node of the network. It listens on 127.0.0.1 or ::1.
+#[derive(Clone, Debug)]
+pub struct Endpoint {
+    /// The node's id.
+    pub id: String,
+    /// Its real ports. Each gets links. None, unless there is a router: it stands for the clients, whose traffic is neither listed nor searched.
+    pub ports: Vec<u16>,
+}
+
+/// How links are distinguished.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Addressing {
+    /// Each link has its own address, 127.x.y.z, with the peer's real port number, so nodes can recognise
+    /// each other by port. Needs all of 127.0.0.0/8 on the loopback interface: Linux only.
+    Loopback,
+    /// Each link has its own port on 127.0.0.1.
+    Ports,
+}
+
+impl Default for Addressing {
+    /// `Loopback` where the system supports it.
+    fn default() -> Self {
+        if cfg!(target_os = "linux") { Self::Loopback } else { Self::Ports }
+    }
+}
+
+/// The address at which `from` reaches `port` of `to`.
+pub(super) struct LinkAddress {
+    pub from: usize,
+    pub to: usize,
+    pub port: u16,
+    pub site: Site,
+    /// Reserves the port (`Addressing::Ports` only) while connections are refused.
+    pub reserved: Option<Socket>,
+    /// Receives datagrams at the same address (`Addressing::Ports` only).
+    pub datagrams: Option<Socket>,
+}
+
+/// Attempts to draw a free address range before giving up.
+const DRAWS: u32 = 16;
+
+/// One address per port and ordered pair of nodes; with machines, up to two.
+pub(super) fn addresses(
+    endpoints: &[Endpoint],
+    addressing: Addressing,
+    machines: Option<&[Machine]>,
+) -> Result<Vec<LinkAddress>, NetworkError> {
+    if let Some(machines) = machines {
+        return Ok(at_machines(endpoints, machines));
+    }
+    // Not seeded by the run: two runs with the same seed may be in progress.
+    let nanos = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);
+    let mut rng = Rng::new(nanos ^ u64::from(std::process::id()) << 40, "addresses");
+    let mut draw = 1;
+    loop {
+        match try_addresses(endpoints, addressing, &mut rng) {
+            Err(NetworkError::NoAddress { .. }) if draw < DRAWS => draw += 1,
+            settled => return settled,
+        }
+    }
+}
+
+/// Each peer has its own address. A port that only one peer has, and not the node itself, is also served on the node's
+/// loopback, where programs written to run side by side look for it.
+fn at_machines(endpoints: &[Endpoint], machines: &[Machine]) -> Vec<LinkAddress> {
+    let mut addresses = Vec::new();
+    for (from, machine) in machines.iter().enumerate() {
+        for (to, (peer, its)) in endpoints.iter().zip(machines).enumerate().filter(|(to, _)| *to != from) {
+            let mut add = |port, network: &Namespace, ip| {
+                let site = Site { network: network.clone(), address: SocketAddr::from((ip, port)) };
+                addresses.push(LinkAddress { from, to, port, site, reserved: None, datagrams: None });
+            };
+            for port in &peer.ports {
+                add(*port, &machine.around, its.address);
+            }
+            let is_only_there =
+                |port: &&u16| endpoints.iter().filter(|other| other.ports.contains(port)).count() == 1;
+            for port in peer.ports.iter().filter(is_only_there) {
+                add(*port, &machine.inside, Ipv4Addr::LOCALHOST);
+            }
+        }
+    }
+    addresses
+}
+
+fn try_addresses(
+    endpoints: &[Endpoint],
+    addressing: Addressing,
+    rng: &mut Rng,
+) -> Result<Vec<LinkAddress>, NetworkError> {
+    // 127.0 and 127.1 are in use by others (127.0.0.53, 127.0.1.1 …).
+    let (x, first_y) = (rng.between(16, 250) as u8, rng.below(256) as u8);
+    let mut addresses = Vec::new();
+    let mut number = 0_u32;
+    for (from, opener) in endpoints.iter().enumerate() {
+        for (to, peer) in endpoints.iter().enumerate().filter(|(to, _)| *to != from) {
+            let ip = match addressing {
+                Addressing::Ports => Ipv4Addr::LOCALHOST,
+                Addressing::Loopback => {
+                    let y = first_y.wrapping_add((number / 254) as u8);
+                    Ipv4Addr::new(127, x, y, 1 + (number % 254) as u8)
+                }
+            };
+            number += 1;
+            // Keeps the distance between a peer's ports: nodes may compute one port from another.
+            let mut shift: Option<i32> = None;
+            for &port in &peer.ports {
+                let shifted = shift.and_then(|shift| u16::try_from(i32::from(port) + shift).ok());
+                let number = if addressing == Addressing::Ports { shifted.unwrap_or(0) } else { port };
+                let wanted = SocketAddr::from((ip, number));
+                let refused = |error| NetworkError::NoAddress {
+                    from: opener.id.clone(),
+                    to: peer.id.clone(),
+                    address: wanted,
+                    error,
+                };
+                let (address, reserved, datagrams) = match bound(&wanted.into()) {
+                    Ok(socket) if addressing == Addressing::Ports => {
+                        let address = socket.local_addr().map_err(refused)?.as_socket().unwrap_or(wanted);
+                        // The same port may be taken for UDP; then try another draw.
+                        (address, Some(socket), Some(udp::bound(&address.into()).map_err(refused)?))
+                    }
+                    Ok(_) => (wanted, None, None),
+                    // Another address would not help: reported as `Trouble` when the link starts to listen.
+                    Err(error) if error.kind() == ErrorKind::AddrInUse && wildcard(port) => {
+                        (wanted, None, None)
+                    }
+                    Err(error) => return Err(refused(error)),
+                };
+                shift.get_or_insert(i32::from(address.port()) - i32::from(port));
+                addresses.push(LinkAddress { from, to, port, site: address.into(), reserved, datagrams });
+            }
+        }
+    }
+    Ok(addresses)
+}
+
+/// Creates a TCP socket bound to `site` that does not listen yet.
+pub(super) fn bound(site: &Site) -> io::Result<Socket> {
+    let (domain, protocol) = (Domain::for_address(site.address), Some(Protocol::TCP));
+    let socket = site.network.run(|| Socket::new(domain, Type::STREAM, protocol))?;
+    socket.set_reuse_address(true)?;
+    // Accepted sockets inherit these.
+    socket.set_tcp_nodelay(true)?;
+    socket.set_nonblocking(true)?;
+    socket.bind(&site.address.into())?;
+    Ok(socket)
+}
+
+fn wildcard(port: u16) -> bool {
+    Sockets::default().listening(port, None).is_some_and(|listening| listening.wildcard)
+}
+
+/// Errors: duplicate ids, or duplicate ports among nodes that share their addresses.
+pub(super) fn validate(endpoints: &[Endpoint], shared: bool) -> Result<(), NetworkError> {
+    let mut ids = HashSet::new();
+    for endpoint in endpoints {
+        if !ids.insert(&endpoint.id) {
+            return Err(NetworkError::SameId(endpoint.id.clone()));
+        }
+    }
+    for (at, second) in endpoints.iter().enumerate() {
+        for (other, first) in endpoints[..=at].iter().enumerate() {
+            for (number, port) in second.ports.iter().enumerate() {
+                let earlier = match other == at {
+                    true => &first.ports[..number],
+                    false if shared => &first.ports[..],
+                    false => &[],
+                };
+                if earlier.contains(port) {
+                    let (first, second) = (first.id.clone(), second.id.clone());
+                    return Err(NetworkError::SamePort { first, second, port: *port });
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rebind::once_free;
+
+    #[test]
+    fn once_free_waits_for_an_address_that_is_released() {
+        let held = udp::bound(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).unwrap();
+        let address = held.local_addr().unwrap().as_socket().unwrap();
+        assert_eq!(udp::bound(&address.into()).unwrap_err().kind(), ErrorKind::AddrInUse);
+        let held = std::cell::Cell::new(Some(held));
+        let bind = || {
+            let bound = udp::bound(&address.into());
+            // Released after the first refusal.
+            drop(held.take());
+            bound
+        };
+        once_free(bind).unwrap();
+    }
+
+    #[test]
+    fn once_free_fails_for_an_address_that_stays_in_use() {
+        let held = udp::bound(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).unwrap();
+        let address = held.local_addr().unwrap().as_socket().unwrap();
+        assert_eq!(once_free(|| udp::bound(&address.into())).unwrap_err().kind(), ErrorKind::AddrInUse);
+    }
+}

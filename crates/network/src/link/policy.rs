@@ -1,0 +1,198 @@
+//! Policy of a directed link: what happens to the bytes and datagrams that flow over it.
+
+use std::time::{Duration, Instant};
+
+/// Upper limit of delays, to avoid overflowing `Instant`.
+const FOR_EVER: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// One impairment of a directed link. Impairments of overlapping faults compose: delays and jitters add up, the
+/// lowest rate wins, any cut cuts, and shares apply independently. Shares are of datagrams, from 0 to 1.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Impairment {
+    /// Bytes are silently held, datagrams are lost.
+    Cut,
+    /// Open connections are reset when it begins, new ones while it is in force.
+    Reset,
+    /// Each chunk or datagram arrives `by` later, plus up to `jitter`. Chunks stay in order; datagrams may not.
+    Delay {
+        /// Fixed part.
+        by: Duration,
+        /// Random part, uniform from 0.
+        jitter: Duration,
+    },
+    /// Limits the bytes per second.
+    Throttle {
+        /// Bytes per second, at least 1.
+        rate: u64,
+    },
+    /// This share of the datagrams is lost.
+    Drop { share: f64 },
+    /// This share of the datagrams is delivered twice.
+    Duplicate { share: f64 },
+    /// This share of the datagrams is held back until some later ones have overtaken it, for at most `within`.
+    Reorder {
+        share: f64,
+        /// Maximum time a datagram waits to be overtaken.
+        within: Duration,
+    },
+    /// This share of the datagrams is delivered with flipped bits.
+    Corrupt { share: f64 },
+}
+
+/// The complete policy of one directed link: the fold of all [`Impairment`]s in force on it.
+///
+/// It applies to a direction of *data flow*: requests from A to B obey (A, B) and the responses obey (B, A),
+/// whoever opened the connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct LinkPolicy {
+    /// Bytes are silently held, and delivered in order when the cut is lifted. Datagrams are lost, including
+    /// those in transit.
+    pub cut: bool,
+    /// Open connections are reset when it begins, new ones while it lasts. Datagrams are not affected.
+    pub reset: bool,
+    /// Latency added to all data.
+    pub delay: Duration,
+    /// Added on top, uniform from zero to this. Never reorders bytes; can reorder datagrams.
+    pub jitter: Duration,
+    /// Maximum bytes per second over all connections of the link together; zero counts as 1.
+    pub rate: Option<u64>,
+    /// Faults that affect only datagrams.
+    pub datagram_faults: DatagramFaults,
+}
+
+/// Faults of datagrams, each with a probability from 0 to 1. Streams are not affected: TCP would retransmit
+/// lost segments and discard corrupted ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct DatagramFaults {
+    /// Lost.
+    pub drop: f64,
+    /// Delivered twice.
+    pub duplicate: f64,
+    /// Held back until later ones have overtaken it.
+    pub reorder: f64,
+    /// Maximum time a datagram waits to be overtaken.
+    pub reorder_within: Duration,
+    /// Delivered with flipped bits. A real network's checksum catches nearly all of these; the rest reach the receiver.
+    pub corrupt: f64,
+}
+
+impl DatagramFaults {
+    /// No faults.
+    pub const NONE: Self =
+        Self { drop: 0.0, duplicate: 0.0, reorder: 0.0, reorder_within: Duration::ZERO, corrupt: 0.0 };
+}
+
+/// The probability that at least one of two independent faults occurs.
+fn either(one: f64, other: f64) -> f64 {
+    1.0 - (1.0 - one) * (1.0 - other)
+}
+
+impl LinkPolicy {
+    /// The policy of overlapping faults: delays and jitters add up, the lowest rate wins, any cut cuts, any
+    /// reset resets, and datagram faults occur independently.
+    pub fn compose(impairments: &[Impairment]) -> Self {
+        let mut policy = Self::default();
+        for impairment in impairments {
+            match *impairment {
+                Impairment::Cut => policy.cut = true,
+                Impairment::Reset => policy.reset = true,
+                Impairment::Delay { by, jitter } => {
+                    policy.delay = policy.delay.saturating_add(by);
+                    policy.jitter = policy.jitter.saturating_add(jitter);
+                }
+                Impairment::Throttle { rate } => {
+                    policy.rate = Some(policy.rate.map_or(rate, |lowest| lowest.min(rate)));
+                }
+                Impairment::Drop { share } => {
+                    policy.datagram_faults.drop = either(policy.datagram_faults.drop, share)
+                }
+                Impairment::Duplicate { share } => {
+                    policy.datagram_faults.duplicate = either(policy.datagram_faults.duplicate, share);
+                }
+                Impairment::Reorder { share, within } => {
+                    policy.datagram_faults.reorder = either(policy.datagram_faults.reorder, share);
+                    policy.datagram_faults.reorder_within = policy.datagram_faults.reorder_within.max(within);
+                }
+                Impairment::Corrupt { share } => {
+                    policy.datagram_faults.corrupt = either(policy.datagram_faults.corrupt, share)
+                }
+            }
+        }
+        policy
+    }
+
+    /// Whether this is equivalent to no policy.
+    pub fn is_plain(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether bytes pass unaffected, regardless of datagram faults.
+    pub(crate) fn is_plain_for_bytes(&self) -> bool {
+        Self { datagram_faults: DatagramFaults::NONE, ..*self }.is_plain()
+    }
+
+    /// Arrival time of data that left at `sent`, given its jitter.
+    pub(crate) fn arrival(&self, sent: Instant, jitter: Duration) -> Instant {
+        sent + self.delay.saturating_add(jitter).min(FOR_EVER)
+    }
+
+    /// Arrival time of data already in transit under this policy: a shorter delay applies to it, a longer one does not.
+    pub(crate) fn reschedule(&self, sent: Instant, due: Option<Instant>) -> Option<Instant> {
+        due.map(|due| due.min(self.arrival(sent, self.jitter)))
+    }
+
+    pub(crate) fn has_delay(&self) -> bool {
+        !self.delay.is_zero() || !self.jitter.is_zero()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overlapping_impairments_compose() {
+        let ms = Duration::from_millis;
+        let both = LinkPolicy::compose(&[
+            Impairment::Delay { by: ms(5), jitter: ms(1) },
+            Impairment::Throttle { rate: 900 },
+            Impairment::Delay { by: ms(20), jitter: ms(0) },
+            Impairment::Throttle { rate: 1000 },
+            Impairment::Cut,
+            Impairment::Cut,
+        ]);
+        let expected = LinkPolicy {
+            cut: true,
+            reset: false,
+            delay: ms(25),
+            jitter: ms(1),
+            rate: Some(900),
+            datagram_faults: DatagramFaults::NONE,
+        };
+        assert_eq!(both, expected);
+        assert!(LinkPolicy::compose(&[Impairment::Reset]).reset);
+        assert!(LinkPolicy::compose(&[]).is_plain());
+    }
+
+    #[test]
+    fn datagram_fault_probabilities_combine_independently() {
+        let ms = Duration::from_millis;
+        let policy = LinkPolicy::compose(&[
+            Impairment::Drop { share: 0.5 },
+            Impairment::Reorder { share: 0.25, within: ms(9) },
+            Impairment::Drop { share: 0.5 },
+            Impairment::Reorder { share: 1.0, within: ms(4) },
+            Impairment::Corrupt { share: 0.25 },
+        ]);
+        let expected =
+            DatagramFaults { drop: 0.75, duplicate: 0.0, reorder: 1.0, reorder_within: ms(9), corrupt: 0.25 };
+        assert_eq!(policy.datagram_faults, expected);
+        assert!(!policy.is_plain());
+    }
+
+    #[test]
+    fn an_infinite_delay_does_not_overflow() {
+        let forever = Impairment::Delay { by: Duration::MAX, jitter: Duration::MAX };
+        assert_eq!(LinkPolicy::compose(&[forever, forever]).delay, Duration::MAX);
+    }
+}

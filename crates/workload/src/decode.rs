@@ -1,0 +1,512 @@
+//! Decodes and validates a workload file. Collects all errors.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, Hasher};
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+
+use super::render::{bases, check_command, example_facts, harness_word, render_with};
+use super::sections::{client, cluster, load, maelstrom, program};
+use super::{ClusterSpec, Overrides, Workload, WorkloadErrors, resolved, sections, vars};
+use crate::fault::roles::Role;
+use crate::fault::when::When;
+use crate::fault::{chaos, schedule};
+use checks::{CHECKS, CheckMode, Need};
+use clients::load::{LoadSpec, Route};
+use config::{
+    self, Entry, Field, Key, Node, Origin, Problem, Section, Sink, Source, Table, Val, key, table_schema,
+};
+use histories::history::Harm;
+
+/// The keys of the document.
+pub(super) const KEYS: &[Key] = &[
+    key(
+        "name",
+        "the workload's name in reports and in the results folder (default: the file's name)",
+        sections::workload_name_schema,
+    ),
+    key("about", "a description in a sentence", sections::text_schema),
+    key(
+        "seed",
+        "the seed of all random choices: the same seed gives the same operations and faults (default: random; \
+         it is printed and recorded)",
+        || json!({ "type": "integer", "minimum": 0, "maximum": i64::MAX }),
+    ),
+    key(
+        "vars",
+        "variables for templates; `--var name=value` changes one, and `--node CMD` is short for `--var \
+         node=CMD`",
+        || {
+            json!({ "type": "object", "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" },
+                "additionalProperties": { "type": ["string", "number", "boolean"] } })
+        },
+    ),
+    key("cluster", "the nodes, how they are started, and what the system promises", || {
+        table_schema(cluster::KEYS, &["nodes", "command"])
+    }),
+    key(
+        "setup",
+        "steps performed once, in order, when all nodes are ready; each has either `run` or `request`",
+        sections::setup::schema,
+    ),
+    key("client", "how clients communicate with nodes", client::schema),
+    key(
+        "maelstrom",
+        "with `protocol = \"maelstrom\"`: the nodes' network, and the figures that they must reach",
+        || table_schema(maelstrom::KEYS, &[]),
+    ),
+    key("load", "what clients do", || table_schema(&load::KEYS, &[])).or("{}"),
+    key(
+        "request",
+        "single requests beside the load, recorded and checked like all others",
+        super::request::schema,
+    ),
+    key(
+        "fault",
+        "faults at fixed times; each has `at` and exactly one kind, such as `kill`",
+        schedule::schema,
+    ),
+    key(
+        "chaos",
+        "a schedule of random faults, drawn from the seed, in addition to those at fixed times; `harness \
+         validate --schedule --seed N` prints it",
+        || table_schema(chaos::KEYS, &[]),
+    ),
+    key(
+        "matrix",
+        "variables with a list of values each: the workload runs once per combination",
+        sections::matrix::schema,
+    ),
+    key(
+        "settle",
+        "how long the run waits for the replicas to agree once the load has ended and all faults are healed",
+        || table_schema(sections::SETTLE, &[]),
+    )
+    .or("{}"),
+    key(
+        "checks",
+        "the checks to run, each with its mode: `required`, `optional`, `reported` or `expected-to-fail`",
+        || {
+            let mut table = table_schema(&sections::CHECKS, &[]);
+            table["minProperties"] = json!(1);
+            table
+        },
+    ),
+];
+
+/// Keys that a document must have.
+pub(super) const REQUIRED: &[&str] = &["cluster", "client", "checks"];
+
+pub(super) fn decode_changed(
+    (source, mut root): (Source, Table),
+    path: &Path,
+    overrides: &Overrides,
+) -> Result<Workload, WorkloadErrors> {
+    let mut problems = Vec::new();
+    for path in &overrides.unsets {
+        problems.extend(config::unset(&mut root, path).err());
+    }
+    let before = ids(&root);
+    for set in &overrides.sets {
+        problems.extend(config::set(&mut root, set).err());
+    }
+    let now = ids(&root);
+    if let Some(fault) = root.get_mut("fault").filter(|_| !now.is_empty()) {
+        rename(fault, &before, &now);
+    }
+    if let Some(Node { val: Val::List(requests), .. }) = root.get_mut("request").filter(|_| !now.is_empty()) {
+        for request in requests {
+            let Val::Table(request) = &mut request.val else { continue };
+            request.get_mut("node").into_iter().for_each(|node| rename(node, &before, &now));
+        }
+    }
+    sections::matrix::choose(&mut root, overrides);
+    vars::override_vars(&mut root, overrides, &mut problems);
+    root.fill(KEYS);
+    let protocol = root.table("client").and_then(|client| client.get("protocol"));
+    if protocol.is_some_and(|entry| client::is_maelstrom(&entry.node.val)) {
+        root.fill(&[key("maelstrom", "", sections::text_schema).or("{}")]);
+        root.table_mut("client").into_iter().for_each(|client| client.fill(maelstrom::CLIENT_DEFAULTS));
+    }
+    for (table, keys) in [
+        ("cluster", cluster::KEYS),
+        ("client", client::KEYS),
+        ("load", &load::KEYS[..]),
+        ("maelstrom", maelstrom::KEYS),
+        ("chaos", chaos::KEYS),
+        ("settle", sections::SETTLE),
+    ] {
+        root.table_mut(table).into_iter().for_each(|table| table.fill(keys));
+    }
+    if let Some(limits) = root.table_mut("cluster").and_then(|cluster| cluster.table_mut("limits")) {
+        limits.fill(cluster::LIMITS);
+    }
+    decode(&source, &root, problems, path, overrides).map_err(|mut errors| {
+        explain_fewer_nodes(&mut errors.list, &before, &now);
+        errors
+    })
+}
+
+/// Explains duplicate nodes in faults, if [`rename`] mapped several ids to one.
+fn explain_fewer_nodes(problems: &mut [Problem], before: &[String], now: &[String]) {
+    let beyond =
+        before.iter().enumerate().skip(now.len()).filter(|(_, id)| !now.is_empty() && !now.contains(id));
+    for (place, id) in beyond {
+        let new = &now[place % now.len()];
+        let names_it = |title: &str| title.split([' ', '"']).any(|word| word == new);
+        for problem in
+            problems.iter_mut().filter(|problem| problem.help.is_none() && names_it(&problem.title))
+        {
+            let (had, has) = (before.len(), now.len());
+            problem.help = Some(format!(
+                "the workload is made for {had} nodes; with {has}, {new} also takes the place of {id}"
+            ));
+        }
+    }
+}
+
+fn ids(root: &Table) -> Vec<String> {
+    let nodes = root.table("cluster").and_then(|cluster| cluster.get("nodes"));
+    let Some(Val::List(nodes)) = nodes.map(|entry| &entry.node.val) else { return Vec::new() };
+    nodes.iter().filter_map(|node| vars::text_of(&node.val)).collect()
+}
+
+/// Replaces ids missing from `now` by the id at the same index, wrapping around if there are fewer nodes.
+fn rename(node: &mut Node, before: &[String], now: &[String]) {
+    match &mut node.val {
+        Val::Text(text) if !now.contains(text) => {
+            if let Some(place) = before.iter().position(|id| id == text) {
+                text.clone_from(&now[place % now.len()]);
+            }
+        }
+        Val::List(items) => items.iter_mut().for_each(|item| rename(item, before, now)),
+        Val::Table(table) => table.entries.iter_mut().for_each(|entry| rename(&mut entry.node, before, now)),
+        _ => {}
+    }
+}
+
+/// Decodes a document. `problems`: errors of the overrides.
+fn decode(
+    source: &Source,
+    root: &Table,
+    problems: Vec<Problem>,
+    path: &Path,
+    overrides: &Overrides,
+) -> Result<Workload, WorkloadErrors> {
+    let sink = Sink::new(source);
+    for problem in problems {
+        sink.push(problem);
+    }
+    let workload = decode_all(root, path, overrides, &sink);
+    sink.finish(workload)
+}
+
+fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>) -> Option<Workload> {
+    let start = Origin::file(0..0);
+    let top = Section::open("", root, &start, KEYS, sink);
+    let workload_dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+
+    let name = name(&top, path, sink);
+    let about = top.field("about").and_then(|field| field.text()).unwrap_or_default();
+    let file_seed = top.field("seed").and_then(|field| field.whole(0..=i64::MAX as u64));
+    let vars = vars::decode(top.field("vars").as_ref(), &harness_word());
+
+    let cluster_section = section(&top, "cluster", cluster::KEYS, "nodes and command");
+    let nodes = cluster_section.as_ref().and_then(cluster::nodes);
+    let cluster = cluster_section.as_ref().and_then(|section| {
+        let spec = cluster::cluster(section, nodes.clone(), workload_dir, vars.as_ref())?;
+        check_templates(section, &spec, vars.as_ref()?, root, path);
+        Some(spec)
+    });
+    let setup = match top.field("setup").zip(cluster.as_ref()).zip(vars.as_ref()) {
+        Some(((field, cluster), vars)) => sections::setup::setup(&field, cluster, vars, path),
+        None => Some(Vec::new()),
+    };
+    let client_section = section(&top, "client", client::KEYS, "protocol = \"lab2\"");
+    let client =
+        client_section.as_ref().and_then(|section| client::client(section, vars.as_ref(), workload_dir));
+    let (mut client, protocol) = client.unzip();
+    let mut protocol = protocol.flatten();
+    let load_section = section(&top, "load", &load::KEYS, "");
+    let duration = load_section.as_ref().and_then(load::duration);
+    let mut load =
+        load_section.as_ref().and_then(|section| load::load(section, duration, protocol.as_deref()));
+    if let Some((field, client)) = top.field("maelstrom").zip(client.as_mut()) {
+        if client.protocol != clients::client::maelstrom::NAME {
+            field.fail(
+                "is for nodes that speak Maelstrom's protocol",
+                "expected protocol = \"maelstrom\" in [client]",
+            );
+        } else if let Some((of_load, load)) = load_section.as_ref().zip(load.as_ref()) {
+            let section = field.section("[maelstrom]", maelstrom::KEYS);
+            client.maelstrom = section.and_then(|section| maelstrom::maelstrom(&section, (of_load, load)));
+            protocol = client.program_protocol(load);
+            let ids = cluster_section.as_ref().and_then(|section| section.field("nodes")).zip(nodes.as_ref());
+            ids.into_iter().for_each(|(field, nodes)| maelstrom::check_ids(&field, nodes));
+        }
+    }
+    let command = client_section.as_ref().and_then(|section| section.field("command"));
+    if let (Some(command), Some(client), Some(cluster), Some(load)) = (&command, &mut client, &cluster, &load)
+    {
+        // A program is asked only for what the workload needs.
+        if cluster.leader.is_none() && needs_status(root, load) {
+            client.probe.get_or_insert(default_probe(root));
+        }
+        client.program.iter().for_each(|it| program::check(command, it, &cluster.nodes, load));
+        protocol = client.program_protocol(load);
+    }
+    let protocol = protocol.as_deref();
+    if let (Some(section), Some(load), Some(protocol)) = (&load_section, &load, protocol) {
+        load::check_subscribers(section, load, protocol);
+    }
+    if let (Some(load), Some(protocol), true) =
+        (&mut load, protocol, cluster.as_ref().is_some_and(|cluster| cluster.leader.is_some()))
+    {
+        // Other nodes refuse writes.
+        let writes = load.mix.iter().filter(|(name, _)| protocol.mutates(name));
+        for (name, _) in writes {
+            load.routes.entry(name.clone()).or_insert(Route::Leader);
+        }
+    }
+
+    let requests = match (top.field("request"), &nodes, protocol, duration) {
+        (Some(field), Some(nodes), Some(protocol), Some(duration)) => {
+            let style = load.as_ref().map(|load| load.style);
+            super::request::decode(&field, nodes, (protocol, style), duration)
+        }
+        _ => Some(Vec::new()),
+    };
+    let seed = overrides.seed.or(file_seed).unwrap_or_else(drawn_seed);
+    let mut faults = Vec::new();
+    let mut warnings = Vec::new();
+    let planned = top.field("fault").map(|field| schedule::decode(&field, nodes.as_deref(), duration));
+    let chaos = top.field("chaos").and_then(|field| chaos::decode(&field, nodes.as_deref(), duration));
+    if let (Some(nodes), Some(duration)) = (&nodes, duration) {
+        faults = schedule::expand(&planned.unwrap_or_default(), nodes, duration, seed);
+        // Before `[chaos]` is expanded, whose faults may overlap.
+        warnings = schedule::overlaps(&faults);
+        if let Some(chaos) = chaos {
+            chaos.expand(nodes, duration, seed, &mut faults);
+        }
+    }
+    if let (Some(field), Some(nodes), None) = (top.field("fault"), &nodes, &command)
+        && faults.iter().any(|fault| fault.cuts_clients(nodes))
+    {
+        field.fail(
+            "cuts off the clients, which have links only with a client program",
+            "expected a `client.command`, or no `clients = true`",
+        );
+    }
+    if let Some(file) =
+        client.as_ref().and(client_section).and_then(|section| section.field("protocol")?.text())
+        && let Some(name) = client::stand_in(file, workload_dir)
+    {
+        warnings.push(format!("there is no file {file} here; using the built-in protocol {name}"));
+    }
+    let has_size =
+        || Some(top.field("load")?.entries("a table")?.iter().any(|(entry, _)| entry.key == "size"));
+    if load.as_ref().is_some_and(|load| !load.kind.sends()) && has_size() == Some(true) {
+        warnings.push("`load.size` is the length of messages and has no effect here; that of values is `load.value-size`".into());
+    }
+    let mut matrix = match top.field("matrix") {
+        Some(field) => sections::matrix::matrix(&field, root),
+        None => Some(Vec::new()),
+    };
+    if let Some(axes) = &mut matrix {
+        axes.retain(|axis| overrides.cell.iter().all(|(name, _)| *name != axis.name));
+    }
+    let settle = section(&top, "settle", sections::SETTLE, "").and_then(|section| sections::settle(&section));
+    let checks =
+        section(&top, "checks", &sections::CHECKS, "convergence = \"required\"").and_then(|section| {
+            if let (Some(load), true) = (&load, protocol.is_some_and(|protocol| protocol.fails_over())) {
+                program::refuse_checks_of_nodes(&section, load);
+            }
+            let is_unsearched = cluster.as_ref().is_some_and(|cluster| cluster.forbid_in_log.is_empty());
+            let asked = section.field(checks::FORBIDDEN_LINES.name);
+            if let Some(field) = asked.filter(|_| is_unsearched && sink.count() == 0) {
+                field
+                    .fail("has nothing to search for", "expected forbid-in-log = [\"^panic:\"] in [cluster]");
+            }
+            sections::checks(&section, load.as_ref())
+        });
+
+    if let (Some(client), Some(load), Some(protocol)) = (&mut client, &load, protocol)
+        && client.probe.is_none()
+        && protocol.has("status")
+        && needs_status(root, load)
+    {
+        client.probe = Some(default_probe(root));
+    }
+    let mut workload = Workload {
+        name: name?,
+        about: about.to_owned(),
+        seed,
+        file: path.to_owned(),
+        vars: vars?,
+        cluster: cluster?,
+        setup: setup?,
+        client: client?,
+        load: load?,
+        traced: crate::fault::traced(&faults),
+        faults,
+        requests: requests?,
+        settle: settle?,
+        checks: checks?,
+        matrix: matrix?,
+        warnings,
+        resolved: String::new(),
+    };
+    if workload.faults.iter().any(|fault| Harm::of(fault.f) == Some(Harm::LosesUnsynced)) {
+        workload.imply_recovery(CheckMode::Required);
+    }
+    workload.imply_checks_of_processes();
+    if sink.count() == 0 {
+        workload.resolved = resolved::resolved(&workload, root, workload_dir);
+    }
+    Some(workload)
+}
+
+/// Whether a route, a promise, a check or the target of a fault or request depends on the leader.
+fn needs_status(root: &Table, load: &LoadSpec) -> bool {
+    let key = |table, name| root.table(table).is_some_and(|table| table.get(name).is_some());
+    load.routes.values().any(|route| *route == Route::Leader)
+        || key("cluster", "elect-within")
+        || awaits_election(root)
+        || CHECKS.iter().any(|check| check.needs.contains(&Need::Status) && key("checks", check.name))
+        || ["fault", "chaos", "request"]
+            .into_iter()
+            .any(|table| root.get(table).is_some_and(|entry| names_a_role(&entry.node)))
+}
+
+fn default_probe(root: &Table) -> std::time::Duration {
+    if awaits_election(root) { client::ELECTION_PROBE } else { client::DEFAULT_PROBE }
+}
+
+/// Whether a fault waits for a moment of an election.
+fn awaits_election(root: &Table) -> bool {
+    let Some(Val::List(faults)) = root.get("fault").map(|entry| &entry.node.val) else { return false };
+    faults.iter().any(|fault| {
+        let Val::Table(fault) = &fault.val else { return false };
+        let when = fault.get("when").map(|entry| &entry.node.val);
+        matches!(when, Some(Val::Text(word)) if When::from_word(word).is_some_and(When::needs_status))
+    })
+}
+
+/// Whether a fault selects its targets by role.
+fn names_a_role(node: &Node) -> bool {
+    match &node.val {
+        Val::Text(text) => Role::from_name(text).is_some_and(|role| role.moment().is_none()),
+        Val::List(items) => items.iter().any(names_a_role),
+        Val::Table(table) => table.entries.iter().any(|entry| names_a_role(&entry.node)),
+        _ => false,
+    }
+}
+
+/// The table `name`; its absence is a mistake. `example` is for the message.
+fn section<'a>(top: &Section<'a>, name: &str, keys: &'a [Key], example: &str) -> Option<Section<'a>> {
+    let title = format!("[{name}]");
+    let Some(field) = top.field(name) else {
+        top.sink().push(Problem {
+            title: format!("the workload has no {title}"),
+            at: None,
+            label: String::new(),
+            help: Some(format!("add {title} with {example}")),
+        });
+        return None;
+    };
+    field.section(&title, keys)
+}
+
+fn name(top: &Section<'_>, path: &Path, sink: &Sink<'_>) -> Option<String> {
+    if let Some(field) = top.field("name") {
+        let name = field.text()?;
+        // With a slash it would read like the name of a built-in workload.
+        if !super::title::is_title(name) || name.contains('/') {
+            field.fail(format!("is {name:?}"), "expected one line of text without / and without a . first");
+            return None;
+        }
+        return Some(name.to_owned());
+    }
+    let stem =
+        path.file_stem().and_then(|stem| stem.to_str()).filter(|stem| sections::is_workload_name(stem));
+    if stem.is_none() {
+        sink.push(Problem {
+            title: "the workload has no `name`, and the file's cannot name a folder".to_owned(),
+            at: None,
+            label: String::new(),
+            help: Some("add a line such as name = \"outage\"".to_owned()),
+        });
+    }
+    stem.map(str::to_owned)
+}
+
+/// Renders the templates of every node with example values and checks that the program can be found.
+fn check_templates<'a>(
+    section: &Section<'a>,
+    cluster: &ClusterSpec,
+    vars: &BTreeMap<String, String>,
+    root: &'a Table,
+    path: &Path,
+) {
+    let bases: Vec<PathBuf> = bases(cluster, path);
+    for index in 0..cluster.nodes.len() {
+        let facts = example_facts(cluster, index);
+        let Some(command) = section.field("command") else { return };
+        match render_with(cluster, vars, index, &facts) {
+            Ok(node) => {
+                if let Err(error) = check_command(cluster, &node, &bases) {
+                    let title = format!("cannot be run: {}", error.message);
+                    let culprit = variable_with(&command, vars, root, &error.word).unwrap_or(command);
+                    culprit.fail(title, error.hint.unwrap_or_default());
+                    return;
+                }
+            }
+            Err(error) => {
+                let part = |table: &str| {
+                    let name = error.key.strip_prefix("cluster.")?.strip_prefix(table)?.strip_prefix('.')?;
+                    section.field(table).and_then(|field| entry_field(&field, name))
+                };
+                let field = part("env").or_else(|| part("files")).or(Some(command));
+                let Some(field) = field else { return };
+                let range = error.error.range.clone();
+                let at = range.map_or_else(|| field.node.at.clone(), |range| field.part(range));
+                field.sink.fail(
+                    &at,
+                    format!("`{}` {}", field.path, error.error.message),
+                    error.error.hint,
+                    None,
+                );
+                return;
+            }
+        }
+    }
+}
+
+fn entry_field<'a>(field: &Field<'a>, name: &str) -> Option<Field<'a>> {
+    let Node { val: Val::Table(table), .. } = field.node else { return None };
+    let Entry { node, .. } = table.get(name)?;
+    Some(Field { path: format!("{}.{name}", field.path), node, sink: field.sink })
+}
+
+/// The variable that contains `word` of the rendered command.
+fn variable_with<'a>(
+    command: &Field<'a>,
+    vars: &BTreeMap<String, String>,
+    root: &'a Table,
+    word: &str,
+) -> Option<Field<'a>> {
+    let Val::Text(text) = &command.node.val else { return None };
+    if text.contains(word) {
+        return None;
+    }
+    let used = super::template::variables(text).ok()?;
+    let name = used.iter().find(|name| vars.get(*name).is_some_and(|value| value.contains(word)))?;
+    let vars = Field { path: "vars".to_owned(), node: &root.get("vars")?.node, sink: command.sink };
+    entry_field(&vars, name)
+}
+
+/// A random seed, short enough to type.
+fn drawn_seed() -> u64 {
+    std::hash::RandomState::new().build_hasher().finish() % 1_000_000_000
+}

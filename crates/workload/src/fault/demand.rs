@@ -1,0 +1,79 @@
+//! What a fault can demand of a node or a link.
+
+use std::time::Duration;
+
+use network::Impairment;
+use tracer::{Disk, Skew, Traced};
+
+use super::files::{Damage, FilePattern};
+
+/// The name of a client program's network, as one end of a link.
+pub const CLIENTS: &str = "clients";
+
+/// The desired state of a node or a directed link while a fault is in force.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Demand {
+    /// The node's process is ended and kept down; it is restarted when no such demand is left.
+    Down { node: String, how: HowDown },
+    /// The whole process group is stopped (SIGSTOP), and continued when no such demand is left.
+    Paused { node: String },
+    /// Periodic pauses: the node runs only for the share `running` (0..1) of each `period`.
+    Slow {
+        node: String,
+        /// Share of the time that it runs.
+        running: f64,
+        /// Length of one cycle.
+        period: Duration,
+    },
+    /// An impairment of the bytes and datagrams that flow from `from` to `to`.
+    Link {
+        /// Sending node.
+        from: String,
+        /// Receiving node.
+        to: String,
+        /// The impairment.
+        impairment: Impairment,
+    },
+    /// Beside [`Demand::Down`]: before the node is ended its syncs stall and its links fall silent, and afterwards it loses
+    /// what it has not synced.
+    Unpowered {
+        node: String,
+        /// The seed that chooses the sectors which survive; `None`: none do.
+        torn: Option<u64>,
+        /// The sync that the fault waits for.
+        at_sync: Option<AtSync>,
+    },
+    /// Beside [`Demand::Down`]: once the node is down, one of its files is damaged.
+    Damaged { node: String, damage: Damage },
+    /// The node's disk misbehaves.
+    Disk { node: String, disk: Disk },
+    /// The node's clock is wrong.
+    Clock { node: String, skew: Skew },
+}
+
+impl Demand {
+    /// What a tracer must follow to meet it.
+    pub fn traced(&self) -> Traced {
+        Traced {
+            disk: matches!(self, Demand::Unpowered { .. } | Demand::Disk { .. }),
+            clock: matches!(self, Demand::Clock { .. }),
+        }
+    }
+}
+
+/// One of a node's coming syncs.
+#[derive(Clone, Debug, PartialEq)]
+pub struct AtSync {
+    /// 1 is the next one.
+    pub number: u64,
+    /// Only the syncs of such files count.
+    pub path: Option<FilePattern>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HowDown {
+    /// SIGKILL.
+    Kill,
+    /// SIGTERM, followed by SIGKILL if it has not ended after the grace period (2 s).
+    Stop,
+}

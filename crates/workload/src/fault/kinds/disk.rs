@@ -1,0 +1,84 @@
+//! `disk`: syncs fail or are slow, or there is no space.
+
+use std::time::Duration;
+
+use tracer::Disk;
+
+use super::kind::{node, optional, truth_schema};
+use super::{Draw, Effect, Fault, FaultKind, duration_schema, table};
+use crate::fault::Demand;
+use crate::fault::target::Target;
+use config::units::show_duration;
+use config::{Field, Key, Val, key, table_schema};
+
+pub(super) static DISK: FaultKind = FaultKind {
+    name: "disk",
+    about: "The node's syncs fail or are slow, or its disk is full; if it ends then, it is started again after `for`.",
+    decode,
+    schema: || table_schema(KEYS, &["node"]),
+    draw: |draw, target| {
+        let disk = match draw.rng.below(3) {
+            0 => Disk { syncs_fail: true, ..Disk::default() },
+            1 => Disk { is_full: true, ..Disk::default() },
+            _ => Disk { sync_delay: Duration::from_millis(draw.rng.between(50, 500)), ..Disk::default() },
+        };
+        Box::new(BadDisk { target, disk })
+    },
+    absent_for: None,
+};
+
+const KEYS: &[Key] = &[
+    key("node", "the nodes whose disks misbehave", Target::schema),
+    key("eio", "whether syncs fail with EIO", truth_schema),
+    key("full", "whether all that needs new space fails with ENOSPC", truth_schema),
+    key("slow", "how long each sync takes", duration_schema),
+];
+
+const EXPECTED: &str = "eio = true, full = true or slow = \"200ms\"";
+
+#[derive(Debug)]
+struct BadDisk {
+    target: Target,
+    disk: Disk,
+}
+
+fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+    if !matches!(field.node.val, Val::Table(_)) {
+        return field.wrong_type(&format!("a table with `node` and {EXPECTED}"));
+    }
+    let section = field.section(&field.path, KEYS)?;
+    let target = node(&section, nodes);
+    let [syncs_fail, is_full] = ["eio", "full"].map(|name| optional(&section, name, Field::truth));
+    let delay = optional(&section, "slow", |field| {
+        field.duration(Duration::from_millis(1)..=Duration::from_secs(600))
+    });
+    let disk = Disk {
+        syncs_fail: syncs_fail?.unwrap_or(false),
+        is_full: is_full?.unwrap_or(false),
+        sync_delay: delay?.unwrap_or_default(),
+    };
+    if disk == Disk::default() {
+        field.fail("does nothing to the disk", format!("expected {EXPECTED}"));
+        return None;
+    }
+    Some(Box::new(BadDisk { target: target?, disk }))
+}
+
+impl Fault for BadDisk {
+    fn expand(&self, draw: &mut Draw<'_>) -> Effect {
+        let (nodes, disk) = (self.target.draw(draw), self.disk);
+        let mut settings = vec![("node", self.target.written(&nodes, draw))];
+        let mut words = Vec::new();
+        for (key, word, holds) in [("eio", "fails syncs", disk.syncs_fail), ("full", "is full", disk.is_full)]
+        {
+            settings.extend(holds.then(|| (key, true.into())));
+            words.extend(holds.then(|| word.to_owned()));
+        }
+        if !disk.sync_delay.is_zero() {
+            settings.push(("slow", show_duration(disk.sync_delay).into()));
+            words.push(format!("syncs in {}", show_duration(disk.sync_delay)));
+        }
+        let label = format!("disk of {} {}", nodes.join(", "), words.join(" and "));
+        Effect::on_nodes(label, table(settings), nodes, |node| Demand::Disk { node, disk })
+    }
+}

@@ -1,0 +1,114 @@
+//! What each kind of fault provides.
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use serde_json::{Value as Json, json};
+
+use crate::fault::draw::Draw;
+use crate::fault::target::Target;
+use crate::fault::{Demand, HowDown};
+use config::{Field, Section};
+use histories::history::Impact;
+
+/// Decodes the value of a fault's key, given all node names.
+pub type Decode = fn(&Field<'_>, &[String]) -> Option<Box<dyn Fault>>;
+
+#[derive(Debug)]
+pub struct FaultKind {
+    /// Its key in a `[[fault]]` table, and its name everywhere else.
+    pub name: &'static str,
+    /// What it does, in one sentence.
+    pub about: &'static str,
+    /// Decodes the value of its key, and reports errors in it.
+    pub decode: Decode,
+    /// The JSON Schema of the value of its key.
+    pub schema: fn() -> Json,
+    /// Creates a random instance for `[chaos]`, aimed at the given target.
+    pub draw: fn(&mut Draw<'_>, Target) -> Box<dyn Fault>,
+    /// Its duration if `for` is absent; `None`: until the heal.
+    pub absent_for: Option<Duration>,
+}
+
+impl FaultKind {
+    /// Whether it affects links rather than nodes.
+    pub fn is_on_links(&self) -> bool {
+        Impact::of(self.name).is_some_and(Impact::is_on_links)
+    }
+}
+
+/// A decoded fault whose targets have not been drawn yet.
+pub trait Fault: Debug + Send + Sync {
+    /// Draws the targets and returns the demands on them. May be called again with the same random numbers
+    /// when the nodes' roles are known.
+    fn expand(&self, draw: &mut Draw<'_>) -> Effect;
+}
+
+/// A fault with its targets drawn.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Effect {
+    /// The target nodes; empty for a fault on links.
+    pub target: Vec<String>,
+    /// Human-readable: "kill B".
+    pub label: String,
+    /// The demands on nodes and links.
+    pub demands: Vec<Demand>,
+    /// The value of the fault's key that has this effect in a workload; see [`Target::written`].
+    pub value: toml::Value,
+}
+
+impl Effect {
+    pub(in crate::fault) fn on_nodes(
+        label: String,
+        value: toml::Value,
+        nodes: Vec<String>,
+        demand: impl Fn(String) -> Demand,
+    ) -> Self {
+        let demands = nodes.iter().cloned().map(demand).collect();
+        Effect { target: nodes, label, demands, value }
+    }
+
+    /// Kills the nodes too.
+    pub(in crate::fault) fn with_kill(mut self) -> Self {
+        let kill = |node: &String| Demand::Down { node: node.clone(), how: HowDown::Kill };
+        self.demands.extend(self.target.iter().map(kill));
+        self
+    }
+}
+
+/// Decodes the optional key `name`; `None` if it is wrong.
+pub(super) fn optional<'a, T>(
+    section: &Section<'a>,
+    name: &str,
+    decode: impl FnOnce(&Field<'a>) -> Option<T>,
+) -> Option<Option<T>> {
+    section.field(name).map_or(Some(None), |field| decode(&field).map(Some))
+}
+
+/// Decodes the key `node`.
+pub(super) fn node(section: &Section<'_>, nodes: &[String]) -> Option<Target> {
+    Target::decode(&section.required("node", "node = \"A\"")?, nodes)
+}
+
+pub(super) fn truth_schema() -> Json {
+    json!({ "type": "boolean" })
+}
+
+pub(super) fn pattern_schema() -> Json {
+    json!({ "type": "string", "minLength": 1 })
+}
+
+/// A table in the value of a fault.
+pub(in crate::fault) fn table(entries: impl IntoIterator<Item = (&'static str, toml::Value)>) -> toml::Value {
+    toml::Value::Table(entries.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
+}
+
+/// JSON Schema of a duration.
+pub fn duration_schema() -> Json {
+    json!({
+        "type": "string",
+        "description": "a duration with its unit: \"200ms\", \"3s\", \"1m 30s\"",
+        "pattern": "^\\s*([0-9]+(\\.[0-9]+)?\\s*(nanos|nsec|ns|usec|us|µs|millis|msec|ms|seconds|second|secs|sec|s|\
+            minutes|minute|mins|min|m|hours|hour|hrs|hr|h|days|day|d)\\s*)+$"
+    })
+}

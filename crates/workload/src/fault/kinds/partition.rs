@@ -1,0 +1,312 @@
+//! `partition`: cuts links; bytes on them are silently held until the heal.
+
+use serde_json::{Value as Json, json};
+
+use super::{Draw, Effect, Fault, FaultKind};
+use crate::fault::links::{Links, some_links};
+use crate::fault::roles::Role;
+use crate::fault::shapes::{Pairs, between, random_split, ring, show, split};
+use crate::fault::target::{self, Target, minority};
+use crate::fault::{CLIENTS, Demand, Impairment};
+use config::{Field, Key, Val, key, table_schema};
+
+pub(super) static PARTITION: FaultKind = FaultKind {
+    name: "partition",
+    about: "Links are cut: data sent on them is held without an error, and arrives after the heal.",
+    decode,
+    schema,
+    draw: draw_any,
+    absent_for: None,
+};
+
+const COMPANY: &[&str] = &["minority"];
+
+const WORDS: &[&str] = &["halves", "random", "bridge", "ring"];
+
+const KEYS: &[Key] = &[
+    key("isolate", "the nodes that are cut off from all others", Target::schema),
+    key(
+        "with",
+        "minority: more nodes are isolated with them, as long as a majority remains",
+        || json!({ "enum": COMPANY }),
+    ),
+    key(
+        "clients",
+        "with `isolate` and a client program: the clients cannot reach the isolated nodes either",
+        || json!({ "type": "boolean" }),
+    ),
+    key("from", "with `to`, a cut in one direction: the nodes whose messages do not arrive", Target::schema),
+    key("to", "the nodes that receive nothing from those in `from`", Target::schema),
+    key("bridge", "only this node stays connected to both halves of the rest", Target::schema),
+];
+
+fn schema() -> Json {
+    json!({
+        "anyOf": [
+            { "type": "array", "minItems": 2, "items": Target::names_schema(),
+              "description": "groups: [[\"A\"], [\"B\", \"C\"]]; a node in no group keeps all its links" },
+            { "enum": WORDS },
+            table_schema(KEYS, &[])
+        ]
+    })
+}
+
+#[derive(Debug)]
+enum Partition {
+    /// No traffic between the groups.
+    Groups(Vec<Vec<String>>),
+    /// These on one side, all others on the other.
+    Isolate(Target),
+    /// These and as many others as leave a majority on the other side.
+    IsolateWithMinority(Target),
+    /// One direction only.
+    OneWay(Links),
+    /// Only one node can reach both halves of the rest.
+    Bridge(Target),
+    /// Two groups of (nearly) equal size.
+    Halves,
+    /// Two groups of random size.
+    Random,
+    /// Each node hears a majority, a different one for each.
+    Ring,
+}
+
+fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+    if !some_links(field, nodes) {
+        return None;
+    }
+    let partition = match &field.node.val {
+        Val::List(_) => Partition::Groups(groups(field, nodes)?),
+        Val::Table(_) => table(field, nodes)?,
+        Val::Text(_) => match field.word(WORDS)? {
+            "halves" => Partition::Halves,
+            "random" => Partition::Random,
+            "bridge" => {
+                at_least_three(field, nodes, "a bridge")?.then_some(Partition::Bridge(Target::One))?
+            }
+            _ => at_least_three(field, nodes, "a ring")?.then_some(Partition::Ring)?,
+        },
+        _ => return field.wrong_type("groups such as [[\"A\"], [\"B\", \"C\"]], a word or a table"),
+    };
+    let Val::Table(table) = &field.node.val else { return Some(Box::new(partition)) };
+    let Some(entry) = table.get("clients") else { return Some(Box::new(partition)) };
+    let clients = Field { path: format!("{}.clients", field.path), node: &entry.node, sink: field.sink };
+    if table.get("isolate").is_none() {
+        clients.fail("goes with `isolate`", "expected { isolate = \"leader\", clients = true }");
+        return None;
+    }
+    Some(if clients.truth()? { Box::new(AlsoFromClients(partition)) } else { Box::new(partition) })
+}
+
+/// An isolation in which the clients are on the side of the other nodes.
+#[derive(Debug)]
+struct AlsoFromClients(Partition);
+
+impl Fault for AlsoFromClients {
+    fn expand(&self, draw: &mut Draw<'_>) -> Effect {
+        let mut effect = self.0.expand(draw);
+        effect.label +=
+            if draw.has_unresolved_roles() { ", also from the clients" } else { " and the clients" };
+        if let Some(table) = effect.value.as_table_mut() {
+            table.insert("clients".to_owned(), true.into());
+        }
+        let cuts = between(&[effect.target.clone(), vec![CLIENTS.to_owned()]]).into_iter();
+        effect.demands.extend(cuts.map(|(from, to)| Demand::Link { from, to, impairment: Impairment::Cut }));
+        effect
+    }
+}
+
+fn at_least_three(field: &Field<'_>, nodes: &[String], what: &str) -> Option<bool> {
+    let enough = nodes.len() >= 3;
+    if !enough {
+        field.fail(format!("is {what}, which needs at least 3 nodes"), "expected another partition");
+    }
+    enough.then_some(true)
+}
+
+fn groups(field: &Field<'_>, nodes: &[String]) -> Option<Vec<Vec<String>>> {
+    let items = field.items("groups")?;
+    if items.len() < 2 || items.iter().any(|item| !matches!(item.node.val, Val::List(_))) {
+        field.fail(
+            if items.len() < 2 { "has fewer than two groups" } else { "is not a list of groups" },
+            "expected groups such as [[\"A\"], [\"B\", \"C\"]]",
+        );
+        return None;
+    }
+    let mut groups: Vec<Vec<String>> = Vec::new();
+    let mut fine = true;
+    for item in &items {
+        let Some(group) = target::names(item, nodes) else {
+            fine = false;
+            continue;
+        };
+        for member in item.items("nodes")? {
+            let name = member.text()?;
+            if let Some(other) = groups.iter().position(|group| group.iter().any(|node| node == name)) {
+                member.fail(
+                    format!("overlaps another group: {name:?} is in group {other} already"),
+                    "each node in one group at most",
+                );
+                fine = false;
+            }
+        }
+        groups.push(group);
+    }
+    fine.then_some(groups)
+}
+
+fn table(field: &Field<'_>, nodes: &[String]) -> Option<Partition> {
+    let section = field.section(&field.path, KEYS)?;
+    let has = |key| section.field(key).is_some();
+    let forms = [has("isolate"), has("from") || has("to"), has("bridge")];
+    if forms.iter().filter(|present| **present).count() != 1 {
+        section.fail(
+            format!("`{}` must have one form", field.path),
+            "expected one of { isolate = … }, { from = …, to = … } and { bridge = … }",
+            None,
+        );
+        return None;
+    }
+    if let Some(field) = section.field("isolate") {
+        let target = Target::decode(&field, nodes)?;
+        let everyone = match target.fixed(nodes) {
+            Some(names) => names.len() == nodes.len(),
+            None => target == Target::Majority && nodes.len() == 2,
+        };
+        if everyone {
+            field.fail("is every node: nobody is left to be cut off from", "expected fewer nodes");
+            return None;
+        }
+        let Some(with) = section.field("with") else { return Some(Partition::Isolate(target)) };
+        with.word(COMPANY)?;
+        let minority = minority(nodes.len());
+        let one = match &target {
+            Target::One => true,
+            Target::Role(role) => *role != Role::Followers,
+            Target::Names(names) => names.len() == 1,
+            _ => false,
+        };
+        if minority == 0 || !one {
+            let title = if one { "needs at least 3 nodes" } else { "gives company to one node only" };
+            with.fail(title, "expected isolate = \"leader\", or one node, of at least three");
+            return None;
+        }
+        return Some(Partition::IsolateWithMinority(target));
+    }
+    if let Some(with) = section.field("with") {
+        with.fail("goes with `isolate`", "expected { isolate = \"leader\", with = \"minority\" }");
+        return None;
+    }
+    if let Some(field) = section.field("bridge") {
+        at_least_three(&field, nodes, "a bridge")?;
+        let target = Target::decode(&field, nodes)?;
+        let role = matches!(&target, Target::Role(role) if *role != Role::Followers);
+        if !role
+            && !matches!(&target, Target::One)
+            && !matches!(&target, Target::Names(names) if names.len() == 1)
+        {
+            field.fail("is not one node", "expected one node, or \"one\"");
+            return None;
+        }
+        return Some(Partition::Bridge(target));
+    }
+    section.required("from", "from = \"A\"")?;
+    section.required("to", "to = \"B\"")?;
+    Some(Partition::OneWay(Links::decode(&section, nodes)?))
+}
+
+/// Drawn by `[chaos]`: one direction as often as both. The two directions have different effects: a leader
+/// that can send but not receive keeps its followers from electing another, and commits nothing.
+fn draw_any(draw: &mut Draw<'_>, target: Target) -> Box<dyn Fault> {
+    // If the target can be all nodes, cutting one direction would cut all links.
+    if matches!(target, Target::All | Target::Random) {
+        return Box::new(Partition::Isolate(target));
+    }
+    Box::new(match draw.rng.below(4) {
+        0 => Partition::OneWay(Links::from_target(target)),
+        1 => Partition::OneWay(Links::to_target(target)),
+        _ => Partition::Isolate(target),
+    })
+}
+
+impl Fault for Partition {
+    fn expand(&self, draw: &mut Draw<'_>) -> Effect {
+        let cut = |label: String, target: Vec<String>, cuts: Pairs, value: toml::Value| {
+            let demands = cuts
+                .into_iter()
+                .map(|(from, to)| Demand::Link { from, to, impairment: Impairment::Cut })
+                .collect();
+            Effect { target, label, demands, value }
+        };
+        let grouped = |groups: &[Vec<String>]| {
+            cut(format!("partition {}", show(groups)), Vec::new(), between(groups), groups.to_vec().into())
+        };
+        // The links are unknown until the roles are resolved.
+        let unknown = |verb: &str, target: Vec<String>, rest: &str, value: toml::Value| {
+            cut(format!("{verb} {}{rest}", target.join(" ")), target, Vec::new(), value)
+        };
+        let nodes = draw.nodes;
+        let count = nodes.len();
+        match self {
+            Partition::Groups(groups) => grouped(groups),
+            Partition::Isolate(target) => {
+                let mut chosen = target.draw(draw);
+                if chosen.len() == count {
+                    // A random target can be all nodes; leave at least one on the other side.
+                    let spared = draw.rng.below(count as u64) as usize;
+                    chosen.remove(spared.min(chosen.len() - 1));
+                }
+                let value = super::table([("isolate", target.written(&chosen, draw))]);
+                if draw.has_unresolved_roles() {
+                    return unknown("isolate", chosen, "", value);
+                }
+                let groups = split(draw.nodes, &chosen);
+                Effect { target: chosen, value, ..grouped(&groups) }
+            }
+            Partition::IsolateWithMinority(target) => {
+                let mut chosen = target.draw(draw);
+                if draw.has_unresolved_roles() {
+                    let value = super::table([
+                        ("isolate", target.written(&chosen, draw)),
+                        ("with", COMPANY[0].into()),
+                    ]);
+                    return unknown("isolate", chosen, " with a minority", value);
+                }
+                // Beside a role, only nodes that are up count. Otherwise the label has named the company in advance.
+                let roles = draw.roles.filter(|_| !draw.resolved.is_empty());
+                let up = roles.map_or(nodes, |roles| roles.followers.as_slice());
+                let mut others: Vec<&String> = up.iter().filter(|node| !chosen.contains(*node)).collect();
+                draw.rng.shuffle(&mut others);
+                others.truncate(minority(count).saturating_sub(chosen.len()));
+                chosen.extend(others.into_iter().cloned());
+                let groups = split(nodes, &chosen);
+                let value = super::table([("isolate", groups[0].clone().into())]);
+                Effect { target: groups[0].clone(), value, ..grouped(&groups) }
+            }
+            Partition::OneWay(links) => links.effect(draw, "cut", "", Impairment::Cut, &[]),
+            Partition::Bridge(target) => {
+                let bridge = target.draw(draw);
+                let value = super::table([("bridge", target.written(&bridge, draw))]);
+                if draw.has_unresolved_roles() {
+                    return unknown("partition but for", bridge, "", value);
+                }
+                let rest: Vec<String> =
+                    draw.nodes.iter().filter(|node| !bridge.contains(node)).cloned().collect();
+                draw.unnamed_from = Some(draw.rng.state());
+                let groups = random_split(draw, &rest, rest.len() / 2);
+                let label = format!("partition {} but for {}", show(&groups), bridge.join(" "));
+                cut(label, bridge, between(&groups), value)
+            }
+            Partition::Halves => grouped(&random_split(draw, nodes, count / 2)),
+            Partition::Random => {
+                let size = draw.rng.between(1, count as u64 - 1) as usize;
+                grouped(&random_split(draw, nodes, size))
+            }
+            Partition::Ring => {
+                draw.unnamed_from = Some(draw.rng.state());
+                let (order, cuts) = ring(draw);
+                cut(format!("partition in a ring {}", order.join(" ")), Vec::new(), cuts, "ring".into())
+            }
+        }
+    }
+}

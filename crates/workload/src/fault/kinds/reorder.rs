@@ -1,0 +1,49 @@
+//! `reorder`: lets later datagrams overtake earlier ones, as in a network with several routes.
+
+use std::time::Duration;
+
+use serde_json::Value as Json;
+
+use super::{Fault, FaultKind, datagram_fault, duration_schema};
+use crate::fault::Impairment;
+use crate::fault::links::{FROM, TO};
+use config::{Field, Key, key};
+
+pub(super) static REORDER: FaultKind = FaultKind {
+    name: "reorder",
+    about: "A share of the datagrams on the links is held back until later ones have overtaken it.",
+    decode,
+    schema,
+    draw: |draw, target| {
+        datagram_fault::draw_any(draw, target, "reorder", |share| Impairment::Reorder {
+            share,
+            within: WITHIN,
+        })
+    },
+    absent_for: None,
+};
+
+/// Default of `within`: shorter than typical retransmission timeouts.
+const WITHIN: Duration = Duration::from_millis(100);
+
+const KEYS: &[Key] = &[
+    FROM,
+    TO,
+    datagram_fault::SHARE,
+    key("within", "how long a datagram waits to be overtaken at most (default 100ms)", duration_schema),
+];
+
+fn schema() -> Json {
+    datagram_fault::schema_of(KEYS)
+}
+
+fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+    datagram_fault::decode_with(field, nodes, "reorder", KEYS, |share, section| {
+        let range = Duration::from_millis(1)..=Duration::from_secs(600);
+        let within = match section.and_then(|section| section.field("within")) {
+            Some(field) => field.duration(range)?,
+            None => WITHIN,
+        };
+        Some(Impairment::Reorder { share, within })
+    })
+}

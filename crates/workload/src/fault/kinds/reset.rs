@@ -1,0 +1,73 @@
+//! `reset`: resets connections, as a firewall does that has lost its state.
+
+use serde_json::{Value as Json, json};
+
+use super::{Draw, Effect, Fault, FaultKind};
+use crate::fault::links::{FROM, Links, TO, some_links};
+use crate::fault::target::Target;
+use crate::fault::{Demand, Impairment};
+use config::{Field, Key, Val, table_schema};
+
+pub(super) static RESET: FaultKind = FaultKind {
+    name: "reset",
+    about: "Connections on the links are reset, and new ones too while it is in force.",
+    decode,
+    schema,
+    draw: |_, target| Box::new(Reset::Touching(target)),
+    absent_for: None,
+};
+
+const KEYS: &[Key] = &[FROM, TO];
+
+fn schema() -> Json {
+    json!({ "anyOf": [Target::schema(), table_schema(KEYS, &[])] })
+}
+
+#[derive(Debug)]
+enum Reset {
+    /// All links from or to these nodes.
+    Touching(Target),
+    On(Links),
+}
+
+fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+    if !some_links(field, nodes) {
+        return None;
+    }
+    if !matches!(field.node.val, Val::Table(_)) {
+        return Some(Box::new(Reset::Touching(Target::decode(field, nodes)?)));
+    }
+    let section = field.section(&field.path, KEYS)?;
+    Some(Box::new(Reset::On(Links::decode(&section, nodes)?)))
+}
+
+impl Fault for Reset {
+    fn expand(&self, draw: &mut Draw<'_>) -> Effect {
+        match self {
+            Reset::On(links) => links.effect(draw, "reset", "", Impairment::Reset, &[]),
+            Reset::Touching(target) => {
+                let chosen = target.draw(draw);
+                let mut demands = Vec::new();
+                for from in draw.nodes {
+                    for to in draw.nodes {
+                        if from != to && (chosen.contains(from) || chosen.contains(to)) {
+                            demands.push(Demand::Link {
+                                from: from.clone(),
+                                to: to.clone(),
+                                impairment: Impairment::Reset,
+                            });
+                        }
+                    }
+                }
+                let all = chosen.len() == draw.nodes.len();
+                let label = if all {
+                    "reset all links".to_owned()
+                } else {
+                    format!("reset links of {}", chosen.join(", "))
+                };
+                let value = target.written(&chosen, draw);
+                Effect { target: if all { Vec::new() } else { chosen }, label, demands, value }
+            }
+        }
+    }
+}

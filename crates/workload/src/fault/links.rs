@@ -1,0 +1,146 @@
+//! Selects the directed links affected by a fault.
+
+use super::kinds::{Draw, Effect, Fault, table};
+use super::roles::Role;
+use super::target::Target;
+use super::{Demand, Impairment};
+use config::{Field, Key, Section, Val, key};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Links {
+    from: Target,
+    to: Target,
+}
+
+/// The keys that name links in a fault's table.
+pub const FROM: Key = key("from", "the sending nodes (default: all)", Target::schema);
+/// See [`FROM`].
+pub const TO: Key = key("to", "the receiving nodes (default: all)", Target::schema);
+
+impl Links {
+    pub const ALL: Links = Links { from: Target::All, to: Target::All };
+
+    pub fn from_target(from: Target) -> Links {
+        Links { from, to: Target::All }
+    }
+
+    pub fn to_target(to: Target) -> Links {
+        Links { from: Target::All, to }
+    }
+
+    /// Decodes `from` and `to` of a fault's table.
+    pub fn decode(section: &Section<'_>, nodes: &[String]) -> Option<Links> {
+        let target = |key| match section.field(key) {
+            Some(field) => Target::decode(&field, nodes),
+            None => Some(Target::All),
+        };
+        let links = Links { from: target("from")?, to: target("to")? };
+        let alone = |target: &Target| match target {
+            Target::Role(role) if *role != Role::Followers => Some(role.name().to_owned()),
+            _ => target
+                .fixed(nodes)
+                .and_then(|names| <[String; 1]>::try_from(names.to_vec()).ok())
+                .map(|[only]| only),
+        };
+        if let (Some(from), Some(to)) = (alone(&links.from), alone(&links.to))
+            && from == to
+        {
+            section.fail(
+                format!("there is no link from {from} to itself"),
+                "expected two different nodes",
+                None,
+            );
+            return None;
+        }
+        Some(links)
+    }
+
+    /// Decodes a fault on links: a table with `keys`, or only the value of the key `main`, for all links. `decode` reads
+    /// that value and what else is in the table.
+    pub fn decode_fault<T>(
+        field: &Field<'_>,
+        nodes: &[String],
+        keys: &[Key],
+        (main, example): (&str, &str),
+        decode: impl FnOnce(&Field<'_>, Option<&Section<'_>>) -> Option<T>,
+    ) -> Option<(Links, T)> {
+        if !some_links(field, nodes) {
+            return None;
+        }
+        if !matches!(field.node.val, Val::Table(_)) {
+            return Some((Links::ALL, decode(field, None)?));
+        }
+        let section = field.section(&field.path, keys)?;
+        let links = Links::decode(&section, nodes);
+        let decoded = section.required(main, example).and_then(|field| decode(&field, Some(&section)));
+        Some((links?, decoded?))
+    }
+
+    /// Draws at least one link, and applies the same impairment to each. The label is `verb`, the links ("A→C", "all
+    /// links") and `rest`. `settings` are the keys of the fault's table that describe the impairment.
+    pub fn effect(
+        &self,
+        draw: &mut Draw<'_>,
+        verb: &str,
+        rest: &str,
+        impairment: Impairment,
+        settings: &[(&'static str, toml::Value)],
+    ) -> Effect {
+        let from = self.from.draw(draw);
+        let mut to = self.to.draw(draw);
+        if let [only] = from.as_slice()
+            && to.iter().all(|node| node == only)
+        {
+            // Both ends were drawn independently and are the same node: use its links to all others.
+            to = draw.nodes.iter().filter(|node| *node != only).cloned().collect();
+        }
+        let demands = from
+            .iter()
+            .flat_map(|from| to.iter().map(move |to| (from.clone(), to.clone())))
+            .filter(|(from, to)| from != to)
+            .map(|(from, to)| Demand::Link { from, to, impairment })
+            .collect();
+        let others = |few: &[String]| to.len() == draw.nodes.len() && !few.is_empty();
+        let links = if from.len() == draw.nodes.len() && to.len() == draw.nodes.len() {
+            "all links".to_owned()
+        } else if others(&from) {
+            format!("{}→others", from.join(", "))
+        } else if from.len() == draw.nodes.len() {
+            format!("others→{}", to.join(", "))
+        } else {
+            format!("{}→{}", from.join(", "), to.join(", "))
+        };
+        let ends = [("from", self.from.written(&from, draw)), ("to", self.to.written(&to, draw))];
+        let value = table(ends.into_iter().chain(settings.iter().cloned()));
+        Effect { target: Vec::new(), label: format!("{verb} {links}{rest}"), demands, value }
+    }
+}
+
+/// A fault that puts the same impairment on each of some links.
+#[derive(Debug)]
+pub struct LinkFault {
+    pub links: Links,
+    /// The label before the links: "delay".
+    pub verb: String,
+    /// The label after them: " by 2s".
+    pub rest: String,
+    /// Applied to each link.
+    pub impairment: Impairment,
+    /// The keys and values with which a workload asks for this impairment.
+    pub settings: Vec<(&'static str, toml::Value)>,
+}
+
+impl Fault for LinkFault {
+    fn expand(&self, draw: &mut Draw<'_>) -> Effect {
+        self.links.effect(draw, &self.verb, &self.rest, self.impairment, &self.settings)
+    }
+}
+
+/// Whether the cluster has links; reports an error if not.
+pub fn some_links(field: &Field<'_>, nodes: &[String]) -> bool {
+    let some = nodes.len() >= 2;
+    if !some {
+        field.fail("needs a link, and one node has none", "expected a fault on the node");
+    }
+    some
+}

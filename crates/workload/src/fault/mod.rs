@@ -1,0 +1,80 @@
+//! Faults. Each fault of a workload expands to a few [`Demand`]s from a small closed set, each in force for a
+//! time window.
+//!
+//! The state of the system is a **fold over the demands in force** (see CONTRIBUTING): at each boundary of a
+//! window the desired state of all nodes and links is recomputed from all demands in force, and the
+//! difference is applied. Overlapping faults therefore compose, and lifting a fault needs no undo.
+
+pub mod chaos;
+mod demand;
+pub mod draw;
+pub mod files;
+pub mod fold;
+pub mod kinds;
+mod links;
+pub mod nemesis;
+mod occurrence;
+pub mod pending;
+pub mod roles;
+pub mod schedule;
+mod shapes;
+pub mod target;
+pub mod when;
+pub mod world;
+
+use std::time::Duration;
+
+pub use demand::{AtSync, CLIENTS, Demand, HowDown};
+pub use network::Impairment;
+pub use tracer::Traced;
+
+/// One fault of the expanded schedule. All times are relative to the start of the main phase.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ScheduledFault {
+    /// Number within the run, in order of `at`.
+    pub id: u64,
+    /// `kill`, `pause`, `partition` …
+    pub f: &'static str,
+    /// Ids of the target nodes; empty for a fault on links. Role names while `pending`.
+    pub target: Vec<String>,
+    /// Human-readable: "kill B", "partition A | B C", "delay A→C by 2s".
+    pub label: String,
+    /// When it begins.
+    pub at: Duration,
+    /// When it is lifted; `None`: at the heal. If `pending`, only the duration from `at` counts, whenever it begins.
+    pub until: Option<Duration>,
+    /// The demands while it is in force. With role names in place of nodes while `pending`.
+    pub demands: Vec<Demand>,
+    /// Whether it was drawn by `[chaos]` or is `optional`; such a fault is not required to happen.
+    pub drawn: bool,
+    /// What is resolved only when the fault begins: its targets or its exact start.
+    pub pending: Option<pending::Pending>,
+    /// How a workload asks for exactly this fault.
+    pub written: Written,
+}
+
+/// What a `[[fault]]` must say, besides its times, to have certain targets and demands.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Written {
+    /// The value of its kind's key, with the names of the nodes that were drawn.
+    pub value: toml::Value,
+    /// The state of the random stream for what `value` cannot name, such as one of the followers.
+    pub draws: Option<u128>,
+}
+
+impl ScheduledFault {
+    /// Whether it needs the links of a client program, given the ids of the nodes.
+    pub fn cuts_clients(&self, nodes: &[String]) -> bool {
+        let is_theirs = |demand: &Demand| matches!(demand, Demand::Link { from, .. } if from == CLIENTS);
+        self.demands.iter().any(is_theirs) && !nodes.iter().any(|node| node == CLIENTS)
+    }
+}
+
+/// What the nodes' tracers must follow for these faults.
+pub fn traced<'a>(faults: impl IntoIterator<Item = &'a ScheduledFault>) -> Traced {
+    let each = faults.into_iter().flat_map(|fault| &fault.demands).map(Demand::traced);
+    each.fold(Traced::default(), |all, one| Traced {
+        disk: all.disk || one.disk,
+        clock: all.clock || one.clock,
+    })
+}

@@ -1,0 +1,128 @@
+//! The interface between the nemesis and the system.
+
+use std::sync::mpsc::Sender;
+
+use clients::traffic::Passage;
+use histories::history::nemesis::{self, FaultChange, LinkTotals};
+
+use histories::history::machine::{MachineEvidence, Seen};
+use tracer::{Counts, Disk, Skew};
+
+use super::files::Damage;
+use super::{AtSync, HowDown, Impairment, ScheduledFault};
+
+/// A signal to a node's processes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeSignal {
+    /// SIGKILL or SIGTERM.
+    End(HowDown),
+    /// SIGSTOP.
+    Pause,
+    /// SIGCONT.
+    Resume,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LeaderStatus {
+    Node(String),
+    /// No node says that it is the leader.
+    NoLeader,
+    /// Nodes of this protocol do not report whether they lead.
+    NotReported,
+}
+
+/// What a node last said of itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Standing {
+    pub is_candidate: bool,
+    pub term: Option<u64>,
+    /// How many writes it has acknowledged since the start of the run.
+    pub acknowledged: u64,
+}
+
+/// The nemesis's access to the system.
+pub trait World {
+    /// Signals each node's whole process group, before doing anything else. Returns for each the pid, or
+    /// `None` if there was no process to signal.
+    fn signal(&mut self, orders: &[(&str, NodeSignal)]) -> Vec<Option<u32>>;
+    /// Starts restarting `node` without waiting for it; [`Message::Started`] reports the result.
+    fn start(&mut self, node: &str);
+    /// Whether all processes of `node` are stopped according to the kernel.
+    fn is_stopped(&self, node: &str) -> bool;
+    /// Replaces the impairments on the directed link; empty: none.
+    fn link(&mut self, from: &str, to: &str, impairments: &[Impairment]);
+    /// Counters of the link since the start of the run.
+    fn link_totals(&self, from: &str, to: &str) -> LinkTotals;
+    /// The leader according to the nodes' latest answers.
+    fn leader(&self) -> LeaderStatus;
+    /// Number of client writes in progress at `node`.
+    fn writes_under_way(&self, node: &str) -> u64;
+    /// Of each node, in the workload's order.
+    fn standings(&self) -> Vec<Standing>;
+    /// The latest new writes on the links, in order of time.
+    fn passages(&self) -> Vec<Passage>;
+    fn record(&mut self, f: &str, change: FaultChange);
+    /// Records that a node's process ended, and updates the display.
+    fn exited(&mut self, node: &str, exit: &Exit, expected: bool);
+}
+
+/// The nemesis's access to the disks, files and clocks of the nodes.
+pub trait Machines: Send {
+    /// From now on no sync of `node` returns.
+    fn stall_syncs(&mut self, node: &str);
+    /// The same from one of its coming syncs on; [`Message::ReachedSync`] then reports it for the fault with this number.
+    fn stall_at_sync(&mut self, node: &str, at: &AtSync, fault: u64);
+    /// That fault waits no longer for a sync of `node`.
+    fn remove_trap(&mut self, node: &str, fault: u64);
+    /// Lets its syncs return again.
+    fn release_syncs(&mut self, node: &str);
+    /// Takes from a node that is down what it has not synced, and all else that a reboot ends. The error says why that failed.
+    fn lose_power(&mut self, node: &str, torn: Option<u64>) -> Result<Seen, String>;
+    /// Damages a file of a node that is down; `None`: it has no such file.
+    fn damage(&mut self, node: &str, damage: &Damage) -> Result<Option<Seen>, String>;
+    fn set_disk(&mut self, node: &str, disk: Disk);
+    fn set_clock(&mut self, node: &str, skew: Skew);
+    /// What the node's tracer has counted since the start of the run.
+    fn counts(&self, node: &str) -> Counts;
+    /// The other ends of the node's links.
+    fn neighbours(&self, node: &str) -> Vec<String>;
+    fn record(&mut self, evidence: &MachineEvidence);
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Exit {
+    pub pid: u32,
+    /// The signal that killed it.
+    pub signal: Option<i32>,
+    /// Exit code, if it exited by itself.
+    pub code: Option<i32>,
+    pub log: Vec<String>,
+}
+
+impl Exit {
+    /// Without its log.
+    pub fn how(&self) -> nemesis::Exit {
+        nemesis::Exit { pid: Some(u64::from(self.pid)), signal: self.signal, code: self.code }
+    }
+}
+
+/// A message to the nemesis.
+#[derive(Debug)]
+pub enum Message {
+    /// A node's process ended.
+    Exited(String, Exit),
+    /// A node's process was restarted, with this pid, or failed to start, with the reason.
+    Started(String, Result<u32, String>),
+    /// The node is about to sync this path, which is what the fault with this number waits for.
+    ReachedSync { fault: u64, node: String, path: String },
+    /// Add a fault to the schedule. If it is due, it begins at once.
+    Schedule(Box<ScheduledFault>),
+    /// End the fault with this number, or stop waiting for its target.
+    End(u64),
+    /// Restart a node that has ended by itself.
+    Start(String),
+    /// Lift all faults, restart all nodes that are down, and reply when they have started.
+    Heal(Sender<()>),
+    /// End the nemesis's thread.
+    Leave,
+}

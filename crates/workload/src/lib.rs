@@ -1,0 +1,375 @@
+//! Workload files, and the [faults](fault) that they ask for. A [`Workload`] is validated, immutable plain data.
+//!
+//! This crate is internal to the harness: its items may change in any version.
+
+// `println!` panics if the reader has closed the pipe.
+#![cfg_attr(not(test), deny(clippy::print_stdout))]
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::fault::{ScheduledFault, Traced};
+pub use checks::CheckMode;
+use clients::client::Protocol;
+use clients::client::maelstrom::{Dialect, Topology};
+use clients::load::{LoadSpec, SingleRequest};
+use cluster::sandbox::Limits;
+use config::Problems;
+use config::units::show_duration;
+use histories::history::routed::Goals;
+use histories::history::{Durability, Tie};
+use network::router::{Latency, Moment};
+
+mod bounded;
+mod command;
+mod decode;
+pub mod fault;
+mod file;
+mod plain;
+mod render;
+mod request;
+mod resolved;
+pub mod schema;
+mod sections;
+mod template;
+pub mod title;
+mod vars;
+
+pub use command::{CommandError, OWN_FILE, find_command, resolve};
+pub use plain::PlainWorkload;
+pub use render::{NodeFacts, PeerFacts, RenderError, RenderedNode, render_node, render_setup};
+pub use sections::client::ELECTION_PROBE;
+pub use template::TemplateError;
+
+/// The word for whichever node leads when the request is due.
+pub const LEADER: &str = "leader";
+
+/// All errors in a workload file and its overrides. `Display` is the text for a terminal without colours.
+pub type WorkloadErrors = Problems;
+
+/// Changes to a workload file from the command line.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Overrides {
+    /// `--node CMD`: short for `--var node=CMD`.
+    pub node: Option<String>,
+    /// `--var name=value`, as typed.
+    pub vars: Vec<String>,
+    /// `--unset path.to.key`, as typed; applied before `sets`.
+    pub unsets: Vec<String>,
+    /// `--set path.to.key=value`, as typed.
+    pub sets: Vec<String>,
+    /// `--seed N`
+    pub seed: Option<u64>,
+    /// The cell of `[matrix]` to use, one of [`Workload::cells`].
+    pub cell: Vec<(String, String)>,
+}
+
+/// A variable of `[matrix]` and its values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Axis {
+    /// The variable's name.
+    pub name: String,
+    /// Its values as text; at least one, all different.
+    pub values: Vec<String>,
+}
+
+impl Workload {
+    /// Every combination of the values of `[matrix]`, as pairs of variable and value. The last variable changes fastest.
+    /// Without a matrix there is one empty combination.
+    pub fn cells(&self) -> Vec<Vec<(String, String)>> {
+        let mut cells = vec![Vec::new()];
+        for Axis { name, values } in &self.matrix {
+            cells = cells
+                .into_iter()
+                .flat_map(|cell: Vec<(String, String)>| {
+                    let with = |value: &String| [cell.as_slice(), &[(name.clone(), value.clone())]].concat();
+                    values.iter().map(with).collect::<Vec<_>>()
+                })
+                .collect();
+        }
+        cells
+    }
+
+    /// Adds the check `recovery`, unless the file gives it a mode. It comes first, as other checks miss a node that does not start.
+    pub fn imply_recovery(&mut self, mode: CheckMode) {
+        if self.checks.iter().all(|(name, _)| name != checks::RECOVERY.name) {
+            self.checks.insert(0, (checks::RECOVERY.name.to_owned(), mode));
+        }
+    }
+
+    /// Adds the checks of every run, and the one that `forbid-in-log` asks for, unless the file gives them a mode.
+    fn imply_checks_of_processes(&mut self) {
+        let always = checks::CHECKS.iter().filter(|check| check.is_of_every_run);
+        let searched = !self.cluster.forbid_in_log.is_empty();
+        let of_logs = searched.then_some((checks::FORBIDDEN_LINES.name, CheckMode::Required));
+        for (implied, mode) in always.map(|check| (check.name, CheckMode::Optional)).chain(of_logs) {
+            if self.checks.iter().all(|(name, _)| name != implied) {
+                self.checks.push((implied.to_owned(), mode));
+            }
+        }
+    }
+
+    /// A summary in one line: nodes, load, faults, checks and seed.
+    pub fn summary(&self) -> String {
+        let count = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
+        let rate =
+            if self.load.rate == 0.0 { "unlimited".to_owned() } else { format!("{} ops/s", self.load.rate) };
+        format!(
+            "{}: {}, {}, {rate} for {}, {}, {}, seed {}",
+            self.name,
+            count(self.cluster.nodes.len(), "node"),
+            count(self.load.clients as usize, "client"),
+            show_duration(self.load.duration),
+            count(self.faults.len(), "fault"),
+            count(self.checks.len(), "check"),
+            self.seed
+        )
+    }
+}
+
+/// The cells of a workload.
+#[derive(Clone, Debug)]
+pub struct Cells {
+    /// The variables of `[matrix]`; empty without a matrix.
+    pub axes: Vec<Axis>,
+    /// Each cell with its workload; without a matrix, one empty cell.
+    pub list: Vec<(Vec<(String, String)>, Workload)>,
+}
+
+/// A validated workload.
+#[derive(Clone, Debug)]
+pub struct Workload {
+    /// `name`: used for the results folder. Letters, digits, `-`, `_`, `.`.
+    pub name: String,
+    /// `about`: a description.
+    pub about: String,
+    /// The seed in force: from `--seed`, from the file, or random.
+    pub seed: u64,
+    pub file: PathBuf,
+    /// `[vars]` in force, rendered.
+    pub vars: BTreeMap<String, String>,
+    /// `[cluster]`
+    pub cluster: ClusterSpec,
+    /// `[[setup]]`, in the file's order.
+    pub setup: Vec<SetupStep>,
+    /// `[client]`
+    pub client: ClientSpec,
+    /// `[load]`
+    pub load: LoadSpec,
+    /// `[[fault]]` and `[chaos]`, expanded with the seed and sorted by start.
+    pub faults: Vec<ScheduledFault>,
+    /// What these faults need the nodes' tracers to follow.
+    pub traced: Traced,
+    /// `[[request]]`, in order of time.
+    pub requests: Vec<ScheduledRequest>,
+    /// `[settle]`
+    pub settle: Settle,
+    /// `[checks]`, in the file's order.
+    pub checks: Vec<(String, CheckMode)>,
+    /// `[matrix]`, without the variables set by a flag or by [`Overrides::cell`].
+    pub matrix: Vec<Axis>,
+    /// Possible mistakes, in sentences without a full stop.
+    pub warnings: Vec<String>,
+    /// The file with overrides and defaults, as TOML: `workload.toml` in the results.
+    pub resolved: String,
+}
+
+/// `[[request]]`
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScheduledRequest {
+    /// When it is sent, since the start of the load.
+    pub at: Duration,
+    /// The id of a node, or [`LEADER`].
+    pub node: String,
+    pub request: SingleRequest,
+}
+
+/// `[settle]`: how long the run waits for convergence after the heal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Settle {
+    /// The run stops waiting when the replicas have not changed for this long.
+    pub within: Duration,
+    /// The longest time to wait while the replicas still change.
+    pub at_most: Duration,
+    /// Whether the system promises to converge within `within`.
+    pub promised: bool,
+    /// If given, the replicas are left alone for this long, and what they show then is final.
+    pub after: Option<Duration>,
+}
+
+/// `[cluster]`
+#[derive(Clone, Debug)]
+pub struct ClusterSpec {
+    /// `nodes`: ids, at least one, unique.
+    pub nodes: Vec<String>,
+    /// `command`: a template, rendered for each node and split into words as in a shell.
+    pub command: String,
+    /// `env`: templates.
+    pub env: BTreeMap<String, String>,
+    /// `port`: the first node's port; the others have the next ones. `None`: free ports are chosen.
+    pub port: Option<u16>,
+    /// `ports`: names of further ports and their offsets from the node's first port.
+    pub ports: Vec<(String, u16)>,
+    /// `copy`: an absolute path of a folder that is copied to each node's directory.
+    pub copy: Option<PathBuf>,
+    /// `files`: created in each node's directory before it starts.
+    pub files: Vec<NodeFile>,
+    /// `dir`: where the nodes' directories are created; `None`: in `nodes/` of the results folder.
+    pub dir: Option<PathBuf>,
+    /// `keep-data`: whether the nodes' directories are removed after a run that has passed.
+    pub discards_data: bool,
+    /// `cwd`: the working directory of all nodes; `None`: the node's own directory.
+    pub cwd: Option<PathBuf>,
+    /// `durability`
+    pub durability: Durability,
+    /// `sync-setup`: what the nodes have written before the load counts as synced.
+    pub syncs_setup: bool,
+    /// `tie`: which of two writes with equal timestamps must win; `None`: either, if all nodes agree.
+    pub tie: Option<Tie>,
+    /// `write-quorum`: how many replicas have stored an acknowledged write, as the system promises.
+    pub write_quorum: Option<u64>,
+    /// `read-quorum`: how many replicas a strong read consults.
+    pub read_quorum: Option<u64>,
+    /// `elect-within`: how long a connected majority may take to elect a leader; `None`: nothing is promised, and the
+    /// run does not wait for a leader.
+    pub elect_within: Option<Duration>,
+    /// `leader`: the leader of a system that does not report roles.
+    pub leader: Option<String>,
+    /// `ready-within`: how long a node may take to become ready.
+    pub ready_within: Duration,
+    /// `limits.log`: how much of a node's log is kept, in bytes.
+    pub log_limit: u64,
+    /// `forbid-in-log`: what no line of a node's output may match.
+    pub forbid_in_log: Vec<regex::Regex>,
+    /// `limits`: other resource limits of a node.
+    pub limits: Limits,
+    /// `uniform`: if a node delivers a message and crashes, the others must deliver it too.
+    pub uniform: bool,
+    /// `keeps-clock`: a node's timestamps continue to increase after a restart.
+    pub keeps_clock: bool,
+    /// `views`: an unreachable node may be removed from the group.
+    pub views: bool,
+    /// `own-messages`: nodes print the messages that they send themselves.
+    pub own_messages: bool,
+    /// `host-network`: nodes use the network of this machine.
+    pub host_network: bool,
+    /// `same-port`: all nodes have the same port.
+    pub same_port: bool,
+    /// `port`, if it is a list: that of each node.
+    pub own_ports: Vec<u16>,
+    /// `shared`: absolute paths of directories that all nodes can write to.
+    pub shared: Vec<PathBuf>,
+}
+
+impl ClusterSpec {
+    /// The flag that gives nodes and setup steps longer than `ready_within`: `--set cluster.ready-within=60s`.
+    pub fn longer_ready_within(&self) -> String {
+        format!("--set cluster.ready-within={}s", 2 * self.ready_within.as_secs().max(30))
+    }
+
+    /// The port of the node in this place, if that of the first one is `first`.
+    pub fn port_of(&self, place: usize, first: u16) -> u16 {
+        match self.own_ports.get(place) {
+            Some(own) => *own,
+            None if self.same_port => first,
+            None => first.saturating_add(u16::try_from(place).unwrap_or(u16::MAX)),
+        }
+    }
+}
+
+/// A file of `[cluster.files]`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeFile {
+    /// Its path relative to the node's directory; never outside it.
+    pub name: String,
+    /// The content: a template, rendered for each node.
+    pub template: String,
+}
+
+/// `[[setup]]`: a step performed once when all nodes are ready.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetupStep {
+    /// `node`: the index of the node that runs the command or receives the request.
+    pub node: usize,
+    pub action: Action,
+}
+
+/// The action of a setup step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// `run`: a command line, a template.
+    Run(String),
+    /// `request`: an HTTP request to the node's port.
+    Request {
+        /// Such as `POST`.
+        method: String,
+        /// A template.
+        path: String,
+        /// `body`: a template.
+        body: Option<String>,
+    },
+}
+
+/// `[client]`
+#[derive(Clone, Debug)]
+pub struct ClientSpec {
+    /// `protocol`: a built-in name, or a path (relative to the workload file). Empty with a `program`.
+    pub protocol: String,
+    /// `command`
+    pub program: Option<ClientProgram>,
+    /// `[maelstrom]`, if that is the protocol.
+    pub maelstrom: Option<MaelstromSpec>,
+    /// `timeout`: of one operation.
+    pub timeout: Duration,
+    /// `max-in-flight`: the most concurrent operations per node; `None`: no limit.
+    pub max_in_flight: Option<u32>,
+    /// `version`: the names of the timestamp and, optionally, its origin in answers; empty: detected.
+    pub version: Vec<String>,
+    /// `probe`: the period of status probes; `None`: none.
+    pub probe: Option<Duration>,
+}
+
+impl ClientSpec {
+    /// What the client program, or nodes that speak Maelstrom's protocol, are asked under this load. `None`: a protocol file says it.
+    pub fn program_protocol(&self, load: &LoadSpec) -> Option<Arc<Protocol>> {
+        if let Some(maelstrom) = &self.maelstrom {
+            return Some(Arc::new(Protocol::of_maelstrom(load.kind, maelstrom.dialect)));
+        }
+        let program = self.program.as_ref()?;
+        let mix: Vec<_> = load.ops().map(|(op, _)| op).collect();
+        let probes = [self.probe.map(|_| "status"), program.ready.then_some("ready")];
+        let probes: Vec<&str> = probes.into_iter().flatten().collect();
+        Some(Arc::new(Protocol::of_program(load.kind, &mix, &probes, program.failover)))
+    }
+}
+
+/// `[maelstrom]`
+#[derive(Clone, Debug, PartialEq)]
+pub struct MaelstromSpec {
+    /// `workload`
+    pub dialect: Dialect,
+    pub topology: Topology,
+    /// `latency` and `latency-dist`
+    pub latency: Latency,
+    /// `log`: when messages are written to the run's folder.
+    pub log: Vec<Moment>,
+    pub goals: Goals,
+    pub zero_is_null: bool,
+}
+
+/// The client program of `[client]`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientProgram {
+    /// `command`, rendered and split into words. Files that it names have absolute paths.
+    pub argv: Vec<String>,
+    /// The name and text of each built-in file that `argv` names, to be created in the program's working directory.
+    pub built_in: Vec<(String, &'static str)>,
+    /// `shared`: one process serves all clients.
+    pub shared: bool,
+    /// `failover`: its driver chooses the node by itself.
+    pub failover: bool,
+    /// `ready`: it answers whether a node is ready.
+    pub ready: bool,
+}

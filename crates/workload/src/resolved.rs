@@ -1,0 +1,72 @@
+//! `workload.toml` in the results: the workload as it was run, with overrides and defaults.
+
+use std::path::Path;
+
+use toml::{Table as Toml, Value};
+
+use super::Workload;
+use clients::client::Protocol;
+use config::Table;
+use config::units::show_duration;
+use loads::Keys;
+
+/// `workload` as TOML that loads as the same workload with the same schedule, from any folder: `root`, the document with
+/// its defaults, and what was decided when it was decoded.
+pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -> String {
+    let Workload { cluster, client, load, .. } = workload;
+    let mut document = root.to_toml();
+    document.remove("matrix");
+    // TOML would require an empty list before the first table.
+    document.retain(|_, value| value.as_array().is_none_or(|items| !items.is_empty()));
+    document.insert("name".to_owned(), workload.name.as_str().into());
+    document.insert("seed".to_owned(), integer(workload.seed));
+    document.insert("vars".to_owned(), table(&workload.vars, |value| value.as_str().into()));
+
+    let mut put = |name: &str, key: &str, value: Value| {
+        let is_empty =
+            value.as_table().is_some_and(Toml::is_empty) || value.as_array().is_some_and(Vec::is_empty);
+        if let Some(Value::Table(table)) = document.get_mut(name).filter(|_| !is_empty) {
+            table.insert(key.to_owned(), value);
+        }
+    };
+    let shown = |path: &Path| Value::from(path.display().to_string());
+    for (key, path) in [("copy", &cluster.copy), ("cwd", &cluster.cwd)] {
+        path.iter().for_each(|path| put("cluster", key, shown(path)));
+    }
+    put("cluster", "shared", cluster.shared.iter().map(|folder| shown(folder)).collect::<Vec<_>>().into());
+    put(
+        "cluster",
+        "files",
+        table(cluster.files.iter().map(|file| (&file.name, &file.template)), |text| text.as_str().into()),
+    );
+    if Protocol::is_path(&client.protocol)
+        && let Ok(path) = std::path::absolute(workload_dir.join(&client.protocol))
+    {
+        put("client", "protocol", shown(&path));
+    }
+    client.probe.iter().for_each(|period| put("client", "probe", show_duration(*period).into()));
+    put("load", "keys", integer(load.keys));
+    if load.kind.keys != Keys::Topics && !(load.kind.counts_writes)(&load.inputs) {
+        put("load", "rotate", load.rotate.map_or("never".to_owned(), show_duration).into());
+    }
+    put(
+        "load",
+        "mix",
+        table(load.mix.iter().map(|(name, weight)| (name, weight)), |weight| integer(*weight)),
+    );
+    put("load", "route", table(&load.routes, |route| route.name().into()));
+    // Cannot fail, as all types used are supported by TOML.
+    toml::to_string_pretty(&document)
+        .unwrap_or_else(|error| format!("# the workload cannot be written: {error}\n"))
+}
+
+fn integer(value: impl Into<u64>) -> Value {
+    Value::Integer(i64::try_from(value.into()).unwrap_or(i64::MAX))
+}
+
+fn table<'a, T: 'a>(
+    entries: impl IntoIterator<Item = (&'a String, &'a T)>,
+    value: impl Fn(&T) -> Value,
+) -> Value {
+    Value::Table(entries.into_iter().map(|(name, entry)| (name.clone(), value(entry))).collect())
+}

@@ -1,0 +1,371 @@
+//! `[cluster]`: the nodes and how they are started.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use regex::Regex;
+use serde_json::json;
+
+use super::{is_plain_name, plain_name_schema, provision, size_schema, text_schema, truth_schema};
+use crate::fault::kinds::duration_schema;
+use crate::fault::target;
+use crate::vars::text_of;
+use crate::{ClusterSpec, template};
+use cluster::sandbox::Limits;
+use config::units::size;
+use config::{Field, Key, Section, Val, key, list, table_schema};
+use histories::history::{Durability, Tie};
+
+/// The most nodes of a cluster: each ordered pair has a proxy.
+const MAX_NODES: usize = 64;
+/// The values of `keep-data`.
+const KEEP_DATA: [&str; 2] = ["always", "on-failure"];
+
+pub(crate) const KEYS: &[Key] = &[
+    key("nodes", "the ids of the nodes", || {
+        let mut item = plain_name_schema();
+        item["not"] = json!({ "enum": reserved() });
+        json!({ "type": "array", "minItems": 1, "maxItems": MAX_NODES, "uniqueItems": true, "items": item })
+    }),
+    key("command", "the command that starts a node: a template, split into words as in a shell", text_schema),
+    key(
+        "env",
+        "environment variables of a node: templates",
+        || json!({ "type": "object", "additionalProperties": { "type": ["string", "number", "boolean"] } }),
+    ),
+    key(
+        "port",
+        "the first node's port, with the next ones for the other nodes, or a list with the port of each node \
+         (default 0: the harness chooses)",
+        provision::port_schema,
+    ),
+    key("ports", "further ports: names and offsets from the node's first port", provision::ports_schema),
+    key(
+        "copy",
+        "a folder that is copied to each node's directory, relative to the workload file",
+        text_schema,
+    ),
+    key(
+        "files",
+        "files created in each node's directory before it starts: templates",
+        provision::files_schema,
+    ),
+    key(
+        "dir",
+        "the folder in which the nodes' own directories are created (default: `nodes/` in the run's folder)",
+        text_schema,
+    ),
+    key(
+        "keep-data",
+        "whether the nodes' own directories are kept after every run, or only after one whose exit code is not 0. \
+         Logs, and directories that existed before the run, are always kept (default: `always`)",
+        || json!({ "enum": KEEP_DATA }),
+    ),
+    key(
+        "cwd",
+        "one working directory for all nodes, relative to the workload file, for a program that must start in \
+         its project's folder. `copy` and `files` still go to the node's own directory, `{{ dir }}` (default: \
+         the node's own directory)",
+        text_schema,
+    ),
+    key("durability", "what survives a crash. `disk`: every acknowledged write, whichever nodes are killed or lose their power; `replicated`: a \
+         write that a node had which stayed up; `memory`: what only killed nodes had may be gone. Permitted \
+         losses are counted and shown", || json!({ "enum": Durability::NAMES }))
+        .or("disk"),
+    key(
+        "sync-setup",
+        "whether all that the nodes have written before the load counts as synced; if not, a power loss can take it (default \
+         true)",
+        truth_schema,
+    ),
+    key(
+        "tie",
+        "which of two writes with equal timestamps must win: that of the node with the higher or the lower \
+         name. Names that are numbers may be compared as numbers or as text (default: any rule, if all nodes \
+         agree)",
+        || json!({ "enum": Tie::NAMES }),
+    ),
+    key("ready-within", "how long a node may take to become ready", duration_schema).or("10s"),
+    key(
+        "write-quorum",
+        "W: how many replicas have stored an acknowledged write; may be a template",
+        quorum_schema,
+    ),
+    key("read-quorum", "R: how many replicas a strong read consults; may be a template", quorum_schema),
+    key(
+        "elect-within",
+        "how long a connected majority may take to elect a leader (default: no promise)",
+        duration_schema,
+    ),
+    key(
+        "leader",
+        "the leader of a system that does not report roles: writes go to it unless `load.route` is set",
+        text_schema,
+    ),
+    key(
+        "uniform",
+        "whether the others must deliver a message too if a node delivers it and crashes (default false)",
+        truth_schema,
+    ),
+    key(
+        "keeps-clock",
+        "whether a restarted node must issue timestamps above those that all others had seen from it, even if \
+         it has lost all other state (default false)",
+        truth_schema,
+    ),
+    key("views", "whether a broadcast group may remove an unreachable node and continue without it (default false)", truth_schema),
+    key(
+        "own-messages",
+        "whether nodes of a chat print the messages that they send themselves (default true)",
+        truth_schema,
+    ),
+    key(
+        "host-network",
+        "whether nodes use the network of this machine instead of one each (default false)",
+        truth_schema,
+    ),
+    key(
+        "same-port",
+        "whether all nodes have the same port instead of successive ones; it needs a network for each node \
+         (default false)",
+        truth_schema,
+    ),
+    key(
+        "shared",
+        "folders that all nodes can write to, relative to the workload file; other changes are visible only to the node",
+        || json!({ "type": "array", "items": { "type": "string" } }),
+    ),
+    key(
+        "forbid-in-log",
+        "regular expressions, such as \"^panic:\"; a line of a node's output that matches one is a violation of `forbidden-lines`",
+        || json!({ "type": "array", "items": { "type": "string", "minLength": 1 } }),
+    ),
+    key("limits", "what a node may use; one that exceeds `memory`, `processes`, `file` or `disk` is killed, and the run \
+         ends with exit code 4", || table_schema(LIMITS, &[])).or("{}"),
+];
+
+pub(crate) const LIMITS: &[Key] = &[
+    key("log", "how much of each node's log is kept", size_schema).or("16MiB"),
+    key("memory", "memory of all processes of a node, \"512MiB\"", size_schema),
+    key(
+        "cpu",
+        "number of CPUs, may be a fraction; enforced only as root, by control groups",
+        || json!({ "type": "number", "minimum": 0.01, "maximum": 1024 }),
+    ),
+    key("processes", "number of processes and threads", || json!({ "type": "integer", "minimum": 1 })),
+    key("file", "size of each file that a node writes, \"100MiB\"", size_schema),
+    key("disk", "size of a node's directory, \"200MiB\"", size_schema),
+];
+
+/// Reads `limits`: the limit of the log in bytes, and the others.
+fn limits(field: &Field<'_>) -> Option<(u64, Limits)> {
+    let section = field.section("cluster.limits", LIMITS)?;
+    let bytes = |name: &str| section.field(name)?.unit(size, "512MiB");
+    let limits = Limits {
+        memory: bytes("memory"),
+        cpu: section.field("cpu").and_then(|field| field.number(0.01..=1024.0)),
+        processes: section.field("processes").and_then(|field| field.whole(1..=1_000_000)),
+        file: bytes("file"),
+        disk: bytes("disk"),
+    };
+    Some((bytes("log")?, limits))
+}
+
+/// Reads `forbid-in-log`.
+fn patterns(field: &Field<'_>) -> Option<Vec<Regex>> {
+    let pattern = |item: &Field<'_>| {
+        let source = item.text()?;
+        if source.is_empty() {
+            item.fail(
+                "is empty, and so matches every line",
+                "expected a regular expression such as \"^panic:\"",
+            );
+        }
+        let refuse = |error: regex::Error| {
+            // The message has several lines; the last one is the reason.
+            let text = error.to_string();
+            let reason = text.lines().last().unwrap_or_default().trim().trim_start_matches("error: ");
+            item.fail("is not a regular expression", reason);
+        };
+        Regex::new(source).map_err(refuse).ok()
+    };
+    Some(field.items("regular expressions")?.iter().filter_map(pattern).collect())
+}
+
+fn reserved() -> Vec<&'static str> {
+    target::WORDS.to_vec()
+}
+
+/// Reads `nodes`. Separate because faults can be validated even if the rest of `[cluster]` is invalid.
+pub(crate) fn nodes(section: &Section<'_>) -> Option<Vec<String>> {
+    let field = section.required("nodes", "nodes = [\"A\", \"B\", \"C\"]")?;
+    let items = field.items("node ids")?;
+    if items.is_empty() || items.len() > MAX_NODES {
+        field.fail(format!("has {} nodes", items.len()), format!("expected 1 to {MAX_NODES} node ids"));
+        return None;
+    }
+    let mut nodes: Vec<String> = Vec::new();
+    let mut is_valid = true;
+    for item in &items {
+        let Some(id) = item.text() else {
+            is_valid = false;
+            continue;
+        };
+        let problem = if !is_plain_name(id) {
+            Some((format!("is {id:?}"), "expected letters, digits, -, _ and ."))
+        } else if reserved().contains(&id) {
+            Some((format!("is {id:?}, a word that faults use for their targets"), "expected another id"))
+        } else if nodes.iter().any(|other| other == id) {
+            Some((format!("names node {id:?} a second time"), "each node once"))
+        } else {
+            None
+        };
+        if let Some((title, label)) = problem {
+            item.fail(title, label);
+            is_valid = false;
+        } else {
+            nodes.push(id.to_owned());
+        }
+    }
+    is_valid.then_some(nodes)
+}
+
+fn quorum_schema() -> serde_json::Value {
+    json!({ "anyOf": [
+        { "type": "integer", "minimum": 1, "maximum": MAX_NODES },
+        { "type": "string", "minLength": 1 }
+    ] })
+}
+
+/// Reads a number of nodes or a template for one.
+fn quorum(field: &Field<'_>, nodes: u64, vars: Option<&BTreeMap<String, String>>) -> Option<u64> {
+    let Val::Text(text) = &field.node.val else { return field.whole(1..=nodes) };
+    let values = vars?.iter().map(|(name, value)| (name.clone(), minijinja::Value::from(value.clone())));
+    let rendered = match template::render(text, &values.collect()) {
+        Ok(rendered) => rendered,
+        Err(error) => {
+            let at = error.range.map_or_else(|| field.node.at.clone(), |range| field.part(range));
+            field.sink.fail(&at, format!("`{}` {}", field.path, error.message), error.hint, None);
+            return None;
+        }
+    };
+    let count = rendered.trim().parse().ok().filter(|count| (1..=nodes).contains(count));
+    if count.is_none() {
+        field.fail(format!("becomes {rendered:?}"), format!("expected a whole number from 1 to {nodes}"));
+    }
+    count
+}
+
+/// Reads the rest of `[cluster]`.
+pub(crate) fn cluster(
+    section: &Section<'_>,
+    nodes: Option<Vec<String>>,
+    workload_dir: &Path,
+    vars: Option<&BTreeMap<String, String>>,
+) -> Option<ClusterSpec> {
+    let command = section.required("command", "command = \"{{ node }} --id {{ id }} --port {{ port }}\"");
+    let command = command.and_then(|field| field.text().map(str::to_owned));
+    let truth = |name: &str| section.field(name).and_then(|field| field.truth()).unwrap_or_default();
+    let (host_network, same_port) = (truth("host-network"), truth("same-port"));
+    if let Some(field) = section.field("same-port").filter(|_| host_network && same_port) {
+        field.fail("cannot be combined with host-network", "expected at most one of them");
+    }
+    let listed = section.field("port").filter(|field| matches!(field.node.val, Val::List(_)));
+    if let Some(field) = listed.as_ref().filter(|_| host_network || same_port) {
+        let other = if same_port { "same-port" } else { "host-network" };
+        field.fail(format!("is a list, which cannot be combined with {other}"), "expected one port");
+    }
+    let successive = if same_port || listed.is_some() { 1 } else { nodes.as_ref().map_or(1, Vec::len) };
+    let ports = provision::ports(section, successive);
+    let files = provision::files(section, workload_dir);
+    let shared = provision::shared(section, workload_dir);
+    let max_offset = ports.iter().flatten().map(|(_, offset)| u64::from(*offset)).max().unwrap_or(0);
+    let own_ports = listed
+        .as_ref()
+        .and_then(|field| provision::own_ports(field, nodes.as_ref().map(Vec::len), 65535 - max_offset));
+    let own_ports = own_ports.unwrap_or_default();
+    let single = section.field("port").filter(|_| listed.is_none());
+    let port = single.and_then(|field| {
+        let port = field.whole(0..=65535)?;
+        let last = port + max_offset + nodes.as_ref().map_or(0, |nodes| nodes.len() as u64 - 1);
+        if last > 65535 {
+            field.fail(format!("is {port}: the last node's port would be {last}"), "expected at most 65535");
+        }
+        u16::try_from(port).ok().filter(|port| *port > 0)
+    });
+    let port = own_ports.first().copied().or(port);
+    let folder = |name: &str| {
+        let field = section.field(name)?;
+        let text = field.text()?;
+        if text.is_empty() {
+            field.fail("is empty", "expected a folder");
+        }
+        Some(text)
+    };
+    let word = |name, words| section.field(name)?.word(words);
+    let wait = |name| section.field(name)?.duration(Duration::from_millis(100)..=Duration::from_secs(600));
+    let count = nodes.as_ref().map_or(MAX_NODES, Vec::len) as u64;
+    let quorum = |name| quorum(&section.field(name)?, count, vars);
+    let leader = section.field("leader").and_then(|field| {
+        let id = field.text()?;
+        let known = nodes.iter().flatten().any(|node| node == id);
+        if !known {
+            let nodes: Vec<&str> = nodes.iter().flatten().map(String::as_str).collect();
+            field.fail(format!("is {id:?}, which is not a node"), format!("expected {}", list(&nodes, "or")));
+        }
+        known.then(|| id.to_owned())
+    });
+    let (log_limit, limits) = section.field("limits").and_then(|field| limits(&field)).unwrap_or_default();
+    // An error was reported for each `None`. The defaults allow the templates to be validated.
+    Some(ClusterSpec {
+        uniform: truth("uniform"),
+        views: truth("views"),
+        own_messages: section.field("own-messages").and_then(|field| field.truth()).unwrap_or(true),
+        keeps_clock: truth("keeps-clock"),
+        syncs_setup: section.field("sync-setup").map_or(Some(true), |field| field.truth())?,
+        host_network,
+        same_port,
+        own_ports,
+        shared: shared.unwrap_or_default(),
+        env: section.field("env").and_then(|field| env(&field)).unwrap_or_default(),
+        port,
+        ports: ports.unwrap_or_default(),
+        copy: provision::folder_at(section, "copy", workload_dir),
+        files: files.unwrap_or_default(),
+        dir: folder("dir").map(PathBuf::from),
+        discards_data: word("keep-data", &KEEP_DATA) == Some("on-failure"),
+        cwd: folder("cwd").and_then(|_| provision::folder_at(section, "cwd", workload_dir)),
+        durability: word("durability", &Durability::NAMES)
+            .and_then(Durability::from_name)
+            .unwrap_or_default(),
+        tie: word("tie", &Tie::NAMES).and_then(Tie::from_name),
+        write_quorum: quorum("write-quorum"),
+        read_quorum: quorum("read-quorum"),
+        elect_within: wait("elect-within"),
+        leader,
+        ready_within: wait("ready-within").unwrap_or_default(),
+        log_limit,
+        forbid_in_log: section.field("forbid-in-log").and_then(|field| patterns(&field)).unwrap_or_default(),
+        limits,
+        // Last, so that the other keys are validated too.
+        nodes: nodes?,
+        command: command?,
+    })
+}
+
+fn env(field: &Field<'_>) -> Option<BTreeMap<String, String>> {
+    let mut env = BTreeMap::new();
+    let mut is_valid = true;
+    for (entry, value) in field.entries("a table of variables")? {
+        if entry.key.is_empty() || entry.key.contains(['=', '\0']) {
+            value.fail("is no name for an environment variable", "expected a name without =");
+            is_valid = false;
+        }
+        match text_of(&entry.node.val).or_else(|| value.wrong_type("a string or a number")) {
+            Some(text) => drop(env.insert(entry.key.clone(), text)),
+            None => is_valid = false,
+        }
+    }
+    is_valid.then_some(env)
+}

@@ -1,0 +1,88 @@
+//! `[client] command`: a client program.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::ClientProgram;
+use crate::fault::CLIENTS;
+use crate::render::render_program;
+use clients::load::LoadSpec;
+use config::built_in::program_instead_of;
+use config::{Field, Section, list};
+use loads::Replica;
+
+/// The keys of `[client]` that only a program has.
+pub(super) const OWN_KEYS: [&str; 3] = ["shared", "failover", "ready"];
+
+/// The most clients that each get a process.
+const MAX_PROCESSES: u32 = 256;
+
+/// Reads the keys of a program, and finds it relative to `workload_dir` or the current directory.
+pub(super) fn program(
+    section: &Section<'_>,
+    command: &Field<'_>,
+    vars: Option<&BTreeMap<String, String>>,
+    workload_dir: &Path,
+) -> Option<ClientProgram> {
+    for key in ["protocol", "version"] {
+        if let Some(field) = section.field(key) {
+            field.fail(
+                "does not go with `client.command`",
+                format!("expected one of them: `--unset client.{key}` removes this one"),
+            );
+        }
+    }
+    let [shared, failover, ready] =
+        OWN_KEYS.map(|key| section.field(key).and_then(|field| field.truth()).unwrap_or_default());
+    match render_program(command.text()?, vars?, &[workload_dir, Path::new(".")]) {
+        Ok(mut argv) => {
+            let mut built_in = Vec::new();
+            for word in &mut argv {
+                if let Some(text) = program_instead_of(&workload_dir.join(&*word)) {
+                    // The copy is in the working directory, whichever folder the workload takes it from.
+                    *word = word.rsplit('/').next().unwrap_or_default().to_owned();
+                    built_in.push((word.clone(), text));
+                }
+            }
+            Some(ClientProgram { built_in, argv, shared, failover, ready })
+        }
+        Err(error) => {
+            command.fail(error.message, error.hint);
+            None
+        }
+    }
+}
+
+/// Reports what a program cannot do with these nodes and this load.
+pub(crate) fn check(command: &Field<'_>, program: &ClientProgram, nodes: &[String], load: &LoadSpec) {
+    if let Some(node) = nodes.iter().find(|node| node.starts_with(CLIENTS)) {
+        let title = format!("runs under the name `{CLIENTS}`, with which that of the node {node:?} begins");
+        command.fail(title, "expected another id in `cluster.nodes`");
+    }
+    if load.kind.replica == Replica::Deliveries {
+        let title = format!(
+            "cannot serve the load \"{}\", whose messages are read from the nodes' own output",
+            load.kind
+        );
+        command.fail(title, "expected a `protocol`");
+    }
+    if load.repeat > 0.0 {
+        command.fail("gets messages without an id, so they cannot be repeated", "expected no `load.repeat`");
+    }
+    if load.clients > MAX_PROCESSES && !program.shared {
+        let title = format!("would be started for each of {} clients", load.clients);
+        command.fail(title, format!("expected at most {MAX_PROCESSES} clients, or `shared = true`"));
+    }
+}
+
+/// Reports those of `[checks]` that could not judge `load` through a driver that chooses the node by itself.
+pub(crate) fn refuse_checks_of_nodes(section: &Section<'_>, load: &LoadSpec) {
+    let needs_nodes = |name: &&str| checks::find(name).is_some_and(checks::Check::needs_nodes);
+    let (refused, others): (Vec<&str>, Vec<&str>) = load.kind.checks.iter().copied().partition(needs_nodes);
+    for field in refused.into_iter().filter_map(|name| section.field(name)) {
+        field.fail(
+            "needs to know which node performs each operation, which `client.failover` leaves to the driver",
+            format!("expected {}", list(&others, "or")),
+        );
+    }
+}

@@ -1,0 +1,106 @@
+//! `[[setup]]`: steps performed once, when all nodes are ready and before the load starts.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value as Json, json};
+
+use super::text_schema;
+use crate::render::{bases, example_facts, render_step};
+use crate::{Action, ClusterSpec, SetupStep, command};
+use config::{Field, Key, Val, did_you_mean, key, list, table_schema};
+
+const KEYS: &[Key] = &[
+    key("run", "a command: a template, split into words as in a shell", text_schema),
+    key("request", "an HTTP request to the node: method and path, a template", text_schema),
+    key("body", "the body of the request, a template", text_schema),
+    key("node", "the node that runs the command or receives the request (default: the first)", text_schema),
+];
+
+/// The schema of `setup`.
+pub(crate) fn schema() -> Json {
+    let mut table = table_schema(KEYS, &[]);
+    table["oneOf"] = json!([{ "required": ["run"] }, { "required": ["request"] }]);
+    json!({ "type": "array", "items": table })
+}
+
+/// Reads `setup`, an array of tables. Validates each step by rendering it with example values.
+pub(crate) fn setup(
+    field: &Field<'_>,
+    cluster: &ClusterSpec,
+    vars: &BTreeMap<String, String>,
+    path: &Path,
+) -> Option<Vec<SetupStep>> {
+    let Val::List(_) = field.node.val else {
+        return field.wrong_type("[[setup]]: a table in double brackets");
+    };
+    let items = field.items("tables")?;
+    let steps: Vec<_> = items.iter().map(|item| step(item, cluster, vars, path)).collect();
+    steps.into_iter().collect()
+}
+
+fn step(
+    item: &Field<'_>,
+    cluster: &ClusterSpec,
+    vars: &BTreeMap<String, String>,
+    path: &Path,
+) -> Option<SetupStep> {
+    let section = item.section("[[setup]]", KEYS)?;
+    let node = match section.field("node") {
+        Some(field) => node(&field, &cluster.nodes)?,
+        None => 0,
+    };
+    let body = match section.field("body") {
+        Some(field) => Some(field.text()?.to_owned()),
+        None => None,
+    };
+    let (field, action) = match (section.field("run"), section.field("request"), body) {
+        (Some(run), None, None) => {
+            let command = run.text()?.to_owned();
+            (run, Action::Run(command))
+        }
+        (None, Some(request), body) => {
+            let Some((method, path)) = request.text()?.split_once(' ') else {
+                request.fail("has no path", "expected a method and a path, such as \"POST /join\"");
+                return None;
+            };
+            let action = Action::Request { method: method.to_owned(), path: path.trim().to_owned(), body };
+            (request, action)
+        }
+        _ => {
+            // An unknown key was reported already and is the likely cause.
+            if section.fields().all(|(entry, _)| KEYS.iter().any(|key| key.name == entry.key)) {
+                let expected = "expected either `run` or `request`, with its `body`";
+                section.fail("this [[setup]] is not exactly one step", expected, None);
+            }
+            return None;
+        }
+    };
+    let step = SetupStep { node, action };
+    let argv = match render_step(cluster, vars, &step, &example_facts(cluster, node)) {
+        Ok(argv) => argv,
+        Err(error) => {
+            field.fail(error.message, error.hint);
+            return None;
+        }
+    };
+    let bases: Vec<PathBuf> = bases(cluster, path);
+    let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
+    if let Err(error) = command::find_command(&argv[0], &bases, std::env::var_os("PATH").as_deref()) {
+        field.fail(format!("cannot be run: {}", error.message), error.hint.unwrap_or_default());
+        return None;
+    }
+    Some(step)
+}
+
+/// The index of the node that `field` names.
+pub(crate) fn node(field: &Field<'_>, nodes: &[String]) -> Option<usize> {
+    let id = field.text()?;
+    let place = nodes.iter().position(|node| node == id);
+    if place.is_none() {
+        let known = format!("the nodes are {}", list(nodes, "and"));
+        let label = did_you_mean(id, nodes.iter().map(String::as_str), &known);
+        field.fail(format!("names {id:?}, which is not a node"), label);
+    }
+    place
+}

@@ -1,0 +1,46 @@
+//! The paths under `harness::` stay as they are, whichever crate holds their items.
+
+use std::any::type_name;
+
+use regex::Regex;
+
+use crate::{report, sources};
+
+/// Each path must compile, and lead to the crate that ARCHITECTURE.md names for it.
+#[test]
+fn the_released_paths_lead_to_their_crates() {
+    for (name, holder) in [
+        (type_name::<harness::check::CheckMode>(), "checks"),
+        (type_name::<harness::client::Protocol>(), "clients"),
+        (type_name::<harness::cluster::Cluster>(), "cluster"),
+        (type_name::<harness::cluster::LogLine>(), "cluster"),
+        (type_name::<harness::document::Problems>(), "config"),
+        (type_name::<harness::fault::ScheduledFault>(), "workload"),
+        (type_name::<harness::history::History>(), "histories"),
+        (type_name::<harness::load::LoadSpec>(), "clients"),
+        (type_name::<harness::loads::Load>(), "loads"),
+        (type_name::<harness::machine::Machine>(), "network"),
+        (type_name::<harness::network::Network>(), "network"),
+        (type_name::<harness::node::lww::Options>(), "nodes"),
+        (type_name::<harness::report::Results>(), "reports"),
+        (type_name::<harness::sandbox::Limits>(), "cluster"),
+        (type_name::<harness::seed::Rng>(), "histories"),
+        (type_name::<harness::traffic::Passage>(), "clients"),
+        (type_name::<harness::workload::Workload>(), "workload"),
+    ] {
+        assert_eq!(name.split("::").next(), Some(holder), "{name}");
+    }
+}
+
+#[test]
+fn the_harness_imports_by_the_paths_that_it_exports() {
+    let crates =
+        "checks|clients|cluster|config|histories::(history|seed)|loads|network|nodes|reports|workload";
+    let direct = Regex::new(&format!(r"^\s*use ({crates})\b")).unwrap();
+    let mut problems = Vec::new();
+    for source in sources().iter().filter(|source| source.path.starts_with("src/")) {
+        let lines = source.lines(false).filter(|(_, code)| direct.is_match(code));
+        problems.extend(lines.map(|(line, code)| format!("{}:{line}: {code}", source.path)));
+    }
+    report("src/ names a crate in one way, by its path in src/lib.rs:", problems);
+}

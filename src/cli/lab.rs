@@ -11,6 +11,7 @@ use clap::Args;
 use super::overrides::{OverrideArgs, flags, show_errors};
 use super::run::{command, print};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
+use crate::check::counted;
 use crate::fault::Traced;
 use crate::lab::{self, Access, TOURS, Tour};
 use crate::machine;
@@ -23,7 +24,6 @@ use crate::run::engine::{Finished, INTERRUPTED};
 use crate::run::interrupt::Interrupt;
 use crate::run::options::Options;
 use crate::workload::{Overrides, Workload};
-use checks::counted;
 
 /// Run a cluster and control it in the browser: kill nodes, cut links, send requests, check what happened
 #[derive(Args, Clone, Debug)]

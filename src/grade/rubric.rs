@@ -1,6 +1,6 @@
 //! The rubric by which a class is graded.
 
-use checks::counted;
+use crate::check::counted;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;

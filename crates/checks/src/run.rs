@@ -85,9 +85,9 @@ impl<'h> Run<'h> {
         let marked = || {
             let mut calls = Calls::from_history(self.history)?;
             swaps::mark_failures(&mut calls);
-            calls.final_reads.extend(
-                final_answers::of(self.history, self.load).filter_map(|op| u32::try_from(op.index).ok()),
-            );
+            let finals = final_answers::of(self.history, self.load);
+            let finals = finals.chain(final_answers::of_transactions(self.history));
+            calls.final_reads.extend(finals.filter_map(|op| u32::try_from(op.index).ok()));
             if final_answers::are_expected(self.history, self.load) {
                 calls.expect_final_reads();
             }

@@ -16,11 +16,16 @@ pub fn of<'h>(history: &'h History, load: &Load) -> impl Iterator<Item = &'h Op>
         history.ops.iter().filter(|op| settle_ns.is_some_and(|ns| op.invoked_ns >= ns) && op.is_load());
     // A node that stops answering is not asked for the other keys, so its last answers for them are older.
     let still_answers: BTreeMap<_, _> = late.clone().map(|op| (&op.node, op.is_ok())).collect();
-    // A transaction has its keys in its steps, and one look takes several transactions.
-    let steps =
-        |op: &Op| (loads::spec(&op.f).input == Shape::Steps).then(|| op.input().to_json().to_string());
-    let last: BTreeMap<_, _> = late.map(|op| ((&op.node, &op.key, &op.f, steps(op)), op)).collect();
+    let last: BTreeMap<_, _> = late.map(|op| ((&op.node, &op.key, &op.f), op)).collect();
     last.into_values().filter(move |op| op.is_ok() && still_answers[&op.node])
+}
+
+/// The transactions that looked at the replicas while these settled. A node is not asked again for what it has shown, so any
+/// of them may be its last word on a key.
+pub fn of_transactions(history: &History) -> impl Iterator<Item = &Op> {
+    let settle_ns = history.settled.and(history.phase_began_ns(Phase::Settle));
+    let late = history.ops.iter().filter(move |op| settle_ns.is_some_and(|ns| op.invoked_ns >= ns));
+    late.filter(|op| op.is_ok() && loads::spec(&op.f).input == Shape::Steps)
 }
 
 /// Whether the history is of a run that was to end with such answers. One without phases was made in another way.

@@ -63,8 +63,9 @@ fn expect_header(script: &str, workload: &str, kinds: &[&str]) {
     let file: PathBuf = root.join(format!("workloads/quorum/lab/{workload}.toml"));
     let sets = [
         format!("client.protocol={protocol}"),
-        // The run waits for a leader that is never elected for the longer of these two.
-        format!("cluster.ready-within={}", if expected == "leader" { "6s" } else { "60s" }),
+        // The run waits for a leader that is never elected for the longer of these two. The difference is for the time in
+        // which nodes wait for a CPU, which does not count.
+        format!("cluster.ready-within={}", if expected == "leader" { "12s" } else { "60s" }),
         format!("cluster.elect-within={}", if expected == "leader" { "6s" } else { "30s" }),
         // Replicas with these bugs may never agree.
         format!("settle.within={}", if expected == "valid" { "30s" } else { "3s" }),

@@ -102,7 +102,8 @@ fn replicas_that_still_change_at_the_end_are_unknown() {
     assert_eq!(results["settle"]["end"]["how"], "moving");
     for name in ["convergence", "lww"] {
         let reason = check(&results, name)["reason"].as_str().unwrap();
-        assert!(reason.contains("at-most in [settle]"), "{reason}");
+        // On a busy machine the advice names `after` too.
+        assert!(reason.contains("at-most") && reason.contains("in [settle]"), "{reason}");
     }
     let (code, table, _) = lab.check(&lab.history());
     assert_eq!(code, Some(3), "{table}");

@@ -119,6 +119,22 @@ fn what_is_copied_is_found_in_the_copy() {
 }
 
 #[test]
+fn a_path_into_the_directory_of_a_node_is_made_absolute_before_the_copy_is_there() {
+    let folder = tempfile::tempdir().unwrap();
+    let dir = folder.path().join("data/B");
+    std::fs::create_dir_all(&dir).unwrap();
+    std::fs::create_dir(folder.path().join("lab")).unwrap();
+    std::fs::write(folder.path().join("lab/x.conf"), "").unwrap();
+    let text = edited(
+        "command = \"{{ node }} --id {{ id }} --port {{ port }}\"",
+        "command = \"/bin/echo data/B/x.conf data/B/y.conf\"\ncopy = \"lab\"\ndir = \"data\"",
+    );
+    let workload = Workload::parse(&text, &folder.path().join("w.toml"), &Overrides::default()).unwrap();
+    let argv = render_node(&workload, 1, &NodeFacts { dir: dir.clone(), ..facts() }).unwrap().argv;
+    assert_eq!(argv[1..], [dir.join("x.conf").to_str().unwrap(), "data/B/y.conf"]);
+}
+
+#[test]
 fn without_ports_there_are_none() {
     let workload =
         parse(&edited("nodes =", "files = { x = \"{{ ports | length }}{{ all | length }}\" }\nnodes ="))

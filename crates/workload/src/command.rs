@@ -154,6 +154,16 @@ pub fn resolve(root: &Path, path: &Path) -> Result<PathBuf, Unresolved> {
 /// in a directory of their own. A word must contain `/` or `.`, so that a folder called `A` does not change `--id A`.
 /// Files in the node's working directory, as `finds` tells, remain relative; so do `.` and `..`.
 pub fn absolute_words(argv: &mut [String], bases: &[&Path], finds: impl Fn(&str) -> bool) {
+    absolute_words_if(argv, bases, finds, Path::exists);
+}
+
+/// The same, where `exists` tells which paths there will be.
+pub fn absolute_words_if(
+    argv: &mut [String],
+    bases: &[&Path],
+    finds: impl Fn(&str) -> bool,
+    exists: impl Fn(&Path) -> bool,
+) {
     for (index, word) in argv.iter_mut().enumerate() {
         let at = if word.starts_with('-') { word.find('=').map_or(word.len(), |at| at + 1) } else { 0 };
         let (option, name) = word.split_at(at);
@@ -164,7 +174,7 @@ pub fn absolute_words(argv: &mut [String], bases: &[&Path], finds: impl Fn(&str)
         if finds(name) {
             continue;
         }
-        let found = bases.iter().map(|base| base.join(name)).find(|candidate| candidate.exists());
+        let found = bases.iter().map(|base| base.join(name)).find(|candidate| exists(candidate));
         if let Some(absolute) = found.and_then(|found| std::path::absolute(found).ok())
             && let Some(text) = absolute.to_str()
         {

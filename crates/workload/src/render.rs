@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use config::built_in::program_instead_of;
 use minijinja::Value;
 
-use super::command::{OWN_FILE, absolute_words, check_script, find_command};
+use super::command::{OWN_FILE, absolute_words, absolute_words_if, check_script, find_command};
 use super::template::{self, TemplateError};
 use super::{Action, ClusterSpec, NodeFile, SetupStep, Workload};
 
@@ -76,8 +76,17 @@ pub fn render_node(
     let bases = bases(&workload.cluster, &workload.file);
     let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
     let RenderedNode { argv, files, .. } = &mut node;
-    absolute_words(argv, &bases, |name| is_own(&workload.cluster, files, name));
+    let will_exist = |path: &Path| path.exists() || is_copied(&workload.cluster, &facts.dir, path);
+    absolute_words_if(argv, &bases, |name| is_own(&workload.cluster, files, name), will_exist);
     Ok(node)
+}
+
+/// Whether `cluster.copy` will put a file at `path` in the node's directory `dir`, which is still empty.
+fn is_copied(cluster: &ClusterSpec, dir: &Path, path: &Path) -> bool {
+    let dir = dir.canonicalize().ok();
+    let top = path.ancestors().find(|above| dir.is_some() && above.canonicalize().ok() == dir);
+    let inner = top.and_then(|top| path.strip_prefix(top).ok());
+    cluster.copy.as_ref().zip(inner).is_some_and(|(copy, inner)| copy.join(inner).exists())
 }
 
 /// Whether a node's working directory will have a file of that name: copied, or created from a template.

@@ -282,3 +282,57 @@ fn a_suspension_excuses_what_depends_on_time_and_nothing_else() {
         (3, 200, 4)
     );
 }
+
+impl Build {
+    /// `node` is wiped for 100 ms from `at`.
+    fn wipe(self, node: &str, at: u64) -> Self {
+        let line = |edge: &str| {
+            format!(r#"{{"fault":{at},"edge":"{edge}","target":["{node}"],"took_effect":true}}"#)
+        };
+        let down = self.event(at, "wipe", None, &line("begin")).exit(node, at + 1, true);
+        down.event(at + 99, "wipe", None, &line("end")).start(node, at + 100).ready(node, at + 110)
+    }
+}
+
+#[test]
+fn a_wipe_excuses_what_only_wiped_nodes_held_and_no_more() {
+    let lost = |build: Build| build.agree(&[]).judged("durability");
+    let alone = lost(written().wipe("A", 500));
+    assert_eq!((alone.verdict, alone.excused), (Verdict::Unknown, 1));
+    let shown = written().read(2, "B", ("k7", Some(412)), "1A", [400, 410]);
+    assert_eq!(lost(shown.wipe("A", 500)).verdict, Verdict::Invalid, "B held it");
+    assert_eq!(
+        lost(written().restart("A", 400, 450).wipe("B", 500)).verdict,
+        Verdict::Invalid,
+        "A kept its disk"
+    );
+}
+
+#[test]
+fn only_a_wiped_node_may_refuse_to_run() {
+    let ends = |node| written().wipe("A", 500).exit(node, 5_000, false).judged("crashes").verdict;
+    assert_eq!(ends("A"), Verdict::Valid);
+    assert_ne!(ends("B"), Verdict::Valid);
+    let served = written().wipe("A", 500).write(2, "A", ("k8", 1), "1A", [700, 710]);
+    assert_ne!(
+        served.exit("A", 5_000, false).judged("crashes").verdict,
+        Verdict::Valid,
+        "it had not refused"
+    );
+}
+
+#[test]
+fn a_stale_read_after_a_wipe_is_excused_only_if_no_copy_need_be_left() {
+    let stale = |copies: u64, wiped: &[(&str, u64)]| {
+        let written =
+            crate::build::quorum::quorum("disk", copies, 1).write(1, "A", ("k7", 412), "", [310, 320]);
+        let wiped =
+            wiped.iter().fold(written.restart("C", 330, 350), |build, (node, at)| build.wipe(node, *at));
+        wiped.read(2, "B", ("k7", None), "", [900, 910]).judged("linearizability").verdict
+    };
+    assert_eq!(stale(1, &[("A", 400)]), Verdict::Unknown);
+    assert_eq!(stale(2, &[("A", 400)]), Verdict::Invalid, "a second node had it on its disk");
+    assert_eq!(stale(2, &[("A", 400), ("A", 600)]), Verdict::Invalid, "one node is wiped twice");
+    assert_eq!(stale(2, &[("A", 400), ("B", 600)]), Verdict::Unknown);
+    assert_eq!(stale(2, &[("A", 400), ("B", 1000)]), Verdict::Invalid, "the second wipe came too late");
+}

@@ -1,4 +1,4 @@
-//! Violations that the harness may have caused itself: by standing still, or by damaging a file. They leave a check `unknown`.
+//! Violations that the harness may have caused itself: by standing still, or by damaging or wiping files. They leave a check `unknown`.
 
 use histories::history::{Fault, Harm, History, Life, Op};
 
@@ -40,12 +40,17 @@ fn after_damage(run: &Run, check: &Check, mut result: CheckResult) -> CheckResul
         return result;
     }
     let excuse = |violation: &Violation| {
-        let damage = damages.iter().find(|damage| spans(history, violation, damage))?;
-        Some(format!(
-            "what it found reaches across \"{}\" at {}, after which a node may lack what it had; without that fault it is judged",
-            damage.label,
-            at(damage.began_ns)
-        ))
+        let damage = damages.iter().rfind(|damage| explains(history, violation, damage))?;
+        let (label, began) = (&damage.label, at(damage.began_ns));
+        Some(match Harm::of(&damage.f) {
+            Some(Harm::LosesFiles) => format!(
+                "what it found reaches across \"{label}\" at {began}, which may have taken the last copy of a write; it is judged if \
+                 `write-quorum` in `[cluster]` promises more copies than nodes lose"
+            ),
+            _ => format!(
+                "what it found reaches across \"{label}\" at {began}, after which a node may lack what it had; without that fault it is judged"
+            ),
+        })
     };
     let first = without(result.clone(), excuse);
     // A check may show only its first violation, which must not hide one of another key.
@@ -69,17 +74,23 @@ fn after_damage(run: &Run, check: &Check, mut result: CheckResult) -> CheckResul
     first
 }
 
-/// Whether `fault` damaged a file of a node that then ran again. One that refuses to is no more than killed.
+/// Whether `fault` damaged or wiped files of a node that then ran again. One that refuses to is no more than killed.
 fn was_survived(history: &History, fault: &Fault) -> bool {
     let ran = |life: &Life| {
         life.started_ns > fault.began_ns
             && (life.ready_ns.is_some() || life.ended_ns.is_none() || life.expected)
     };
     !fault.did_nothing()
-        && history
-            .lives
-            .iter()
-            .any(|(node, lives)| fault.harms(node, Harm::DamagesFiles) && lives.iter().any(ran))
+        && Harm::of(&fault.f).is_some_and(Harm::may_be_refused)
+        && fault.target.iter().filter_map(|node| history.lives.get(node)).flatten().any(ran)
+}
+
+/// A wiped node knows that it has nothing, so a wipe explains a violation only if no copy need be left. The lost write may be
+/// older than the whole proof.
+fn explains(history: &History, violation: &Violation, damage: &Fault) -> bool {
+    let end_ns = ops(history, violation).map(Op::end_ns).max().unwrap_or(u64::MAX);
+    spans(history, violation, damage)
+        && (Harm::of(&damage.f) != Some(Harm::LosesFiles) || history.may_have_lost_every_copy(0, end_ns))
 }
 
 /// Whether one operation of the proof began before the damage was done, and another one ended after it.

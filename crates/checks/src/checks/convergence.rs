@@ -214,7 +214,7 @@ fn compare_finals(facts: &Facts, finals: &Finals, findings: &mut Findings<Conver
     let (shown, ties) = (facts.shown(), Ties::new(facts, finals));
     let mut excused = 0;
     // To stop is better than to serve what a damaged file holds.
-    for node in finals.absent.iter().filter(|node| !facts.history.was_damaged(facts.node_name(**node))) {
+    for node in finals.absent.iter().filter(|node| !facts.history.may_stay_away(facts.node_name(**node))) {
         findings.add(facts, ConvergenceViolation::NoAnswer(*node));
     }
     for key in facts.keys.all() {

@@ -213,7 +213,9 @@ impl Process<'_, '_> {
         };
         // A node whose disk has failed may also abort when it is asked to stop.
         let unasked = Life { expected: false, ..self.life.clone() };
-        excuses_end(self.run, self.node, &unasked) || self.run.history.faults.iter().any(excuses)
+        excuses_end(self.run, self.node, &unasked)
+            || self.run.history.faults.iter().any(excuses)
+            || self.run.history.refuses_after_wipe(self.node, self.ended_ns())
     }
 
     /// How long the node, or else the harness that carries its messages, waited for a CPU shortly before the end, ns.

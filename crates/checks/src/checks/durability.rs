@@ -69,7 +69,8 @@ pub static DURABILITY: Check = Check {
         let mut findings = Findings::new();
         let crashed = |id: &WriteId| facts.write(*id).acked() && exposed(facts, *id);
         let exposed = (0..facts.writes.len() as WriteId).filter(crashed).count() as u64;
-        let seen_again = if facts.disk { judge_forgotten(facts, &mut findings) } else { 0 };
+        let has_disks = facts.nodes.all().any(|node| facts.has_disk(node));
+        let seen_again = if has_disks { judge_forgotten(facts, &mut findings) } else { 0 };
         judge_damaged(facts, &mut findings);
         judge_garbled(facts, &mut findings);
         let finals = run.finals();
@@ -192,7 +193,8 @@ fn judge_finals(
                     blind += 1;
                     continue;
                 }
-                let is_lost = is_alone && !facts.disk && !is_kept(facts, finals, shown, id);
+                let is_lost =
+                    is_alone && !facts.has_disk(facts.write(id).node) && !is_kept(facts, finals, shown, id);
                 let keeper = if is_lost { keeper(facts, finals, id) } else { None };
                 match keeper {
                     None if is_lost => excused += 1,
@@ -209,7 +211,10 @@ fn judge_finals(
                 continue;
             }
             if finals.owed(facts, id) {
-                let survivor = finals.surviving(key).map(|(_, witness)| witness).filter(|_| !facts.disk);
+                let survivor = finals
+                    .surviving(key)
+                    .map(|(_, witness)| witness)
+                    .filter(|_| !facts.has_disk(facts.write(id).node));
                 let keeper = survivor.map_or(facts.write(id).node, |witness| facts.node_of(witness));
                 let snapshot =
                     finals.nodes.iter().find(|(node, _)| *node == keeper).unwrap_or(&finals.nodes[0]);
@@ -221,7 +226,7 @@ fn judge_finals(
                 excused += 1;
             }
         }
-        if by_value && facts.disk {
+        if by_value && facts.nodes.all().any(|node| facts.has_disk(node)) {
             // Other nodes may lack it for other reasons, such as a partition; `convergence` reports that they differ.
             let gone = finals
                 .nodes
@@ -229,6 +234,7 @@ fn judge_finals(
                 .all(|(node, _)| finals.held(*node, key).is_none_or(|id| facts.observation(id).is_nil()));
             let crashed = |write, node, held: Option<ObservationId>| {
                 facts.write(write).node == node
+                    && facts.has_disk(node)
                     && exposed(facts, write)
                     && (if held.is_none() { gone } else { kept.contains(&write) })
             };
@@ -286,7 +292,7 @@ fn judge_forgotten(facts: &Facts, findings: &mut Findings<DurabilityViolation>) 
         }
         ReplayEvent::Invoked(Witness::Observation(id)) => {
             let observation = facts.observation(id);
-            if !observation.is_local() {
+            if !observation.is_local() || !facts.has_disk(observation.node) {
                 return;
             }
             let earlier = 0..facts.life_until(observation.node, observation.answered_ns());

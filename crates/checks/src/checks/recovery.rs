@@ -49,7 +49,7 @@ fn check(run: &Run) -> CheckResult {
         let Some((loss, last)) = stopped_by(history, node, lives) else { continue };
         let is_after_heal =
             |ns: u64| history.phase_began_ns(Phase::Heal).is_some_and(|heal_ns| heal_ns <= ns);
-        if history.was_damaged(node) || history.contract.durability != Durability::Disk {
+        if history.may_stay_away(node) || history.contract.durability != Durability::Disk {
             result.excused += 1;
         } else if has_failed(last) && last.ended_ns.is_some_and(is_after_heal) {
             result.violations.push(violation(run, node, loss, last));

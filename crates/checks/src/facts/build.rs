@@ -23,6 +23,7 @@ impl<'h> Facts<'h> {
             steps: Vec::new(),
             foreign_keys: FastSet::default(),
             disk: history.durability() == Durability::Disk,
+            unwiped: Vec::new(),
             deletes: Deletes::default(),
             per_key: None,
             smaller_wins: OnceLock::new(),
@@ -37,6 +38,9 @@ impl<'h> Facts<'h> {
             facts.nodes.id(node);
         }
         facts.add_writes();
+        let is_unwiped =
+            |node| history.has_sound_disks() && history.wipes(facts.nodes.name(node)).next().is_none();
+        facts.unwiped = facts.nodes.all().map(is_unwiped).collect();
         facts.judge_origins();
         facts.stamp_writes_by_ack();
         facts.add_observations();

@@ -93,17 +93,14 @@ pub fn why_loss_is_unproven(
              add --set load.route=leader"
         ));
     }
-    let has_ended = |ns: u64| (from_ns..=read.end_ns()).contains(&ns);
-    let ended =
-        history.lives.values().filter(|lives| lives.iter().filter_map(|life| life.ended_ns).any(has_ended));
-    let copies = match history.durability() {
-        Durability::Disk => return None,
-        Durability::Replicated | Durability::Memory => history.contract.write_quorum.unwrap_or(1),
-    };
-    (ended.count() as u64 >= copies).then(|| {
-        format!(
+    if history.durability() == Durability::Disk || !history.may_have_lost_every_copy(from_ns, read.end_ns()) {
+        return None;
+    }
+    Some(match history.has_sound_disks() {
+        true => "something is missing in the end that only wiped nodes may have had".to_owned(),
+        false => format!(
             "something is missing in the end that only killed nodes may have had, which `durability = \"{}\"` allows",
             history.contract.durability
-        )
+        ),
     })
 }

@@ -286,7 +286,7 @@ impl<'h> Finals<'h> {
     pub fn owed(&self, facts: &Facts, write: WriteId) -> bool {
         let write = facts.write(write);
         let survives = |stamp| self.surviving(write.key).is_some_and(|(survivor, _)| survivor.covers(stamp));
-        facts.disk || write.stamp.is_some_and(survives)
+        facts.has_disk(write.node) || write.stamp.is_some_and(survives)
     }
 
     /// The greatest version of `key` that must exist at the end.
@@ -317,7 +317,11 @@ impl<'h> Finals<'h> {
         };
         let missed = |other: &(NodeId, &Op)| !ended(other.0) && lacks(other.0);
         let answers_first = facts.history.contract.write_quorum.is_none_or(|quorum| quorum < 2);
-        !facts.disk && answers_first && ended(taken.node) && lacks(node) && self.nodes.iter().any(missed)
+        !facts.has_disk(taken.node)
+            && answers_first
+            && ended(taken.node)
+            && lacks(node)
+            && self.nodes.iter().any(missed)
     }
 
     /// Whether a write of unknown outcome took effect only after the settle phase had begun: no node had it when first

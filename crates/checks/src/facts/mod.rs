@@ -166,6 +166,8 @@ pub struct Facts<'h> {
     pub foreign_keys: FastSet<&'h str>,
     /// Whether acknowledged writes must survive a crash of their node.
     pub disk: bool,
+    /// By node, whether it was declared to have a disk, and has never lost it.
+    pub unwiped: Vec<bool>,
     /// Deletes that may explain missing keys.
     pub deletes: Deletes,
     /// Whether versions count the writes of each key, so that versions of different keys are incomparable; `None` if
@@ -255,9 +257,15 @@ impl<'h> Facts<'h> {
         }
     }
 
+    /// Whether the writes that `node` acknowledged must survive its crashes. Where nodes ask each other, it may have left them
+    /// to one that was wiped.
+    pub fn has_disk(&self, node: NodeId) -> bool {
+        self.disk || self.unwiped[node as usize] && !self.asks_others()
+    }
+
     /// Whether a witness binds its node across restarts.
     pub fn durable(&self, witness: Witness) -> bool {
-        self.disk
+        self.has_disk(self.node_of(witness))
             && match witness {
                 Witness::Write(id) => self.write(id).acked(),
                 Witness::Observation(id) => {

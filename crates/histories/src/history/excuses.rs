@@ -11,10 +11,10 @@ use super::sent::{MIN_RECOGNISED, SentWrites};
 impl History {
     /// What must survive. The declared durability excuses what is lost with killed nodes; where nodes only ended by
     /// themselves, nothing may be lost. A disk keeps no promise once a file on it was damaged: few programs can tell a
-    /// truncated log from one that a crash left incomplete.
+    /// truncated log from one that a crash left incomplete. After a wipe the cluster as a whole does not keep it either.
     pub fn durability(&self) -> Durability {
         let declared = self.contract.durability;
-        if self.lives.keys().any(|node| self.was_damaged(node)) {
+        if self.lives.keys().any(|node| self.was_damaged(node) || self.wipes(node).next().is_some()) {
             return if declared == Durability::Disk { Durability::Replicated } else { declared };
         }
         // To end is the right answer to a failing disk, so the fault has killed such a node.
@@ -38,6 +38,43 @@ impl History {
     /// Whether a fault damaged a file of `node`, which may then refuse to run.
     pub fn was_damaged(&self, node: &str) -> bool {
         self.faults.iter().any(|fault| fault.harms(node, Harm::DamagesFiles) && !fault.did_nothing())
+    }
+
+    /// The faults that took all files from `node`.
+    pub fn wipes(&self, node: &str) -> impl Iterator<Item = &Fault> {
+        self.faults.iter().filter(move |fault| fault.harms(node, Harm::LosesFiles) && !fault.did_nothing())
+    }
+
+    /// Whether the declared disks keep what they hold, unless they are wiped.
+    pub fn has_sound_disks(&self) -> bool {
+        self.contract.durability == Durability::Disk && !self.lives.keys().any(|node| self.was_damaged(node))
+    }
+
+    /// Whether as many nodes as an acknowledgement promises copies may have lost their data between two times: by a wipe, or
+    /// without a sound disk by the end of a process.
+    pub fn may_have_lost_every_copy(&self, from_ns: u64, to_ns: u64) -> bool {
+        let has_ended = |life: &Life| life.ended_ns.is_some_and(|ns| (from_ns..=to_ns).contains(&ns));
+        let emptied = self.lives.iter().filter(|(node, lives)| {
+            self.wipes(node).any(|wipe| wipe.overlaps(from_ns, to_ns))
+                || !self.has_sound_disks() && lives.iter().any(has_ended)
+        });
+        emptied.count() as u64 >= self.contract.write_quorum.unwrap_or(1).max(1)
+    }
+
+    /// Whether `node` was wiped before `at_ns`, and had served no client since. A member that has lost its promises is right to
+    /// wait for an operator.
+    pub fn refuses_after_wipe(&self, node: &str, at_ns: u64) -> bool {
+        self.wipes(node).filter(|wipe| wipe.began_ns < at_ns).last().is_some_and(|wipe| {
+            let since_ns = wipe.ended_ns.unwrap_or(u64::MAX);
+            let since = &self.ops[self.ops.partition_point(|op| op.invoked_ns < since_ns)..];
+            let mut meanwhile = since.iter().take_while(|op| op.invoked_ns < at_ns);
+            !meanwhile.any(|op| op.is_ok() && op.is_load() && op.node.as_deref() == Some(node))
+        })
+    }
+
+    /// Whether `node` need not answer in the end, as it may refuse to run with damaged files or without any.
+    pub fn may_stay_away(&self, node: &str) -> bool {
+        self.was_damaged(node) || self.refuses_after_wipe(node, u64::MAX)
     }
 
     /// The number of the node's process at `time_ns`: the last one started by then. If that one has ended, it is the next

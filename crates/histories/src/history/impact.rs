@@ -1,5 +1,7 @@
 //! What each fault does. Checks and reports ask for this, never for a fault's name, so that they know a new fault.
 
+use super::machine::Harm;
+
 /// What a fault does to nodes or to their messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Impact {
@@ -25,22 +27,32 @@ pub enum Impact {
     CorruptsDatagrams,
 }
 
+/// What the fault with this name does. This is a part of the history format, since histories are read without the harness.
+pub(super) fn effects(name: &str) -> (Option<Impact>, Option<Harm>) {
+    match name {
+        "kill" | "stop" | "restart" => (Some(Impact::EndsProcess), None),
+        "pause" => (Some(Impact::PausesProcess), None),
+        "slow" => (Some(Impact::SlowsProcess), None),
+        "partition" => (Some(Impact::CutsLink), None),
+        "delay" | "jitter" | "reorder" => (Some(Impact::DelaysMessages), None),
+        "throttle" => (Some(Impact::LimitsRate), None),
+        "reset" => (Some(Impact::ResetsConnections), None),
+        "drop" => (Some(Impact::LosesDatagrams), None),
+        "duplicate" => (Some(Impact::DuplicatesDatagrams), None),
+        "corrupt" => (Some(Impact::CorruptsDatagrams), None),
+        "power-loss" => (Some(Impact::EndsProcess), Some(Harm::LosesUnsynced)),
+        "corrupt-file" => (Some(Impact::EndsProcess), Some(Harm::DamagesFiles)),
+        "wipe" => (Some(Impact::EndsProcess), Some(Harm::LosesFiles)),
+        "disk" => (None, Some(Harm::FailsDisk)),
+        "clock" => (None, Some(Harm::MovesClock)),
+        _ => (None, None),
+    }
+}
+
 impl Impact {
-    /// The impact of the fault with this name; `None`: it only does [`Harm`](super::Harm), or this version has no such fault.
+    /// The impact of the fault with this name; `None`: it only does [`Harm`], or this version has no such fault.
     pub fn of(name: &str) -> Option<Self> {
-        Some(match name {
-            "kill" | "stop" | "restart" | "power-loss" | "corrupt-file" => Self::EndsProcess,
-            "pause" => Self::PausesProcess,
-            "slow" => Self::SlowsProcess,
-            "partition" => Self::CutsLink,
-            "delay" | "jitter" | "reorder" => Self::DelaysMessages,
-            "throttle" => Self::LimitsRate,
-            "reset" => Self::ResetsConnections,
-            "drop" => Self::LosesDatagrams,
-            "duplicate" => Self::DuplicatesDatagrams,
-            "corrupt" => Self::CorruptsDatagrams,
-            _ => return None,
-        })
+        effects(name).0
     }
 
     /// Whether it is on links rather than on processes.

@@ -23,18 +23,19 @@ pub enum Harm {
     FailsDisk,
     /// The clock is wrong.
     MovesClock,
+    /// All that the node has stored is gone.
+    LosesFiles,
 }
 
 impl Harm {
     /// The harm of the fault with this name; `None`: it does none to a machine.
     pub fn of(name: &str) -> Option<Self> {
-        Some(match name {
-            "power-loss" => Self::LosesUnsynced,
-            "corrupt-file" => Self::DamagesFiles,
-            "disk" => Self::FailsDisk,
-            "clock" => Self::MovesClock,
-            _ => return None,
-        })
+        super::impact::effects(name).1
+    }
+
+    /// Whether a node is right to refuse to run with the files that this leaves.
+    pub const fn may_be_refused(self) -> bool {
+        matches!(self, Self::DamagesFiles | Self::LosesFiles)
     }
 }
 
@@ -82,6 +83,12 @@ pub enum Seen {
     Clock {
         /// The node's processes that read the wrong clock.
         processes: u64,
+    },
+    Wipe {
+        /// The files that the node had created or changed.
+        files: u64,
+        /// Their length in all.
+        bytes: u64,
     },
     /// Evidence that only a newer version knows.
     #[serde(other)]

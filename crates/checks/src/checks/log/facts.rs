@@ -270,6 +270,8 @@ impl<'h> Logs<'h> {
         let nodes = &self.history.contract.nodes;
         match self.history.durability() {
             Durability::Disk => false,
+            // Only a wipe has taken anything.
+            _ if self.history.has_sound_disks() => self.history.may_have_lost_every_copy(since_ns, u64::MAX),
             Durability::Replicated => nodes.iter().all(restarted),
             Durability::Memory => nodes.iter().any(restarted),
         }

@@ -38,7 +38,7 @@ pub fn judge(facts: &Logs) -> LogFindings {
             let has_messages = topic.messages.values().any(|message| message.acked().is_some());
             // One with a damaged file may refuse to run.
             let silent =
-                topic.silent.iter().filter(|(node, _)| has_messages && !facts.history.was_damaged(node));
+                topic.silent.iter().filter(|(node, _)| has_messages && !facts.history.may_stay_away(node));
             anomalies.extend(silent.map(|(_, op)| LogAnomaly::Silent { op: op.index }));
         }
         for subscription in topic.subscriptions.values() {

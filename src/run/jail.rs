@@ -52,7 +52,7 @@ pub fn jail(
 }
 
 /// The folder for the private system files of a process, next to its own directory; created if missing.
-fn machine(process: &ProcessPlan, folder: &Folder) -> io::Result<PathBuf> {
+pub(super) fn machine(process: &ProcessPlan, folder: &Folder) -> io::Result<PathBuf> {
     let own = folder.nodes().join(format!("{}.host", process.id));
     std::fs::create_dir_all(&own)?;
     own.canonicalize()
@@ -78,8 +78,8 @@ pub struct Hosts {
     lockable: BTreeSet<PathBuf>,
     /// Notes for the report.
     notes: BTreeSet<String>,
-    /// By node, each with its folder.
-    held: BTreeMap<String, (Host, PathBuf)>,
+    /// By node, each with what it was made of.
+    held: BTreeMap<String, (Host, HostConfig, Namespace)>,
 }
 
 impl Hosts {
@@ -135,7 +135,7 @@ impl Hosts {
                 }
                 jail.machine.extend(host.paths());
                 jail.alone = true;
-                self.held.insert(home.name, (host, machine));
+                self.held.insert(home.name.clone(), (host, home, inside.clone()));
             }
             Err(error) => {
                 self.notes.insert(format!(
@@ -148,7 +148,13 @@ impl Hosts {
 
     /// Ends what the kernel keeps for a node that is down, as a reboot does.
     pub fn reboot(&self, node: &str) -> io::Result<()> {
-        self.held.get(node).map_or(Ok(()), |(host, _)| host.reboot())
+        self.held.get(node).map_or(Ok(()), |(host, ..)| host.reboot())
+    }
+
+    /// Gives a node that is down new namespaces, since an overlay does not notice that its files were changed from outside.
+    pub fn replace(&self, node: &str) -> io::Result<()> {
+        let Some((host, home, inside)) = self.held.get(node) else { return Ok(()) };
+        host.replace(&inside.run(|| Host::make(home))?)
     }
 
     /// Determined for the first node only: all are started in the same way.
@@ -197,9 +203,9 @@ impl Hosts {
 
 impl Drop for Hosts {
     fn drop(&mut self) {
-        for (host, folder) in std::mem::take(&mut self.held).into_values() {
+        for (host, home, _) in std::mem::take(&mut self.held).into_values() {
             drop(host);
-            sandbox::tidy(&folder);
+            sandbox::tidy(&home.folder);
         }
     }
 }

@@ -1,13 +1,16 @@
 //! The disks, files and clocks of the nodes, as faults reach them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Instant, SystemTime};
 
 use tracer::{Loss, LostFile, LostName, Traced, Tracer};
 
+use super::folder::Folder;
 use super::plan::{ClusterPlan, NodePlan};
+use super::wipe::InitialFiles;
 use crate::cluster::NodeSpec;
 use crate::fault::files::{Damage, Root};
 use crate::history::machine::{LostBytes, Seen};
@@ -27,6 +30,9 @@ struct Machine {
     /// All folders that it writes to.
     roots: Vec<Root>,
     tracer: Option<Arc<Tracer>>,
+    /// `None`: the workload has no wipe.
+    initial: Option<InitialFiles>,
+    has_disk: bool,
 }
 
 /// The machines of a run, by node.
@@ -43,7 +49,7 @@ impl NodeMachines {
     ///
     /// # Errors
     /// Why processes cannot be traced here.
-    pub fn prepare(nodes: &[NodePlan], specs: &mut [NodeSpec]) -> Result<Self, String> {
+    pub fn prepare(nodes: &[NodePlan], specs: &mut [NodeSpec], folder: &Folder) -> Result<Self, String> {
         let mut needed: Vec<Traced> = nodes.iter().filter_map(|node| node.traced).collect();
         needed.dedup();
         for traced in needed {
@@ -66,7 +72,11 @@ impl NodeMachines {
             let is_own = !spec.jail.own.is_empty() || confinement.common_cwd.is_none();
             let private = spec.jail.own.iter().skip(1).map(|host| (sandbox::private_files(host), "/".into()));
             let roots = is_own.then(|| (dir.clone(), PathBuf::new())).into_iter().chain(private).collect();
-            machines.insert(spec.id.clone(), Machine { dir, roots, tracer });
+            let initial = node.may_be_wiped.then(|| InitialFiles::of(&node.process, folder)).transpose();
+            let initial =
+                initial.map_err(|error| format!("the files of {} cannot be read: {error}", spec.id))?;
+            machines
+                .insert(spec.id.clone(), Machine { dir, roots, tracer, initial, has_disk: node.has_disk });
         }
         Ok(Self { machines, since: SystemTime::now(), damaged: Mutex::default() })
     }
@@ -91,7 +101,7 @@ impl NodeMachines {
         )
     }
 
-    /// The nodes of which a file has been damaged.
+    /// The nodes whose files have been damaged or wiped.
     pub fn damaged(&self) -> BTreeSet<String> {
         self.damaged.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -115,6 +125,32 @@ impl NodeMachines {
             self.damaged.lock().unwrap_or_else(PoisonError::into_inner).insert(node.to_owned());
         }
         Ok(seen)
+    }
+
+    /// Sets back the files of a node that is down. `None`: it should have stored data, and has none that is its own.
+    pub fn wipe(&self, node: &str) -> Result<Option<Seen>, String> {
+        let machine = self.machines.get(node).ok_or_else(|| format!("there is no node {node}"))?;
+        let initial =
+            machine.initial.as_ref().ok_or("a node can be wiped only if the workload has a `wipe`")?;
+        // As for `damage`.
+        machine.tracer.iter().for_each(|tracer| tracer.checkpoint());
+        let (files, bytes) = initial
+            .restore()
+            .map_err(|error| format!("the files of {node} could not be set back: {error}"))?;
+        let mut damaged = self.damaged.lock().unwrap_or_else(PoisonError::into_inner);
+        if files == 0 && machine.has_disk && !damaged.contains(node) {
+            return Ok(None);
+        }
+        damaged.insert(node.to_owned());
+        Ok(Some(Seen::Wipe { files, bytes }))
+    }
+
+    /// Leaves the folders empty that a wipe may delete from, so that the nodes can be prepared again.
+    pub fn clear(&self) -> io::Result<()> {
+        self.machines
+            .values()
+            .filter_map(|machine| machine.initial.as_ref())
+            .try_for_each(InitialFiles::clear)
     }
 
     /// Takes from a node that is down what it has not synced. `epoch`: the start of the run.

@@ -34,4 +34,5 @@ pub mod steps;
 mod suspended;
 pub mod system;
 pub mod time_limit;
+mod wipe;
 pub mod world;

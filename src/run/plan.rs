@@ -12,7 +12,7 @@ use regex::Regex;
 use super::folder::Folder;
 use crate::cluster::UNBUFFERED;
 use crate::fault::{CLIENTS, Traced};
-use crate::history::machine::Harm;
+use crate::history::{Durability, Harm};
 use crate::sandbox::Limits;
 use crate::workload::{Action, NodeFacts, PeerFacts, Workload, render_node, render_setup};
 
@@ -60,6 +60,10 @@ pub struct NodePlan {
     /// The addresses that it is given for its peers.
     pub links: Vec<SocketAddr>,
     pub traced: Option<Traced>,
+    /// Whether a fault may wipe it. All nodes count then, as a target may be drawn or be a role.
+    pub may_be_wiped: bool,
+    /// Whether it is declared to store its data.
+    pub has_disk: bool,
     pub forbid_in_log: Vec<Regex>,
 }
 
@@ -152,9 +156,13 @@ impl ClusterPlan {
             probe: workload.client.probe,
             elect_within: cluster.elect_within,
             longer_ready_within: cluster.longer_ready_within(),
-            loses_power: workload.faults.iter().any(|fault| Harm::of(fault.f) == Some(Harm::LosesUnsynced)),
+            loses_power: plans(workload, Harm::LosesUnsynced),
         })
     }
+}
+
+fn plans(workload: &Workload, harm: Harm) -> bool {
+    workload.faults.iter().any(|fault| Harm::of(fault.f) == Some(harm))
 }
 
 /// The own directory of each node.
@@ -223,6 +231,8 @@ fn node(
         ports: all_ports(workload, facts.port),
         links,
         traced: Some(workload.traced).filter(|traced| *traced != Traced::default()),
+        may_be_wiped: plans(workload, Harm::LosesFiles),
+        has_disk: cluster.durability == Durability::Disk,
         forbid_in_log: cluster.forbid_in_log.clone(),
     })
 }

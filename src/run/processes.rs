@@ -11,7 +11,7 @@ use super::machines::{NodeMachines, note_on_reboots};
 use super::options::Options;
 use super::plan::{ClusterPlan, NodePlan, ProcessPlan};
 use super::system::SetupError;
-use super::{provision, steps};
+use super::{provision, steps, wipe};
 use crate::client::Console;
 use crate::cluster::console::Console as Listen;
 use crate::cluster::{Cluster, Forbidden, Launch, NodeEvent, NodeSpec};
@@ -80,6 +80,7 @@ pub(super) fn prepare(
 ) -> Result<Nodes, SetupError> {
     let (plan, mut hosts, mut specs) = (around.plan, Hosts::default(), Vec::new());
     for (place, node) in plan.nodes.iter().enumerate() {
+        wipe::refuse_if_unsafe(node).map_err(SetupError::harness)?;
         fill_directory(node, around.options)?;
         let spec = around.confine(&node.process, &mut hosts).map_err(SetupError::Folder)?;
         specs.push(NodeSpec {
@@ -102,7 +103,8 @@ pub(super) fn prepare(
         ..specs[step.node].clone()
     });
     let mut all: Vec<NodeSpec> = steps.collect();
-    let machines = NodeMachines::prepare(&plan.nodes, &mut specs).map_err(SetupError::harness)?;
+    let machines =
+        NodeMachines::prepare(&plan.nodes, &mut specs, around.folder).map_err(SetupError::harness)?;
     let mut shared: Vec<_> = plan.nodes.iter().map(|node| node.process.confinement.shared.clone()).collect();
     shared.dedup();
     let mut notes = hosts.notes(&shared.concat());

@@ -103,8 +103,9 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         .progress
         .event(&RunEvent::Warning(format!("{trouble}; retrying with links on other ports")));
     let gone = system.shared.cluster.shutdown();
-    drop(system);
     gone.map_err(SetupError::harness)?;
+    system.shared.machines.clear().map_err(SetupError::Folder)?;
+    drop(system);
     attempt(Addressing::Ports).and_then(watched)
 }
 

@@ -281,6 +281,16 @@ impl Machines for RealWorld {
         self.shared.machines.damage(node, damage)
     }
 
+    fn wipe(&mut self, node: &str) -> Result<Option<Seen>, String> {
+        let RunContext { cluster, hosts, machines, .. } = &*self.shared;
+        let seen = machines.wipe(node)?;
+        hosts
+            .replace(node)
+            .map_err(|error| format!("the private files of {node} could not be mounted again: {error}"))?;
+        cluster.renew_boot_id(node).map_err(|error| error.to_string())?;
+        Ok(seen)
+    }
+
     fn set_disk(&mut self, node: &str, disk: Disk) {
         self.tracer(node).into_iter().for_each(|tracer| tracer.set_disk(disk));
     }

@@ -117,6 +117,35 @@ fn a_node_is_right_to_refuse_a_truncated_file_and_a_missing_file_is_told() {
 }
 
 #[test]
+fn a_wiped_node_starts_with_its_first_files_and_the_users_files_are_never_deleted() {
+    let user = tempfile::tempdir().unwrap();
+    let (mine, parent) = (user.path().join("mine"), user.path().join("nodes"));
+    std::fs::create_dir(&mine).unwrap();
+    std::fs::write(mine.join("file"), "mine").unwrap();
+    // What it writes to the user's folder is private where the machine allows that, and is then wiped too.
+    let script =
+        format!("echo started >> given; ln -s {0} link; ls {0} > found; touch {0}/stray", mine.display());
+    let cluster = format!("dir = {parent:?}\nfiles = {{ given = \"first \" }}").leak();
+    let load = "rate = 20\nduration = \"300ms\"";
+    let spec =
+        Spec { cluster, load, checks: "availability = \"reported\"", settle: "100ms", ..writing("wipe") };
+    let spec = after(&script, spec).fault("0s", "10ms", "wipe = \"B\"");
+    let results = spec.clone().run().1.json();
+    let (fault, given) = (&results["faults"][0], parent.join("B/given"));
+    assert!(fault["took_effect"] == true && fault["machines"][0]["files"].as_u64() > Some(0), "{fault}");
+    assert_eq!(check(&results, "crashes")["verdict"], "valid");
+    assert_eq!(std::fs::read_to_string(&given).unwrap(), "first started\n");
+    assert!(mine.join("file").exists());
+    let has_private_files = !mine.join("stray").exists();
+    let found = std::fs::read_to_string(parent.join("B/found")).unwrap();
+    assert_eq!(found, if has_private_files { "file\n" } else { "file\nstray\n" });
+    // Now the directories are the user's.
+    let refused = spec.run().1.expect_code(4).json();
+    assert!(refused.to_string().contains("has files that this run did not make"), "{refused}");
+    assert_eq!(std::fs::read_to_string(&given).unwrap(), "first started\n");
+}
+
+#[test]
 #[ignore = "slow tier: a child reads the clock for some seconds"]
 fn a_child_of_a_node_sees_the_jump_and_then_the_right_time() {
     let spec = after("(while date +%Y >> years; do sleep 0.05; done) & :", writing("clock"));

@@ -96,6 +96,7 @@ const FORMS: &[&str] = &[
     "power-loss = SOME",
     "power-loss = { node = SOME, torn = true, at-sync = 7, path = 'wal/*' }",
     "disk = { node = SOME, eio = true, full = true, slow = '1500us' }",
+    "wipe = SOME",
     "corrupt-file = SOME",
     "corrupt-file = { node = SOME, path = '*.log', truncate = '1.5kB' }",
     "corrupt-file = { node = SOME, truncate = true }",

@@ -66,6 +66,7 @@ fn names_of(demand: &Demand) -> Vec<&String> {
         | Demand::Slow { node, .. }
         | Demand::Unpowered { node, .. }
         | Demand::Damaged { node, .. }
+        | Demand::Wiped { node }
         | Demand::Disk { node, .. }
         | Demand::Clock { node, .. } => vec![node],
         Demand::Link { from, to, .. } => vec![from, to],

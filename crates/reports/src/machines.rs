@@ -1,7 +1,7 @@
 //! What reports say of power losses, disks, damaged files and clocks.
 
 use super::results::FaultRow;
-use checks::counted_as;
+use checks::{counted, counted_as};
 use histories::history::machine::{LostBytes, MachineEvidence, Seen};
 use histories::history::{Durability, Fault, Harm, History, Impact};
 
@@ -45,6 +45,9 @@ pub fn notes(history: &History) -> Vec<String> {
              \"replicated\"`; checks such as `linearizability` are unknown if what they find reaches across the damage",
         );
     }
+    if was_harmed(history, Harm::LosesFiles) {
+        notes.push("a wiped node may refuse to serve, and what only wiped nodes held may be lost");
+    }
     notes.into_iter().map(str::to_owned).collect()
 }
 
@@ -78,6 +81,9 @@ pub fn describe(MachineEvidence { node, seen, .. }: &MachineEvidence) -> Option<
         }
         Seen::Clock { processes } => {
             format!("{} of {node} had that clock", counted_as(*processes, "process", "processes"))
+        }
+        Seen::Wipe { files, bytes } => {
+            format!("{node} lost {} with {}", counted(*files, "file"), counted(*bytes, "byte"))
         }
         _ => return None,
     })

@@ -69,9 +69,9 @@ impl Plan {
     /// As a step that waits delays all later ones, no more of them overlap in a run than here.
     pub fn times(&self, scope: &Scope) -> Vec<(u64, &Step)> {
         let most = if scope.may_lose_majority { usize::MAX } else { minority(scope.nodes.len()) };
-        // A node with a damaged file may never start again.
+        // A node with damaged or lost files may never start again.
         let back_at = |(at, step): &(u64, &Step)| match Harm::of(&step.kind) {
-            Some(Harm::DamagesFiles) => u64::MAX,
+            Some(harm) if harm.may_be_refused() => u64::MAX,
             _ => at + step.lasts_ms + 1,
         };
         let mut times: Vec<(u64, &Step)> = Vec::new();

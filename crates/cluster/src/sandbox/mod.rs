@@ -95,6 +95,17 @@ impl Host {
         #[cfg(not(target_os = "linux"))]
         Ok(())
     }
+
+    /// Has its [paths](Host::paths) lead to the namespaces of `new`. No process may be left in its own.
+    pub fn replace(&self, new: &Self) -> io::Result<()> {
+        #[cfg(target_os = "linux")]
+        return self.spaces.iter().zip(&new.spaces).try_for_each(|(old, new)| reboot::replace(old, new));
+        #[cfg(not(target_os = "linux"))]
+        {
+            let _ = new;
+            Ok(())
+        }
+    }
 }
 
 /// Where a host with this directory stores what its node writes to other places of the file system.

@@ -43,12 +43,16 @@ pub(super) fn renew_ipc(host: &Host) -> io::Result<()> {
         setns(mounts, CloneFlags::CLONE_NEWNS)?;
         let _ = umount2(QUEUES, MntFlags::MNT_DETACH);
         show_queues();
-        // The descriptor keeps its number, by which nodes join the namespace.
-        // SAFETY: both descriptors are open, and `old` owns the copy as it owned what that replaces.
-        Errno::result(unsafe { libc::dup3(new.as_raw_fd(), old.as_raw_fd(), libc::O_CLOEXEC) })?;
-        io::Result::Ok(())
+        replace(old, &new)
     };
     // A thread cannot return to its former mount namespace, so use a temporary one.
     let renewed = std::thread::scope(|scope| scope.spawn(renew).join());
     renewed.unwrap_or_else(|_| Err(io::Error::other("the thread panicked")))
+}
+
+/// The descriptor keeps its number, by which nodes join the namespace.
+pub(super) fn replace(old: &File, new: &File) -> io::Result<()> {
+    // SAFETY: both descriptors are open, and `old` owns the copy as it owned what that replaces.
+    Errno::result(unsafe { libc::dup3(new.as_raw_fd(), old.as_raw_fd(), libc::O_CLOEXEC) })?;
+    Ok(())
 }

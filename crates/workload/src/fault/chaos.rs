@@ -285,9 +285,9 @@ fn leaves_a_majority(fault: &ScheduledFault, schedule: &[ScheduledFault], nodes:
     })
 }
 
-/// When the nodes of a fault serve again; `None`: not during the load. One with a damaged file may never start again.
+/// When the nodes of a fault serve again; `None`: not during the load. One with damaged or lost files may never start again.
 fn back_at(fault: &ScheduledFault) -> Option<Duration> {
-    fault.until.filter(|_| !fault.demands.iter().any(|demand| matches!(demand, Demand::Damaged { .. })))
+    fault.until.filter(|_| !Harm::of(fault.f).is_some_and(Harm::may_be_refused))
 }
 
 /// Nodes that the fault makes unavailable. Targets that are resolved later are paired with the fault's start,

@@ -45,6 +45,8 @@ pub enum Demand {
     },
     /// Beside [`Demand::Down`]: once the node is down, one of its files is damaged.
     Damaged { node: String, damage: Damage },
+    /// Beside [`Demand::Down`]: once the node is down, its files are set back to what they were before its first start.
+    Wiped { node: String },
     /// The node's disk misbehaves.
     Disk { node: String, disk: Disk },
     /// The node's clock is wrong.

@@ -338,7 +338,7 @@ impl<W: World> Nemesis<W> {
                     && !state.evidence.stopped.contains(node)
                     && self.node(node).is_some_and(|node| node.alive && !ending(node))
             }
-            Demand::Unpowered { node, .. } | Demand::Damaged { node, .. } => {
+            Demand::Unpowered { node, .. } | Demand::Damaged { node, .. } | Demand::Wiped { node } => {
                 !state.machines.is_done(node) && will_end(node)
             }
             Demand::Link { .. } | Demand::Disk { .. } | Demand::Clock { .. } => false,
@@ -614,6 +614,7 @@ impl<W: World> Nemesis<W> {
                 // See `conclude_machines`.
                 Demand::Unpowered { .. }
                 | Demand::Damaged { .. }
+                | Demand::Wiped { .. }
                 | Demand::Disk { .. }
                 | Demand::Clock { .. } => None,
             };

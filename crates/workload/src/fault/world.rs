@@ -80,6 +80,8 @@ pub trait Machines: Send {
     fn lose_power(&mut self, node: &str, torn: Option<u64>) -> Result<Seen, String>;
     /// Damages a file of a node that is down; `None`: it has no such file.
     fn damage(&mut self, node: &str, damage: &Damage) -> Result<Option<Seen>, String>;
+    /// Sets back the files of a node that is down; `None`: it should have stored data, and none was found.
+    fn wipe(&mut self, node: &str) -> Result<Option<Seen>, String>;
     fn set_disk(&mut self, node: &str, disk: Disk);
     fn set_clock(&mut self, node: &str, skew: Skew);
     /// What the node's tracer has counted since the start of the run.

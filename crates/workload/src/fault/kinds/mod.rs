@@ -25,9 +25,9 @@ mod restart;
 mod slow;
 mod stop;
 mod throttle;
+mod wipe;
 
-/// All kinds of faults. To add one, add its file, a line here, and its name to [`Impact::of`](histories::history::Impact::of)
-/// or [`Harm::of`](histories::history::Harm::of).
+/// All kinds of faults. To add one, add its file, a line here, and a row for its effects in `histories/src/history/impact.rs`.
 pub static FAULTS: &[&FaultKind] = &[
     &kill::KILL,
     &stop::STOP,
@@ -47,6 +47,7 @@ pub static FAULTS: &[&FaultKind] = &[
     &disk::DISK,
     &corrupt_file::CORRUPT_FILE,
     &clock::CLOCK,
+    &wipe::WIPE,
 ];
 
 pub fn find(name: &str) -> Option<&'static FaultKind> {

@@ -154,6 +154,14 @@ impl<W: World> Nemesis<W> {
                                 .and_then(|seen| seen.ok_or_else(none)),
                         )
                     }
+                    Demand::Wiped { node } if is_down(node) && !state.is_done(node) => {
+                        let none =
+                            || Miss::NoTarget(format!("{node} had stored nothing in files of its own"));
+                        (
+                            node,
+                            machines.wipe(node).map_err(Miss::Failed).and_then(|seen| seen.ok_or_else(none)),
+                        )
+                    }
                     _ => continue,
                 };
                 let recorded = harmed.map(|mut seen| {
@@ -182,7 +190,7 @@ impl<W: World> Nemesis<W> {
             let unreached =
                 |node: &str| Err(Miss::Failed(format!("the harness did not get at the machine of {node}")));
             results.push(match &demand {
-                Demand::Unpowered { node, .. } | Demand::Damaged { node, .. } => {
+                Demand::Unpowered { node, .. } | Demand::Damaged { node, .. } | Demand::Wiped { node } => {
                     state.done.remove(node).unwrap_or_else(|| unreached(node))
                 }
                 Demand::Disk { node, .. } | Demand::Clock { node, .. } => match state.counts.get(node) {

@@ -171,6 +171,10 @@ impl Machines for FakeWorld {
     fn damage(&mut self, _: &str, _: &Damage) -> Result<Option<Seen>, String> {
         Ok(None)
     }
+    fn wipe(&mut self, _: &str) -> Result<Option<Seen>, String> {
+        Ok(None)
+    }
+
     fn set_disk(&mut self, node: &str, disk: Disk) {
         if disk.syncs_fail {
             *self.failed_syncs.lock().unwrap() += 1;

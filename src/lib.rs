@@ -31,6 +31,8 @@ pub mod output;
 pub mod run;
 pub mod runner;
 pub mod search;
+pub mod serve;
+pub mod web;
 
 // The modules of this package name the other crates by these paths, as users do.
 pub use checks as check;

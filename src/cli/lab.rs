@@ -1,19 +1,17 @@
 //! `harness lab`: runs a cluster that is controlled in the browser or over HTTP.
 
-use std::io::IsTerminal as _;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
-use std::os::unix::process::CommandExt as _;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
+use std::process::ExitCode;
 
 use clap::Args;
 
 use super::overrides::{OverrideArgs, flags, show_errors};
 use super::run::{command, print};
-use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
+use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID, listen};
 use crate::check::counted;
 use crate::fault::Traced;
-use crate::lab::{self, Access, TOURS, Tour};
+use crate::lab::{self, TOURS, Tour};
 use crate::machine;
 use crate::report::problems;
 use crate::report::progress::ProgressMode;
@@ -40,7 +38,7 @@ pub struct LabArgs {
     #[arg(long, value_name = "N", env = "GATEWAY_PORT", default_value_t = 8080)]
     port: u16,
     /// The address to listen on. Other machines need the token that is printed
-    #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST.into())]
+    #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST.into(), value_parser = listen::host)]
     host: IpAddr,
     /// Do not open the page in a browser
     #[arg(long)]
@@ -73,30 +71,17 @@ pub fn main(args: &LabArgs) -> ExitCode {
             return ExitCode::from(EXIT_USAGE);
         }
     };
-    let address = SocketAddr::new(args.host, args.port);
     // Before this process enters a network of its own, where no browser could reach it.
-    let listener = TcpListener::bind(address).and_then(|listener| Ok((listener.local_addr()?, listener)));
-    let (address, listener) = match listener {
-        Ok(listener) => listener,
-        Err(error) => {
-            eprintln!("error: cannot listen on {address}: {error}; choose another port with --port");
-            return ExitCode::from(EXIT_USAGE);
+    let server = match listen::listen(args.host, args.port, lab::SITE) {
+        Ok(server) => server,
+        Err((code, why)) => {
+            eprintln!("error: {why}");
+            return ExitCode::from(code);
         }
     };
-    let access = match Access::new(args.host) {
-        Ok(access) => access,
-        Err(error) => return broken(&format!("no random numbers for the token: {error}")),
-    };
-    let token = access.token().map(|token| format!("/?token={token}")).unwrap_or_default();
-    // From another machine, 0.0.0.0 would be that machine.
-    let everywhere = address.ip().is_unspecified();
-    let name = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok());
-    let url = match name.filter(|_| everywhere) {
-        Some(name) => format!("http://{name}:{}{token}", address.port()),
-        None => format!("http://{address}{token}"),
-    };
-    if !args.no_open && std::io::stdout().is_terminal() {
-        open(&url);
+    let url = server.url();
+    if !args.no_open {
+        listen::open(&url);
     }
     // Before there is a second thread, as for a run.
     if !workload.cluster.host_network {
@@ -106,8 +91,7 @@ pub fn main(args: &LabArgs) -> ExitCode {
         Ok(interrupt) => interrupt,
         Err(error) => return broken(&format!("cannot listen for signals: {error}")),
     };
-    // Only now: until the handlers are installed, a shell's background job ignores SIGINT.
-    print(&format!("{url}   (Ctrl-C ends it)"));
+    listen::announce(&url);
     let seed = workload.seed;
     // A debugger cannot attach to a traced program, so those of users are traced only on request.
     let everything = Traced { disk: true, clock: true };
@@ -148,33 +132,13 @@ pub fn main(args: &LabArgs) -> ExitCode {
         show(finished);
         full_disk = finished.results.full_disk().map(str::to_owned).or(full_disk.take());
     };
-    match lab::serve(setup(workload, &overrides), others, tour, (listener, access), &mut each) {
+    match lab::serve(setup(workload, &overrides), others, tour, server, &mut each) {
         Ok(()) => {
             print("\nThe lab has ended.");
             full_disk.map_or(ExitCode::from(EXIT_VALID), |why| broken(&why))
         }
         Err(error) => broken(&error.to_string()),
     }
-}
-
-/// Opens a page if there is a desktop, discarding the opener's output.
-fn open(url: &str) {
-    let program = match () {
-        () if cfg!(target_os = "macos") => "open",
-        () if ["DISPLAY", "WAYLAND_DISPLAY"].into_iter().any(|name| std::env::var_os(name).is_some()) => {
-            "xdg-open"
-        }
-        () => return,
-    };
-    // If this fails, the user can open the printed URL.
-    let _ = Command::new(program)
-        .arg(url)
-        // Otherwise Ctrl-C would also end a browser that this starts.
-        .process_group(0)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn();
 }
 
 fn show(finished: &Finished) {

@@ -8,6 +8,7 @@ mod hunt;
 mod init;
 mod lab;
 mod list;
+mod listen;
 mod maelstrom;
 mod manual;
 mod names;
@@ -17,6 +18,7 @@ mod report;
 mod run;
 mod schema;
 pub mod selftest;
+mod serve;
 mod shrink;
 mod trace;
 mod try_out;
@@ -56,6 +58,7 @@ enum Command {
     Maelstrom(maelstrom::MaelstromArgs),
     Glomers(maelstrom::glomers::GlomersArgs),
     Report(report::ReportArgs),
+    Serve(serve::ServeArgs),
     Shrink(shrink::ShrinkArgs),
     Hunt(hunt::HuntArgs),
     Trace(trace::TraceArgs),
@@ -75,7 +78,9 @@ enum Command {
 pub fn start(mut words: Vec<OsString>) -> ExitCode {
     let is_linked = words.first().is_some_and(|program| Path::new(program).ends_with(maelstrom::NAME));
     // The harness starts itself under whatever name it has, and names itself in the commands that it suggests.
-    if is_linked && words.get(1).is_none_or(|first| Cli::command().find_subcommand(first).is_none()) {
+    // `serve` is a command of both.
+    let is_own = |first: &OsString| first != "serve" && Cli::command().find_subcommand(first).is_some();
+    if is_linked && !words.get(1).is_some_and(is_own) {
         words.insert(1, maelstrom::NAME.into());
     }
     let subcommand = words.get(1).and_then(|word| word.to_str()).unwrap_or_default();
@@ -117,6 +122,7 @@ fn perform(command: Command) -> ExitCode {
         Command::Maelstrom(args) => maelstrom::main(&args),
         Command::Glomers(args) => maelstrom::glomers::main(&args),
         Command::Report(args) => report::main(&args),
+        Command::Serve(args) => serve::main(&args),
         Command::Shrink(args) => shrink::main(&args),
         Command::Hunt(args) => hunt::main(&args),
         Command::Trace(args) => trace::main(&args),

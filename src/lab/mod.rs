@@ -7,7 +7,6 @@
 //! thread, which polls for a [`RunCommand`] every few milliseconds. [`View`] samples counters, logs and links, and sends
 //! changes to all open pages.
 
-mod access;
 mod check;
 mod fault;
 mod follow;
@@ -25,14 +24,12 @@ mod tour;
 mod view;
 
 use std::io;
-use std::net::TcpListener;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-pub use access::Access;
 use lock::lock;
 use refusal::Refusal;
 use session::Session;
@@ -44,7 +41,10 @@ use view::View;
 
 use crate::run::engine::{self, Finished};
 use crate::run::stage::Stage;
+use crate::web::{self, Server, Site};
 use crate::workload::{CheckMode, PlainWorkload};
+
+pub const SITE: Site = Site { command: "lab", is_read_only: false };
 
 /// Maximum duration of a session.
 const MAX_DURATION: Duration = Duration::from_secs(7 * 86_400);
@@ -60,14 +60,10 @@ pub fn serve(
     first: Setup,
     others: Vec<Setup>,
     tour: Option<&Tour>,
-    (listener, access): (TcpListener, Access),
+    server: Server,
     each: &mut dyn FnMut(&Finished),
 ) -> io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .thread_name("lab")
-        .enable_all()
-        .build()?;
+    let runtime = web::runtime("lab")?;
     let mut setups: Vec<Setup> = std::iter::once(first).chain(others).collect();
     for Setup { workload, .. } in &mut setups {
         workload.faults.clear();
@@ -91,8 +87,7 @@ pub fn serve(
         checking: tokio::sync::Mutex::default(),
         report: Mutex::default(),
     });
-    listener.set_nonblocking(true)?;
-    runtime.spawn(server::serve(listener, access, Arc::clone(&lab)));
+    server.start(&runtime, server::router(Arc::clone(&lab)))?;
     let interrupt = &lab.setup().options.interrupt;
     while !interrupt.asked() {
         lab.view.phase("starting");

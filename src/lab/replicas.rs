@@ -11,7 +11,7 @@ use super::session::Session;
 use crate::cluster::Mark;
 use crate::history::{Entry, Outcome, Value};
 use crate::load::Prober;
-use crate::loads::Replica;
+use crate::loads::{Invoke, Replica, Shape};
 use crate::run::context::RunContext;
 
 /// Maximum rows shown.
@@ -57,7 +57,9 @@ impl ReplicaReader {
         let are_separate = shared.targets.separate_nodes() == session.nodes.len();
         let up: Vec<bool> =
             session.nodes.iter().map(|node| are_separate && session.state(&shared, node) == "up").collect();
+        let has_transactions = session.kind.ops.iter().any(|op| op.output == Shape::Steps);
         let (rows, answered) = match session.kind.replica {
+            Replica::Nothing if has_transactions => self.transactions(session, &shared, &up).await,
             Replica::Answers => self.answers(session, &shared, &up).await,
             Replica::Values => self.stores(session, &shared, &up).await,
             Replica::Logs => self.logs(session, &shared, &up).await,
@@ -66,7 +68,7 @@ impl ReplicaReader {
             Replica::Deliveries => (self.chats(session, &shared), up),
         };
         let mut described = describe(rows, &answered);
-        described["shown"] = session.kind.replica.is_shown().into();
+        described["shown"] = (has_transactions || session.kind.replica.is_shown()).into();
         Ok(described)
     }
 
@@ -99,20 +101,45 @@ impl ReplicaReader {
     ) -> (Vec<Row>, Vec<bool>) {
         let (mut rows, mut answered) = (Vec::new(), up.to_vec());
         for invoke in session.plan.final_ops(&recent_keys(session, shared)) {
-            let looks = self.probers.iter_mut().zip(&answered).map(async |(prober, answered)| {
-                let answer = prober.as_mut().filter(|_| *answered)?.look_by(&invoke).await;
-                (answer.outcome == Outcome::Ok)
-                    .then(|| BTreeSet::from_iter((session.kind.parts)(&answer.value)))
-            });
-            let held = join_all(looks).await;
-            answered = held.iter().map(Option::is_some).collect();
-            let parts: BTreeSet<&Value> = held.iter().flatten().flatten().collect();
+            let held = self.parts(session, &invoke, &mut answered).await;
+            let held: Vec<BTreeSet<Value>> = held.into_iter().map(BTreeSet::from_iter).collect();
+            let parts: BTreeSet<&Value> = held.iter().flatten().collect();
             rows.extend(parts.into_iter().map(|part| {
-                let cell = |held: &Option<BTreeSet<Value>>| held.as_ref()?.get(part).map(Value::plain);
-                (invoke.key.to_string(), held.iter().map(cell).collect())
+                (invoke.key.to_string(), held.iter().map(|held| held.get(part).map(Value::plain)).collect())
             }));
         }
         (rows, answered)
+    }
+
+    /// A row for each key, with what a transaction that only reads it gets. The order of a list matters, so it is one cell.
+    async fn transactions(
+        &mut self,
+        session: &Session,
+        shared: &RunContext,
+        up: &[bool],
+    ) -> (Vec<Row>, Vec<bool>) {
+        let (mut rows, mut answered) = (Vec::new(), up.to_vec());
+        for invoke in session.plan.final_ops(&recent_keys(session, shared)) {
+            let held = self.parts(session, &invoke, &mut answered).await;
+            let cell = |values: &Vec<Value>| {
+                (!values.is_empty()).then(|| values.iter().map(Value::plain).collect::<Vec<_>>().join(", "))
+            };
+            if held.iter().any(|values| !values.is_empty()) {
+                rows.push((invoke.key.to_string(), held.iter().map(cell).collect()));
+            }
+        }
+        (rows, answered)
+    }
+
+    /// The parts of each node's answer to `invoke`. Only nodes that have `answered` so far are asked, and that is updated.
+    async fn parts(&mut self, session: &Session, invoke: &Invoke, answered: &mut [bool]) -> Vec<Vec<Value>> {
+        let looks = self.probers.iter_mut().zip(answered.iter()).map(async |(prober, answered)| {
+            let answer = prober.as_mut().filter(|_| *answered)?.look_by(invoke).await;
+            (answer.outcome == Outcome::Ok).then(|| (session.kind.parts)(&answer.value))
+        });
+        let held = join_all(looks).await;
+        answered.iter_mut().zip(&held).for_each(|(answered, held)| *answered = held.is_some());
+        held.into_iter().map(Option::unwrap_or_default).collect()
     }
 
     async fn logs(&mut self, session: &Session, shared: &RunContext, up: &[bool]) -> (Vec<Row>, Vec<bool>) {
@@ -158,7 +185,8 @@ impl ReplicaReader {
 
 /// The keys that clients use at the moment, and those that were typed.
 fn recent_keys(session: &Session, shared: &RunContext) -> Vec<Arc<str>> {
-    let mut keys = shared.targets.all_keys(session.plan.recent_keys(shared.targets.live().scheduled_until()));
+    let scheduled = || session.plan.recent_keys(shared.targets.live().scheduled_until());
+    let mut keys = shared.targets.all_keys(session.plan.drawn_keys().unwrap_or_else(scheduled));
     keys.split_off(keys.len().saturating_sub(KEYS))
 }
 

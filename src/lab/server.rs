@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::net::TcpListener;
 use std::sync::Arc;
 
 use axum::body::Bytes;
-use axum::extract::{Path, Query, Request, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
-use axum::middleware::{self, Next};
+use axum::extract::{Path, Query, State};
+use axum::http::{StatusCode, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post};
 use axum::{Json as Body, Router};
 use futures_util::Stream;
@@ -21,7 +19,7 @@ use serde_json::{Value as Json, json};
 use tokio::sync::broadcast::error::RecvError;
 
 use super::view::Message;
-use super::{Access, Lab, POLL, Refusal, RunCommand, check, lock, node, openapi, request, saved};
+use super::{Lab, POLL, Refusal, RunCommand, check, lock, node, openapi, request, saved};
 use crate::report::page::{DRAWING, STYLE};
 
 type Answer = Result<Body<Json>, Refusal>;
@@ -47,18 +45,7 @@ const SCRIPT: [&str; 10] = [
     include_str!("page/main.js"),
 ];
 
-/// Serves until its runtime ends.
-pub(super) async fn serve(listener: TcpListener, access: Access, lab: Arc<Lab>) {
-    let served = match tokio::net::TcpListener::from_std(listener) {
-        Ok(listener) => axum::serve(listener, router(access, lab)).await,
-        Err(error) => Err(error),
-    };
-    if let Err(error) = served {
-        eprintln!("error: the page cannot be served: {error}");
-    }
-}
-
-pub(super) fn router(access: Access, lab: Arc<Lab>) -> Router {
+pub(super) fn router(lab: Arc<Lab>) -> Router {
     let file = |kind: &'static str, text: String| get(async move || ([(header::CONTENT_TYPE, kind)], text));
     Router::new()
         .route("/", get(async || ([(header::CONTENT_SECURITY_POLICY, POLICY)], axum::response::Html(PAGE))))
@@ -83,7 +70,6 @@ pub(super) fn router(access: Access, lab: Arc<Lab>) -> Router {
         .route("/report", get(report))
         .route("/workload", get(workload))
         .route("/finish", post(finish))
-        .layer(middleware::from_fn_with_state(Arc::new(access), guard))
         .with_state(lab)
 }
 
@@ -92,34 +78,6 @@ impl IntoResponse for Refusal {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         (status, Body(json!({"detail": self.detail}))).into_response()
     }
-}
-
-#[derive(Deserialize)]
-struct TokenQuery {
-    token: Option<String>,
-}
-
-async fn guard(
-    State(access): State<Arc<Access>>,
-    headers: HeaderMap,
-    request: Request,
-    next: Next,
-) -> Response {
-    let entry = request.uri().path() == "/";
-    let given = Query::<TokenQuery>::try_from_uri(request.uri()).ok().and_then(|Query(entry)| entry.token);
-    // Keeps the token out of the address bar and browser history.
-    if let Some(cookie) = access.cookie(given.as_deref()).filter(|_| entry) {
-        return ([(header::SET_COOKIE, cookie)], Redirect::to("/")).into_response();
-    }
-    if let Err(why) = access.check(&headers, entry) {
-        return Refusal { status: 403, detail: why.to_owned() }.into_response();
-    }
-    let mut response = next.run(request).await;
-    let headers = response.headers_mut();
-    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
-    headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
-    response
 }
 
 /// The body as JSON, whatever its declared type, as `curl -d` declares a form. Empty: an empty object.

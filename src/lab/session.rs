@@ -14,6 +14,7 @@ use super::{Refusal, lock};
 use crate::fault::Traced;
 use crate::fault::world::Message;
 use crate::history::Impact;
+use crate::history::machine::Harm;
 use crate::load::SingleRequest;
 use crate::load::{LoadSpeed, ManualClient, Plan};
 use crate::network::LinkPolicy;
@@ -347,6 +348,8 @@ impl Session {
         let leaders = shared.targets.leaders();
         let leader = leaders.leader_id();
         let claims = leaders.claims();
+        let mut clocks = self.in_force();
+        clocks.retain(|fault| Harm::of(fault.f) == Some(Harm::MovesClock));
         let describe = |(place, (role, term)): (usize, (Option<Arc<str>>, Option<u64>))| {
             let node = &self.nodes[place];
             let host = shared.network.machine(node).map_or(Ipv4Addr::LOCALHOST, |machine| machine.address);
@@ -359,6 +362,7 @@ impl Session {
                 "role": role,
                 "term": term,
                 "leads": leader.as_deref() == Some(node),
+                "wrong_clock": clocks.iter().any(|fault| fault.target.contains(node)),
             })
         };
         claims.into_iter().enumerate().map(describe).collect()

@@ -10,6 +10,10 @@ use crate::history::sent;
 use crate::output::file;
 use crate::workload::title;
 
+pub const HISTORY: &str = "history.jsonl";
+pub const RESULTS: &str = "results.json";
+pub const PAGE: &str = "report.html";
+
 /// The folder with all files of a run.
 #[derive(Clone, Debug)]
 pub struct Folder {
@@ -70,12 +74,12 @@ impl Folder {
 
     /// `history.jsonl`
     pub fn history(&self) -> PathBuf {
-        self.root.join("history.jsonl")
+        self.root.join(HISTORY)
     }
 
     /// `results.json`
     pub fn results(&self) -> PathBuf {
-        self.root.join("results.json")
+        self.root.join(RESULTS)
     }
 
     /// `messages.csv`
@@ -100,7 +104,7 @@ impl Folder {
 
     /// `report.html`
     pub fn page(&self) -> PathBuf {
-        self.root.join("report.html")
+        self.root.join(PAGE)
     }
 
     /// `nodes/`: logs, and the nodes' own directories.
@@ -112,6 +116,13 @@ impl Folder {
 /// `2026-01-31T10-15-00Z`: sorts by time, and is a valid file name on every system.
 fn stamp(time: SystemTime) -> String {
     humantime::format_rfc3339_seconds(time).to_string().replace(':', "-")
+}
+
+/// When the run in `folder` began; `None`: that has not the name of a run's folder.
+pub fn began(folder: &Path) -> Option<SystemTime> {
+    let (stamp, _) = folder.file_name()?.to_str()?.split_once("-seed")?;
+    let (day, time) = stamp.split_once('T')?;
+    humantime::parse_rfc3339(&format!("{day}T{}", time.replace('-', ":"))).ok()
 }
 
 /// `-W2-R3`, without characters that are unusual in file names; `results.json` has the full values.
@@ -152,6 +163,7 @@ mod tests {
         let second = Folder::create(results.path(), "outage", 42, &[], time).unwrap();
         assert!(first.root().ends_with("outage/1970-01-01T00-00-00Z-seed42"), "{first:?}");
         assert!(second.root().ends_with("1970-01-01T00-00-00Z-seed42-2"), "{second:?}");
+        assert_eq!((began(second.root()), began(results.path())), (Some(time), None));
         let latest = fs::canonicalize(results.path().join("outage/latest")).unwrap();
         assert_eq!(latest, second.root());
     }

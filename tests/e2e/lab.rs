@@ -307,3 +307,22 @@ cases! {
         broadcast => is_recorded_and_checked("broadcast/concurrent.toml", "broadcast"),
     }
 }
+
+#[test]
+fn what_transactions_have_appended_is_shown_in_its_order() {
+    let lab = Lab::new("txn");
+    let file = std::fs::read_to_string(shipped("maelstrom/txn-list-append.toml")).unwrap();
+    std::fs::write(lab.file(), file.replace("[cluster]", "[cluster]\nhost-network = true")).unwrap();
+    let mut session = Session::start(&lab, &lab.file());
+    // Nodes are asked only while a page is open.
+    let page = session.request("GET", "/events").send().unwrap();
+    let steps = r#"[["append", "x", "pear"], ["append", "x", "apple"]]"#;
+    let answer = session.post("/requests", json!({"node": "n0", "f": "txn", "value": steps}));
+    assert_eq!(answer["outcome"], "ok", "{answer}");
+    let expected = json!([{"name": "x", "cells": ["pear, apple", "pear, apple"], "differs": false}]);
+    session.until("both nodes show the list", |client| {
+        client.call("GET", "/state", "").1["replicas"]["rows"] == expected
+    });
+    drop(page);
+    session.end(&lab);
+}

@@ -48,6 +48,7 @@ mod recorded;
 mod redis;
 mod reticent;
 mod selftest;
+mod serve;
 mod sets;
 mod settle;
 mod setup;

@@ -19,6 +19,7 @@ use self::perform::{Ending, Tester};
 use self::store::STORE;
 use super::EXIT_INTERRUPTED;
 use super::run::{command, print};
+use super::serve::{self, ServerArgs};
 use crate::check::Verdict;
 
 /// The name of the subcommand, and of a link through which the binary is that subcommand.
@@ -36,13 +37,8 @@ pub struct MaelstromArgs {
 #[derive(Subcommand, Clone, Debug)]
 enum Command {
     Test(Box<TestArgs>),
-    /// Show where the last report is; it needs no server
-    Serve {
-        #[arg(long, short = 'b', hide = true)]
-        host: Option<String>,
-        #[arg(long, short, hide = true)]
-        port: Option<String>,
-    },
+    /// Show the tests in store/ in the browser, as `harness serve store` does
+    Serve(ServerArgs),
     /// Show how to run the bundled node through all workloads
     Demo {
         #[arg(hide = true, allow_hyphen_values = true)]
@@ -71,18 +67,11 @@ struct TestArgs {
 
 pub fn main(args: &MaelstromArgs) -> ExitCode {
     let own = |words: &[&str]| command(words.iter().map(|word| (*word).to_owned()).collect());
-    let page = Path::new(STORE).join("latest/report.html");
     let ending = match &args.command {
         Command::Test(args) => test(args).unwrap_or_else(|ending| ending),
-        Command::Serve { .. } => match page.canonicalize() {
-            Ok(page) => say(&format!(
-                "No server is needed. Open the last report in a browser:\n  file://{}",
-                page.display()
-            )),
-            Err(_) => refuse(&format!(
-                "there is no {} here; `test` writes it, and a browser opens it without a server",
-                page.display()
-            )),
+        Command::Serve(args) => match serve::perform(Path::new(STORE), args, "`maelstrom test` writes it") {
+            Ok(()) => Ending::Judged(Verdict::Valid),
+            Err((_, why)) => refuse(&why),
         },
         Command::Demo { .. } => refuse(&format!(
             "there are no demos; `{}` runs the bundled node through all ten workloads",

@@ -47,7 +47,7 @@ pub fn write_all(
         json(rubric, &class),
         junit::render(rubric, &class),
         machine::render(known),
-        page::render(rubric, &class, &missing_isolation(known)),
+        page::render(rubric, &class, known),
     ];
     names::OF_CLASS.iter().zip(texts).try_for_each(|(name, text)| out.write(Path::new(name), &text))?;
     Ok(class)

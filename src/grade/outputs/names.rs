@@ -8,8 +8,10 @@ use crate::output::OwnFiles;
 
 /// The name of the rubric's copy.
 pub const RUBRIC: &str = "rubric.toml";
+pub const GRADES: &str = "grades.json";
+pub const PAGE: &str = "index.html";
 /// The files about the class as a whole.
-pub const OF_CLASS: [&str; 5] = ["grades.csv", "grades.json", "junit.xml", "machine.csv", "index.html"];
+pub const OF_CLASS: [&str; 5] = ["grades.csv", GRADES, "junit.xml", "machine.csv", PAGE];
 /// The folder that has one for each submission.
 pub const SUBMISSIONS: &str = "submissions";
 

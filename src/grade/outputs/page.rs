@@ -1,16 +1,20 @@
 //! `index.html`: the class on a single self-contained page.
 
 use std::fmt::Write as _;
+use std::path::Path;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::feedback::{describe_result, word};
+use super::machine::missing_isolation;
 use super::table::failures;
+use crate::grade::journal::KnownResults;
+use crate::grade::record::{Mark, UnitId, UnitRecord};
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{ClassScore, SubmissionScore, show};
 use crate::report::page::{STYLE, shown};
 
-const ESCAPED_IN_LINKS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+const ESCAPED_IN_LINKS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
 
 /// Sorts the table when a column header is clicked. The page is complete without it.
 const SCRIPT: &str = "for (const head of document.querySelectorAll('th button')) head.onclick = () => {\
@@ -22,10 +26,13 @@ const SCRIPT: &str = "for (const head of document.querySelectorAll('th button'))
 /// Additional styles besides those of run reports.
 const MORE: &str = "th button { all: unset; cursor: pointer; font-weight: 600; } th button:focus-visible { outline: 2px solid var(--ok); }\n\
 .bar { background: var(--soft); border-radius: .3rem; } .bar i { display: block; height: .9rem; background: var(--bad); border-radius: .3rem; }\n\
-td.failed { color: var(--bad); } td.passed { color: var(--good); } td.review { color: var(--doubt); }\n";
+td.failed { color: var(--bad); } td.passed { color: var(--good); } td.review { color: var(--doubt); }\n\
+.runs { display: block; white-space: normal; } .runs a { white-space: nowrap; margin-right: .4rem; }\n\
+.runs .failed { color: var(--bad); } .runs .passed { color: var(--good); } .runs .undecided { color: var(--doubt); }\n";
 
-/// The complete page. `missing_isolation`: a sentence, if there is something to say about that.
-pub fn render(rubric: &Rubric, class: &ClassScore, missing_isolation: &str) -> String {
+/// The complete page.
+pub fn render(rubric: &Rubric, class: &ClassScore, known: &KnownResults) -> String {
+    let missing_isolation = missing_isolation(known);
     let count = class.submissions.len();
     let of = rubric.points();
     let sum: f64 = class.submissions.iter().map(|scored| scored.points().0).sum();
@@ -46,11 +53,11 @@ pub fn render(rubric: &Rubric, class: &ClassScore, missing_isolation: &str) -> S
         let _ = writeln!(out, "<p>{}</p>", shown(&rubric.about));
     }
     if !missing_isolation.is_empty() {
-        let _ = writeln!(out, "<p><strong>{}</strong></p>", shown(missing_isolation));
+        let _ = writeln!(out, "<p><strong>{}</strong></p>", shown(&missing_isolation));
     }
     out.push_str("</header>\n<main>\n");
     out.push_str(&worst(class));
-    out.push_str(&grades(rubric, class));
+    out.push_str(&grades(rubric, class, known));
     let _ = write!(out, "</main>\n<script>{SCRIPT}</script>\n</body>\n</html>\n");
     out
 }
@@ -76,7 +83,7 @@ fn worst(class: &ClassScore) -> String {
     out
 }
 
-fn grades(rubric: &Rubric, class: &ClassScore) -> String {
+fn grades(rubric: &Rubric, class: &ClassScore, known: &KnownResults) -> String {
     let mut out = String::from("<h2>Grades</h2>\n<div class=\"wide\"><table id=\"class\">\n<thead><tr>");
     let heads =
         ["submission", "points"].into_iter().chain(rubric.items.iter().map(|item| item.name.as_str()));
@@ -85,13 +92,13 @@ fn grades(rubric: &Rubric, class: &ClassScore) -> String {
     }
     out.push_str("</tr></thead>\n<tbody>\n");
     for scored in &class.submissions {
-        out.push_str(&row(scored));
+        out.push_str(&row(rubric, scored, known));
     }
     out.push_str("</tbody>\n</table></div>\n");
     out
 }
 
-fn row(scored: &SubmissionScore) -> String {
+fn row(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> String {
     let (points, of) = scored.points();
     let folder = utf8_percent_encode(&scored.name, ESCAPED_IN_LINKS);
     let mut out = format!(
@@ -106,7 +113,7 @@ fn row(scored: &SubmissionScore) -> String {
             .map(|why| format!("<br><span class=\"faint\">{}</span>", shown(why)))
             .unwrap_or_default(),
     );
-    for item in &scored.items {
+    for (item, asked) in scored.items.iter().zip(&rubric.items) {
         let (points, of) = item.points();
         let open = item.checks.iter().any(|check| check.needs_review());
         let failed = item.checks.iter().any(|check| check.failed > 0);
@@ -126,6 +133,12 @@ fn row(scored: &SubmissionScore) -> String {
                 shown(&describe_result(check))
             );
         }
+        let unit = |repeat| UnitId { submission: scored.name.clone(), item: item.name.clone(), repeat };
+        let links: Vec<String> =
+            (1..=asked.repeats).filter_map(|repeat| link(known.units.get(&unit(repeat))?)).collect();
+        if !links.is_empty() {
+            let _ = write!(cell, "<span class=\"faint runs\">{}</span>", links.join(" "));
+        }
         let title = item.checks.iter().map(|check| format!("{} {}", check.check, word(check)));
         let _ = write!(
             out,
@@ -136,4 +149,23 @@ fn row(scored: &SubmissionScore) -> String {
     }
     out.push_str("</tr>\n");
     out
+}
+
+/// A link to the page of a unit's run; `None`: the run did not begin. It leads through `latest`, as the name of the run's
+/// folder has a date, and this page must be the same for the same marks.
+fn link(record: &UnitRecord) -> Option<String> {
+    // runs/ITEM-REPEAT/results/WORKLOAD
+    let runs = Path::new(&record.folder).parent().filter(|runs| runs.iter().count() == 4)?;
+    let page = format!("submissions/{}/{}/latest/report.html", record.unit.submission, runs.display());
+    let has = |mark: Mark| record.checks.iter().any(|check| check.mark == mark);
+    let (word, sign) = match () {
+        () if has(Mark::Failed) => ("failed", '✗'),
+        () if has(Mark::Undecided) => ("undecided", '?'),
+        () => ("passed", '✓'),
+    };
+    Some(format!(
+        "<a class=\"{word}\" href=\"{}\" title=\"{word}\">run {} {sign}</a>",
+        utf8_percent_encode(&page, ESCAPED_IN_LINKS),
+        record.unit.repeat
+    ))
 }

@@ -321,7 +321,7 @@ fn counts_in_junit_match_its_cases() {
 #[test]
 fn names_are_escaped_in_the_page() {
     let (rubric, names, known) = class();
-    let text = page::render(&rubric, &score(&rubric, &names, &known), "");
+    let text = page::render(&rubric, &score(&rubric, &names, &known), &known);
     assert_eq!(text.matches("<script").count(), 1, "the page's own");
     assert!(text.contains("=cmd|&#39;&lt;script&gt;]]&gt;&quot;") && text.contains("Lab &lt;2&gt;"));
     assert!(text.contains("What most of the class fails") && text.contains("at 1 somebody has to look"));

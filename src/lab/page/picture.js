@@ -99,6 +99,7 @@ function drawNode(id) {
   const node = nodeNamed(id) ?? { id, state: phase === 'starting' ? 'starting' : 'down' };
   const { x, y } = layout.places.get(id);
   const role = STATES[node.state] || [node.role, node.term === null || node.term === undefined ? '' : `term ${node.term}`].filter(Boolean).join(', ');
+  const caption = [role, node.wrong_clock ? 'wrong clock' : ''].filter(Boolean).join(', ');
   const group = make('g', {
     class: `node ${node.state}${node.leads && node.state !== 'down' ? ' leads' : ''}`,
     'data-node': id,
@@ -106,14 +107,22 @@ function drawNode(id) {
     tabindex: 0,
     role: 'button',
     'aria-haspopup': 'menu',
-    'aria-label': `${id}, ${role || node.state}`,
+    'aria-label': `${id}, ${caption || node.state}`,
     keydown: (event) => pressedOnNode(event, id),
   });
   group.append(make('circle', { r: layout.radius }), make('text', { class: 'id' }, id), make('text', { class: 'rate', y: layout.radius * 0.55 }, rateAt(workload.nodes.indexOf(id))));
   // Outside the ring of links.
   const above = y < layout.height * 0.4;
-  if (role) group.append(make('text', { class: 'role', y: (layout.radius + 15) * (above ? -1 : 1) }, role));
+  if (caption) group.append(make('text', { class: 'role', y: (layout.radius + 15) * (above ? -1 : 1) }, caption));
+  if (node.wrong_clock) group.append(drawClock());
   return group;
+}
+
+/** A clock face on the rim of a node. */
+function drawClock() {
+  const { radius } = layout;
+  const place = `translate(${radius * 0.74} ${-radius * 0.74}) scale(${Math.max(0.8, radius / 36)})`;
+  return make('g', { class: 'clock', transform: place }, make('circle', { r: 10 }), make('path', { d: 'M0 -6V0L4 3' }));
 }
 
 /** Operations by node in the last second, sample by sample. */

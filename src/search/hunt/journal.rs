@@ -8,10 +8,10 @@ use nix::fcntl::{Flock, FlockArg};
 use serde::{Deserialize, Serialize};
 
 use super::plan::Plan;
-use super::summary::{Finding, Tried};
+use super::summary::{Finding, Summary, Tried};
 use crate::output::file;
 
-const NAME: &str = "hunt.jsonl";
+pub const JOURNAL: &str = "hunt.jsonl";
 /// How [`Line::Hunt`] begins.
 const START: &str = "{\"hunt\":";
 
@@ -33,6 +33,27 @@ pub enum Line {
     Found(Finding),
 }
 
+/// What the text of a journal says of its hunt, which may still go on.
+///
+/// # Errors
+/// A complete line is not a record.
+pub fn recorded(text: &str) -> Result<Summary, String> {
+    let mut summary = Summary::default();
+    for (number, line) in text.split_inclusive('\n').filter(|line| line.ends_with('\n')).enumerate() {
+        match serde_json::from_str(line)
+            .map_err(|_| format!("line {} is not a record of a hunt", number + 1))?
+        {
+            Line::Hunt { seed, .. } => summary.seed = seed,
+            Line::Run { tried, .. } => summary.tried.add(&tried),
+            Line::Found(finding) => {
+                summary.findings.retain(|earlier| earlier.kind != finding.kind);
+                summary.findings.push(finding);
+            }
+        }
+    }
+    Ok(summary)
+}
+
 /// The file, which no other hunt can open meanwhile.
 pub struct Journal {
     file: Flock<File>,
@@ -42,7 +63,7 @@ pub struct Journal {
 impl Journal {
     /// Opens or creates the journal in `folder`, and returns its lines. An incomplete last one is removed.
     pub fn open(folder: &Path) -> Result<(Self, Vec<Line>), String> {
-        let path = folder.join(NAME);
+        let path = folder.join(JOURNAL);
         let failed = |error: std::io::Error| format!("{}: {error}", path.display());
         std::fs::create_dir_all(folder).map_err(failed)?;
         let file = file::journal(&path, START).map_err(|error| error.to_string())?;

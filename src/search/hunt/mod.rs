@@ -17,5 +17,6 @@ mod summary;
 mod tests;
 
 pub use engine::{Options, hunt};
+pub use journal::{JOURNAL, recorded};
 pub use subject::Subject;
 pub use summary::Summary;

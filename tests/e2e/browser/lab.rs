@@ -403,8 +403,11 @@ fn each_fault_of_a_machine_is_on_the_page_of_a_traced_cluster() {
             &mut browser,
             &format!("[...state.faults, ...state.past].some((fault) => fault.label === '{label}')"),
         );
+        let marked = "[...graph.querySelectorAll('.node:has(.clock)')].map((node) => node.ariaLabel).join()";
+        let expected = if label.starts_with("clock") { "A, wrong clock" } else { "" };
+        until(&mut browser, &format!("{marked} === '{expected}'"));
         browser.eval("$('heal').click()");
-        until(&mut browser, "state.faults.length === 0");
+        until(&mut browser, &format!("state.faults.length === 0 && !{marked}"));
     }
     browser.eval("$('finish').click()");
     until(&mut browser, "phase === 'ended'");

@@ -212,7 +212,7 @@ impl Plan {
 
     /// Every key that an operation scheduled up to `until` may have used: rotated keys, then those written only once.
     pub fn keys_until(&self, until: Duration) -> Vec<Arc<str>> {
-        if let Some(keys) = self.common.keys() {
+        if let Some(keys) = self.drawn_keys() {
             return keys;
         }
         let slots = 0..self.keys;
@@ -223,6 +223,11 @@ impl Plan {
         let mut keys: Vec<Arc<str>> = used.map(|(era, slot)| self.key(era, slot)).collect();
         keys.extend(self.own_keys_until(until));
         keys
+    }
+
+    /// All keys so far, the newest last, if clients draw them from those that they have in common.
+    pub fn drawn_keys(&self) -> Option<Vec<Arc<str>>> {
+        self.common.keys()
     }
 
     /// The keys that are in use at `at`, without those that are written only once.

@@ -177,13 +177,6 @@ fn named(file: &Path) -> (Option<String>, u64) {
     (value["workload"].as_str().map(str::to_owned), value["seed"].as_u64().unwrap_or(0))
 }
 
-/// The page of the run in `folder`, for `harness serve`. If its results are damaged, its history may still tell.
-pub(super) fn page_of(folder: &Path) -> Result<String, String> {
-    let mut found = load(folder).or_else(|why| load(&folder.join("history.jsonl")).map_err(|_| why))?;
-    found.read_history();
-    Ok(page::render(&found.results, &found.files()))
-}
-
 /// Writes the pictures and prints their paths.
 fn draw(found: &LoadedRun, into: &Path) -> std::io::Result<()> {
     std::fs::create_dir_all(into).map_err(crate::output::file::at(into))?;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID, listen, report};
+use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID, listen};
 use crate::run::interrupt::Interrupt;
 use crate::serve::{self, Root};
 
@@ -67,6 +67,6 @@ pub(super) fn perform(folder: &Path, args: &ServerArgs, advice: &str) -> Result<
     if !args.no_open {
         listen::open(&server.url());
     }
-    serve::serve(root, server, report::page_of, &interrupt)
+    serve::serve(root, server, &interrupt)
         .map_err(|error| (EXIT_BROKEN, format!("the page cannot be served: {error}")))
 }

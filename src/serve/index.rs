@@ -1,6 +1,6 @@
 //! Finds the runs, hunts and gradings below a folder, and the files in it.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ pub(super) struct Index {
     pub entries: Vec<Entry>,
     /// Whether there were more than [`MOST_FOLDERS`].
     pub is_cut_short: bool,
-    /// What is in the folder itself, by name. There is one more than [`MOST_FILES`] if some are left out.
+    /// What else is in the folder itself, by name. There is one more than [`MOST_FILES`] if some are left out.
     pub files: Vec<(PathBuf, Listed)>,
 }
 
@@ -36,13 +36,15 @@ pub(super) enum Listed {
 
 impl Index {
     pub fn of(root: &Root, folder: &Path) -> io::Result<Self> {
-        let mut paths: Vec<PathBuf> =
-            fs::read_dir(folder)?.flatten().take(MOST_FILES + 1).map(|entry| entry.path()).collect();
-        paths.sort();
+        let inside = fs::read_dir(folder)?.flatten().map(|entry| entry.path());
         let mut walk = Walk::below(folder);
         let mut entries: Vec<Entry> =
             walk.by_ref().map(|(folder, kind)| Entry::read(root, folder, kind)).collect();
         entries.sort_by(|one, other| (other.time, &other.folder).cmp(&(one.time, &one.folder)));
+        let rows: HashSet<&PathBuf> = entries.iter().map(|entry| &entry.folder).collect();
+        let mut paths: Vec<PathBuf> =
+            inside.filter(|path| !rows.contains(path)).take(MOST_FILES + 1).collect();
+        paths.sort();
         let list = |path: PathBuf| {
             let listed = match root.resolve(&path).and_then(fs::metadata) {
                 Ok(about) if about.is_dir() => Listed::Folder,

@@ -14,6 +14,7 @@ mod root;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
+use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ use futures_util::stream::try_unfold;
 use tokio::task::spawn_blocking;
 
 use crate::report::style::clean;
-use crate::run::folder::{PAGE, RESULTS};
+use crate::run::folder::{HISTORY, PAGE, RESULTS};
 use crate::run::interrupt::Interrupt;
 use crate::web::{self, Server, Site};
 use layout::Content;
@@ -35,9 +36,6 @@ use page::Filter;
 pub use root::Root;
 
 pub const SITE: Site = Site { command: "serve", is_read_only: true };
-
-/// Makes the page of the run in a folder, or says why there can be none.
-pub type MakePage = fn(&Path) -> Result<String, String>;
 
 const POLL: Duration = Duration::from_millis(50);
 /// The size of the pieces in which a file is sent, bytes.
@@ -49,17 +47,17 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'n
 
 struct Served {
     root: Root,
-    /// Locked while it is used, as the page of a long run takes much memory.
-    make_page: Mutex<MakePage>,
+    /// Locked while a page is made, as that of a long run takes much memory.
+    making: Mutex<()>,
 }
 
 /// Serves `root` until it is interrupted.
 ///
 /// # Errors
 /// The server cannot be started.
-pub fn serve(root: Root, server: Server, make_page: MakePage, interrupt: &Interrupt) -> io::Result<()> {
+pub fn serve(root: Root, server: Server, interrupt: &Interrupt) -> io::Result<()> {
     let runtime = web::runtime("serve")?;
-    let served = Arc::new(Served { root, make_page: Mutex::new(make_page) });
+    let served = Arc::new(Served { root, making: Mutex::default() });
     server.start(&runtime, Router::new().fallback_service(get(answer).with_state::<()>(served)))?;
     while !interrupt.asked() {
         std::thread::sleep(POLL);
@@ -121,8 +119,12 @@ impl Served {
     /// The page of a run that has none, as it was killed, still goes on, or is of a version that wrote none.
     fn made_page(&self, run: &Path) -> Response {
         let made = root::only_files_and_folders(run).map_err(|error| error.to_string()).and_then(|()| {
-            let make_page = self.make_page.lock().unwrap_or_else(PoisonError::into_inner);
-            make_page(run)
+            let _turn = self.making.lock().unwrap_or_else(PoisonError::into_inner);
+            // If the results are damaged, the history may still tell.
+            let mut sources = [RESULTS, HISTORY].into_iter().filter(|name| layout::has_file(run, name));
+            let first = sources.next().ok_or(format!("it has neither {RESULTS} nor {HISTORY}"))?;
+            report(&run.join(first))
+                .or_else(|why| sources.next().map_or(Err(why), |name| report(&run.join(name))))
         });
         match made {
             Ok(page) => file(Content::Page, page.into()),
@@ -130,6 +132,19 @@ impl Served {
                 refuse(StatusCode::NOT_FOUND, &format!("This run has no page, and none can be made: {why}"))
             }
         }
+    }
+}
+
+/// The page of a run's results or history. A process of its own makes it, so that the server outlives a history that is too
+/// large for the memory.
+fn report(file: &Path) -> Result<Vec<u8>, String> {
+    let run = |harness| Command::new(harness).args(["report", "--html"]).arg(file).output();
+    let output =
+        std::env::current_exe().and_then(run).map_err(|error| format!("harness does not start: {error}"))?;
+    match String::from_utf8_lossy(&output.stderr).trim() {
+        _ if output.status.success() => Ok(output.stdout),
+        "" => Err(format!("`harness report` ended with {}", output.status)),
+        said => Err(said.trim_start_matches("error: ").to_owned()),
     }
 }
 

@@ -17,6 +17,8 @@ use crate::report::style::one_line;
 const OWN_STYLE: &str = include_str!("page.css");
 /// The most characters of a cell.
 const CELL_WIDTH: usize = 300;
+/// The number of rows that the browser lays out together, once they come into view.
+const GROUP: usize = 50;
 /// The last second of the year 9999. The clock of a file can say anything, and later times cannot be written.
 const LAST_TIME: Duration = Duration::from_secs(253_402_300_799);
 
@@ -131,17 +133,16 @@ fn filters(root: &Root, entries: &[Entry], filter: &Filter) -> String {
 }
 
 fn table(root: &Root, entries: &[Entry], filter: &Filter) -> String {
-    let rows: String =
+    let rows: Vec<String> =
         entries.iter().filter(|entry| filter.takes(root, entry)).map(|entry| row(root, entry)).collect();
     if rows.is_empty() {
         return "<p>Nothing matches these filters. <a href=\"?\">Show all</a></p>\n".to_owned();
     }
+    let groups: String =
+        rows.chunks(GROUP).map(|rows| format!("<tbody>\n{}</tbody>\n", rows.concat())).collect();
     let heads =
         ["verdict", "name", "result", "time (UTC)"].map(|head| format!("<th scope=\"col\">{head}</th>"));
-    format!(
-        "<table id=\"index\">\n<thead><tr>{}</tr></thead>\n<tbody>\n{rows}</tbody>\n</table>\n",
-        heads.concat()
-    )
+    format!("<table id=\"index\">\n<thead><tr>{}</tr></thead>\n{groups}</table>\n", heads.concat())
 }
 
 fn row(root: &Root, entry: &Entry) -> String {

@@ -32,7 +32,7 @@ const OTHER_MEANINGS: [(&str, &str, &str); 9] = [
     ("src/lab/tour/", "broadcast", "a bundled system"),
     ("src/lab/openapi.rs", "delete", "a method of HTTP"),
     ("src/attach/", "delete", "a guess at a path or a command of a program"),
-    ("src/cli/lab.rs", "open", "a command of macOS"),
+    ("src/cli/listen.rs", "open", "a command of macOS"),
     ("src/cli/run/output.rs", "release", "a profile of Cargo"),
     ("crates/checks/src/downtime.rs", "write", "a noun"),
 ];

@@ -123,13 +123,15 @@ fn class() -> (Rubric, Vec<String>, KnownResults) {
 
 #[test]
 fn grades_do_not_depend_on_order_or_time() {
-    let (rubric, names, known) = class();
+    let (rubric, names, mut known) = class();
+    let folder = |time: &str| format!("runs/outage-1/results/outage/{time}");
+    known.units.values_mut().for_each(|unit| unit.folder = folder("earlier"));
     let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let safe: Vec<String> = names.iter().filter(|name| *name != HOSTILE).cloned().collect();
     write_all(&rubric, &safe, &known, &mut OwnFiles::of(one.path())).unwrap();
     let mut later = known.clone();
     for unit in later.units.values_mut() {
-        (unit.duration_ms, unit.attempts, unit.host.busy, unit.folder) = (9, 3, 0.9, "elsewhere".into());
+        (unit.duration_ms, unit.attempts, unit.host.busy, unit.folder) = (9, 3, 0.9, folder("later"));
     }
     let reversed: Vec<String> = safe.iter().rev().cloned().collect();
     write_all(&rubric, &reversed, &later, &mut OwnFiles::of(other.path())).unwrap();
@@ -138,6 +140,8 @@ fn grades_do_not_depend_on_order_or_time() {
         assert_eq!(read(&one), read(&other), "{file}");
     }
     assert!(other.path().join("submissions/ann/feedback.md").exists());
+    let page = std::fs::read_to_string(other.path().join("index.html")).unwrap();
+    assert!(page.contains("href=\"submissions/ann/runs/outage-1/results/outage/latest/report.html\""));
 }
 
 #[test]

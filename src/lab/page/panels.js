@@ -112,7 +112,8 @@ function drawReplicas(replicas) {
   const silent = workload.nodes.filter((_, at) => replicas && !replicas.answered[at]);
   const differing = replicas?.differing ?? 0;
   const empty = replicas?.shown === false ? 'This load has no operation that shows it without changing it.' : 'Nothing.';
-  const agreement = !rows.length ? empty : differing ? `${differing} of ${replicas.total} differ.` : 'No differences.';
+  const same = silent.length && silent.length === workload.nodes.length - 1 ? 'Only one node answers.' : 'No differences.';
+  const agreement = !rows.length ? empty : differing ? `${differing} of ${replicas.total} differ.` : same;
   const moving = differing && state?.load.running ? ' While clients write, some always do for a moment.' : '';
   $('agreement').textContent = agreement + moving + (silent.length ? ` Not compared: ${silent.join(', ')}.` : '');
   const head = make('tr', {}, make('th', {}), ...workload.nodes.map((node) => make('th', { scope: 'col' }, node)));

@@ -113,7 +113,9 @@ function drawNode(id) {
   group.append(make('circle', { r: layout.radius }), make('text', { class: 'id' }, id), make('text', { class: 'rate', y: layout.radius * 0.55 }, rateAt(workload.nodes.indexOf(id))));
   // Outside the ring of links.
   const above = y < layout.height * 0.4;
-  if (caption) group.append(make('text', { class: 'role', y: (layout.radius + 15) * (above ? -1 : 1) }, caption));
+  // A narrow picture has room for only one of them.
+  const words = layout.width < 700 ? role || caption : caption;
+  if (words) group.append(make('text', { class: 'role', y: (layout.radius + 15) * (above ? -1 : 1) }, words));
   if (node.wrong_clock) group.append(drawClock());
   return group;
 }

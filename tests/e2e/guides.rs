@@ -123,7 +123,7 @@ impl Reader {
 
     /// `requests`: the `curl` commands of the page, for a lab of a workload.
     fn perform(&self, command: &str, requests: &[String]) {
-        let (verb, rest) = command.split_once(' ').unwrap();
+        let (verb, rest) = command.split_once(' ').unwrap_or((command, ""));
         if BY_HAND.iter().any(|folder| rest.starts_with(folder)) {
             self.start(&format!("validate {rest}")).wait().expect_code(0);
             return;
@@ -149,6 +149,11 @@ impl Reader {
             let short = "--seed 1 --set load.duration=7s --set settle.within=2s";
             self.start(&format!("run chaos {bug} {short}")).wait().expect_code(1);
         }
+        if verb == "serve" {
+            let folder = rest.split_whitespace().next().filter(|word| !word.starts_with('-'));
+            fs::create_dir_all(self.0.dir.path().join(folder.unwrap_or("results"))).unwrap();
+            command.push_str(" --port 0");
+        }
         let mut running = self.start(&command);
         // What shows that it is under way.
         let (file, text) = match verb {
@@ -158,7 +163,7 @@ impl Reader {
             "hunt" => ("stderr", "hunting for"),
             "shrink" => ("stderr", "shrinking"),
             "node" => ("stdout", "READY"),
-            "lab" => ("stdout", "http://"),
+            "lab" | "serve" => ("stdout", "http://"),
             _ => {
                 // The recorded store need not be linearizable, and on a busy machine a grade may be undecided.
                 let ended = running.wait();
@@ -227,6 +232,7 @@ cases! {
         grading_md => works("docs/grading.md"),
         ci_md => works("docs/ci.md"),
         shrink_md => works("docs/shrink.md"),
+        serve_md => works("docs/serve.md"),
         hunt_md => works("docs/hunt.md"),
         histories_md => works("docs/histories.md"),
     }

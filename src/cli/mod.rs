@@ -49,7 +49,7 @@ enum Command {
     List(list::ListArgs),
     Init(init::InitArgs),
     /// Check recorded histories offline
-    Check(check::Args),
+    Check(check::CheckArgs),
     /// Write a history in another format: EDN for Jepsen, Knossos and Elle, or JSON lines
     Convert(convert::Args),
     Grade(grade::GradeArgs),

@@ -1,45 +1,59 @@
-//! `harness report RESULT`: prints the results of a finished run in other formats.
+//! `harness report RESULT`: prints the results of a finished run in other formats, and makes the page of any history.
 
-use std::io::BufRead as _;
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::Args;
 use serde_json::Value as Json;
 
-use super::check::recorded;
+use super::check::input::{Input, history_file};
+use super::check::{self, FileResults, MAX_ERROR};
+use super::run::{print_exactly, typed};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
-use crate::check::Run;
-use crate::history::import;
+use crate::document::units;
 use crate::loads::RunRecord;
 use crate::output::{OwnFiles, disk};
-use crate::report::page::{self, RunFiles};
-use crate::report::results::{Results, Versions};
-use crate::report::style::Style;
-use crate::report::{RunFacts, junit, markdown, table};
+use crate::report::page::{self, Imported, RunFiles};
+use crate::report::results::{ReadError, Results, Versions};
+use crate::report::style::{Style, clean, one_line};
+use crate::report::{junit, markdown, table};
 
-/// Show the results of a finished run: as tables, Markdown, JUnit XML, an HTML page or pictures
+/// Show a finished run as tables, Markdown, JUnit XML, an HTML page or pictures, or any history as a page
 #[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+A history is judged as `harness check` judges it, with the same options. With one of these, a run's history is judged again too.
+
+The exit code says whether the report could be made, not what the verdict is.")]
 pub struct ReportArgs {
-    /// A run's folder, its results.json, or only a history.jsonl, which is then checked again
-    #[arg(value_name = "RESULT")]
-    result: PathBuf,
+    /// A run's folder or its results.json, or a history in any format that `harness check` reads
+    #[arg(value_name = "RESULT", required_unless_present = "check")]
+    result: Option<PathBuf>,
     /// Print Markdown, for a pull request or a lab report
-    #[arg(long, conflicts_with_all = ["junit", "html", "svg"])]
+    #[arg(long, group = "form")]
     markdown: bool,
     /// Print JUnit XML, as in junit.xml
-    #[arg(long, conflicts_with_all = ["html", "svg"])]
+    #[arg(long, group = "form")]
     junit: bool,
     /// Print the HTML page, as in report.html
-    #[arg(long, conflicts_with = "svg")]
+    #[arg(long, group = "form")]
     html: bool,
     /// Write pictures for a paper or a lab report: each violation's space-time diagram, latency, rate, staleness and
     /// convergence over time, as SVG files into DIR [default: pictures/ in the run's folder]
-    #[arg(long, value_name = "DIR", num_args = 0..=1, require_equals = true)]
+    #[arg(long, group = "form", value_name = "DIR", num_args = 0..=1, require_equals = true)]
     svg: Option<Option<PathBuf>>,
-    /// Show all details, not only what fits on a screen
-    #[arg(long, short)]
-    verbose: bool,
+    /// Print a diagram of the run's messages and requests, as SVG
+    #[arg(long, group = "form")]
+    messages: bool,
+    /// Where the diagram of messages begins, as time since the start of the run [default: 0s]
+    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    from: Option<Duration>,
+    /// Where the diagram of messages ends [default: the end of the run]
+    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    to: Option<Duration>,
+    #[command(flatten, next_help_heading = "Options of `harness check`")]
+    options: check::Args,
 }
 
 /// A run, as far as its files exist.
@@ -51,137 +65,174 @@ struct LoadedRun {
     record: Option<RunRecord>,
 }
 
-/// Runs `harness report`. The exit code says whether the report could be made, not the run's verdict.
-pub fn main(args: &ReportArgs) -> ExitCode {
-    let mut found = match load(&args.result) {
-        Ok(found) => found,
-        Err(error) => {
-            eprintln!("error: {error}");
-            return ExitCode::from(EXIT_USAGE);
-        }
-    };
-    if args.html || args.svg.is_some() {
-        found.read_history();
+/// Why there is no report: the exit code, and a sentence.
+struct Refusal(u8, String);
+
+impl From<String> for Refusal {
+    fn from(why: String) -> Self {
+        Refusal(EXIT_USAGE, why)
     }
-    if let Some(into) = &args.svg {
-        let into = into.clone().unwrap_or_else(|| found.folder.join("pictures"));
-        return match draw(&found, &into) {
-            Ok(()) => ExitCode::from(EXIT_VALID),
-            Err(error) => {
-                eprintln!("error: {error}");
-                ExitCode::from(if disk::is_full(&error) { EXIT_BROKEN } else { EXIT_USAGE })
-            }
-        };
-    }
-    let results = &found.results;
-    let text = if args.markdown {
-        markdown::render(results)
-    } else if args.junit {
-        junit::render(results)
-    } else if args.html {
-        page::render(results, &found.files())
-    } else {
-        table::render(results, &Style::stdout(), args.verbose)
-    };
-    super::run::print_exactly(&text);
-    ExitCode::from(EXIT_VALID)
 }
 
-impl LoadedRun {
-    /// Reads the history. If that fails, the page only lacks its timeline, so it is a warning.
-    fn read_history(&mut self) {
-        if self.record.is_some() {
-            return;
+/// Runs `harness report`. The exit code says whether the report could be made, not the run's verdict.
+pub fn main(args: &ReportArgs) -> ExitCode {
+    let Err(Refusal(code, why)) = report(args) else { return ExitCode::from(EXIT_VALID) };
+    eprintln!("error: {}", clean(&one_line(&why.replace('\n', "; "), MAX_ERROR)));
+    ExitCode::from(code)
+}
+
+fn report(args: &ReportArgs) -> Result<(), Refusal> {
+    let (options, more) = args.options.with_files_apart()?;
+    let [path] = &args.result.iter().chain(&more).collect::<Vec<_>>()[..] else {
+        return Err("expected one run or history: `harness report [OPTIONS] RESULT`".to_owned().into());
+    };
+    if !args.messages && args.from.or(args.to).is_some() {
+        return Err("--from and --to are for the diagram of messages: add --messages".to_owned().into());
+    }
+    if args.to.is_some_and(|to| to <= args.from.unwrap_or_default()) {
+        return Err("--to must be later than --from".to_owned().into());
+    }
+    if !options.asks_anew()
+        && let Some(run) = stored(path)?
+    {
+        return show_run(args, run);
+    }
+    let input = Input::open(path)?;
+    let folder = input.name().parent().map(Path::to_owned).unwrap_or_default();
+    let mut judged = check::judge(&options, &input)?;
+    match judged.run.take() {
+        None => show_history(args, (&options, &input), judged, &folder),
+        Some(_) if !judged.found.is_empty() => Err(format!(
+            "{}: a report has either the checks of a run or those of its operations alone; `harness check` shows both",
+            input.name().display()
+        )
+        .into()),
+        Some((record, results)) => {
+            let results = completed(results, &record, &input);
+            show_run(args, LoadedRun { results, folder, record: Some(record) })
         }
-        match RunRecord::read(&self.folder.join("history.jsonl")) {
-            Ok(record) => self.record = Some(record),
+    }
+}
+
+/// The results that `path` names. `None`: it may name a history, which must be judged.
+fn stored(path: &Path) -> Result<Option<LoadedRun>, String> {
+    let has_ending = |ending: &str| path.extension().is_some_and(|found| found == ending);
+    let file = match path.is_dir() {
+        true if path.join("results.json").is_file() => path.join("results.json"),
+        true => match history_file(path).map(|history| history.with_file_name("results.json")) {
+            Ok(beside) if beside.is_file() => beside,
+            Ok(_) => return Ok(None),
+            Err(_) => path.join("results.json"),
+        },
+        false if !path.is_file() || has_ending("jsonl") => return Ok(None),
+        false if has_ending("toml") => {
+            return Err(format!(
+                "{}: is a workload, without results; run it with `harness run`. Expected a run's folder, its results.json or a \
+                 history",
+                path.display()
+            ));
+        }
+        false => path.to_owned(),
+    };
+    let folder = file.parent().map(Path::to_owned).unwrap_or_default();
+    match Results::read(&file) {
+        Ok(results) => Ok(Some(LoadedRun { results, folder, record: None })),
+        Err(ReadError::Io { .. } | ReadError::Content { .. }) if !file.ends_with("results.json") => Ok(None),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+fn show_run(args: &ReportArgs, LoadedRun { results, folder, mut record }: LoadedRun) -> Result<(), Refusal> {
+    if !args.html && !args.messages && args.svg.is_none() {
+        print_exactly(&match (args.markdown, args.junit) {
+            (true, _) => markdown::render(&results),
+            (_, true) => junit::render(&results),
+            _ => table::render(&results, &Style::stdout(), args.options.verbose),
+        });
+        return Ok(());
+    }
+    if record.is_none() {
+        // Without the history, a page only lacks its timeline.
+        match RunRecord::read(&folder.join("history.jsonl")) {
+            Ok(read) => record = Some(read),
+            Err(error) if args.messages => return Err(error.to_string().into()),
             Err(error) => eprintln!("warning: no timeline: {error}"),
         }
     }
-
-    fn files(&self) -> RunFiles<'_> {
-        RunFiles::read(&self.folder, &self.results, self.record.as_ref())
-    }
+    draw(args, &results, &RunFiles::read(&folder, &results, record.as_ref()), &folder)
 }
 
-fn load(path: &Path) -> Result<LoadedRun, String> {
-    let inside = |name: &str| path.join(name).is_file();
-    if path.is_dir() && (inside("results.json") || !inside("history.jsonl")) {
-        return of_results(path, path.to_owned());
-    }
-    let file = if path.is_dir() { path.join("history.jsonl") } else { path.to_owned() };
-    let folder = file.parent().map(Path::to_owned).unwrap_or_default();
-    let (format, ours) = import::sniff_file(&file).map_err(|error| error.to_string())?;
-    if ours {
-        return of_history(&file, folder);
-    }
-    let ends_in = |end: &str| file.extension().is_some_and(|found| found == end);
-    if ends_in("toml") {
+/// Shows a history that was judged by its operations alone.
+fn show_history(
+    args: &ReportArgs,
+    (options, input): (&check::Args, &Input),
+    judged: FileResults,
+    folder: &Path,
+) -> Result<(), Refusal> {
+    let name = input.name().display().to_string();
+    if args.markdown || args.junit || args.messages {
         return Err(format!(
-            "{}: is a workload, without results; run it with `harness run`. Expected a run's folder, its results.json or a \
-             history.jsonl",
-            file.display()
-        ));
+            "{name}: this history is judged by its operations alone, and --markdown, --junit and --messages need a run; it has \
+             --html, --svg and `harness check --json`"
+        )
+        .into());
     }
-    let results = of_results(&file, folder);
-    match (format, &results) {
-        // A results.json looks like a JSON history at first, so the format matters only if it cannot be read as
-        // results.
-        (Some(format), Err(_)) if !ends_in("json") => Err(format!(
-            "{}: a history in the format {format}, which has no nodes, faults or versions to report; check it with \
-             `harness check {}`",
-            file.display(),
-            shell_words::quote(&file.to_string_lossy())
-        )),
-        _ => results,
+    if !args.html && args.svg.is_none() {
+        print_exactly(&judged.into_text());
+        return Ok(());
     }
+    let calls = judged.calls.map_or_else(|| check::calls(options, input), Ok)?;
+    let mut imported = Imported::new(name, judged.verdict, &judged.found, &calls);
+    imported.results.command = Some(typed());
+    imported.results.versions = Versions::here(env!("HARNESS_COMMIT"));
+    draw(args, &imported.results, &imported.files(), folder)
 }
 
-fn of_results(path: &Path, folder: PathBuf) -> Result<LoadedRun, String> {
-    let results = Results::read(path).map_err(|error| error.to_string())?;
-    Ok(LoadedRun { results, folder, record: None })
-}
-
-/// Checks a history again, for runs that were killed and have no results.json.
-fn of_history(file: &Path, folder: PathBuf) -> Result<LoadedRun, String> {
-    let mut record = RunRecord::read(file).map_err(|error| error.to_string())?;
-    let run = Run::prepared(&mut record);
-    let checked = recorded::checks_of(&run);
-    let (workload, seed) = named(file);
-    let last_ns = run.history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns)).max().unwrap_or(0);
-    let facts = RunFacts {
-        workload: workload.unwrap_or_else(|| file.display().to_string()),
-        seed,
-        duration_ms: last_ns / 1_000_000,
-        rerun: format!("harness check {}", shell_words::quote(&file.to_string_lossy())),
-        notes: vec![format!(
-            "made from {} only: the command and failures of the harness are missing",
-            file.display()
-        )],
-        versions: Versions::here(env!("HARNESS_COMMIT")),
-        ..RunFacts::default()
-    };
-    let results = Results::build(&run, checked, facts);
-    Ok(LoadedRun { results, folder, record: Some(record) })
-}
-
-/// The workload's name and the seed, from the first event.
-fn named(file: &Path) -> (Option<String>, u64) {
+/// Adds what the history of a run tells besides its checks, for runs that were killed and have no results.json.
+fn completed(mut results: Results, record: &RunRecord, input: &Input) -> Results {
+    let name = input.name().display().to_string();
     let mut line = String::new();
-    let opened = std::fs::File::open(file);
-    if opened.and_then(|file| std::io::BufReader::new(file).read_line(&mut line)).is_err() {
-        return (None, 0);
+    // It has been read before. If that fails now, only the name and the seed are missing.
+    let _ = input.read().map(|text| BufReader::new(text).read_line(&mut line));
+    let first: Json = serde_json::from_str(&line).unwrap_or_default();
+    let ends_ns = record.history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns));
+    results.workload = first["value"]["workload"].as_str().unwrap_or(&name).to_owned();
+    results.seed = first["value"]["seed"].as_u64().unwrap_or(0);
+    results.duration_ms = ends_ns.max().unwrap_or(0) / 1_000_000;
+    results.rerun = format!("harness check {}", shell_words::quote(&name));
+    let missing = if results.failures.is_empty() { "and failures of the harness are" } else { "is" };
+    results.notes.push(format!("made from {name} only: the command {missing} missing"));
+    results.versions = Versions::here(env!("HARNESS_COMMIT"));
+    results
+}
+
+/// Prints the page or the diagram of messages, or writes the pictures.
+fn draw(args: &ReportArgs, results: &Results, files: &RunFiles<'_>, folder: &Path) -> Result<(), Refusal> {
+    match &args.svg {
+        Some(into) => {
+            let into = into.clone().unwrap_or_else(|| folder.join("pictures"));
+            write_pictures(page::pictures(results, files), &into).map_err(|error| {
+                Refusal(if disk::is_full(&error) { EXIT_BROKEN } else { EXIT_USAGE }, error.to_string())
+            })?;
+        }
+        None if args.messages => {
+            let window = args.from.unwrap_or_default()..args.to.unwrap_or(Duration::MAX);
+            print_exactly(&page::messages_picture(results, files, window));
+        }
+        None => print_exactly(&page::render(results, files)),
     }
-    let event: Json = serde_json::from_str(&line).unwrap_or_default();
-    let value = &event["value"];
-    (value["workload"].as_str().map(str::to_owned), value["seed"].as_u64().unwrap_or(0))
+    Ok(())
 }
 
 /// Writes the pictures and prints their paths.
-fn draw(found: &LoadedRun, into: &Path) -> std::io::Result<()> {
+fn write_pictures(pictures: Vec<(String, String)>, into: &Path) -> std::io::Result<()> {
+    if pictures.is_empty() {
+        eprintln!("note: there is no violation to draw; --html shows all operations");
+        return Ok(());
+    }
     std::fs::create_dir_all(into).map_err(crate::output::file::at(into))?;
     let mut files = OwnFiles::of(into);
-    for (name, svg) in page::pictures(&found.results, &found.files()) {
+    for (name, svg) in pictures {
         let path = files.write_beside(Path::new(&format!("{name}.svg")), &svg)?;
         super::run::print(&path.display().to_string());
     }

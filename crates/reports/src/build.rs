@@ -113,6 +113,7 @@ impl Results {
             started: facts.started,
             duration_ms: facts.duration_ms,
             rerun: facts.rerun,
+            command: None,
             folder: facts.folder,
             not_understood: facts.not_understood,
             // Nothing works while the harness stands still.

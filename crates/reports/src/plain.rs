@@ -45,8 +45,8 @@ fn judged(result: &CheckResult) -> String {
     shorten::text(&result.reason.clone().unwrap_or_else(|| describe_check(&result.evidence)))
 }
 
-/// A table of the ladder, the strongest level that holds, and a picture of the first failure.
-pub fn ladder(ladder: &Levels, calls: &Calls, model: Option<Model>, style: &Style) -> String {
+/// Each level of the ladder, with its verdict and the reason.
+pub(crate) fn rungs(ladder: &Levels, model: Option<Model>) -> Vec<Vec<String>> {
     let mut rows: Vec<Vec<String>> = Vec::new();
     for rung in &ladder.rungs {
         let why = match (rung.implied_by, &rung.judged) {
@@ -69,17 +69,26 @@ pub fn ladder(ladder: &Levels, calls: &Calls, model: Option<Model>, style: &Styl
         let model = model.map_or("such objects".into(), |model| format!("a {model}"));
         rows.push(vec![(*name).to_owned(), "–".into(), format!("not judged for {model}")]);
     }
-    let mut out = String::new();
+    rows
+}
+
+/// Says which levels hold.
+pub(crate) fn strongest(ladder: &Levels) -> String {
+    match ladder.strongest.as_slice() {
+        [] => "No level is known to hold.".to_owned(),
+        [only] => format!("The strongest level that holds: {only}."),
+        several => format!("The strongest levels that hold: {}.", several.join(", ")),
+    }
+}
+
+/// A table of the ladder, the strongest level that holds, and a picture of the first failure.
+pub fn ladder(ladder: &Levels, calls: &Calls, model: Option<Model>, style: &Style) -> String {
+    let (rows, mut out) = (rungs(ladder, model), String::new());
     if !rows.is_empty() {
         out.push_str(&style.table(&["level", "verdict", "why"], &rows, paint));
         out.push('\n');
     }
-    let said = match ladder.strongest.as_slice() {
-        [] => "No level is known to hold.".to_owned(),
-        [only] => format!("The strongest level that holds: {only}."),
-        several => format!("The strongest levels that hold: {}.", several.join(", ")),
-    };
-    let _ = writeln!(out, "{}", style.wrap(&said, 2));
+    let _ = writeln!(out, "{}", style.wrap(&strongest(ladder), 2));
     if let Some(failure) = &ladder.failure {
         out.push_str(&violations(failure, calls, style));
     }
@@ -126,7 +135,7 @@ fn violations(Judged { check, options, result }: &Judged, calls: &Calls, style: 
 }
 
 /// Turns a story into a sentence: capitalises the first word, unless it is a process (`p3`), and adds a full stop.
-fn sentence(story: &str) -> String {
+pub(crate) fn sentence(story: &str) -> String {
     let mut letters = story.chars();
     let (first, second) = (letters.next(), letters.next());
     let word = second.is_some_and(|second| !second.is_ascii_digit());
@@ -147,7 +156,8 @@ fn title(proof: &Violation) -> String {
     key.map_or_else(|| proof.kind.to_owned(), |key| shorten::text(&format!("{} of {key}", proof.kind)))
 }
 
-fn size(proof: &Violation) -> String {
+/// Says whether a proof is minimal.
+pub(crate) fn size(proof: &Violation) -> String {
     match (proof.ops.len(), proof.details.as_ref().is_some_and(|details| details.minimal)) {
         (1, true) => "This operation alone is proof.".to_owned(),
         (count, true) => format!("These {count} operations are proof; none of them can be spared."),

@@ -48,6 +48,9 @@ pub struct Results {
     /// The command that repeats the run with the same seed.
     #[serde(default)]
     pub rerun: String,
+    /// The command as it was typed, if its flags were translated to a workload, as those of `harness maelstrom` are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
     /// The results folder, as given by the user; `None` if nothing was written.
     #[serde(default)]
     pub folder: Option<String>,

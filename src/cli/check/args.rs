@@ -44,10 +44,20 @@ where linearizability means strict serializability, and sequential means strong 
 
 Exit codes: 0 all required checks valid, 1 a violation, 2 bad usage or an unreadable history, 3 a required check is \
 unknown. With several files the worst result counts.")]
-pub struct Args {
+pub struct CheckArgs {
     /// Histories: history.jsonl, a run's folder, another tool's file, or `-` for standard input
     #[arg(required_unless_present = "check", value_name = "FILE")]
     pub(super) files: Vec<PathBuf>,
+    #[command(flatten)]
+    pub(super) options: Args,
+    /// Print one JSON object per file, each on one line
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+// How a history is judged and shown. `harness report` has these options too. Clap would take a doc comment for the help.
+#[derive(clap::Args, Clone, Debug)]
+pub struct Args {
     /// Run only these checks, all as required
     #[arg(long, value_name = "NAME", num_args = 1..)]
     pub(super) check: Vec<String>,
@@ -89,29 +99,35 @@ pub struct Args {
     /// Which data must survive a crash, instead of what the history says
     #[arg(long, value_name = "D", value_parser = Durability::NAMES)]
     pub(super) durability: Option<String>,
-    /// Print one JSON object per file, each on one line
-    #[arg(long)]
-    pub(super) json: bool,
     /// Show all details, not only what fits on a screen
     #[arg(long, short)]
-    pub(super) verbose: bool,
+    pub(in crate::cli) verbose: bool,
 }
 
 impl Args {
     /// `--check` takes several names, and so also the files after them. This gives them back.
-    pub(super) fn with_files_apart(&self) -> Result<Args, String> {
+    pub(in crate::cli) fn with_files_apart(&self) -> Result<(Args, Vec<PathBuf>), String> {
         let mut args = self.clone();
         let is_file = |word: &String| {
             known(word).is_err() && (word == "-" || word.contains(['/', '.']) || Path::new(word).exists())
         };
         let first = args.check.first().cloned();
-        let files: Vec<String> = args.check.extract_if(.., |word| is_file(word)).collect();
-        args.files.extend(files.into_iter().map(PathBuf::from));
+        let files = args.check.extract_if(.., |word| is_file(word)).map(PathBuf::from).collect();
         first.iter().chain(&args.check).try_for_each(|name| known(name))?;
-        if args.files.is_empty() {
-            return Err("no history is named: expected `harness check [OPTIONS] FILE...`".into());
-        }
-        Ok(args)
+        Ok((args, files))
+    }
+
+    /// Whether an option is given that may change the verdict, so that stored results do not answer it.
+    pub(in crate::cli) fn asks_anew(&self) -> bool {
+        !self.check.is_empty()
+            || self.needs_transactions()
+            || self.model.is_some()
+            || self.initial.is_some()
+            || self.format.is_some()
+            || self.order.is_some()
+            || self.durability.is_some()
+            || self.eventual
+            || self.ladder
     }
 
     /// The isolation levels that are named: by `--level`, or by `--check` if it names nothing else.

@@ -1,7 +1,5 @@
 //! `--eventual`: only the final reads of a counter, a set or a broadcast are judged.
 
-use std::fmt::Write as _;
-
 use serde_json::json;
 
 use super::args::Args;
@@ -34,8 +32,10 @@ pub(super) fn judge(
         recorded::on_history(args, file, &[check.name.to_owned()], &mut judged, &style)?;
         return Ok(judged);
     }
-    (judged.text, judged.more) = (finals.head(&style), finals.facts());
+    finals.add_head(&mut judged, &style);
+    judged.more = finals.facts();
     finals.add_checks(&[check], &mut judged, &style)?;
+    judged.calls = Some(finals.into_calls());
     Ok(judged)
 }
 
@@ -51,6 +51,6 @@ pub(super) fn add_hint(foreign: &Foreign, judged: &mut FileResults, style: &Styl
         "With --eventual it is {}: that judges only the final reads, as is right for replicas that may lag until then.",
         other.verdict.name()
     );
-    let _ = writeln!(judged.text, "\n{}", style.wrap(&hint, 2));
     judged.more.entry("hint").or_insert(json!(hint));
+    judged.remark_apart(hint, style);
 }

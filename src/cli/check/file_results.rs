@@ -1,23 +1,64 @@
 //! What `harness check` found in one file.
 
+use std::fmt::Write as _;
+
 use serde_json::{Map, Value as Json, json};
 
 use crate::check::models::Model;
 use crate::check::operations::{Judged, Rung};
 use crate::check::{CheckMode, CheckResult, Verdict};
+use crate::history::calls::Calls;
+use crate::loads::RunRecord;
+use crate::report::Results;
+use crate::report::page::Findings;
+use crate::report::style::{Paint, Style};
 
-/// The results for one file: as text and as JSON.
-pub(super) struct FileResults {
-    pub(super) verdict: Verdict,
+/// The results for one file: as text, as JSON, and as data for a page.
+pub(in crate::cli) struct FileResults {
+    pub(in crate::cli) verdict: Verdict,
     pub(super) text: String,
     pub(super) checks: Vec<Json>,
     /// Fields of the file's object in addition to `checks`.
     pub(super) more: Map<String, Json>,
+    /// The run, if it was judged as one.
+    pub(in crate::cli) run: Option<(RunRecord, Results)>,
+    /// What the checks of operations found.
+    pub(in crate::cli) found: Findings,
+    /// The operations that these judged, unless they were read as transactions.
+    pub(in crate::cli) calls: Option<Calls>,
 }
 
 impl Default for FileResults {
     fn default() -> Self {
-        FileResults { verdict: Verdict::Valid, text: String::new(), checks: Vec::new(), more: Map::new() }
+        FileResults {
+            verdict: Verdict::Valid,
+            text: String::new(),
+            checks: Vec::new(),
+            more: Map::new(),
+            run: None,
+            found: Findings::default(),
+            calls: None,
+        }
+    }
+}
+
+impl FileResults {
+    /// Adds a line about how the file was read or judged.
+    pub(super) fn remark(&mut self, line: String, style: &Style) {
+        let _ = writeln!(self.text, "{}", style.wrap(&line, 2));
+        self.found.remarks.push(line);
+    }
+
+    /// The same as a paragraph of its own.
+    pub(super) fn remark_apart(&mut self, line: String, style: &Style) {
+        self.text.push('\n');
+        self.remark(line, style);
+    }
+
+    /// All that the terminal shows.
+    pub(in crate::cli) fn into_text(self) -> String {
+        let verdict = Style::stdout().paint(Paint::of(self.verdict), self.verdict.name());
+        format!("{}\nverdict: {verdict}\n", self.text)
     }
 }
 

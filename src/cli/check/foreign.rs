@@ -11,6 +11,7 @@ use crate::check::operations::Operations;
 use crate::check::plain::CheckOptions;
 use crate::check::{Check, Verdict, start};
 use crate::history::History;
+use crate::history::calls::Calls;
 use crate::history::import::{self, Format};
 use crate::report::plain as shown;
 use crate::report::style::{Style, one_line};
@@ -59,21 +60,22 @@ impl Foreign {
         }
     }
 
-    /// The heading for this file.
-    pub(super) fn head(&self, style: &Style) -> String {
-        let count = checks::counted(self.operations.calls.calls.len(), "operation");
-        let format = self.format.map_or("unknown format", Format::name);
-        let mut text = format!("{}: {count} ({format})\n", style.text(&self.name));
-        text.push_str(&self.model_line(style));
-        for note in &self.operations.calls.notes {
-            let _ = writeln!(text, "{}", style.wrap(&format!("note: {note}"), 2));
-        }
-        text.push('\n');
-        text
+    pub(super) fn into_calls(self) -> Calls {
+        self.operations.calls
     }
 
-    pub(super) fn model_line(&self, style: &Style) -> String {
-        let Ok(model) = &self.operations.model else { return String::new() };
+    /// Adds the heading for this file.
+    pub(super) fn add_head(&self, judged: &mut FileResults, style: &Style) {
+        let count = checks::counted(self.operations.calls.calls.len(), "operation");
+        let format = self.format.map_or("unknown format", Format::name);
+        let _ = writeln!(judged.text, "{}: {count} ({format})", style.text(&self.name));
+        let notes = self.operations.calls.notes.iter().map(|note| format!("note: {note}"));
+        self.model_line().into_iter().chain(notes).for_each(|line| judged.remark(line, style));
+        judged.text.push('\n');
+    }
+
+    pub(super) fn model_line(&self) -> Option<String> {
+        let model = self.operations.model.as_ref().ok()?;
         let mut line = format!("model: {model}");
         if self.operations.chosen.is_none() {
             line.push_str(", inferred from the operations; --model chooses another");
@@ -94,7 +96,7 @@ impl Foreign {
                 let _ = write!(line, "; initial values {}", each.collect::<Vec<_>>().join(","));
             }
         }
-        style.wrap(&line, 2) + "\n"
+        Some(line)
     }
 
     /// Fields of the file's JSON object.
@@ -123,6 +125,7 @@ impl Foreign {
         if !runs.is_empty() {
             judged.text.push_str(&shown::checks(&runs, &self.operations.calls, style));
         }
+        judged.found.asked.extend(runs);
         Ok(())
     }
 
@@ -168,7 +171,8 @@ impl Foreign {
         ));
         judged.more.insert("ladder".into(), levels.rungs.iter().map(rung_json).collect());
         judged.more.insert("strongest".into(), json!(levels.strongest));
-        Ok(levels.verdict)
+        judged.found.model = self.operations.options.model;
+        Ok(judged.found.levels.insert(levels).verdict)
     }
 
     /// Adds a hint if the violation depends on the initial value, which is not known.
@@ -178,7 +182,7 @@ impl Foreign {
         }
         let Some(initial) = start::suggest(&self.operations.calls, &self.operations.options) else { return };
         let hint = format!("With --initial {initial} it is linearizable.");
-        let _ = writeln!(judged.text, "\n{}", style.wrap(&hint, 2));
         judged.more.insert("hint".into(), json!(hint));
+        judged.remark_apart(hint, style);
     }
 }

@@ -28,7 +28,7 @@ pub(in crate::cli) fn history_file(path: &Path) -> Result<PathBuf, String> {
 }
 
 /// A history that can be read several times: to detect its format, and by two kinds of checks.
-pub(super) struct Input {
+pub(in crate::cli) struct Input {
     name: PathBuf,
     pipe: Option<Pipe>,
     /// Whether it was [restored](Input::restored_run) from EDN.
@@ -37,7 +37,7 @@ pub(super) struct Input {
 
 impl Input {
     /// Opens a file, the history in a run's folder, or standard input (`-`).
-    pub(super) fn open(path: &Path) -> Result<Self, String> {
+    pub(in crate::cli) fn open(path: &Path) -> Result<Self, String> {
         let failed = |error| unreadable(path, &error);
         if path.as_os_str() == "-" {
             let pipe = Some(Pipe::new(io::stdin(), MAX_PIPED).map_err(failed)?);
@@ -51,7 +51,7 @@ impl Input {
         Ok(Self { name: history_file(path)?, pipe, is_restored: false })
     }
 
-    pub(super) fn name(&self) -> &Path {
+    pub(in crate::cli) fn name(&self) -> &Path {
         &self.name
     }
 
@@ -76,7 +76,7 @@ impl Input {
     }
 
     /// The text, from the beginning.
-    pub(super) fn read(&self) -> Result<Box<dyn Read + '_>, String> {
+    pub(in crate::cli) fn read(&self) -> Result<Box<dyn Read + '_>, String> {
         let text = match &self.pipe {
             None => File::open(&self.name).and_then(import::decoded),
             Some(pipe) => import::decoded(PipeReader { pipe, at: 0 }),

@@ -9,7 +9,7 @@ mod eventual;
 mod file_results;
 mod foreign;
 pub(super) mod input;
-pub(super) mod recorded;
+mod recorded;
 mod transactions;
 
 use std::path::Path;
@@ -17,33 +17,39 @@ use std::process::ExitCode;
 
 use serde_json::json;
 
-pub use self::args::Args;
-use self::file_results::FileResults;
+pub use self::args::{Args, CheckArgs};
+pub(super) use self::file_results::FileResults;
 use self::foreign::Foreign;
 use self::input::Input;
 use self::transactions::Isolation;
 use super::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::check::{self, OF_OPERATIONS, Verdict};
+use crate::history::calls::Calls;
 use crate::history::import::{self, Format};
 use crate::report::ci_log::{Escape, defuse};
-use crate::report::style::{Paint, Style, clean, one_line};
+use crate::report::style::{Style, clean, one_line};
 
 /// The most characters of an error about a history, which may quote its text.
 pub(super) const MAX_ERROR: usize = 2000;
 
 /// Runs `harness check`.
-pub fn main(args: &Args) -> ExitCode {
-    let args = &match args.with_files_apart() {
-        Ok(args) => args,
+pub fn main(CheckArgs { files, options, json }: &CheckArgs) -> ExitCode {
+    let (args, files) = match options.with_files_apart() {
+        Ok((args, more)) => (args, [files.clone(), more].concat()),
         Err(error) => {
             eprintln!("error: {error}");
             return EXIT_USAGE.into();
         }
     };
+    if files.is_empty() {
+        eprintln!("error: no history is named: expected `harness check [OPTIONS] FILE...`");
+        return EXIT_USAGE.into();
+    }
     let (mut worst, mut unreadable) = (Verdict::Valid, false);
-    for file in &args.files {
+    for file in &files {
         let judged = Input::open(file).and_then(|input| {
-            judge(args, &input).map(|judged| (judged.verdict, shown(args, input.name(), judged)))
+            let judged = judge(&args, &input)?;
+            Ok((judged.verdict, if *json { as_json(input.name(), judged) } else { judged.into_text() }))
         });
         let (verdict, text) = match judged {
             Ok(judged) => judged,
@@ -60,7 +66,7 @@ pub fn main(args: &Args) -> ExitCode {
 }
 
 /// Checks one file. A history of the harness is read whole only if a check needs more than its operations.
-fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
+pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     let (sniffed, ours) = import::sniff(file.read()?, file.name()).map_err(|error| error.to_string())?;
     let format = args.format.or(sniffed);
     let is_run = ours && format == Some(Format::Jsonl);
@@ -105,7 +111,7 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     let mut no_isolation = None;
     if of_history.is_empty() && (args.needs_transactions() || may_be_transactions && !is_run) {
         match transactions::judge(args, file, format)? {
-            Isolation::Judged(judged) => return Ok(judged),
+            Isolation::Judged(judged) => return Ok(*judged),
             Isolation::Unsuitable(why) => no_isolation = Some(why),
         }
     }
@@ -117,10 +123,9 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
 
     let style = Style::stdout();
     let mut judged = FileResults::default();
-    let history = match is_run && (args.check.is_empty() || !of_history.is_empty()) {
-        true => Some(recorded::on_history(args, file, &of_history, &mut judged, &style)?),
-        false => None,
-    };
+    if is_run && (args.check.is_empty() || !of_history.is_empty()) {
+        recorded::on_history(args, file, &of_history, &mut judged, &style)?;
+    }
     if !needs_operations {
         return Ok(judged);
     }
@@ -129,18 +134,19 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
         && let Isolation::Judged(ladder) = transactions::judge(args, file, format)?
     {
         judged.text.push_str(&format!("\n{}", ladder.text));
-        return Ok(FileResults { more: ladder.more, ..judged });
+        return Ok(FileResults { more: ladder.more, found: ladder.found, ..judged });
     }
     let mut foreign = Foreign::read(args, file, format)?;
     if let Some(why) = no_isolation {
         foreign.note_no_isolation(&why);
     }
-    match &history {
-        Some(history) => {
-            foreign.follow(history);
-            judged.text.push_str(&format!("\n{}", foreign.model_line(&style)));
+    match &judged.run {
+        Some((record, _)) => {
+            foreign.follow(&record.history);
+            judged.text.push('\n');
+            foreign.model_line().into_iter().for_each(|line| judged.remark(line, &style));
         }
-        None => judged.text = foreign.head(&style),
+        None => foreign.add_head(&mut judged, &style),
     }
     judged.more = foreign.facts();
     foreign.add_checks(&of_operations, &mut judged, &style)?;
@@ -153,16 +159,19 @@ fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
         foreign.add_start(&mut judged, &style);
         eventual::add_hint(&foreign, &mut judged, &style);
     }
+    judged.calls = Some(foreign.into_calls());
     Ok(judged)
 }
 
-fn shown(args: &Args, file: &Path, judged: FileResults) -> String {
-    let FileResults { verdict, mut text, checks, more } = judged;
-    if !args.json {
-        let style = Style::stdout();
-        text.push_str(&format!("\nverdict: {}\n", style.paint(Paint::of(verdict), verdict.name())));
-        return text;
-    }
+/// The operations of a file that was judged without keeping them, as transactions are.
+pub(super) fn calls(args: &Args, file: &Input) -> Result<Calls, String> {
+    let options = import::Options { format: args.format, keyed: None };
+    let read = import::read_ordered(file.read()?, file.name(), options, args.order);
+    read.map(|(calls, _)| calls).map_err(|error| error.to_string())
+}
+
+fn as_json(file: &Path, judged: FileResults) -> String {
+    let FileResults { verdict, checks, more, .. } = judged;
     let mut report = json!({
         "file": file.display().to_string(),
         "verdict": verdict,

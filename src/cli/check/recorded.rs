@@ -30,7 +30,7 @@ pub(super) fn on_history(
     names: &[String],
     judged: &mut FileResults,
     style: &Style,
-) -> Result<History, String> {
+) -> Result<(), String> {
     let content = BufReader::with_capacity(1 << 18, file.read()?);
     let sent = SentWrites::beside(&file.recorded_as());
     let mut record = RunRecord::read_from(content, file.name(), sent).map_err(|error| error.to_string())?;
@@ -38,7 +38,8 @@ pub(super) fn on_history(
         record.history.contract.durability = durability;
     }
     let run = Run::prepared(&mut record);
-    let checked = judge_all(plan(names, run.history), &run);
+    let plan = plan(names, run.history);
+    let checked = check::judge(plan.iter().map(|(name, mode)| (name.as_str(), *mode)), &run);
     let pictures = pictures(&run, &checked, style);
     let results = Results::build(&run, checked.clone(), beside(&file.recorded_as()));
     // The results have the final verdicts, but their violations are prepared for display.
@@ -48,8 +49,8 @@ pub(super) fn on_history(
     };
     judged.checks = results.checks.iter().zip(checked).map(json).collect();
     judged.verdict = results.verdict;
-    let history = record.history;
-    judged.text = show_text(file.name(), &history, &results, style, args.verbose) + &pictures;
+    let history = &record.history;
+    judged.text = show_text(file.name(), history, &results, style, args.verbose) + &pictures;
     if history.sent.is_none() && history.contract.nodes.len() > 1 {
         judged.text.push_str(&format!("\n{}\n", style.wrap(&format!("note: {WITHOUT_MESSAGES}"), 2)));
         judged.more.insert("notes".into(), Json::from([WITHOUT_MESSAGES]));
@@ -57,7 +58,8 @@ pub(super) fn on_history(
     for why in beside_checks(&results) {
         judged.text.push_str(&format!("\n{}\n", style.wrap(&why, 2)));
     }
-    Ok(history)
+    judged.run = Some((record, results));
+    Ok(())
 }
 
 /// The run's failures, from the results.json next to the history. They are not in the history, but count for the
@@ -82,15 +84,6 @@ fn plan(names: &[String], history: &History) -> Vec<(String, CheckMode)> {
     }
     let default = |check: &&Check| Some((check.name.to_owned(), (check.default_mode)(history)?));
     CHECKS.iter().filter_map(default).collect()
-}
-
-/// Runs the checks that the history's workload requested, or all that apply if the history does not say.
-pub(in crate::cli) fn checks_of(run: &Run) -> Vec<Checked> {
-    judge_all(plan(&[], run.history), run)
-}
-
-fn judge_all(plan: Vec<(String, CheckMode)>, run: &Run) -> Vec<Checked> {
-    check::judge(plan.iter().map(|(name, mode)| (name.as_str(), *mode)), run)
 }
 
 fn show_text(file: &Path, history: &History, results: &Results, style: &Style, verbose: bool) -> String {

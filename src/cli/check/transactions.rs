@@ -24,7 +24,7 @@ const MAX_HINTED: usize = 1_000;
 
 /// What came of reading a file as transactions.
 pub(super) enum Isolation {
-    Judged(FileResults),
+    Judged(Box<FileResults>),
     /// Why its levels cannot be judged. The user has not asked for one, so other checks may take the file.
     Unsuitable(String),
 }
@@ -54,11 +54,10 @@ pub(super) fn judge(args: &Args, file: &Input, format: Option<Format>) -> Result
         ("assumptions", json!(assumed)),
     ];
     let mut judged = FileResults {
-        verdict: Verdict::Valid,
-        text: head(&name, &history, format, &options, &style),
-        checks: Vec::new(),
         more: facts.into_iter().map(|(name, value)| (name.to_owned(), value)).collect::<Map<_, _>>(),
+        ..FileResults::default()
     };
+    add_head(&name, &history, format, &options, &mut judged, &style);
     // Each violation brings its own picture, so there is nothing to look up.
     let no_calls = Calls::new();
     let has_garbage = |run: &Judged| run.result.violations.iter().any(|found| found.kind == "garbage-read");
@@ -82,36 +81,39 @@ pub(super) fn judge(args: &Args, file: &Input, format: Option<Format>) -> Result
         if levels.verdict == Verdict::Invalid && may_hint && assumed.is_empty() {
             Foreign::read(args, file, format)?.add_start(&mut judged, &style);
         }
+        judged.found.levels = Some(levels);
     } else {
         let runs = asked.iter().map(|asked| level(&history, *asked, &options));
         let runs = runs.collect::<Result<Vec<_>, _>>().map_err(|why| format!("{name}: {why}"))?;
         judged.verdict = runs.iter().fold(Verdict::Valid, |worst, run| worst.max(run.result.verdict));
         judged.checks = runs.iter().map(judged_json).collect();
         judged.text.push_str(&shown::checks(&runs, &no_calls, &style));
+        judged.found.asked = runs;
     }
     if !assumed.is_empty() {
         let said = format!("The verdict assumes {} of the order of versions.", assumed.join(" and "));
-        let _ = writeln!(judged.text, "\n{}", style.wrap(&said, 2));
+        judged.remark_apart(said, &style);
     }
-    Ok(Isolation::Judged(judged))
+    Ok(Isolation::Judged(Box::new(judged)))
 }
 
-fn head(
+fn add_head(
     name: &str,
     history: &Transactions,
     format: Option<Format>,
     options: &Options,
+    judged: &mut FileResults,
     style: &Style,
-) -> String {
+) {
     let count = checks::counted(history.len(), "transaction");
     let format = format.map_or("unknown format", Format::name);
-    let mut text = format!("{}: {count} ({format})\n", style.text(name));
+    let _ = writeln!(judged.text, "{}: {count} ({format})", style.text(name));
     if options.initial == Initial::Default && history.has_registers() {
         let start = "registers begin as nil; --initial 0 or --initial x=0,y=0 chooses other values";
-        let _ = writeln!(text, "{}", style.wrap(start, 2));
+        judged.remark(start.to_owned(), style);
     }
     for note in history.notes() {
-        let _ = writeln!(text, "{}", style.wrap(&format!("note: {note}"), 2));
+        judged.remark(format!("note: {note}"), style);
     }
-    text + "\n"
+    judged.text.push('\n');
 }

@@ -10,10 +10,11 @@ use super::results_map;
 use super::store::{self, STORE};
 use super::translate::{self, Translated};
 use crate::check::{CheckMode, Verdict};
-use crate::cli::run::{command, print};
+use crate::cli::run::{command, print, typed};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED};
 use crate::client::maelstrom::Dialect;
-use crate::history::reader;
+use crate::history::History;
+use crate::loads::RunRecord;
 use crate::machine;
 use crate::report::problems;
 use crate::report::progress::ProgressMode;
@@ -111,6 +112,7 @@ impl<'a> Tester<'a> {
             .display()
             .to_string();
         (results.rerun, results.file) = (command(vec!["run".to_owned(), saved.clone()]), saved);
+        results.command = Some(typed());
         results.write(&folder.results()).map_err(crate::output::file::at(&folder.results()))?;
         if self.program.log_stderr {
             results
@@ -122,14 +124,15 @@ impl<'a> Tester<'a> {
         let ending = ending(&results, interrupted);
         let verdict = if let Ending::Judged(verdict) = ending { verdict } else { Verdict::Unknown };
         // A history that cannot be read is among the failures of the results.
-        let history = reader::read(&folder.history()).unwrap_or_default();
-        let map = results_map::render(&results, verdict, (&history, dialect));
+        let record = RunRecord::read(&folder.history()).unwrap_or_else(|_| History::default().into());
+        let map = results_map::render(&results, verdict, (&record.history, dialect));
         let text = |style: &Style| {
             let report = table::render(&results, style, self.program.verbose);
             // The map comes first, so that the verdict and its reasons stay on the screen.
             format!("{map}\n{report}{}{}", warnings(&results, style), closing_line(ending))
         };
-        let stored = store::complete(&folder, &results, &map, &text(&Style::decide(false, None, |_| None)));
+        let stored =
+            store::complete(&folder, (&results, &record), &map, &text(&Style::decide(false, None, |_| None)));
         print(&text(&Style::stdout()));
         stored
             .map(|()| ending)

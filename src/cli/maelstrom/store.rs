@@ -3,9 +3,13 @@
 use std::fs::{self, File};
 use std::io::{self, BufWriter};
 use std::path::Path;
+use std::time::Duration;
 
 use crate::history::export::{Target, convert};
 use crate::history::import::Options;
+use crate::loads::RunRecord;
+use crate::output::file;
+use crate::report::page::{self, RunFiles};
 use crate::report::results::Results;
 use crate::run::folder::{Folder, point_or_warn};
 
@@ -14,8 +18,20 @@ pub const STORE: &str = "store";
 
 /// Adds them to the folder of a run, and points `latest` to it. `map` is the results map, and `report` all that the terminal
 /// has shown.
-pub fn complete(folder: &Folder, results: &Results, map: &str, report: &str) -> io::Result<()> {
+pub fn complete(
+    folder: &Folder,
+    (results, record): (&Results, &RunRecord),
+    map: &str,
+    report: &str,
+) -> io::Result<()> {
     let root = folder.root();
+    let files = RunFiles::read(root, results, Some(record));
+    // The page of the run was written before the commands were in its results.
+    file::replace(&folder.page(), &page::render(results, &files))?;
+    fs::write(
+        root.join("messages.svg"),
+        page::messages_picture(results, &files, Duration::ZERO..Duration::MAX),
+    )?;
     fs::write(root.join("results.edn"), map)?;
     fs::write(root.join("jepsen.log"), report)?;
     fs::create_dir(root.join("node-logs"))?;

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 
 pub(super) use args::DEFAULT_RESULTS;
 pub use args::{IsolationMode, RunArgs};
-pub(super) use output::{command, print, print_error, print_exactly, prints_to_log};
+pub(super) use output::{command, print, print_error, print_exactly, prints_to_log, typed};
 
 use super::names::{self, Notes};
 use super::overrides::show_errors;

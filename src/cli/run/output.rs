@@ -49,6 +49,11 @@ pub(in crate::cli) fn command(words: Vec<String>) -> String {
     format!("{} {}", program(&called, by_cargo), shell_words::join(words))
 }
 
+/// The command line of this process.
+pub(in crate::cli) fn typed() -> String {
+    command(std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect())
+}
+
 /// The shell command that started the harness.
 fn program(called: &str, by_cargo: bool) -> String {
     let profile = Path::new(called).parent().and_then(Path::file_name);

@@ -190,11 +190,10 @@ fn the_page_shows_what_the_history_has() {
     let messages = Messages::read(rows.as_bytes(), &NODES).unwrap();
     let files = RunFiles {
         history: Some(&history),
-        load: None,
         logs,
         workload: Some("name = \"browser\"\n".into()),
         messages,
-        shrunk: None,
+        ..RunFiles::default()
     };
     let file = write("run", &results, &files);
     for (name, width, height, dark) in [

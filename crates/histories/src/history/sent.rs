@@ -296,6 +296,11 @@ impl SentWrites {
         self.by_write.get(word_of(value.plain().as_bytes())).map_or(&[], Vec::as_slice)
     }
 
+    /// All messages, in no particular order.
+    pub fn all(&self) -> impl Iterator<Item = &SentWrite> {
+        self.by_write.values().flatten()
+    }
+
     /// The messages with `value` that `node` sent, in order of time.
     pub fn sent_by<'s, 'n>(
         &'s self,

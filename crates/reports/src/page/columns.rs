@@ -11,6 +11,7 @@ use std::fmt::Write as _;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Map, Value as Json, json};
 
+use super::messages::Messages;
 use crate::style::{clean, one_line};
 use histories::history::hash::FastMap;
 use histories::history::{Delivery, History, Number, Op, Outcome, Value};
@@ -42,6 +43,12 @@ impl Column {
 
     fn push_signed(&mut self, number: i64) {
         self.push(zigzag(number));
+    }
+
+    fn embed(&self, name: &str, out: &mut String) {
+        let _ = write!(out, "<script type=\"text/plain\" id=\"column-{name}\">");
+        BASE64_STANDARD.encode_string(&self.0, out);
+        out.push_str("</script>\n");
     }
 }
 
@@ -262,9 +269,7 @@ pub(super) fn embed(history: &History, out: &mut String) -> Map<String, Json> {
         ("ts", &columns.ts),
         ("error", &columns.error),
     ] {
-        let _ = write!(out, "<script type=\"text/plain\" id=\"column-{name}\">");
-        BASE64_STANDARD.encode_string(&column.0, out);
-        out.push_str("</script>\n");
+        column.embed(name, out);
     }
     let tables = json!({
         "count": rows.len(),
@@ -280,6 +285,35 @@ pub(super) fn embed(history: &History, out: &mut String) -> Map<String, Json> {
         Json::Object(tables) => tables,
         _ => Map::new(),
     }
+}
+
+/// The same for the messages between nodes, which `script/messages.js` decodes.
+pub(super) fn embed_messages(messages: &Messages, history: &History, out: &mut String) -> Json {
+    /// Maximum number of values named for a message.
+    const NAMED: usize = 3;
+    let [mut sent, mut took, mut link, mut bytes, mut carried] = <[Column; 5]>::default();
+    let (mut values, mut last_us) = (NameTable::default(), 0);
+    let us = |ms: f64| ((ms * 1e3).round() as u64).min(EXACT);
+    for (message, writes) in messages.list().iter().zip(messages.carried(Some(history))) {
+        let sent_us = us(message.sent_ms);
+        sent.push(sent_us - std::mem::replace(&mut last_us, sent_us));
+        // 0: lost.
+        took.push(message.received_ms.map_or(0, |ms| 1 + us(ms).saturating_sub(sent_us)));
+        link.push(u64::from(message.from) * messages.nodes().len() as u64 + u64::from(message.to));
+        bytes.push(message.bytes);
+        let mut named: Vec<String> = writes.iter().take(NAMED).map(|sent| sent.write.to_string()).collect();
+        named.extend((writes.len() > NAMED).then(|| format!("{} more", writes.len() - NAMED)));
+        carried.push(
+            values.id_or_none((!named.is_empty()).then(|| checks::list(&named)).as_deref(), VALUE_WIDTH),
+        );
+    }
+    for (name, column) in
+        [("sent", sent), ("took", took), ("link", link), ("bytes", bytes), ("carried", carried)]
+    {
+        column.embed(&format!("message-{name}"), out);
+    }
+    let nodes: Vec<String> = messages.nodes().iter().map(|node| clean(node)).collect();
+    json!({"count": messages.list().len(), "nodes": nodes, "carried": values.names, "end_us": last_us})
 }
 
 #[cfg(test)]

@@ -1,8 +1,10 @@
 //! The pieces of HTML and SVG that all parts of the page use.
 
+use std::fmt::Write as _;
+
 use crate::problems::{Finding, Problem};
 use crate::results::ViolationRow;
-use crate::style::{clean, one_line};
+use crate::style::clean;
 
 /// Maximum number of findings drawn per problem; the page states the total.
 pub(super) const DRAWN: usize = 20;
@@ -23,19 +25,45 @@ pub(super) fn shaded(areas: impl Iterator<Item = [f64; 4]>) -> String {
     if outlines.is_empty() { outlines } else { format!("<path class=\"during\" d=\"{outlines}\"/>") }
 }
 
-/// Breaks a text between words into rows of at most `letters` characters, as SVG does not. At most three rows.
+/// The head of an arrow between these points.
+pub(super) fn arrowhead((x1, y1): (f64, f64), (x2, y2): (f64, f64)) -> String {
+    const LENGTH: f64 = 7.0;
+    let angle = (y2 - y1).atan2(x2 - x1);
+    let corner = |side: f64| {
+        format!("{:.1},{:.1}", x2 - LENGTH * (angle + side).cos(), y2 - LENGTH * (angle + side).sin())
+    };
+    format!("<polygon points=\"{x2:.1},{y2:.1} {} {}\"/>", corner(0.4), corner(-0.4))
+}
+
+/// Breaks a text into rows of at most `letters` characters, as SVG does not: between words, unless a word is longer.
 pub(super) fn rows(text: &str, letters: usize) -> Vec<String> {
     let mut rows: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
-        let is_full = rows.len() == 3;
-        match rows.last_mut() {
-            Some(row) if is_full || row.chars().count() + word.chars().count() < letters => {
-                row.extend([" ", word]);
+        for piece in word.chars().collect::<Vec<_>>().chunks(letters.max(1)) {
+            match rows.last_mut() {
+                Some(row) if row.chars().count() + piece.len() < letters => {
+                    row.extend([' '].iter().chain(piece))
+                }
+                _ => rows.push(piece.iter().collect()),
             }
-            _ => rows.push(word.to_owned()),
         }
     }
-    rows.iter().map(|row| one_line(row, letters)).collect()
+    rows
+}
+
+/// A table that scrolls horizontally on narrow screens. Cells are HTML.
+pub(super) fn table_of(headers: &[&str], rows: &[Vec<String>]) -> String {
+    let head: String = headers.iter().map(|name| format!("<th scope=\"col\">{name}</th>")).collect();
+    let mut out =
+        format!("<div class=\"wide\" tabindex=\"0\"><table><thead><tr>{head}</tr></thead><tbody>\n");
+    for row in rows {
+        // On a phone each row becomes a card, whose lines are labelled with the column's name.
+        let cell = |(name, cell): (&&str, &String)| format!("<td data-name=\"{name}\">{cell}</td>");
+        let cells: String = headers.iter().zip(row).map(cell).collect();
+        let _ = writeln!(out, "<tr>{cells}</tr>");
+    }
+    out.push_str("</tbody></table></div>\n");
+    out
 }
 
 /// Escapes text as the content of an element or a quoted attribute.

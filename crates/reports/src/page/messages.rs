@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
-use crate::results::ProofRow;
+use crate::results::{ProofRow, Results};
+use histories::history::History;
+use histories::history::sent::{MESSAGES_FILE_NAME, SentWrite};
 
 /// How long after an operation its node's messages may still be caused by it, and how long before it received
 /// messages may affect it, ms.
@@ -11,7 +13,7 @@ const AROUND_MS: f64 = 1000.0;
 /// Maximum number of arrows in a diagram.
 const MOST: usize = 24;
 /// A message is late if it spent at least this long in its link, ms.
-const LATE_MS: f64 = 50.0;
+pub(super) const LATE_MS: f64 = 50.0;
 
 /// A message: a datagram, or a piece of data of a connection.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -36,8 +38,9 @@ impl Message {
 
 #[derive(Clone, Debug, Default)]
 pub struct Messages {
-    /// Node ids; messages refer to them by index.
+    /// Node ids; messages refer to them by index. Empty if the file was not read.
     nodes: Vec<String>,
+    /// In the order in which they were sent.
     list: Vec<Message>,
 }
 
@@ -51,6 +54,7 @@ impl Messages {
             found.list.extend(std::str::from_utf8(&line).ok().and_then(|line| found.parse(line)));
             line.clear();
         }
+        found.list.sort_by(|one, other| one.sent_ms.total_cmp(&other.sent_ms));
         Ok(found)
     }
 
@@ -65,6 +69,67 @@ impl Messages {
         let (bytes, sent, received) = (fields.next()?, fields.next()?, fields.next()?);
         let received_ms = if received.is_empty() { None } else { Some(finite(received)?) };
         Some(Message { from, to, bytes: bytes.parse().ok()?, sent_ms: finite(sent)?, received_ms })
+    }
+
+    pub(super) fn nodes(&self) -> &[String] {
+        &self.nodes
+    }
+
+    pub(super) fn list(&self) -> &[Message] {
+        &self.list
+    }
+
+    /// For each message, the writes that were recognised in it. The two files have only the time in common, so a write is
+    /// left out if that fits two messages.
+    pub(super) fn carried<'h>(&self, history: Option<&'h History>) -> Vec<Vec<&'h SentWrite>> {
+        /// The link takes the time for this file this much later at most, ms.
+        const LATER_MS: f64 = 0.1;
+        /// The precision of this file, ms.
+        const ROUNDED_MS: f64 = 0.001;
+        let mut carried: Vec<Vec<&SentWrite>> = vec![Vec::new(); self.list.len()];
+        for sent in history.and_then(|history| history.sent.as_ref()).into_iter().flat_map(|all| all.all()) {
+            let ms = sent.time as f64 / 1e6;
+            let first = self.list.partition_point(|message| message.sent_ms < ms - ROUNDED_MS);
+            let near =
+                (first..).zip(&self.list[first..]).take_while(|(_, message)| message.sent_ms < ms + LATER_MS);
+            let mut of_link = near.filter(|(_, message)| {
+                self.name(message.from) == &*sent.from && self.name(message.to) == &*sent.to
+            });
+            if let Some((at, message)) = of_link.next()
+                && of_link.next().is_none_or(|(_, next)| next.sent_ms > message.sent_ms)
+            {
+                carried[at].push(sent);
+            }
+        }
+        carried.iter_mut().for_each(|writes| writes.sort_by_key(|&sent| (sent.time, &sent.write)));
+        carried
+    }
+
+    /// Sentences about the messages of the run that are not here.
+    pub(super) fn gaps(&self, results: &Results, history: Option<&History>) -> Vec<String> {
+        let mut gaps = Vec::new();
+        let sent = history.and_then(|history| history.sent.as_ref());
+        if self.nodes.is_empty() {
+            gaps.push(format!(
+                "The messages between nodes are not known, as the run has no {MESSAGES_FILE_NAME}."
+            ));
+        } else if sent.is_none_or(|sent| sent.pieces(self.name(0), self.name(1)).is_none()) {
+            gaps.push(format!(
+                "{MESSAGES_FILE_NAME} is not known to be complete, so messages may be missing."
+            ));
+        } else if let Some(counts) =
+            results.messages.filter(|counts| counts.of_servers > self.list.len() as u64)
+        {
+            let others = checks::counted(counts.of_servers - self.list.len() as u64, "message");
+            gaps.push(format!("Of {others} that passed no link, such as those to and from services, only the number is known."));
+        }
+        if !results.bypasses.is_empty() {
+            gaps.push(
+                "Some connections between nodes bypassed the links, and their messages were not recorded."
+                    .to_owned(),
+            );
+        }
+        gaps
     }
 
     pub fn name(&self, node: u16) -> &str {

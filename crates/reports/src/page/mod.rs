@@ -1,4 +1,4 @@
-//! `report.html`: a run as a single self-contained page, for e-mails, artifacts and paper.
+//! `report.html`: a run, or a history of any origin, as a single self-contained page, for e-mails, artifacts and paper.
 //!
 //! It uses no network, no fonts and only its own script; its content security policy blocks all others.
 //! Everything written by nodes, workloads or users passes through [`clean`](super::style::clean), which makes control characters
@@ -9,10 +9,14 @@ mod columns;
 mod curves;
 mod cycle;
 mod diagram;
+mod goals;
 mod html;
+mod imported;
+mod logs;
 mod messages;
 mod picture;
 mod run_files;
+mod sequence;
 mod series;
 mod whole;
 
@@ -23,31 +27,35 @@ use std::hash::{Hash as _, Hasher as _};
 use super::evidence::{describe_check, describe_fault, scalar};
 use super::isolation;
 use super::problems::{self, Problem};
-use super::results::{CheckRow, Results, ViolationRow};
+use super::results::{CheckRow, LoadRow, Results, ViolationRow};
 use super::shrunk::{self, Shrinking};
 use super::style::one_line;
 use super::{table, violations};
 use checks::{Measures, Verdict};
-use html::{AT_ONCE, Drawing, drawn_of, rows};
+use html::{AT_ONCE, Drawing, drawn_of, rows, table_of};
 
 pub(crate) use diagram::in_text;
 pub use html::{escape, shown};
+pub use imported::{Findings, Imported};
+pub use logs::NodeLog;
 pub use messages::{Message, Messages};
 pub use picture::pictures;
-pub use run_files::{NodeLog, RunFiles};
+pub use run_files::RunFiles;
+pub use sequence::messages_picture;
 
 /// The style sheet of the page.
 pub const STYLE: &str = include_str!("page.css");
 /// The part of the script that draws time axes and faults on a canvas.
 pub const DRAWING: &str = include_str!("script/draw.js");
 /// Explains the arrows in diagrams.
-const ARROWS: &str = " Arrows: messages between the nodes; a broken one was lost. Point at one to see what was sent and answered.";
+const ARROWS: &str = " Arrows: messages between the nodes; a broken one was lost, and ends before the node that it was for. Point at one to see what was sent and answered.";
 /// Maximum length of a cell, in characters.
 const CELL_WIDTH: usize = 2000;
 
 /// The complete page, with all files of the run that are available.
 pub fn render(results: &Results, files: &RunFiles<'_>) -> String {
-    let title = format!("{}: {} (seed {})", results.verdict.name(), results.workload, results.seed);
+    let seed = if files.is_imported() { String::new() } else { format!(" (seed {})", results.seed) };
+    let title = format!("{}: {}{seed}", results.verdict.name(), results.workload);
     let nonce = nonce(results);
     let mut out = format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
@@ -56,7 +64,7 @@ pub fn render(results: &Results, files: &RunFiles<'_>) -> String {
          <title>{}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n",
         shown(&title)
     );
-    out.push_str(&head(results));
+    out.push_str(&head(results, files));
     out.push_str("<main>\n");
     out.extend(files.shrunk.as_ref().map(needed));
     let mut drawn = 0;
@@ -66,17 +74,16 @@ pub fn render(results: &Results, files: &RunFiles<'_>) -> String {
         drawn += drawn_of(problem).len();
         // The first violation explains the verdict better than the table.
         if at == 0 {
-            out.push_str(&checks(results));
+            out.push_str(&judged(results, files));
         }
     }
     if problems.is_empty() {
-        out.push_str(&checks(results));
+        out.push_str(&judged(results, files));
     }
     out.push_str(&whole::section(results, files));
-    out.push_str(&faults(results));
-    out.push_str(&figures(results));
-    out.push_str(&agreement(results, files));
-    out.push_str(&troubles(results));
+    if !files.is_imported() {
+        out.extend([faults(results), figures(results), agreement(results, files), troubles(results)]);
+    }
     out.push_str(&about(results, files));
     out.push_str("</main>\n");
     if whole::has_timeline(files) {
@@ -100,48 +107,34 @@ fn class(verdict: Verdict) -> &'static str {
     verdict.name()
 }
 
-fn head(results: &Results) -> String {
+fn head(results: &Results, files: &RunFiles<'_>) -> String {
     let nodes: Vec<&str> = results.nodes.iter().map(|node| node.id.as_str()).collect();
     let cell: String = results.cell.iter().map(|(name, value)| format!(" · {name}={value}")).collect();
     let started = match results.started.as_str() {
         "" => String::new(),
         started => format!(" · {started}"),
     };
-    let load = &results.load;
+    let LoadRow { ok, fail, info, .. } = results.load;
+    let counts =
+        format!("{}: {ok} ok, {fail} fail, {info} info", checks::counted(ok + fail + info, "operation"));
+    let facts = match files.is_imported() {
+        true => format!("<p>{counts}</p>"),
+        false => format!(
+            "<p>{}</p>\n<p>{counts} · {:.1} s</p>",
+            shown(&format!("seed {}{cell} · nodes {}{started}", results.seed, nodes.join(", "))),
+            results.duration_ms as f64 / 1e3
+        ),
+    };
     let mut out = format!(
-        "<header class=\"{0}\">\n<p class=\"verdict\">{0}</p>\n<h1>{1}</h1>\n<p>{2}</p>\n<p>{3}</p>\n",
+        "<header class=\"{0}\">\n<p class=\"verdict\">{0}</p>\n<h1>{1}</h1>\n{facts}\n",
         class(results.verdict),
         shown(&results.workload),
-        shown(&format!("seed {}{cell} · nodes {}{started}", results.seed, nodes.join(", "))),
-        shown(&format!(
-            "{} operations: {} ok, {} fail, {} info · {:.1} s",
-            load.ok + load.fail + load.info,
-            load.ok,
-            load.fail,
-            load.info,
-            results.duration_ms as f64 / 1e3
-        )),
     );
     if !results.why.is_empty() {
         let lines: String = results.why.iter().map(|why| format!("<li>{}</li>", shown(why))).collect();
         let _ = writeln!(out, "<ul>{lines}</ul>");
     }
     out.push_str("</header>\n");
-    out
-}
-
-/// A table that scrolls horizontally on narrow screens. Cells are HTML.
-fn table_of(headers: &[&str], rows: &[Vec<String>]) -> String {
-    let head: String = headers.iter().map(|name| format!("<th scope=\"col\">{name}</th>")).collect();
-    let mut out =
-        format!("<div class=\"wide\" tabindex=\"0\"><table><thead><tr>{head}</tr></thead><tbody>\n");
-    for row in rows {
-        // On a phone each row becomes a card, whose lines are labelled with the column's name.
-        let cell = |(name, cell): (&&str, &String)| format!("<td data-name=\"{name}\">{cell}</td>");
-        let cells: String = headers.iter().zip(row).map(cell).collect();
-        let _ = writeln!(out, "<tr>{cells}</tr>");
-    }
-    out.push_str("</tbody></table></div>\n");
     out
 }
 
@@ -167,8 +160,36 @@ fn needed(shrunk: &Shrinking) -> String {
     out
 }
 
-fn checks(results: &Results) -> String {
-    if results.checks.is_empty() {
+/// The tables of all that was judged.
+fn judged(results: &Results, files: &RunFiles<'_>) -> String {
+    let levels = files.ladder.unwrap_or_default();
+    let is_level = |check: &&CheckRow| levels.iter().any(|level| level.first() == Some(&check.name));
+    let others: Vec<&CheckRow> = results.checks.iter().filter(|check| !is_level(check)).collect();
+    ladder(levels) + &checks(results, &others) + &goals::section(results)
+}
+
+fn ladder(levels: &[Vec<String>]) -> String {
+    let row = |level: &Vec<String>| {
+        let [name, verdict, why] = &level[..] else { return None };
+        let class = Verdict::from_name(verdict).map_or("", class);
+        let promise = checks::find_of_operations(name).map_or("", |check| check.about);
+        Some(vec![
+            shown(name),
+            format!("<span class=\"{class}\">{}</span>", shown(verdict)),
+            shown(promise),
+            shown(why),
+        ])
+    };
+    let rows: Vec<Vec<String>> = levels.iter().filter_map(row).collect();
+    if rows.is_empty() {
+        return String::new();
+    }
+    let table = table_of(&["level", "verdict", "promised", "why"], &rows);
+    format!("<section class=\"levels\"><h2>Levels, strongest first</h2>\n{table}</section>\n")
+}
+
+fn checks(results: &Results, listed: &[&CheckRow]) -> String {
+    if listed.is_empty() {
         return String::new();
     }
     let problems = problems::group(&results.checks);
@@ -193,7 +214,7 @@ fn checks(results: &Results) -> String {
             shown(&one_line(&describe_check(&check.evidence), CELL_WIDTH)),
         ]
     };
-    let rows: Vec<Vec<String>> = results.checks.iter().map(row).collect();
+    let rows: Vec<Vec<String>> = listed.iter().copied().map(row).collect();
     let headers = ["check", "verdict", "mode", "promised", "found", "what it judged"];
     format!("<section><h2>Checks</h2>\n{}</section>\n", table_of(&headers, &rows))
 }
@@ -227,7 +248,12 @@ fn of_problem(
     }
     let hidden = problem.found.len() - drawn.len();
     if hidden > 0 {
-        let _ = writeln!(out, "<p>{hidden} more are not shown here, but in results.json.</p>");
+        let all = if files.is_imported() {
+            "the output of <code>harness check --json</code>"
+        } else {
+            "results.json"
+        };
+        let _ = writeln!(out, "<p>{hidden} more are not shown here, but in {all}.</p>");
     }
     out.push_str("</section>\n");
     out
@@ -259,16 +285,20 @@ fn of_violation(
     }
     if let Some(drawing) = diagram::draw(results, violation, files) {
         let arrows = if drawing.wide.contains("class=\"message") { ARROWS } else { "" };
-        let caption = "What happened, in order; distances between moments are not to scale. Shaded, if any: faults in force.";
-        out.push_str(&figure(&drawing, &format!("{caption}{arrows}")));
-    } else if let (Some(text), []) = (&violation.diagram, &violation.cycle[..]) {
+        let faults = if drawing.wide.contains("class=\"during") { " Shaded: faults in force." } else { "" };
+        let caption = "What happened, in order; distances between moments are not to scale.";
+        out.push_str(&figure(&drawing, &format!("{caption}{faults}{arrows}")));
+    } else if let (Some(text), [], false) = (&violation.diagram, &violation.cycle[..], files.is_imported()) {
         let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(text));
     }
-    let _ = writeln!(
-        out,
-        "<pre class=\"operations\" tabindex=\"0\">{}</pre>",
-        shown(&violations::proof(violation))
-    );
+    // Spaces align the picture of an imported proof, so its lines must not wrap.
+    let (class, proof) = match files.is_imported() {
+        true => ("picture", violation.diagram.clone().unwrap_or_default()),
+        false => ("operations", violations::proof(violation)),
+    };
+    if !proof.is_empty() {
+        let _ = writeln!(out, "<pre class=\"{class}\" tabindex=\"0\">{}</pre>", shown(&proof));
+    }
     let mut facts = String::new();
     let mut fact = |name: &str, text: &str| {
         if !text.is_empty() {
@@ -408,16 +438,23 @@ fn about(results: &Results, files: &RunFiles<'_>) -> String {
     let isolation = results.isolation.as_ref().map(isolation::line);
     let isolation =
         isolation.map(|line| format!("<p class=\"faint\">{}</p>\n", shown(&line))).unwrap_or_default();
-    let shrink = shrunk::command(results).filter(|_| files.shrunk.is_none()).map(|command| {
-        format!("<p>Find out what the violation needs:</p>\n<pre tabindex=\"0\">{}</pre>\n", shown(&command))
-    });
-    let shrink = shrink.unwrap_or_default();
+    let commands = [
+        ("The command:", results.command.clone()),
+        ("The same operations and faults:", Some(results.rerun.clone()).filter(|rerun| !rerun.is_empty())),
+        ("Find out what the violation needs:", shrunk::command(results).filter(|_| files.shrunk.is_none())),
+    ];
+    let command = |(what, command): (&str, Option<String>)| {
+        Some(format!("<p>{what}</p>\n<pre tabindex=\"0\">{}</pre>\n", shown(&command?)))
+    };
+    let commands: String = commands.into_iter().filter_map(command).collect();
+    let (title, files) = match files.is_imported() {
+        true => ("How this page was made", ""),
+        false => ("Reproduce this run", " Everything is in results.json and history.jsonl beside this page."),
+    };
     format!(
-        "<section><h2>Reproduce this run</h2>\n<p>The same operations and faults:</p>\n<pre tabindex=\"0\">{}</pre>\n{shrink}{workload}{isolation}\
-         <p class=\"faint\">{}</p></section>\n",
-        shown(&results.rerun),
+        "<section><h2>{title}</h2>\n{commands}{workload}{isolation}<p class=\"faint\">{}</p></section>\n",
         shown(&format!(
-            "harness {}{commit} on {} {kernel}, {} CPUs. Everything is in results.json and history.jsonl beside this page.",
+            "harness {}{commit} on {} {kernel}, {} CPUs.{files}",
             versions.harness, versions.os, versions.cpus
         ))
     )

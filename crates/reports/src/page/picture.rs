@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::html::DRAWN;
-use super::{RunFiles, curves, diagram, series};
+use super::run_files::RunFiles;
+use super::{curves, diagram, series};
 use crate::results::Results;
 
 /// The page's styles for pictures, in colours suitable for paper.
@@ -12,7 +13,7 @@ pub(super) const STYLE: &str = "svg{background:#fff}text{font:12px system-ui,san
     path.during{fill:#5b6570;fill-opacity:.11;stroke:none}\
     .fault-name{fill:#b3261e;font-size:11px}.tick{stroke:#5b6570}.tick-name{fill:#5b6570;text-anchor:middle;font-size:11px}\
     .level{fill:#5b6570;text-anchor:end;font-size:11px}.ok{fill:#2f6fde}.fail{fill:#8a929b}.info{fill:#c98a12}\
-    .message line{stroke:#5b6570}.message polygon{fill:#5b6570}.message.lost line{stroke:#b3261e;stroke-dasharray:5 3}.message.lost text,.message.refused text{fill:#b3261e}.message text{font-size:10px}.held{font-weight:600}.missing{fill:#b3261e;font-size:11px}\
+    .message line{stroke:#5b6570}.message polygon{fill:#5b6570}.message.lost line{stroke:#b3261e;stroke-dasharray:5 3}.message.lost text,.message.refused text{fill:#b3261e}.message text{font-size:10px}.sequence .message text{font-size:12px}.held{font-weight:600}.missing{fill:#b3261e;font-size:11px}\
     .v0 line{stroke:#2f6fde}.v0 polygon,.message.v0 text,.held.v0{fill:#2f6fde}.v1 line{stroke:#b4561a}.v1 polygon,.message.v1 text,.held.v1,.op.ok.v1 rect{fill:#b4561a}\
     .v2 line{stroke:#8a3ab9}.v2 polygon,.message.v2 text,.held.v2,.op.ok.v2 rect{fill:#8a3ab9}\
     .op.ok rect{fill:#2f6fde}.op.fail rect{fill:#8a929b}.op.info rect{fill:none;stroke:#c98a12;stroke-dasharray:4 3}\
@@ -28,7 +29,7 @@ pub fn pictures(results: &Results, files: &RunFiles<'_>) -> Vec<(String, String)
             found.extend(diagram::draw(results, violation, files).map(|drawing| (name, drawing.wide)));
         }
     }
-    if let Some(history) = files.history {
+    if let Some(history) = files.history.filter(|_| !files.is_imported()) {
         let over_time = series::pictures(history).into_iter().map(|(name, _, svg)| (name.to_owned(), svg));
         found.extend(over_time);
         found.extend(curves::convergence(history).map(|drawing| ("convergence".to_owned(), drawing.wide)));
@@ -52,7 +53,7 @@ fn plain(name: &str) -> String {
 }
 
 /// Makes a picture of the page a standalone SVG file. Replaces two characters that HTML allows and XML does not.
-fn alone(svg: &str) -> String {
+pub(super) fn alone(svg: &str) -> String {
     let svg = svg.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
     let inside = svg.replacen("<svg ", "<svg xmlns=\"http://www.w3.org/2000/svg\" ", 1);
     let inside = inside.replacen('>', &format!("><style>{STYLE}</style>"), 1);

@@ -1,10 +1,11 @@
 //! Files of a run that the page shows besides its results: the history, the nodes' logs, the workload.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
+use std::io::{self, BufReader, Read as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use super::logs::{NodeLog, moments_ms};
 use super::messages::Messages;
 use crate::Results;
 use crate::shrunk::{self, Shrinking};
@@ -12,7 +13,7 @@ use histories::history::History;
 use histories::history::sent::MESSAGES_FILE_NAME;
 use loads::{Load, RunRecord};
 
-/// Maximum number of bytes shown per log, taken from its end.
+/// Maximum number of bytes shown per log.
 const LOG_BYTES: u64 = 192 << 10;
 /// Maximum number of bytes shown for all logs together.
 const ALL_LOG_BYTES: u64 = 4 << 20;
@@ -31,49 +32,46 @@ pub struct RunFiles<'a> {
     pub logs: Vec<NodeLog>,
     /// The workload as it was run, in TOML.
     pub workload: Option<String>,
-    /// Data that passed over the links, for diagrams of proofs.
+    /// Data that passed over the links.
     pub messages: Messages,
     /// What shrinking found out, if the run is its result.
     pub shrunk: Option<Shrinking>,
-}
-
-/// The last part of a node's log.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct NodeLog {
-    pub node: String,
-    /// Its last lines, each starting with its time in seconds.
-    pub text: String,
-    /// Number of omitted bytes before these.
-    pub left_out: u64,
+    /// `None` for a run. For a history that was judged by its operations alone, the levels of the ladder, if any were decided:
+    /// name, verdict and reason.
+    pub ladder: Option<&'a [Vec<String>]>,
 }
 
 impl<'a> RunFiles<'a> {
     /// Reads the files in a run's `folder`. Unreadable files are treated as missing.
     pub fn read(folder: &Path, results: &Results, record: Option<&'a RunRecord>) -> Self {
         let nodes: Vec<&str> = results.nodes.iter().map(|node| node.id.as_str()).collect();
-        let mut files = Self::logs(folder, &nodes);
-        (files.history, files.load) = record.map(|record| (&record.history, record.load)).unzip();
-        files.shrunk =
-            head(&folder.join(shrunk::FILE_NAME)).ok().and_then(|text| serde_json::from_str(&text).ok());
-        // Messages are only shown in diagrams of proofs.
-        if results.checks.iter().any(|check| !check.violations.is_empty()) {
-            files.messages = messages(&folder.join(MESSAGES_FILE_NAME), &nodes).unwrap_or_default();
+        let (history, load) = record.map(|record| (&record.history, record.load)).unzip();
+        RunFiles {
+            history,
+            load,
+            logs: logs(folder, &nodes, &moments_ms(results)),
+            workload: head(&folder.join("workload.toml")).ok(),
+            messages: messages(&folder.join(MESSAGES_FILE_NAME), &nodes).unwrap_or_default(),
+            shrunk: head(&folder.join(shrunk::FILE_NAME))
+                .ok()
+                .and_then(|text| serde_json::from_str(&text).ok()),
+            ladder: None,
         }
-        files
     }
 
-    fn logs(folder: &Path, nodes: &[&str]) -> Self {
-        let limit = LOG_BYTES.min(ALL_LOG_BYTES / nodes.len().max(1) as u64);
-        let log = |node: &&str| {
-            let (text, left_out) = tail(&folder.join("nodes").join(format!("{node}.log")), limit).ok()?;
-            Some(NodeLog { node: (*node).to_owned(), text, left_out })
-        };
-        RunFiles {
-            logs: nodes.iter().filter(|node| is_name(node)).filter_map(log).collect(),
-            workload: head(&folder.join("workload.toml")).ok(),
-            ..RunFiles::default()
-        }
+    /// Whether the history was judged by its operations alone, and has events in place of times.
+    pub(super) fn is_imported(&self) -> bool {
+        self.ladder.is_some()
     }
+}
+
+fn logs(folder: &Path, nodes: &[&str], moments_ms: &[f64]) -> Vec<NodeLog> {
+    let limit = LOG_BYTES.min(ALL_LOG_BYTES / nodes.len().max(1) as u64);
+    let log = |node: &&str| {
+        let file = regular(&folder.join("nodes").join(format!("{node}.log"))).ok()?;
+        NodeLog::read(node, &file, moments_ms, limit).ok()
+    };
+    nodes.iter().filter(|node| is_name(node)).filter_map(log).collect()
 }
 
 fn messages(path: &Path, nodes: &[&str]) -> io::Result<Messages> {
@@ -85,29 +83,10 @@ fn is_name(node: &str) -> bool {
     !node.is_empty() && !node.contains(['/', '\\', '\0']) && !node.starts_with('.')
 }
 
-fn lossy(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
-}
-
-/// The last complete lines that fit `limit` bytes, and the number of bytes before them.
-fn tail(path: &Path, limit: u64) -> io::Result<(String, u64)> {
-    let mut file = regular(path)?;
-    let length = file.metadata()?.len();
-    let from = length.saturating_sub(limit);
-    file.seek(SeekFrom::Start(from))?;
-    let mut bytes = Vec::new();
-    file.take(limit).read_to_end(&mut bytes)?;
-    let broken = match (from, memchr::memchr(b'\n', &bytes)) {
-        (0, _) | (_, None) => 0,
-        (_, Some(end)) => end + 1,
-    };
-    Ok((lossy(&bytes[broken..]), from + broken as u64))
-}
-
 fn head(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     regular(path)?.take(WORKLOAD_BYTES).read_to_end(&mut bytes)?;
-    Ok(lossy(&bytes))
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Opens a regular file. Refuses pipes, which could block forever, and links, as a node could replace one of
@@ -135,10 +114,10 @@ mod tests {
         std::fs::write(folder.path().join("secret.log"), "no").unwrap();
         std::os::unix::fs::symlink("../secret.log", nodes.join("D.log")).unwrap();
         nix::unistd::mkfifo(&nodes.join("E.log"), nix::sys::stat::Mode::S_IRWXU).unwrap();
-        let files = RunFiles::logs(folder.path(), &["A", "B", "C", "D", "E", "../secret"]);
-        let names: Vec<&str> = files.logs.iter().map(|log| log.node.as_str()).collect();
+        let logs = logs(folder.path(), &["A", "B", "C", "D", "E", "../secret"], &[]);
+        let names: Vec<&str> = logs.iter().map(|log| log.node.as_str()).collect();
         assert_eq!(names, ["A", "B"]);
-        let long = &files.logs[0];
+        let long = &logs[0];
         assert!(
             long.text.ends_with("19999.000 out  line\n") && long.text.starts_with("   "),
             "{}",
@@ -146,7 +125,7 @@ mod tests {
         );
         assert_eq!(long.left_out as usize + long.text.len(), lines.len());
         assert!(long.text.len() as u64 <= LOG_BYTES);
-        assert_eq!(files.logs[1].left_out, 0);
-        assert_eq!(files.workload, None);
+        assert_eq!(logs[1].left_out, 0);
+        assert!(head(&folder.path().join("workload.toml")).is_err());
     }
 }

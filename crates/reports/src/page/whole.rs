@@ -7,7 +7,8 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::run_files::{NodeLog, RunFiles};
+use super::logs::{NodeLog, moments_ms};
+use super::run_files::RunFiles;
 use super::{columns, series, shown};
 use crate::evidence::describe_fault;
 use crate::results::{FaultRow, Results};
@@ -16,12 +17,13 @@ use crate::{problems, violations};
 use histories::history::{Fault, History};
 
 /// The parts of the script in the order of their dependencies; all share one scope.
-const PARTS: [&str; 8] = [
+const PARTS: [&str; 9] = [
     include_str!("script/data.js"),
     include_str!("script/view.js"),
     include_str!("script/draw.js"),
     include_str!("script/timeline.js"),
     include_str!("script/charts.js"),
+    include_str!("script/messages.js"),
     include_str!("script/logs.js"),
     include_str!("script/save.js"),
     include_str!("script/main.js"),
@@ -36,10 +38,9 @@ pub(super) fn script() -> String {
     format!("(() => {{\n'use strict';\n{}}})();\n", PARTS.join("\n"))
 }
 
-const CONTROLS: &str = r#"<div id="explore" hidden>
-<form id="filters" aria-label="Which operations are shown">
-<label>rows <select name="rows"><option value="node">by node</option><option value="process">by process</option><option value="key">by key</option><option value="f">by operation</option></select></label>
-<label>node <select name="node"><option value="">all</option></select></label>
+const CONTROLS: &str = r#"<form id="filters" aria-label="Which operations are shown">
+<label>rows <select name="rows"><option value="node" class="of-runs">by node</option><option value="process">by process</option><option value="key">by key</option><option value="f">by operation</option></select></label>
+<label class="of-runs">node <select name="node"><option value="">all</option></select></label>
 <label>operation <select name="f"><option value="">all</option></select></label>
 <label>outcome <select name="outcome"><option value="">all</option><option value="0">ok</option><option value="1">fail</option><option value="2">info</option></select></label>
 <label>key <input name="key" list="keys" size="8" placeholder="all" autocomplete="off"></label><datalist id="keys"></datalist>
@@ -53,20 +54,24 @@ const CONTROLS: &str = r#"<div id="explore" hidden>
 <button type="button" data-act="whole">whole run</button>
 <button type="button" data-act="before">previous</button><button type="button" data-act="next">next operation</button>
 </div>
-<p class="legend"><span><i class="ok"></i>ok</span> <span><i class="fail"></i>fail: certainly did not happen</span> <span><i class="info"></i>info: outcome unknown</span> <span><i class="shade"></i>fault in force</span> <span><i class="phase"></i>a phase begins: load, heal, settle</span> <span class="of-proofs"><i class="proof"></i>part of a proof</span></p>
+<p class="legend"><span><i class="ok"></i>ok</span> <span><i class="fail"></i>fail: certainly did not happen</span> <span><i class="info"></i>info: outcome unknown</span> <span class="of-runs"><i class="shade"></i>fault in force</span> <span class="of-runs"><i class="phase"></i>a phase begins: load, heal, settle</span> <span class="of-proofs"><i class="proof"></i>part of a proof</span></p>
 <p id="status" role="status" aria-live="polite"></p>
 <canvas id="overview" aria-hidden="true"></canvas>
 <div class="stack"><canvas id="timeline" tabindex="0" role="application" aria-label="Timeline of all operations" aria-describedby="help status"></canvas><div id="tip" hidden></div></div>
 <p id="help" class="faint">Drag to move, pinch or use the wheel to zoom (click first), double-click to look closer, drag on the small picture to choose a part.
 <span class="keys">With the keyboard: <kbd>←</kbd> <kbd>→</kbd> move, <kbd>+</kbd> <kbd>−</kbd> zoom, <kbd>Home</kbd> the whole run, <kbd>↑</kbd> <kbd>↓</kbd> rows, <kbd>n</kbd> <kbd>p</kbd> next and previous operation, <kbd>/</kbd> filter, <kbd>Esc</kbd> clear.</span></p>
 <dl id="told" role="status" aria-live="polite"></dl>
-<h3>Latency</h3>
+"#;
+const CHARTS: &str = r#"<h3>Latency</h3>
 <p class="faint">Each operation by when it was sent, on a logarithmic scale. Lines: of those that ended ok, <b>p50</b> (solid), <b>p95</b> (dashed), <b>p99</b> (dotted).</p>
 <canvas id="latency" role="img" aria-label="Latency of each operation over time"></canvas>
 <h3>Rate</h3>
 <p class="faint">Operations a second by when they were sent, coloured by how they ended.</p>
 <canvas id="rate" role="img" aria-label="Operations a second over time"></canvas>
-</div>
+"#;
+const MESSAGES: &str = r#"<p class="faint">What passed the links in the part of the run that is shown. A message in which a written value was recognised is blue. A lost one is red, and ends before the node that it was for. Point at an arrow for its details; drag across the picture to look closer.</p>
+<p id="message-status" role="status"></p>
+<div class="stack"><canvas id="messages" role="img" aria-label="Messages between the nodes over time" aria-describedby="message-status"></canvas><div id="message-tip" hidden></div></div>
 "#;
 
 /// Whether the page has a timeline, and therefore needs the script.
@@ -97,18 +102,27 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
             false => format!("<section><h2>The whole run</h2>\n{none}\n{logs}</section>\n"),
         };
     }
-    let mut out = String::from("<section id=\"whole\"><h2>The whole run</h2>\n");
+    let mut out = String::from(match files.is_imported() {
+        true => {
+            "<section id=\"whole\"><h2>The whole history</h2>\n<p class=\"faint\">From left to right are the invocations and \
+             completions in the order in which they were judged, not their times.</p>\n"
+        }
+        false => "<section id=\"whole\"><h2>The whole run</h2>\n",
+    });
+    let file = if files.is_imported() { "the history" } else { "history.jsonl" };
     let timeline = has_timeline(files);
     if timeline {
-        out.push_str(CONTROLS);
+        let of_run = if files.is_imported() { String::new() } else { messages(results, files) + CHARTS };
+        let _ = writeln!(out, "<div id=\"explore\" hidden>\n{CONTROLS}{of_run}</div>");
     } else {
         let _ = writeln!(
             out,
-            "<p class=\"missing\">This run has {operations} operations. A page carries {MOST_OPERATIONS} at most, so the timeline is left \
-             out; the pictures are of all operations, and history.jsonl has them.</p>"
+            "<p class=\"missing\">There are {operations} operations. A page carries {MOST_OPERATIONS} at most, so the timeline is left \
+             out; the rest of the page is of all operations, and {file} has them.</p>"
         );
     }
-    let still: String = series::pictures(history)
+    let pictures = if files.is_imported() { Vec::new() } else { series::pictures(history) };
+    let still: String = pictures
         .into_iter()
         .map(|(_, caption, svg)| {
             format!("<figure tabindex=\"0\">{svg}<figcaption>{}</figcaption></figure>\n", shown(&caption))
@@ -116,12 +130,12 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
         .collect();
     // Not a noscript element: some viewers (such as Jenkins, by its policy) block scripts without disabling them.
     let missing = match timeline {
-        true => {
+        true => format!(
             "<p class=\"missing\">The script of this page has not run: scripts are off, or blocked where it is shown. The timeline of \
              all operations, its filters and the details of each operation are missing. The rest of the page is complete, and \
-             history.jsonl has every operation.</p>\n"
-        }
-        false => "",
+             {file} has every operation.</p>\n"
+        ),
+        false => String::new(),
     };
     let _ = writeln!(out, "<div id=\"still\">{missing}{still}</div>");
     out.push_str(&logs);
@@ -129,13 +143,32 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
     if !timeline {
         return out;
     }
-    let tables = columns::embed(history, &mut out);
+    let mut tables = columns::embed(history, &mut out);
+    if !files.messages.list().is_empty() {
+        tables.insert("messages".into(), columns::embed_messages(&files.messages, history, &mut out));
+    }
+    tables.insert("events".into(), files.is_imported().into());
     let _ = writeln!(
         out,
         "<script type=\"application/json\" id=\"run-data\">{}</script>",
         data(results, history, tables)
     );
     out
+}
+
+/// The picture of the messages between nodes, which the script draws, and what it lacks.
+fn messages(results: &Results, files: &RunFiles<'_>) -> String {
+    if results.nodes.len() < 2 {
+        return String::new();
+    }
+    let gaps = files.messages.gaps(results, files.history);
+    let picture = match files.messages.list() {
+        [] if gaps.is_empty() => "<p>No message passed the links.</p>\n",
+        [] => "",
+        _ => MESSAGES,
+    };
+    let gaps: String = gaps.iter().map(|gap| format!("<p class=\"missing\">{}</p>\n", shown(gap))).collect();
+    format!("<h3>Messages between nodes</h3>\n{gaps}{picture}")
 }
 
 /// Data for the script besides the columns.
@@ -152,6 +185,7 @@ fn data(results: &Results, history: &History, mut tables: Map<String, Json>) -> 
         json!({"title": format!("{}: {title}", clean(&check.name)), "ops": violation.ops})
     });
     tables.insert("violations".into(), found.collect());
+    tables.insert("focus_us".into(), moments_ms(results).first().map(|ms| ms * 1e3).into());
     tables.insert("name".into(), clean(&results.workload).into());
     tables.insert("pictureStyle".into(), super::picture::STYLE.into());
     tables.insert("faults".into(), faults.into());
@@ -177,14 +211,15 @@ fn logs(logs: &[NodeLog]) -> String {
         return String::new();
     }
     let mut out = String::from(
-        "<h3>Node logs</h3>\n<p class=\"faint\">What each node printed, with the second it was received. <span class=\"scripted\" hidden>Choose an \
+        "<h3>Node logs</h3>\n<p class=\"faint\">What each node printed, with the second it was received. Of a long log, the lines around the violations and the last ones \
+         are here. <span class=\"scripted\" hidden>Choose an \
          operation, and every log scrolls to that moment; click a line, and the timeline does.</span></p>\n<div class=\"logs\">\n",
     );
     for log in logs {
         let cut = match log.left_out {
             0 => String::new(),
             bytes => format!(
-                " <span class=\"faint\">the first {} KiB are left out; the file has them</span>",
+                " <span class=\"faint\">{} KiB are left out; the file has them</span>",
                 bytes.div_ceil(1024)
             ),
         };

@@ -206,7 +206,7 @@ fn without_scripts_the_page_has_static_pictures() {
     let files = RunFiles { history: Some(&empty), logs: vec![log], ..RunFiles::default() };
     let empty = page::render(&results, &files);
     assert!(empty.contains("no requests were sent") && empty.contains("no &lt;such&gt; port"));
-    assert!(empty.contains("the first 2 KiB are left out") && !empty.contains("<script"));
+    assert!(empty.contains("2 KiB are left out") && !empty.contains("<script"));
     // The same without a history.
     let html = page::render(&results, &RunFiles::default());
     assert!(html.contains("so it has no timeline") && !html.contains("<script"));

@@ -8,29 +8,32 @@ mod story;
 mod text;
 
 use std::fmt::Write as _;
+use std::ops::Range;
 
-use super::html::{Drawing, shaded};
+use super::axes::tick;
+use super::html::{Drawing, rows, shaded};
 use super::{RunFiles, escape};
 use crate::results::{HeldRow, ProofRow, Results, ViolationRow};
 use crate::style::{clean, one_line};
 use axis::Axis;
 use histories::history::Value;
-use shapes::{HEAD, LETTER, THINNEST, arrow, holds, lane, op_class, op_label, opening};
+use shapes::{HEAD, LETTER, LONGEST, THINNEST, arrow, holds, lane, op_class, op_label, opening, room};
+pub(super) use story::MAX_OPS;
 use story::Story;
 pub use text::in_text;
 
 /// Width of the drawing, in user units; scaled by the page.
 const WIDTH: f64 = 960.0;
-/// Where the lines start, to the right of their names.
+/// Where the lines start, unless their names need more space.
 const LEFT: f64 = 84.0;
 /// Space to the right of the last point in time,
 const RIGHT: f64 = 24.0;
 /// and if the nodes' final values are shown there.
-const RIGHT_WITH_VALUES: f64 = 170.0;
-/// Height of a client's line.
-const ROW: f64 = 62.0;
-/// Height of the line of a node, which only sends and receives messages.
-const NODE_ROW: f64 = 44.0;
+const RIGHT_WITH_VALUES: f64 = 200.0;
+/// The most characters in a row of these values, which are bold.
+const HELD_LETTERS: usize = 22;
+/// Height of a row of text.
+const TEXT_ROW: f64 = 14.0;
 /// Height of a fault's label.
 const FAULT_ROW: f64 = 16.0;
 
@@ -50,9 +53,12 @@ pub(super) fn draw(results: &Results, violation: &ViolationRow, files: &RunFiles
 
 fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
     let right = if story.held.is_empty() { RIGHT } else { RIGHT_WITH_VALUES };
-    let axis = Axis::new(results, story).across(LEFT, WIDTH - right);
+    let names = lane_names(story);
+    let left = names.iter().map(|name| room(&lane_name(name)) + 14.0).fold(LEFT, f64::max);
+    let axis = Axis::new(results, story).across(left, WIDTH - right);
     let faults = axis.faults(results);
-    let lanes = Lanes::new(story, HEAD + FAULT_ROW * faults.len() as f64);
+    let labels = labels(story, &axis, left..WIDTH - right + 16.0);
+    let lanes = Lanes::new(names, story, &labels, HEAD + FAULT_ROW * faults.len() as f64);
     let floor = lanes.floor;
     let mut out = opening("diagram", violation, (WIDTH, floor + 30.0));
     let spans: Vec<(f64, f64)> = faults.iter().map(|fault| axis.span(fault, WIDTH - right)).collect();
@@ -61,38 +67,40 @@ fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
     // Each fault has a bar of its own above the lines, which shows when it began and ended.
     for (at, (fault, (from, to))) in faults.iter().zip(spans).enumerate() {
         let y = 4.0 + FAULT_ROW * at as f64;
-        let name = escape(&one_line(&clean(&fault.label), ((WIDTH - from) / LETTER).max(8.0) as usize));
+        let name = one_line(&clean(&fault.label), (WIDTH / LETTER) as usize);
         let _ = write!(
             out,
             "<rect class=\"fault\" x=\"{from:.1}\" y=\"{y:.1}\" width=\"{:.1}\" height=\"{:.1}\"/>\
-             <text class=\"fault-name\" x=\"{:.1}\" y=\"{:.1}\">{name}</text>",
+             <text class=\"fault-name\" x=\"{:.1}\" y=\"{:.1}\">{}</text>",
             (to - from).max(2.0),
             FAULT_ROW - 1.0,
-            from + 4.0,
-            y + 11.5
+            (from + 4.0).min(WIDTH - room(&name)),
+            y + 11.5,
+            escape(&name)
         );
     }
     for (lane, y) in &lanes.list {
-        let name = escape(&one_line(&clean(lane), 11));
         let _ = write!(
             out,
-            "<line class=\"lane\" x1=\"{LEFT}\" y1=\"{y}\" x2=\"{:.1}\" y2=\"{y}\"/>\
-             <text class=\"lane-name\" x=\"6\" y=\"{:.1}\">{name}</text>",
+            "<line class=\"lane\" x1=\"{left:.1}\" y1=\"{y}\" x2=\"{:.1}\" y2=\"{y}\"/>\
+             <text class=\"lane-name\" x=\"6\" y=\"{:.1}\">{}</text>",
             WIDTH - 8.0,
-            y + 4.0
+            y + 4.0,
+            escape(&lane_name(lane))
         );
     }
     for message in &story.arrows {
         let (Some(y1), Some(y2)) = (lanes.y(&message.from), lanes.y(&message.to)) else { continue };
         let x1 = axis.at(message.sent_ms);
-        let lost = (x1 + 14.0, y1 + (y2 - y1) * 0.6);
+        // It ends just before the line of the node that it was for.
+        let lost = (x1 + 14.0, y2 + 9.0_f64.copysign(y1 - y2));
         let end = message.received_ms.map_or(lost, |ms| (axis.at(ms), y2));
         // Next to the sender's line, where no operation has its label.
-        let label = (x1 + 8.0, if y2 > y1 { y1 + 13.0 } else { y1 - 6.0 });
-        arrow(message, [(x1, y1), end, label], story, &mut out);
+        let x = (x1 + 8.0).min(WIDTH - room(&message.label) - 50.0).max(left);
+        arrow(message, [(x1, y1), end, (x, if y2 > y1 { y1 + 13.0 } else { y1 - 6.0 })], story, &mut out);
     }
-    for (number, op) in story.ops.iter().enumerate() {
-        bar(&axis, op, number, &lanes, story, &mut out);
+    for (op, label) in story.ops.iter().zip(&labels) {
+        bar(&axis, op, label, &lanes, story, &mut out);
     }
     for held in &story.held {
         final_value(held, &lanes, story, &mut out);
@@ -100,18 +108,73 @@ fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
     for (ms, x) in axis.ticks(80.0) {
         let _ = write!(
             out,
-            "<line class=\"tick\" x1=\"{x:.1}\" y1=\"{floor:.1}\" x2=\"{x:.1}\" y2=\"{:.1}\"/>\
-             <text class=\"tick-name\" x=\"{x:.1}\" y=\"{:.1}\">{:.3} s</text>",
-            floor + 5.0,
-            floor + 19.0,
-            ms / 1e3
+            "<line class=\"tick\" x1=\"{x:.1}\" y1=\"{floor:.1}\" x2=\"{x:.1}\" y2=\"{:.1}\"/>",
+            floor + 5.0
         );
+        tick(&mut out, x, floor + 19.0, &story.time(ms, 3));
     }
     out.push_str("</svg>");
     out
 }
 
+/// The label of an operation, above its line.
+struct Label {
+    lane: String,
+    rows: Vec<String>,
+    /// Where it begins and ends.
+    x: Range<f64>,
+    /// The rows of text above the line that it takes, from 0.
+    levels: Range<usize>,
+}
+
+/// Places the label of each operation between the coordinates `within`, as low as it covers no other.
+fn labels(story: &Story, axis: &Axis, within: Range<f64>) -> Vec<Label> {
+    let mut labels: Vec<Label> = Vec::new();
+    for op in &story.ops {
+        let rows = rows(&clean(&op_label(op, story)), ((within.end - within.start) / LETTER) as usize);
+        let width = rows.iter().map(|row| room(row)).fold(0.0, f64::max);
+        let from = axis.at(op.invoked_ms).min(within.end - width).max(within.start);
+        let mut label = Label { lane: lane(op), x: from..from + width, levels: 0..rows.len(), rows };
+        while let Some(other) = labels.iter().find(|other| other.is_covered_by(&label)) {
+            label.levels = other.levels.end..other.levels.end + label.rows.len();
+        }
+        labels.push(label);
+    }
+    labels
+}
+
+impl Label {
+    fn is_covered_by(&self, other: &Label) -> bool {
+        self.lane == other.lane
+            && self.x.start < other.x.end + 6.0
+            && other.x.start < self.x.end + 6.0
+            && self.levels.start < other.levels.end
+            && other.levels.start < self.levels.end
+    }
+}
+
 /// The horizontal lines from top to bottom: for each node its clients, then the node itself.
+fn lane_names(story: &Story) -> Vec<String> {
+    let of_arrows = story.arrows.iter().flat_map(|arrow| [&arrow.from, &arrow.to]);
+    let own: Vec<&String> = story.held.iter().map(|held| &held.node).chain(of_arrows).collect();
+    let of_ops = story.ops.iter().filter_map(|op| op.node.as_ref());
+    let mut names = Vec::new();
+    for node in histories::sorted(own.iter().copied().chain(of_ops)).into_iter().map(Some).chain([None]) {
+        let clients = story.ops.iter().filter(|op| op.node.as_ref() == node).map(lane);
+        for name in clients.chain(node.filter(|node| own.contains(node)).cloned()) {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+    }
+    names
+}
+
+fn lane_name(name: &str) -> String {
+    one_line(&clean(name), 40)
+}
+
+/// The lines with their y coordinates.
 struct Lanes {
     list: Vec<(String, f64)>,
     /// The y coordinate below all lines.
@@ -119,31 +182,17 @@ struct Lanes {
 }
 
 impl Lanes {
-    fn new(story: &Story, top: f64) -> Self {
+    /// Each is as high as its labels need.
+    fn new(names: Vec<String>, story: &Story, labels: &[Label], top: f64) -> Self {
         let mut lanes = Lanes { list: Vec::new(), floor: top };
-        let of_arrows = story.arrows.iter().flat_map(|arrow| [&arrow.from, &arrow.to]);
-        let own: Vec<&String> = story.held.iter().map(|held| &held.node).chain(of_arrows).collect();
-        let of_ops = story.ops.iter().filter_map(|op| op.node.as_ref());
-        let nodes = histories::sorted(own.iter().copied().chain(of_ops));
-        for node in nodes {
-            for op in story.ops.iter().filter(|op| op.node.as_ref() == Some(node)) {
-                lanes.add(&lane(op), ROW);
-            }
-            if own.contains(&node) {
-                lanes.add(node, NODE_ROW);
-            }
-        }
-        for op in story.ops.iter().filter(|op| op.node.is_none()) {
-            lanes.add(&lane(op), ROW);
+        for name in names {
+            let of_ops = labels.iter().filter(|label| label.lane == name).map(|label| label.levels.end);
+            let held = story.held.iter().filter(|held| held.node == name).map(|held| held_rows(held).len());
+            let line = lanes.floor + 12.0 + TEXT_ROW * of_ops.chain(held).fold(1, usize::max) as f64;
+            lanes.floor = line + 4.0 + TEXT_ROW * missing_rows(&name, story).len().max(1) as f64;
+            lanes.list.push((name, line));
         }
         lanes
-    }
-
-    fn add(&mut self, name: &str, height: f64) {
-        if self.y(name).is_none() {
-            self.list.push((name.to_owned(), self.floor + height - 20.0));
-            self.floor += height;
-        }
     }
 
     fn y(&self, name: &str) -> Option<f64> {
@@ -151,44 +200,52 @@ impl Lanes {
     }
 }
 
-/// Draws what a node held in the end, at the right end of its line.
-fn final_value(held: &HeldRow, lanes: &Lanes, story: &Story, out: &mut String) {
-    let Some(y) = lanes.y(&held.node) else { return };
-    let text = clean(&one_line(&holds(held), 20));
-    let (x, class) =
-        (WIDTH - RIGHT_WITH_VALUES + 12.0, story.class_of(&Value::from_json(&held.value).plain()));
-    let _ =
-        write!(out, "<text class=\"held{class}\" x=\"{x:.1}\" y=\"{:.1}\">{}</text>", y - 6.0, escape(&text));
-    if let Some((_, value)) = story.never_sent.iter().find(|(node, _)| *node == held.node) {
-        let text = escape(&clean(&one_line(&format!("never got {value}"), 22)));
-        let _ = write!(out, "<text class=\"missing\" x=\"{x:.1}\" y=\"{:.1}\">{text}</text>", y + 12.0);
+fn held_rows(held: &HeldRow) -> Vec<String> {
+    rows(&clean(&holds(held)), HELD_LETTERS)
+}
+
+fn missing_rows(node: &str, story: &Story) -> Vec<String> {
+    let missing = story.never_sent.iter().filter(|(known, _)| known == node);
+    missing
+        .flat_map(|(_, value)| rows(&clean(&format!("never got {}", one_line(value, LONGEST))), HELD_LETTERS))
+        .collect()
+}
+
+/// Draws rows of text, of which the last is at the coordinate `y`.
+fn text(class: &str, rows: &[String], (x, y): (f64, f64), out: &mut String) {
+    for (at, row) in rows.iter().enumerate() {
+        let y = y - TEXT_ROW * (rows.len() - 1 - at) as f64;
+        let _ = write!(out, "<text class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\">{}</text>", escape(row));
     }
 }
 
-fn bar(axis: &Axis, op: &ProofRow, number: usize, lanes: &Lanes, story: &Story, out: &mut String) {
-    let line = lanes.y(&lane(op)).unwrap_or(lanes.floor);
+/// Draws what a node held in the end, at the right end of its line.
+fn final_value(held: &HeldRow, lanes: &Lanes, story: &Story, out: &mut String) {
+    let Some(y) = lanes.y(&held.node) else { return };
+    let x = WIDTH - RIGHT_WITH_VALUES + 16.0;
+    let class = format!("held{}", story.class_of(&Value::from_json(&held.value).plain()));
+    text(&class, &held_rows(held), (x, y - 6.0), out);
+    let missing = missing_rows(&held.node, story);
+    text("missing", &missing, (x, y - 1.0 + TEXT_ROW * missing.len() as f64), out);
+}
+
+fn bar(axis: &Axis, op: &ProofRow, label: &Label, lanes: &Lanes, story: &Story, out: &mut String) {
+    let line = lanes.y(&label.lane).unwrap_or(lanes.floor);
     let from = axis.at(op.invoked_ms);
     // An unanswered operation may still take effect, so its bar extends to the edge.
-    let open = op.returned_ms.is_none();
     let to = op.returned_ms.map_or(WIDTH - 8.0, |ms| axis.at(ms)).max(from + THINNEST);
-    let label = clean(&one_line(&op_label(op), 48));
-    let width = label.chars().count() as f64 * LETTER;
-    let x = from.min(WIDTH - 8.0 - width).max(LEFT);
-    // Alternates the height of labels, as neighbours would often overlap.
-    let y = line - if number.is_multiple_of(2) { 12.0 } else { 26.0 };
     let _ = write!(
         out,
         "<g class=\"{}\"><title>operation {}</title>\
-         <rect x=\"{from:.1}\" y=\"{:.1}\" width=\"{:.1}\" height=\"14\" rx=\"2\"/>\
-         <text class=\"op-name\" x=\"{x:.1}\" y=\"{y:.1}\">{}</text>",
+         <rect x=\"{from:.1}\" y=\"{:.1}\" width=\"{:.1}\" height=\"14\" rx=\"2\"/>",
         op_class(op, story),
         op.op,
         line - 7.0,
         to - from,
-        escape(&label)
     );
-    if open {
-        let _ = write!(out, "<text x=\"{:.1}\" y=\"{:.1}\">…</text>", WIDTH - 12.0, line + 4.0);
+    text("op-name", &label.rows, (label.x.start, line - 12.0 - TEXT_ROW * label.levels.start as f64), out);
+    if op.returned_ms.is_none() {
+        let _ = write!(out, "<text x=\"{:.1}\" y=\"{:.1}\">…</text>", WIDTH - 22.0, line + 4.0);
     }
     out.push_str("</g>");
 }

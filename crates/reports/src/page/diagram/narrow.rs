@@ -52,8 +52,8 @@ pub(super) fn draw(results: &Results, violation: &ViolationRow, story: &Story) -
     }
     for op in &story.ops {
         let text = match op.process {
-            Some(process) => format!("p{process}: {}", op_label(op)),
-            None => format!("{}: {}", lane(op), op_label(op)),
+            Some(process) => format!("p{process}: {}", op_label(op, story)),
+            None => format!("{}: {}", lane(op), op_label(op, story)),
         };
         labels.extend(rows(op.invoked_ms, "op-name", x(&node_of(op)), &text));
     }
@@ -95,7 +95,7 @@ pub(super) fn draw(results: &Results, violation: &ViolationRow, story: &Story) -
     }
     for message in &story.arrows {
         let (from, to) = ((x(&message.from), axis.at(message.sent_ms)), x(&message.to));
-        let lost = (from.0 + (to - from.0) * 0.6, from.1 + 5.0);
+        let lost = (to + 9.0_f64.copysign(from.0 - to), from.1 + 5.0);
         let end = message.received_ms.map_or(lost, |ms| (to, axis.at(ms)));
         arrow(message, [from, end, (from.0.min(end.0) + 8.0, from.1 - 3.0)], story, &mut out);
     }
@@ -106,12 +106,7 @@ pub(super) fn draw(results: &Results, violation: &ViolationRow, story: &Story) -
         text(label.class, (left, axis.at(label.ms) - 5.0 - ROW * below as f64), &label.text, &mut out);
     }
     for (ms, y) in axis.ticks(ROW * 1.5) {
-        text(
-            "level",
-            (LEFT - 4.0, y + 4.0),
-            &format!("{:.*} s", if ms < 1e4 { 3 } else { 1 }, ms / 1e3),
-            &mut out,
-        );
+        text("level", (LEFT - 4.0, y + 4.0), &story.time(ms, if ms < 1e4 { 3 } else { 1 }), &mut out);
     }
     let mut y = floor;
     for held in &story.held {
@@ -119,8 +114,10 @@ pub(super) fn draw(results: &Results, violation: &ViolationRow, story: &Story) -
         let missing = story.never_sent.iter().filter(|(node, _)| *node == held.node);
         let missing = missing.map(|(_, value)| ("missing", format!("never got {value}")));
         for (class, said) in std::iter::once((&*class, holds(held))).chain(missing) {
-            y += ROW;
-            text(class, (LEFT, y), &one_line(&format!("{} {said}", held.node), LETTERS - 4), &mut out);
+            for row in crate::page::rows(&format!("{} {said}", held.node), LETTERS - 4) {
+                y += ROW;
+                text(class, (LEFT, y), &row, &mut out);
+            }
         }
     }
     format!("{}{out}</svg>", opening("diagram narrow", violation, (WIDTH, y + 6.0)))

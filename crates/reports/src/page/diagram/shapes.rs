@@ -2,11 +2,13 @@
 
 use std::fmt::Write as _;
 
+use serde_json::Value as Json;
+
 use super::story::{Arrow, Story};
-use crate::page::escape;
+use crate::page::html::{arrowhead, escape, shown};
 use crate::results::{HeldRow, ProofRow, ViolationRow};
 use crate::style::{clean, one_line};
-use crate::violations::{value, version};
+use crate::violations::version;
 use histories::history::Value;
 use loads::Effect;
 
@@ -16,6 +18,18 @@ pub(super) const HEAD: f64 = 8.0;
 pub(super) const THINNEST: f64 = 5.0;
 /// Average width of a character at a font size of 12 units.
 pub(super) const LETTER: f64 = 6.7;
+
+/// Maximum length of a value or a name, in characters: nearly a whole line. The proof below the diagram has longer ones.
+pub(super) const LONGEST: usize = 100;
+
+/// The width that a text needs.
+pub(super) fn room(text: &str) -> f64 {
+    text.chars().count() as f64 * LETTER
+}
+
+fn value(json: &Json) -> String {
+    one_line(&Value::from_json(json).to_string(), LONGEST)
+}
 
 /// The start tag of a drawing.
 pub(super) fn opening(class: &str, violation: &ViolationRow, (width, height): (f64, f64)) -> String {
@@ -46,9 +60,6 @@ pub(super) fn arrow(
     story: &Story,
     out: &mut String,
 ) {
-    const HEAD: f64 = 7.0;
-    let length = (x2 - x1).hypot(y2 - y1).max(1.0);
-    let (along, across) = ((x2 - x1) / length, (y2 - y1) / length);
     let took = match message.received_ms {
         Some(ms) => format!("{:.3} ms in the link", ms - message.sent_ms),
         None => "lost".to_owned(),
@@ -68,22 +79,15 @@ pub(super) fn arrow(
     );
     if story.is_named(message) {
         let refused = if message.is_refused { " refused" } else { "" };
-        let label = escape(&clean(&one_line(&format!("{}{refused}", message.label), 20)));
+        let label = escape(&clean(&one_line(&format!("{}{refused}", message.label), LONGEST)));
         let _ = write!(out, "<text class=\"carried\" x=\"{x:.1}\" y=\"{y:.1}\">{label}</text>");
     }
     if message.received_ms.is_some() {
-        let (bx, by) = (x2 - along * HEAD, y2 - across * HEAD);
-        let (sx, sy) = (-across * HEAD * 0.4, along * HEAD * 0.4);
-        let _ = write!(
-            out,
-            "<polygon points=\"{x2:.1},{y2:.1} {:.1},{:.1} {:.1},{:.1}\"/>",
-            bx + sx,
-            by + sy,
-            bx - sx,
-            by - sy
-        );
+        out.push_str(&arrowhead((x1, y1), (x2, y2)));
     } else {
-        let _ = write!(out, "<text x=\"{:.1}\" y=\"{:.1}\">✕</text>", x2 - 5.0, y2 + 4.0);
+        let whom = if story.is_first_lost(message) { format!(" for {}", shown(to)) } else { String::new() };
+        let _ =
+            write!(out, "<text class=\"cross\" x=\"{:.1}\" y=\"{:.1}\">✕{whom}</text>", x2 - 4.0, y2 + 3.5);
     }
     out.push_str("</g>");
 }
@@ -93,7 +97,7 @@ pub(super) fn op_class(op: &ProofRow, story: &Story) -> String {
     format!("op {outcome}{}", story.class_of(&Value::from_json(&op.value).plain()))
 }
 
-pub(super) fn op_label(op: &ProofRow) -> String {
+pub(super) fn op_label(op: &ProofRow, story: &Story) -> String {
     if op.is_transaction() {
         return format!(
             "T{}{}",
@@ -103,12 +107,14 @@ pub(super) fn op_label(op: &ProofRow) -> String {
     }
     let shown = match (loads::spec(&op.f).effect, &*op.outcome) {
         (Effect::Removes, "ok") => String::new(),
-        (Effect::Replaces | Effect::Adds, _) | (_, "ok") => format!(" {}", value(&op.value)),
-        (_, outcome) if !op.value.is_null() && loads::spec(&op.f).has_input() => {
+        (Effect::Replaces | Effect::Adds, "info") | (_, "ok") => format!(" {}", value(&op.value)),
+        (_, outcome) if !op.value.is_null() => {
             format!(" {} ({outcome})", value(&op.value))
         }
         (_, outcome) => format!(" ({outcome})"),
     };
     let stamp = op.version.as_ref().map(|found| format!(" · {}", version(found))).unwrap_or_default();
-    format!("{}{shown}{stamp}", op.f)
+    let key =
+        op.key.as_ref().filter(|_| op.key != story.key).map(|key| format!(" {}:", one_line(key, LONGEST)));
+    format!("{}{}{shown}{stamp}", op.f, key.unwrap_or_default())
 }

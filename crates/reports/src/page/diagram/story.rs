@@ -9,7 +9,7 @@ use histories::history::sent::{SentWrite, word_of};
 use histories::history::{History, Op, Value};
 
 /// Maximum number of operations drawn; the table next to the diagram has all.
-const MAX_OPS: usize = 40;
+pub(in crate::page) const MAX_OPS: usize = 40;
 /// Maximum number of writes added to the operations of the proof.
 const MAX_WRITES: usize = 3;
 /// Maximum number of messages drawn.
@@ -26,6 +26,10 @@ pub(super) struct Story {
     pub held: Vec<HeldRow>,
     /// Nodes and the value that they lack because no node sent it to them.
     pub never_sent: Vec<(String, String)>,
+    /// The key of the violation, which labels need not repeat.
+    pub key: Option<String>,
+    /// Whether its times are the numbers of events.
+    has_events: bool,
     /// The values that differ, each with its own colour.
     values: Vec<String>,
 }
@@ -47,7 +51,9 @@ pub(super) struct Arrow {
 impl Story {
     pub fn new(violation: &ViolationRow, files: &RunFiles<'_>) -> Self {
         let load = files.load.unwrap_or(loads::LOADS[0]);
-        let writes = files.history.map(|history| disputed(history, load, violation)).unwrap_or_default();
+        let writes =
+            files.history.filter(|_| !files.is_imported()).map(|history| disputed(history, load, violation));
+        let writes = writes.unwrap_or_default();
         // What the nodes held in the end is shown beside their lines.
         let is_shown = |op: &&ProofRow| writes.is_empty() || violation.now.is_empty() || op.f != "snapshot";
         let mut ops: Vec<ProofRow> = violation.proof.iter().filter(is_shown).take(MAX_OPS).cloned().collect();
@@ -98,7 +104,19 @@ impl Story {
         arrows.truncate(MAX_ARROWS);
         let held = violation.now.clone();
         let values = writes.iter().map(|write| write.value.plain()).collect();
-        Story { ops, arrows, never_sent: never_sent(files, &writes, &held), held, values }
+        let (key, has_events) = (violation.key.clone(), files.is_imported());
+        Story { ops, arrows, never_sent: never_sent(files, &writes, &held), held, key, has_events, values }
+    }
+
+    /// A time as the label of an axis, with so many digits of a second.
+    pub fn time(&self, ms: f64, digits: usize) -> String {
+        if self.has_events { format!("#{ms}") } else { format!("{:.digits$} s", ms / 1e3) }
+    }
+
+    /// Whether it is the first of the lost messages for its receiver. The others end at the same line.
+    pub fn is_first_lost(&self, arrow: &Arrow) -> bool {
+        let first = self.arrows.iter().find(|other| other.received_ms.is_none() && other.to == arrow.to);
+        first.is_some_and(|first| std::ptr::eq(first, arrow))
     }
 
     /// Whether an arrow is labelled with its value: the first one that carries it, as the others have the same colour, and

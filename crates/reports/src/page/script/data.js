@@ -2,6 +2,8 @@
 
 const meta = JSON.parse(document.getElementById('run-data').textContent);
 const OUTCOMES = ['ok', 'fail', 'info'];
+/** If `meta.events`, the history has only an order, and each event takes so many µs. */
+const EVENT = 1000;
 
 /** Calls `put(place, number)` for each number of a column. */
 function eachNumber(name, put) {

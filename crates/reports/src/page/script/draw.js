@@ -114,12 +114,12 @@ function drawFaults(area, top, bottom, names, part = view) {
   context.setLineDash([]);
 }
 
-/** Ticks and their times below `bottom`. */
-function drawTimes(area, bottom) {
+/** Ticks and their times below `bottom`. `event`: if they are to be numbers of events, the µs of each. */
+function drawTimes(area, bottom, event = 0) {
   const { context } = area;
   const width = view.to - view.from;
   const most = Math.max(3, (area.right - area.left) / 100);
-  const rough = width / most;
+  const rough = Math.max(event, width / most);
   const power = 10 ** Math.floor(Math.log10(rough));
   const step = [1, 2, 5, 10].map((factor) => factor * power).find((size) => size >= rough);
   context.strokeStyle = colours.line;
@@ -132,7 +132,7 @@ function drawTimes(area, bottom) {
     context.lineTo(x, bottom + 4);
     context.stroke();
     const digits = Math.max(0, -Math.floor(Math.log10(step / 1e6) + 1e-9));
-    const text = (time / 1e6).toFixed(Math.min(6, digits)) + ' s';
+    const text = event ? '#' + Math.round(time / event) : (time / 1e6).toFixed(Math.min(6, digits)) + ' s';
     const half = context.measureText(text).width / 2;
     context.fillText(text, Math.min(x, area.width - half - 1), bottom + 12);
   }

@@ -20,8 +20,11 @@ function drawAll() {
   if (overview.clientWidth <= ROW_NAMES + RIGHT) return;
   drawOverview();
   drawTimeline();
-  drawLatency();
-  drawRate();
+  drawMessages();
+  if (!meta.events) {
+    drawLatency();
+    drawRate();
+  }
   const width = view.to - view.from;
   const of = shown.length === ops.n ? count(ops.n) : `${count(shown.length)} of ${count(ops.n)}`;
   const inside = firstFrom(view.to) - firstFrom(view.from);
@@ -223,6 +226,7 @@ function listen() {
     redraw();
   });
   brush();
+  if (messageChart) listenToMessages();
 }
 
 function moved(event) {
@@ -269,10 +273,42 @@ function hover(event) {
   const found = event.pointerType === 'touch' ? null : under(event.offsetX, event.offsetY);
   tip.hidden = !found;
   if (!found) return;
-  tip.textContent = found.text ?? details(found.op).map(([name, text]) => name + ': ' + text).join('\n');
-  const room = timeline.clientWidth - tip.offsetWidth;
-  tip.style.left = Math.max(0, Math.min(room, event.offsetX + 12)) + 'px';
-  tip.style.top = timeline.offsetTop + event.offsetY + 16 + 'px';
+  placeTip(tip, event, found.text ?? details(found.op).map(([name, text]) => name + ': ' + text).join('\n'));
+}
+
+function placeTip(element, event, text) {
+  element.textContent = text;
+  const room = event.target.clientWidth - element.offsetWidth;
+  element.style.left = Math.max(0, Math.min(room, event.offsetX + 12)) + 'px';
+  element.style.top = event.target.offsetTop + event.offsetY + 16 + 'px';
+}
+
+/** On the picture of messages a drag chooses the part that is shown, and a double click looks closer. */
+function listenToMessages() {
+  const messageTip = document.getElementById('message-tip');
+  const time = (event) => timeAt(drawn.area, event.offsetX);
+  let begun = null;
+  messageChart.addEventListener('pointermove', (event) => {
+    const text = messageUnder(event.offsetX, event.offsetY);
+    messageTip.hidden = !text;
+    placeTip(messageTip, event, text);
+  });
+  messageChart.addEventListener('pointerleave', () => (messageTip.hidden = true));
+  messageChart.addEventListener('pointerdown', (event) => {
+    messageChart.setPointerCapture(event.pointerId);
+    begun = { x: event.offsetX, time: time(event) };
+    goTo(begun.time);
+    scrollLogs(begun.time);
+  });
+  messageChart.addEventListener('pointerup', (event) => {
+    if (begun && Math.abs(event.offsetX - begun.x) >= 4) show(Math.min(begun.time, time(event)), Math.max(begun.time, time(event)));
+    begun = null;
+    redraw();
+  });
+  messageChart.addEventListener('dblclick', (event) => {
+    zoom(0.25, time(event));
+    redraw();
+  });
 }
 
 /** On the overview a drag chooses the part that is shown, and a click moves it. */
@@ -309,6 +345,10 @@ function start() {
   for (const key of meta.keys.slice(0, 200)) keys.append(new Option(key, key));
   form.elements.proof.parentElement.hidden = !meta.violations.length;
   document.querySelector('.of-proofs').hidden = !meta.violations.length;
+  if (meta.events) {
+    document.querySelectorAll('.of-runs').forEach((element) => (element.tagName === 'OPTION' ? element.remove() : (element.hidden = true)));
+    document.querySelector('[data-act="whole"]').textContent = 'whole history';
+  }
   document.getElementById('explore').hidden = false;
   document.getElementById('still').hidden = true;
   document.querySelectorAll('.scripted').forEach((element) => (element.hidden = false));
@@ -318,6 +358,7 @@ function start() {
   addSaving();
   readFilters();
   drawAll();
+  if (meta.focus_us !== null) scrollLogs(meta.focus_us);
   const restyle = () => {
     readColours();
     drawAll();

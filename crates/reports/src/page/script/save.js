@@ -55,7 +55,7 @@ function plain(text) {
 /** Buttons after each picture of the page. */
 function addSaving() {
   const pictures = [...document.querySelectorAll('svg.diagram:not(.narrow)')].filter((svg) => !svg.closest('#still'));
-  for (const canvas of ['timeline', 'latency', 'rate']) pictures.push(document.getElementById(canvas));
+  pictures.push(...document.querySelectorAll('#timeline, #messages, #latency, #rate'));
   pictures.forEach((picture, at) => {
     const about = picture.closest('details.violation')?.querySelector('summary')?.textContent ?? picture.id;
     const name = plain(`${meta.name}-${about || 'picture'}-${at + 1}`);

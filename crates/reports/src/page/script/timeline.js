@@ -35,7 +35,7 @@ function drawTimeline() {
   drawn = { bars: [], counts: null, area };
   if (to - from <= mostBars(area)) drawBars(area, from, to);
   else drawCounts(area, from, to);
-  drawTimes(area, area.bottom);
+  drawTimes(area, area.bottom, meta.events ? EVENT : 0);
   drawMoment(area, head, area.bottom);
   if (!shown.length) {
     area.context.fillStyle = colours.faint;
@@ -229,7 +229,7 @@ function drawOverview() {
   context.strokeRect(left + 0.5, 0.5, right - left - 1, height - 1);
   context.fillStyle = colours.faint;
   context.textAlign = 'left';
-  context.fillText('whole run', 2, height / 2);
+  context.fillText(meta.events ? 'all' : 'whole run', 2, height / 2);
 }
 
 /** What is under the pointer: an operation, or how many there are, as text; null: nothing. */

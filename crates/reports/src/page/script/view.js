@@ -2,13 +2,13 @@
 
 const ops = decode();
 /** The run from end to end, µs; a little more, so that nothing sits on the edge. */
-const whole = { from: 0, to: Math.max(1000, meta.end_us * 1.01) };
+const whole = { from: 0, to: Math.max(1000, Math.max(meta.end_us + (meta.events ? EVENT : 0), meta.messages?.end_us ?? 0) * 1.01) };
 /** The part that is shown, how operations are put into rows, and which operation is chosen (-1: none). */
 const view = { ...whole, rows: 'node', top: 0, chosen: -1 };
 /** What is shown only; null: all. `node`, `f` and `key` are places in their tables, `process` is a number. */
 const filter = { node: null, f: null, outcome: null, key: null, process: null, proof: false };
 /** The narrowest part that can be looked at, µs. */
-const NARROWEST = 20;
+const NARROWEST = meta.events ? 4 * EVENT : 20;
 /** Most rows that are drawn at once. */
 const MOST_ROWS = 24;
 /** Operations in a block of `blockEnd`. */
@@ -206,6 +206,7 @@ function value(code) {
 
 /** A moment: 3.201 s, with as many digits as `width` µs (the part that is shown) asks for. */
 function moment(us, width = 1e6) {
+  if (meta.events) return 'event ' + count(Math.floor(us / EVENT));
   const digits = Math.min(6, Math.max(1, Math.ceil(Math.log10(1e7 / width)) + 1));
   return (us / 1e6).toFixed(digits) + ' s';
 }
@@ -244,13 +245,14 @@ function faultInWords(fault) {
 function details(op) {
   const node = ops.node[op] ? meta.nodes[ops.node[op] - 1] : '?';
   const told = [];
-  const asked = ops.process[op] ? 'p' + (ops.process[op] - 1) + ' at ' + node : 'by ' + node + ' on its own';
+  const asked = ops.process[op] ? 'p' + (ops.process[op] - 1) + (meta.events ? '' : ' at ' + node) : 'by ' + node + ' on its own';
   told.push(['operation', '#' + ops.index[op] + '  ' + what(op)]);
   told.push(['process', asked]);
   const outcome = { ok: 'ok', fail: 'fail: it certainly did not happen', info: 'info: outcome unknown' };
   const error = ops.error[op] ? ' (' + meta.errors[ops.error[op] - 1] + ')' : '';
   told.push(['outcome', outcome[OUTCOMES[ops.outcome[op]]] + error]);
-  const end = ops.end[op] === Infinity ? 'never answered' : 'answered after ' + span(ops.end[op] - ops.begun[op]);
+  let end = ops.end[op] === Infinity ? 'never answered' : 'answered after ' + span(ops.end[op] - ops.begun[op]);
+  if (meta.events) end = ops.end[op] === Infinity ? 'open to the end' : 'completed by ' + moment(ops.end[op]);
   told.push(['when', moment(ops.begun[op], 1000) + ', ' + end]);
   if (ops.origin[op]) {
     const origin = meta.origins[ops.origin[op] - 1];

@@ -16,6 +16,7 @@ mod excuses;
 mod facts;
 mod findings;
 mod judge;
+pub mod kinds;
 pub mod operations;
 pub mod power;
 mod run;

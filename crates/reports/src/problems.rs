@@ -215,6 +215,8 @@ mod tests {
     /// A violation of `kind` under `key` by `node`, proved by `ops`.
     fn found(kind: &str, key: &str, node: &str, ops: &[u64], cause: &str) -> ViolationRow {
         ViolationRow {
+            headline: String::new(),
+            hint: None,
             kind: kind.to_owned(),
             key: (!key.is_empty()).then(|| key.to_owned()),
             nodes: vec![node.to_owned()],

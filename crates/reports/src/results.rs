@@ -218,6 +218,13 @@ impl CheckRow {
 pub struct ViolationRow {
     /// The kind, a stable name: `diverged`, `lost-update` …
     pub kind: String,
+    /// What went wrong in all violations of this kind in its check, with their count, as a sentence without a full stop. Empty in
+    /// the results of earlier versions.
+    #[serde(default)]
+    pub headline: String,
+    /// The workload's advice for this kind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
     /// The affected key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,

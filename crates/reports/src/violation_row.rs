@@ -15,6 +15,8 @@ pub fn row(run: &Run, violation: &Violation) -> ViolationRow {
     let named = |name: &String| history.faults.iter().position(|fault| fault.describe() == *name);
     let mut row = ViolationRow {
         kind: violation.kind.to_owned(),
+        headline: checks::kinds::of(violation.kind).map(|kind| kind.headline(&[], None)).unwrap_or_default(),
+        hint: None,
         key: violation.key.clone(),
         nodes: violation.nodes.clone(),
         story: violation.story.clone(),

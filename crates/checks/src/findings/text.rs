@@ -27,6 +27,14 @@ pub fn counted_as(count: impl TryInto<u64>, one: &str, several: &str) -> String 
     format!("{count} {}", if count == 1 { one } else { several })
 }
 
+/// `1,127`
+pub fn grouped(count: u64) -> String {
+    match count {
+        0..1000 => count.to_string(),
+        _ => format!("{},{:03}", grouped(count / 1000), count % 1000),
+    }
+}
+
 /// `A`, `A and B`, `A, B and C`
 pub fn list<S: AsRef<str>>(names: &[S]) -> String {
     match names {

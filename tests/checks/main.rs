@@ -22,6 +22,7 @@ mod foreign_forms;
 mod foreign_limits;
 mod foreign_maelstrom;
 mod foreign_meanings;
+mod foreign_pages;
 mod foreign_shapes;
 mod foreign_spellings;
 mod importing;

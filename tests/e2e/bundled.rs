@@ -128,9 +128,9 @@ fn check_reports(lab: &Lab) {
     // Histories of other tools have neither nodes nor faults.
     let other = alone.join("other.edn");
     std::fs::write(&other, "{:process 0, :type :invoke, :f :read, :value nil}").unwrap();
-    let (code, out, err) = report(&[&other.to_string_lossy(), "--html"]);
+    let (code, out, err) = report(&[&other.to_string_lossy(), "--junit"]);
     assert_eq!((code, &*out), (Some(2), ""));
-    assert!(err.contains("format jepsen-edn") && err.contains("harness check"), "{err}");
+    assert!(err.contains("by its operations alone") && err.contains("harness check"), "{err}");
     let (code, _, err) = report(&[&folder.join("workload.toml").to_string_lossy()]);
     assert_eq!(code, Some(2));
     assert!(err.contains("is a workload, without results"), "{err}");

@@ -54,6 +54,12 @@ fn through_a_link_it_is_maelstrom_and_leaves_the_files_that_scripts_read() {
     assert!(
         read("history.edn").contains(":type :ok, :f :write") && read("node-logs/n1.log").contains("starting")
     );
+    let reported = |form| maelstrom(&lab, harness(), &["report", "store/latest", form]).stdout;
+    let (page, diagram) = (read("report.html"), read("messages.svg"));
+    assert!(page.contains(flags) && page.contains("Servers sent each other") && page == reported("--html"));
+    assert!(
+        diagram.contains("→ n1: write") && diagram.contains("services") && diagram == reported("--messages")
+    );
     expect(&maelstrom(&lab, harness(), &["check", "store/latest/history.edn"]), 0, "replies");
     maelstrom(&lab, harness(), &["validate", "store/latest/workload.toml"]).expect_code(0);
     lab.nothing_left();

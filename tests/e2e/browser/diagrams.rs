@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::browser::cdp::Browser;
 
 /// Lists layout defects of the visible diagrams.
-const FLAWS: &str = "[...document.querySelectorAll('svg.diagram')].filter((svg) => svg.checkVisibility()).flatMap((svg) => {
+pub const FLAWS: &str = "[...document.querySelectorAll('svg.diagram')].filter((svg) => svg.checkVisibility()).flatMap((svg) => {
     const [whole, figure] = [svg.getBoundingClientRect(), svg.parentElement];
     const flaws = figure.scrollWidth > figure.clientWidth ? [`scrolls: ${svg.ariaLabel}`] : [];
     const texts = [...svg.querySelectorAll('text')].map((text) => [text, text.getBoundingClientRect()]);

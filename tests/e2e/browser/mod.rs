@@ -5,6 +5,7 @@ mod cdp;
 mod diagrams;
 mod lab;
 mod lab_process;
+mod reported;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

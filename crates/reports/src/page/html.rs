@@ -66,6 +66,10 @@ pub(super) fn table_of(headers: &[&str], rows: &[Vec<String>]) -> String {
     out
 }
 
+pub(super) fn figure(Drawing { wide, narrow }: &Drawing, caption: &str) -> String {
+    format!("<figure tabindex=\"0\">{wide}{narrow}<figcaption>{caption}</figcaption></figure>\n")
+}
+
 /// Escapes text as the content of an element or a quoted attribute.
 pub fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());

@@ -9,6 +9,7 @@ mod columns;
 mod curves;
 mod cycle;
 mod diagram;
+mod finding;
 mod goals;
 mod html;
 mod imported;
@@ -27,12 +28,12 @@ use std::hash::{Hash as _, Hasher as _};
 use super::evidence::{describe_check, describe_fault, scalar};
 use super::isolation;
 use super::problems::{self, Problem};
-use super::results::{CheckRow, LoadRow, Results, ViolationRow};
+use super::results::{CheckRow, LoadRow, Results};
 use super::shrunk::{self, Shrinking};
 use super::style::one_line;
-use super::{table, violations};
+use super::table;
 use checks::{Measures, Verdict};
-use html::{AT_ONCE, Drawing, drawn_of, rows, table_of};
+use html::{drawn_of, figure, rows, table_of};
 
 pub(crate) use diagram::in_text;
 pub use html::{escape, shown};
@@ -47,8 +48,6 @@ pub use sequence::messages_picture;
 pub const STYLE: &str = include_str!("page.css");
 /// The part of the script that draws time axes and faults on a canvas.
 pub const DRAWING: &str = include_str!("script/draw.js");
-/// Explains the arrows in diagrams.
-const ARROWS: &str = " Arrows: messages between the nodes; a broken one was lost, and ends before the node that it was for. Point at one to see what was sent and answered.";
 /// Maximum length of a cell, in characters.
 const CELL_WIDTH: usize = 2000;
 
@@ -70,7 +69,7 @@ pub fn render(results: &Results, files: &RunFiles<'_>) -> String {
     let mut drawn = 0;
     let problems = problems::group(&results.checks);
     for (at, problem) in problems.iter().enumerate() {
-        out.push_str(&of_problem(results, (at + 1, problem), files, drawn));
+        out.push_str(&finding::section(results, (at + 1, problem), files, drawn));
         drawn += drawn_of(problem).len();
         // The first violation explains the verdict better than the table.
         if at == 0 {
@@ -219,100 +218,6 @@ fn checks(results: &Results, listed: &[&CheckRow]) -> String {
     format!("<section><h2>Checks</h2>\n{}</section>\n", table_of(&headers, &rows))
 }
 
-/// Describes a problem once for all checks that found it; `before` is the number of findings drawn so far.
-fn of_problem(
-    results: &Results,
-    (place, problem): (usize, &Problem),
-    files: &RunFiles<'_>,
-    before: usize,
-) -> String {
-    let mut out = format!(
-        "<section id=\"problem-{place}\"><h2>{}{}</h2>\n<p>Seen by {}.</p>\n",
-        shown(&problem.title()),
-        violations::note(problem.mode),
-        shown(&problem.seen_by())
-    );
-    let drawn = drawn_of(problem);
-    for (at, (_, violation)) in drawn.iter().enumerate() {
-        if at == AT_ONCE {
-            let more = drawn.len() - AT_ONCE;
-            let _ = writeln!(
-                out,
-                "<details class=\"more\"><summary class=\"plain\">{more} more with their proofs</summary>"
-            );
-        }
-        out.push_str(&of_violation(results, violation, files, before + at, at == 0));
-    }
-    if drawn.len() > AT_ONCE {
-        out.push_str("</details>\n");
-    }
-    let hidden = problem.found.len() - drawn.len();
-    if hidden > 0 {
-        let all = if files.is_imported() {
-            "the output of <code>harness check --json</code>"
-        } else {
-            "results.json"
-        };
-        let _ = writeln!(out, "<p>{hidden} more are not shown here, but in {all}.</p>");
-    }
-    out.push_str("</section>\n");
-    out
-}
-
-fn of_violation(
-    results: &Results,
-    violation: &ViolationRow,
-    files: &RunFiles<'_>,
-    number: usize,
-    open: bool,
-) -> String {
-    let mut out = format!(
-        "<details class=\"violation\" data-violation=\"{number}\"{}><summary>{}</summary>\n",
-        if open { " open" } else { "" },
-        shown(&violations::title(violation))
-    );
-    for (name, text) in
-        [("Cause", &*violation.cause), ("Log", violation.logged.as_deref().unwrap_or_default())]
-    {
-        if !text.is_empty() {
-            let _ = writeln!(out, "<p class=\"cause\"><b>{name}:</b> {}</p>", shown(text));
-        }
-    }
-    let _ = writeln!(out, "<p class=\"story\">{}</p>", shown(&violations::sentence(&violation.story)));
-    // A cycle is the proof itself, so it comes before the picture of when its transactions ran.
-    if !violation.cycle.is_empty() {
-        out.push_str(&cycle::draw(&violation.cycle));
-    }
-    if let Some(drawing) = diagram::draw(results, violation, files) {
-        let arrows = if drawing.wide.contains("class=\"message") { ARROWS } else { "" };
-        let faults = if drawing.wide.contains("class=\"during") { " Shaded: faults in force." } else { "" };
-        let caption = "What happened, in order; distances between moments are not to scale.";
-        out.push_str(&figure(&drawing, &format!("{caption}{faults}{arrows}")));
-    } else if let (Some(text), [], false) = (&violation.diagram, &violation.cycle[..], files.is_imported()) {
-        let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(text));
-    }
-    // Spaces align the picture of an imported proof, so its lines must not wrap.
-    let (class, proof) = match files.is_imported() {
-        true => ("picture", violation.diagram.clone().unwrap_or_default()),
-        false => ("operations", violations::proof(violation)),
-    };
-    if !proof.is_empty() {
-        let _ = writeln!(out, "<pre class=\"{class}\" tabindex=\"0\">{}</pre>", shown(&proof));
-    }
-    let mut facts = String::new();
-    let mut fact = |name: &str, text: &str| {
-        if !text.is_empty() {
-            let _ = writeln!(facts, "<dt>{name}</dt><dd>{}</dd>", shown(text).replace('\n', "<br>"));
-        }
-    };
-    fact("nodes", &violation.nodes.join(", "));
-    fact("under", &violation.faults.join("\n"));
-    let held = if violation.now.is_empty() { String::new() } else { violations::now(&violation.now) };
-    fact("in the end", &held);
-    let _ = writeln!(out, "<dl>{facts}</dl></details>");
-    out
-}
-
 fn faults(results: &Results) -> String {
     if results.faults.is_empty() {
         return String::new();
@@ -357,10 +262,6 @@ fn figures(results: &Results) -> String {
     let rows: Vec<Vec<String>> = phases.iter().map(row).collect();
     let headers = ["phase", "ok", "fail", "info", "p50 ms", "p90 ms", "p99 ms", "max ms"];
     format!("<section><h2>Operations and latency</h2>\n{}</section>\n", table_of(&headers, &rows))
-}
-
-fn figure(Drawing { wide, narrow }: &Drawing, caption: &str) -> String {
-    format!("<figure tabindex=\"0\">{wide}{narrow}<figcaption>{caption}</figcaption></figure>\n")
 }
 
 /// Staleness of reads, and convergence of the nodes.

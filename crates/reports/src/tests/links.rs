@@ -46,7 +46,8 @@ fn drawn(to_b: Vec<SentWrite>) -> (Vec<String>, Vec<String>) {
         class(node).starts_with("message") && title.is_some_and(|title| title.starts_with("A to B"))
     };
     let messages = document.descendants().filter(is_to_b).map(|node| class(&node)).collect();
-    let is_text = |node: &roxmltree::Node<'_, '_>| ["carried", "held", "missing"].contains(&&*class(node));
+    let is_text =
+        |node: &roxmltree::Node<'_, '_>| ["carried", "held", "missing", "cross"].contains(&&*class(node));
     let texts = document.descendants().filter(is_text).filter_map(|node| node.text().map(str::to_owned));
     (messages, texts.collect())
 }
@@ -65,7 +66,8 @@ fn a_diagram_shows_refused_and_lost_messages() {
     assert_eq!(messages, ["message refused"]);
     assert!(texts.contains(&"118 refused".to_owned()) && !texts.concat().contains("never got"), "{texts:?}");
     let lost = || SentWrite { lost: true, ..sent("B", 118, 4_130) };
-    assert_eq!(drawn(vec![lost()]).0, ["message lost"]);
+    let (messages, texts) = drawn(vec![lost()]);
+    assert!(messages == ["message lost"] && texts.contains(&"✕ for B".to_owned()), "{texts:?}");
     assert_eq!(drawn(vec![lost(), refused()]).0, ["message refused"]);
 }
 

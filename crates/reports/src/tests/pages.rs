@@ -1,5 +1,7 @@
 //! Tests that parse `report.html`.
 
+use std::time::Duration;
+
 use super::*;
 use crate::page::{self, RunFiles};
 
@@ -229,6 +231,85 @@ fn the_cause_of_a_violation_comes_before_its_story_in_every_form() {
     for text in forms {
         assert!(text.find("The-cause.").unwrap() < text.find("The-story.").unwrap(), "{text}");
     }
+}
+
+#[test]
+fn a_finding_reads_from_its_headline_to_its_hint() {
+    let mut results = diverged_runs();
+    for violation in results.checks.iter_mut().flat_map(|check| &mut check.violations) {
+        (violation.headline, violation.cause) = ("The-headline".to_owned(), "The-cause.".to_owned());
+        violation.hint = Some("See `<here>`.".to_owned());
+    }
+    let html = page::render(&results, &RunFiles::default());
+    let parts = [
+        "<h2>The-headline",
+        "<b>Rule:",
+        "The-cause.",
+        "<pre class=\"operations",
+        "See <code>&lt;here&gt;</code>.",
+    ];
+    assert!(parts.map(|part| html.find(part).expect(part)).is_sorted());
+}
+
+#[test]
+fn long_labels_of_a_diagram_are_whole() {
+    let mut results = diverged_runs();
+    let (long, node) = ("0123456789".repeat(8), "a-node-with-a-long-name");
+    let violation = &mut results.checks[0].violations[0];
+    violation.now[0].value = long.clone().into();
+    (violation.proof[0].value, violation.proof[0].node) = (long.clone().into(), Some(node.into()));
+    let (_, svg) = &page::pictures(&results, &RunFiles::default())[0];
+    let document = parsed(svg);
+    let texts = document.descendants().filter(|node| node.tag_name().name() == "text");
+    let text: String = texts.filter_map(|node| node.text()).collect();
+    assert!(text.matches(&long).count() == 2 && text.contains(node) && !text.contains('…'), "{text}");
+}
+
+/// The lines of text in the diagram of messages of [`history`].
+fn messages_between(from_ms: u64, to_ms: u64, file: Option<String>) -> Vec<String> {
+    let history = history();
+    let messages = file.map(|file| page::Messages::read(file.as_bytes(), &["A", "B", "C"]).unwrap());
+    let files =
+        RunFiles { history: Some(&history), messages: messages.unwrap_or_default(), ..RunFiles::default() };
+    let window = Duration::from_millis(from_ms)..Duration::from_millis(to_ms);
+    let svg = page::messages_picture(&diverged_runs(), &files, window);
+    let document = parsed(&svg);
+    let texts = document.descendants().filter(|node| node.tag_name().name() == "text");
+    texts.filter_map(|node| node.text()).map(str::to_owned).collect()
+}
+
+#[test]
+fn the_diagram_of_messages_has_what_was_sent_in_its_window() {
+    let file = "A,C,tcp,9,4120.7,4300\nA,B,tcp,7,4120.5,\nA,C,tcp,5,3999,4001\nA,C,tcp,5,4500,4501\n";
+    let lines = messages_between(4_000, 4_500, Some(file.to_owned()));
+    assert!(
+        lines[0].ends_with("4.500 s: 2 messages between nodes (1 lost) and 1 request of a client."),
+        "{lines:?}"
+    );
+    let rows: Vec<&String> =
+        lines.iter().filter(|line| line.contains('→') || line.contains("kill")).collect();
+    assert_eq!(
+        rows,
+        [
+            "kill B is in force",
+            "p1 → A: write k3 118",
+            "A → B (lost): 7 bytes",
+            "A → C (arrived at 4.300 s): 9 bytes",
+            "A → p1: write ok"
+        ]
+    );
+}
+
+#[test]
+fn the_diagram_of_messages_says_what_it_lacks() {
+    let many = (0..3_000).map(|at| format!("A,B,udp,1,{}.5,\n", 10_000 + at / 2)).collect();
+    let lines = messages_between(10_000, 12_000, Some(many));
+    assert_eq!(lines.iter().filter(|line| line.contains('→')).count(), 1_000);
+    let text = lines.join(" ");
+    for said in ["first 1000 of 3000 rows", "--from 10500500us", "messages.csv is not known to be complete"] {
+        assert!(text.contains(said), "{said}");
+    }
+    assert!(messages_between(0, 1, None).join(" ").contains("the run has no messages.csv"));
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 const latencyChart = document.getElementById('latency');
 const rateChart = document.getElementById('rate');
+/** What draws the pictures below the timeline. */
+const charts = meta.events ? [] : [drawLatency, drawRate];
 /** Steps a decade of latency is counted in, for quantiles. */
 const STEPS = 48;
 /** Width of a bucket of time, px. */

@@ -20,11 +20,7 @@ function drawAll() {
   if (overview.clientWidth <= ROW_NAMES + RIGHT) return;
   drawOverview();
   drawTimeline();
-  drawMessages();
-  if (!meta.events) {
-    drawLatency();
-    drawRate();
-  }
+  charts.forEach((draw) => draw());
   const width = view.to - view.from;
   const of = shown.length === ops.n ? count(ops.n) : `${count(shown.length)} of ${count(ops.n)}`;
   const inside = firstFrom(view.to) - firstFrom(view.from);
@@ -226,7 +222,6 @@ function listen() {
     redraw();
   });
   brush();
-  if (messageChart) listenToMessages();
 }
 
 function moved(event) {
@@ -281,34 +276,6 @@ function placeTip(element, event, text) {
   const room = event.target.clientWidth - element.offsetWidth;
   element.style.left = Math.max(0, Math.min(room, event.offsetX + 12)) + 'px';
   element.style.top = event.target.offsetTop + event.offsetY + 16 + 'px';
-}
-
-/** On the picture of messages a drag chooses the part that is shown, and a double click looks closer. */
-function listenToMessages() {
-  const messageTip = document.getElementById('message-tip');
-  const time = (event) => timeAt(drawn.area, event.offsetX);
-  let begun = null;
-  messageChart.addEventListener('pointermove', (event) => {
-    const text = messageUnder(event.offsetX, event.offsetY);
-    messageTip.hidden = !text;
-    placeTip(messageTip, event, text);
-  });
-  messageChart.addEventListener('pointerleave', () => (messageTip.hidden = true));
-  messageChart.addEventListener('pointerdown', (event) => {
-    messageChart.setPointerCapture(event.pointerId);
-    begun = { x: event.offsetX, time: time(event) };
-    goTo(begun.time);
-    scrollLogs(begun.time);
-  });
-  messageChart.addEventListener('pointerup', (event) => {
-    if (begun && Math.abs(event.offsetX - begun.x) >= 4) show(Math.min(begun.time, time(event)), Math.max(begun.time, time(event)));
-    begun = null;
-    redraw();
-  });
-  messageChart.addEventListener('dblclick', (event) => {
-    zoom(0.25, time(event));
-    redraw();
-  });
 }
 
 /** On the overview a drag chooses the part that is shown, and a click moves it. */

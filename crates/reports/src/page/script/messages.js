@@ -1,5 +1,8 @@
 // The messages between nodes in the part of the run that is shown: arrows if they fit, otherwise how many were sent to each node.
 
+/* global meta, eachNumber, numbers, view, show, zoom, moment, span, count, ROW_NAMES, colours, prepare, placeOf, timeAt, fitted,
+   drawFaults, drawTimes, drawMoment, drawn, charts, scrollLogs, redraw, goTo, placeTip */
+
 /** `null` if the run has none. */
 const messageChart = document.getElementById('messages');
 /** Up to so many messages are drawn as arrows: more would only hide each other. */
@@ -27,7 +30,6 @@ const isLost = (message) => Number.isNaN(messages.received[message]);
 const carriedBy = (message) => meta.messages.carried[messages.carried[message] - 1] ?? '';
 
 function drawMessages() {
-  if (!messageChart) return;
   const { nodes } = meta.messages;
   const rowHeight = Math.max(16, Math.min(64, Math.floor(320 / nodes.length)));
   const bottom = nodes.length * rowHeight;
@@ -132,4 +134,37 @@ function messageUnder(x, y) {
   const fate = isLost(message) ? 'lost' : `arrived after ${span(messages.received[message] - messages.sent[message])}`;
   const carried = carriedBy(message) ? `, with ${carriedBy(message)}` : '';
   return `${from} to ${to} at ${moment(messages.sent[message], 1000)}: ${count(messages.bytes[message])} bytes${carried}; ${fate}`;
+}
+
+/** On the picture of messages a drag chooses the part that is shown, and a double click looks closer. */
+function listenToMessages() {
+  const messageTip = document.getElementById('message-tip');
+  const time = (event) => timeAt(drawn.area, event.offsetX);
+  let begun = null;
+  messageChart.addEventListener('pointermove', (event) => {
+    const text = messageUnder(event.offsetX, event.offsetY);
+    messageTip.hidden = !text;
+    placeTip(messageTip, event, text);
+  });
+  messageChart.addEventListener('pointerleave', () => (messageTip.hidden = true));
+  messageChart.addEventListener('pointerdown', (event) => {
+    messageChart.setPointerCapture(event.pointerId);
+    begun = { x: event.offsetX, time: time(event) };
+    goTo(begun.time);
+    scrollLogs(begun.time);
+  });
+  messageChart.addEventListener('pointerup', (event) => {
+    if (begun && Math.abs(event.offsetX - begun.x) >= 4) show(Math.min(begun.time, time(event)), Math.max(begun.time, time(event)));
+    begun = null;
+    redraw();
+  });
+  messageChart.addEventListener('dblclick', (event) => {
+    zoom(0.25, time(event));
+    redraw();
+  });
+}
+
+if (messageChart) {
+  charts.push(drawMessages);
+  listenToMessages();
 }

@@ -1,0 +1,138 @@
+//! A problem on the page, in the order of reading: what went wrong, the rule, the cause, the proof, and what to look at next.
+
+use std::fmt::Write as _;
+
+use super::html::{AT_ONCE, drawn_of, figure, shown};
+use super::run_files::RunFiles;
+use super::{cycle, diagram};
+use crate::problems::Problem;
+use crate::results::{Results, ViolationRow};
+use crate::violations;
+
+/// Explains the arrows in diagrams.
+const ARROWS: &str = " Arrows: messages between the nodes; a broken one was lost, and ends before the node that it was for. Point at one to see what was sent and answered.";
+
+/// Describes a problem once for all checks that found it; `before` is the number of findings drawn so far.
+pub(super) fn section(
+    results: &Results,
+    (place, problem): (usize, &Problem),
+    files: &RunFiles<'_>,
+    before: usize,
+) -> String {
+    let first = problem.first();
+    // Results of earlier versions have no headline.
+    let headline = if first.headline.is_empty() { problem.title() } else { first.headline.clone() };
+    let mut out = format!(
+        "<section id=\"problem-{place}\"><h2>{}{}</h2>\n{}<p class=\"faint\">Seen by {}.</p>\n",
+        shown(&headline),
+        violations::note(problem.mode),
+        rule(first),
+        shown(&problem.seen_by())
+    );
+    let drawn = drawn_of(problem);
+    for (at, (_, violation)) in drawn.iter().enumerate() {
+        if at == AT_ONCE {
+            let more = drawn.len() - AT_ONCE;
+            let _ = writeln!(
+                out,
+                "<details class=\"more\"><summary class=\"plain\">{more} more with their proofs</summary>"
+            );
+        }
+        // What all violations of a kind have in common is said once.
+        let is_new = drawn[..at].iter().all(|(_, earlier)| earlier.kind != violation.kind);
+        let _ = writeln!(
+            out,
+            "<details class=\"violation\" data-violation=\"{}\"{}><summary>{}</summary>\n{}{}{}</details>",
+            before + at,
+            if at == 0 { " open" } else { "" },
+            shown(&violations::title(violation)),
+            if is_new && violation.kind != first.kind { rule(violation) } else { String::new() },
+            cause_and_proof(results, violation, files),
+            if is_new { next(violation) } else { String::new() },
+        );
+    }
+    if drawn.len() > AT_ONCE {
+        out.push_str("</details>\n");
+    }
+    let hidden = problem.found.len() - drawn.len();
+    if hidden > 0 {
+        let all = if files.is_imported() {
+            "the output of <code>harness check --json</code>"
+        } else {
+            "results.json"
+        };
+        let _ = writeln!(out, "<p>{hidden} more are not shown here, but in {all}.</p>");
+    }
+    out.push_str("</section>\n");
+    out
+}
+
+fn cause_and_proof(results: &Results, violation: &ViolationRow, files: &RunFiles<'_>) -> String {
+    let mut out = String::new();
+    for (name, text) in
+        [("Cause", &*violation.cause), ("Log", violation.logged.as_deref().unwrap_or_default())]
+    {
+        if !text.is_empty() {
+            let _ = writeln!(out, "<p class=\"cause\"><b>{name}:</b> {}</p>", shown(text));
+        }
+    }
+    let _ = writeln!(out, "<p class=\"story\">{}</p>", shown(&violations::sentence(&violation.story)));
+    // A cycle is the proof itself, so it comes before the picture of when its transactions ran.
+    if !violation.cycle.is_empty() {
+        out.push_str(&cycle::draw(&violation.cycle));
+    }
+    if let Some(drawing) = diagram::draw(results, violation, files) {
+        let arrows = if drawing.wide.contains("class=\"message") { ARROWS } else { "" };
+        let faults = if drawing.wide.contains("class=\"during") { " Shaded: faults in force." } else { "" };
+        let caption = "What happened, in order; distances between moments are not to scale.";
+        out.push_str(&figure(&drawing, &format!("{caption}{faults}{arrows}")));
+    } else if let (Some(text), [], false) = (&violation.diagram, &violation.cycle[..], files.is_imported()) {
+        let _ = writeln!(out, "<pre tabindex=\"0\">{}</pre>", shown(text));
+    }
+    // Spaces align the picture of an imported proof, so its lines must not wrap.
+    let (class, proof) = match files.is_imported() {
+        true => ("picture", violation.diagram.clone().unwrap_or_default()),
+        false => ("operations", violations::proof(violation)),
+    };
+    if !proof.is_empty() {
+        let _ = writeln!(out, "<pre class=\"{class}\" tabindex=\"0\">{}</pre>", shown(&proof));
+    }
+    let mut facts = String::new();
+    let mut fact = |name: &str, text: &str| {
+        if !text.is_empty() {
+            let _ = writeln!(facts, "<dt>{name}</dt><dd>{}</dd>", shown(text).replace('\n', "<br>"));
+        }
+    };
+    fact("nodes", &violation.nodes.join(", "));
+    fact("under", &violation.faults.join("\n"));
+    let held = if violation.now.is_empty() { String::new() } else { violations::now(&violation.now) };
+    fact("in the end", &held);
+    let _ = writeln!(out, "<dl>{facts}</dl>");
+    out
+}
+
+/// The rule that violations of this kind break.
+fn rule(violation: &ViolationRow) -> String {
+    let rule = checks::kinds::of(&violation.kind).map(|kind| with_code(kind.rule));
+    rule.map(|rule| format!("<p class=\"rule\"><b>Rule:</b> {rule}</p>\n")).unwrap_or_default()
+}
+
+/// The workload's hint, and where to read more.
+fn next(violation: &ViolationRow) -> String {
+    let explain = checks::kinds::of(&violation.kind)
+        .map(|kind| format!("`harness explain {}` has an example and the usual causes.", kind.name));
+    let advice: Vec<String> = violation.hint.iter().chain(&explain).map(|text| with_code(text)).collect();
+    if advice.is_empty() {
+        String::new()
+    } else {
+        format!("<p class=\"next\"><b>Next:</b> {}</p>\n", advice.join(" "))
+    }
+}
+
+/// A text in which code stands between backticks.
+fn with_code(text: &str) -> String {
+    let part = |(at, part): (usize, &str)| {
+        if at % 2 == 1 { format!("<code>{}</code>", shown(part)) } else { shown(part) }
+    };
+    text.split('`').enumerate().map(part).collect()
+}

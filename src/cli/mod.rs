@@ -3,6 +3,7 @@
 mod check;
 mod client;
 mod convert;
+mod explain;
 mod grade;
 mod hunt;
 mod init;
@@ -56,6 +57,7 @@ enum Command {
     Maelstrom(maelstrom::MaelstromArgs),
     Glomers(maelstrom::glomers::GlomersArgs),
     Report(report::ReportArgs),
+    Explain(explain::ExplainArgs),
     Shrink(shrink::ShrinkArgs),
     Hunt(hunt::HuntArgs),
     Trace(trace::TraceArgs),
@@ -117,6 +119,7 @@ fn perform(command: Command) -> ExitCode {
         Command::Maelstrom(args) => maelstrom::main(&args),
         Command::Glomers(args) => maelstrom::glomers::main(&args),
         Command::Report(args) => report::main(&args),
+        Command::Explain(args) => explain::main(&args),
         Command::Shrink(args) => shrink::main(&args),
         Command::Hunt(args) => hunt::main(&args),
         Command::Trace(args) => trace::main(&args),

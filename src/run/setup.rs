@@ -313,6 +313,10 @@ fn record_contract(workload: &Workload, protocol: &Protocol, recorder: &Recorder
     declared.load = Some(workload.load.kind.name.to_owned());
     declared.goals =
         workload.client.maelstrom.as_ref().map(|spec| spec.goals).filter(|it| *it != Default::default());
+    declared.maelstrom = workload.client.maelstrom.as_ref().map(|spec| spec.dialect.name().to_owned());
+    declared.from_flags = workload.is_from_flags;
+    declared.client_program = workload.client.program.is_some();
+    declared.hints.clone_from(&workload.hints);
     recorder.begin(&run, &declared);
 }
 

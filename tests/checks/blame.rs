@@ -27,7 +27,7 @@ fn diverged_names_the_outdated_node_and_the_cause() {
         "0.409 s after everything was healed, A and C hold 118 (ts 41 of A), but B holds 97 (ts 12 of A) under k3. \
          The newest: process 0 wrote k3 = 118 at A (ts 41 of A), acknowledged at 0.410 s."
     );
-    assert_eq!(&*violation.cause, "B was down when A took the write, and B never showed it since.");
+    assert_eq!(&*violation.cause, "B was down when A took k3=118, and has not shown that write since.");
     assert_eq!(violation.faults, ["kill B 0.3–0.7 s"]);
     assert_eq!(violation.ops.len(), 2);
 }
@@ -58,7 +58,7 @@ fn replicas_that_diverged_after_a_partition_or_went_back() {
         .read(1, "B", ("k", Some(2)), "5A", [200, 210])
         .ends(&[("k", 2, "5A")], &[("k", 1, "1A")], &[("k", 2, "5A")]);
     let violation = only(build.judge("convergence").violations);
-    assert_eq!(&*violation.cause, "B had it at 0.210 s and lost it again, without a restart.");
+    assert_eq!(&*violation.cause, "B had k=2 at 0.210 s and lost it again, without a restart.");
     assert_eq!(build.kinds("lww"), ["lost-update"]);
 }
 
@@ -95,7 +95,7 @@ fn a_replica_that_does_not_answer_or_is_down() {
         .event(1501, "phase", None, "\"done\"");
     let violation = only(dead.judge("convergence").violations);
     assert_eq!((violation.kind, &violation.nodes[..]), ("no-answer", &["C".to_owned()][..]));
-    assert_eq!(&*violation.cause, "Its process ended by itself (code 1) at 0.900 s.");
+    assert_eq!(&*violation.cause, "C's process ended by itself (code 1) at 0.900 s.");
     let exit = r#"{"pid":1,"code":1,"expected":false}"#;
     let both = ["B", "C"]
         .into_iter()
@@ -168,7 +168,7 @@ fn a_failed_write_that_is_visible() {
         .raw(100, &format!(r#"{head},"node":"C","type":"invoke""#))
         .raw(110, &format!(r#"{head},"node":"B","type":"fail""#));
     let result = build.read(1, "A", ("k", Some(5)), "", [200, 210]).agree(&[("k", 5, "")]).judge("lww");
-    let told = "It was sent to C and then B, was refused, and was done all the same.";
+    let told = "The write of 5 was sent to C and then B, was refused, and was done all the same.";
     assert_eq!(&*result.violations[0].cause, told);
 }
 
@@ -296,7 +296,7 @@ fn the_clock_condition_across_keys() {
         .agree(&[("k1", 1, "7A"), ("k2", 2, "7A")]);
     let violation = only(racy.judge("lww").violations);
     assert_eq!(violation.kind, "two-values-one-version");
-    assert!(violation.cause.contains("took both at the same time"), "{}", violation.cause);
+    assert!(violation.cause.contains("took k1=1 and k2=2 at the same time"), "{}", violation.cause);
 }
 
 #[test]
@@ -400,7 +400,7 @@ fn the_node_that_took_a_write_is_asked_first_why_it_is_gone() {
         let lost =
             build.judge("lww").violations.into_iter().find(|found| found.kind == "lost-update").unwrap();
         assert_eq!(lost.nodes, ["B"]);
-        assert_eq!(&*lost.cause, "B had it at 0.230 s and lost it again, without a restart.");
+        assert_eq!(&*lost.cause, "B had k=2 at 0.230 s and lost it again, without a restart.");
     }
 }
 

@@ -594,5 +594,5 @@ fn a_refused_read_is_no_missing_key() {
     let silent = ends(read(), [["k", ""], ["k", ""], ["", "k"]]).judge("convergence").violations;
     assert_eq!(silent.len(), 1, "{silent:#?}");
     assert_eq!((silent[0].kind, silent[0].nodes.join(" ")), ("no-answer", "C".to_owned()));
-    assert_eq!(&*silent[0].cause, "The last time it was asked: reading k: status 400: no.");
+    assert_eq!(&*silent[0].cause, "The last request to C ended with: reading k: status 400: no.");
 }

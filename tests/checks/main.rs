@@ -28,6 +28,7 @@ mod importing;
 mod innocent;
 mod inputs_and_outputs;
 mod isolation;
+mod kinds;
 mod ladder;
 mod leaders;
 mod less;

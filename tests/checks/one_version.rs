@@ -48,7 +48,7 @@ const ALIKE: [&str; 2] =
 fn the_store_itself_has_both_under_one_version() {
     let build = twins(earlier(count), "13", MEANWHILE);
     let told = format!(
-        "A took both at the same time, and read the same last version for both. It sent `{}` and `{}`.",
+        "A took two writes of one key at the same time, and read the same last version for both. It sent `{}` and `{}`.",
         ALIKE[0], ALIKE[1]
     );
     assert_eq!(causes(&build, ALIKE), [told]);

@@ -14,7 +14,7 @@ fn op(mut build: Build, head: String, [asked, answer]: [String; 2], outcome: &st
 }
 
 /// Its answer is a count, as Redis gives one.
-fn add(build: Build, element: u64, outcome: &str, at: u64) -> Build {
+pub fn add(build: Build, element: u64, outcome: &str, at: u64) -> Build {
     let head = format!(r#""process":{element},"f":"add","key":"k1","node":"A""#);
     op(build, head, [element.to_string(), "1".into()], outcome, at)
 }
@@ -27,18 +27,18 @@ fn read(build: Build, node: &str, shown: Option<&[u64]>, at: u64) -> Build {
 }
 
 /// The elements 7 and 8 were acknowledged, and the settle phase has begun.
-fn settling(durability: &str) -> Build {
+pub fn settling(durability: &str) -> Build {
     let ready =
         NODES.iter().fold(history(durability), |build, node| build.event(1, "ready", Some(node), "{}"));
     add(add(ready, 7, "ok", 10), 8, "ok", 20).event(1001, "phase", None, "\"settle\"")
 }
 
 /// One read at each node from `at` on.
-fn round(build: Build, shown: [Option<&[u64]>; 3], at: u64) -> Build {
+pub fn round(build: Build, shown: [Option<&[u64]>; 3], at: u64) -> Build {
     (0..3).fold(build, |build, place| read(build, NODES[place], shown[place], at + 10 * place as u64))
 }
 
-fn done(build: Build) -> Build {
+pub fn done(build: Build) -> Build {
     build.event(1501, "phase", None, "\"done\"")
 }
 

@@ -52,12 +52,12 @@ fn an_answer_to_an_earlier_request_confirms_nothing() {
     assert_eq!(found.iter().map(|found| found.kind).collect::<Vec<_>>(), ["unreplicated"]);
     assert_eq!(
         &*found[0].cause,
-        "A sent it to B at 0.104 s, and did not wait for the answer: it acknowledged at 0.110 s, and B answered at 0.115 s."
+        "A sent m to B at 0.104 s, and did not wait for the answer: it acknowledged at 0.110 s, and B answered at 0.115 s."
     );
     let late = recorded(published().agree(&["m"]), &[("A", "B", 120)], vec![sent("A", "B", "m", 120)]);
     assert_eq!(
         &*violations(&late)[0].cause,
-        "A acknowledged it at 0.110 s, and sent it to another node only at 0.120 s."
+        "A acknowledged m at 0.110 s, and sent it to another node only at 0.120 s."
     );
 }
 

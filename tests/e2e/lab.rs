@@ -192,7 +192,7 @@ fn causes_name_what_the_links_carried_so_far() {
     session.post("/cluster/node/C/restart", json!({}));
     let found = session.post("/check", json!({"settle": true}));
     let cause = found["violations"][0]["cause"].as_str().unwrap();
-    assert!(cause.contains("No message with it ever came to C"), "{cause}");
+    assert!(cause.contains("No message with ") && cause.contains(" ever came to C"), "{cause}");
     session.end(&lab);
 }
 

@@ -4,6 +4,7 @@
 //! Sources are read as text. A small lexer separates code, comments and strings to avoid false matches.
 
 mod circles;
+mod kinds;
 mod operations;
 mod paths;
 

@@ -4,6 +4,7 @@ mod built_in;
 mod editors;
 mod errors;
 mod fuzz;
+mod hints;
 mod key_table;
 mod loads;
 mod matrix;

@@ -2,7 +2,7 @@
 
 use crate::operations::result;
 use crate::plain::{PlainCheck, Registration};
-use crate::{CheckMode, CheckResult, Run};
+use crate::{CheckMode, CheckResult, Run, kinds};
 use histories::history::History;
 use loads::{LOADS, Replica};
 
@@ -161,10 +161,15 @@ impl Check {
     }
 
     pub fn judge(&self, run: &Run) -> CheckResult {
-        match self.plain {
+        let result = match self.plain {
             Some(plain) => result::of_run(plain, run),
             None => (self.check)(run),
+        };
+        for kind in result.violations.iter().map(|violation| violation.kind) {
+            let is_listed = || kinds::of(kind).is_some_and(|known| known.is_reported_by(self.name));
+            debug_assert!(is_listed(), "docs/violations.md has no headline of `{}` for `{kind}`", self.name);
         }
+        result
     }
 
     /// Judges a history that nobody else does.

@@ -103,6 +103,8 @@ fn without(mut result: CheckResult, excuse: impl Fn(&Violation) -> Option<String
     let Some(reason) = result.violations.iter().find_map(&excuse) else { return result };
     result.violations.retain(|violation| excuse(violation).is_none());
     result.violations_total = result.violations.len() as u64;
+    // Those that are not listed may have an excuse too.
+    result.affected.clear();
     if result.violations.is_empty() {
         (result.verdict, result.reason) = (Verdict::Unknown, Some(reason));
     }

@@ -13,6 +13,9 @@ use histories::history::calls::Calls;
 use histories::history::{History, Outcome};
 use loads::OpSpec;
 
+/// The kinds of violation that only a final answer proves.
+const OF_THE_END: [&str; 2] = ["lost", "no-such-sum"];
+
 /// A check's name, its mode, and its result.
 pub type Checked = (String, CheckMode, CheckResult);
 
@@ -68,7 +71,7 @@ fn saw_the_end(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult
     }
     let finals: Vec<u64> = histories::sorted(final_answers::of(history, load).map(|op| op.index));
     // A timeless check does not wait for anything to arrive.
-    let mut doubt = if check.timeless { None } else { final_answers::gap(history, load) };
+    let mut doubt = if check.timeless { None } else { final_answers::gap(history, load, run.setup) };
     let mut is_proved = |violation: &Violation| {
         let ops = || violation.ops.iter().filter_map(|index| history.op(*index));
         let Some(read) = ops().find(|op| finals.binary_search(&op.index).is_ok()) else { return false };
@@ -86,16 +89,17 @@ fn saw_the_end(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult
         is_proved
     };
     let found = result.violations.len();
-    result
-        .violations
-        .retain(|violation| !["lost", "no-such-sum"].contains(&violation.kind) || is_proved(violation));
+    result.violations.retain(|violation| !OF_THE_END.contains(&violation.kind) || is_proved(violation));
     match result.violations.len() {
         0 if found > 0 || doubt.is_some() => {
             let reason = doubt
                 .unwrap_or_else(|| "something is missing from an answer that was not a final one".to_owned());
             CheckResult { verdict: Verdict::Unknown, reason: Some(reason), violations_total: 0, ..result }
         }
-        left if left < found => CheckResult { violations_total: left as u64, ..result },
+        left if left < found => {
+            result.affected.retain(|kind, _| !OF_THE_END.contains(kind));
+            CheckResult { violations_total: left as u64, ..result }
+        }
         _ => result,
     }
 }

@@ -22,8 +22,11 @@ pub mod power;
 mod run;
 mod seen;
 mod service;
+mod setup;
 pub mod start;
 mod unchecked;
+
+use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json};
 
@@ -44,6 +47,7 @@ pub use histories::check::{
 pub use judge::{Checked, judge};
 pub use run::Run;
 pub use service::unserved;
+pub use setup::Setup;
 pub use unchecked::weaker_level;
 
 /// How a check's verdict affects the run.
@@ -134,6 +138,8 @@ pub struct CheckResult {
     pub violations: Vec<Violation>,
     /// Number of affected keys or messages; a violation about neither counts as one.
     pub violations_total: u64,
+    /// For each kind that the check counts, the number in its [headline](kinds::Headline), listed or not.
+    pub affected: BTreeMap<&'static str, u64>,
     /// Number of losses that the declared durability excuses.
     pub excused: u64,
     /// Statistics shown with any verdict: quantiles, rates.
@@ -149,9 +155,16 @@ impl CheckResult {
             evidence: Map::new(),
             violations: Vec::new(),
             violations_total: 0,
+            affected: BTreeMap::new(),
             excused: 0,
             stats: Map::new(),
         }
+    }
+
+    /// What went wrong in all its violations of one kind. `reporters`: as for [`kinds::Kind::headline`].
+    pub fn headline(&self, kind: &str, reporters: &[&str]) -> String {
+        let count = self.affected.get(kind).copied();
+        kinds::of(kind).map(|kind| kind.headline(reporters, count)).unwrap_or_default()
     }
 }
 

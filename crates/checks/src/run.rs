@@ -3,6 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
+use crate::Setup;
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
 use histories::history::calls::Calls;
@@ -23,6 +24,11 @@ pub struct Run<'h> {
     pub suspensions: &'h [Suspension],
     /// How a reply answers something else than was asked, by the index of the operation.
     pub mismatches: &'h BTreeMap<u64, String>,
+    /// The name of the workload in Maelstrom's protocol, if the nodes speak that.
+    pub maelstrom: Option<&'h str>,
+    /// The workload's advice, by kind of violation.
+    pub hints: &'h BTreeMap<String, String>,
+    pub setup: Setup,
     facts: OnceCell<Facts<'h>>,
     finals: OnceCell<Result<Finals<'h>, String>>,
     calls: OnceCell<Option<Calls>>,
@@ -43,16 +49,20 @@ impl<'h> Run<'h> {
         let done_ns = history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
         let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);
         let (machines, suspensions) = (&observed.machines[..], &observed.suspensions[..count]);
-        Self { machines, suspensions, mismatches: &observed.mismatches, ..Self::of(history, load, *goals) }
+        let (maelstrom, hints) = (observed.declared.maelstrom.as_deref(), &observed.declared.hints);
+        let (mismatches, setup) = (&observed.mismatches, Setup::of(&observed.declared));
+        Self { machines, suspensions, mismatches, maelstrom, hints, setup, ..Self::of(history, load, *goals) }
     }
 
     /// A part of this run's history, to be judged by itself.
     pub(crate) fn part<'p>(&'p self, history: &'p History) -> Run<'p> {
-        Run { mismatches: self.mismatches, ..Run::of(history, self.load, self.goals) }
+        let Run { mismatches, maelstrom, setup, .. } = *self;
+        Run { mismatches, maelstrom, setup, ..Run::of(history, self.load, self.goals) }
     }
 
     fn of(history: &'h History, load: &'static Load, goals: Goals) -> Self {
         static NONE: BTreeMap<u64, String> = BTreeMap::new();
+        static NO_HINTS: BTreeMap<String, String> = BTreeMap::new();
         Run {
             history,
             load,
@@ -60,10 +70,18 @@ impl<'h> Run<'h> {
             machines: &[],
             suspensions: &[],
             mismatches: &NONE,
+            maelstrom: None,
+            hints: &NO_HINTS,
+            setup: Setup::default(),
             facts: OnceCell::new(),
             finals: OnceCell::new(),
             calls: OnceCell::new(),
         }
+    }
+
+    /// Whether its set is that of Maelstrom's `broadcast`, whose nodes have messages, and know of no set, key or addition.
+    pub fn is_of_broadcasts(&self) -> bool {
+        self.maelstrom == Some("broadcast")
     }
 
     /// How long the harness stood still in all.
@@ -72,7 +90,7 @@ impl<'h> Run<'h> {
     }
 
     pub(crate) fn facts(&self) -> &Facts<'h> {
-        self.facts.get_or_init(|| Facts::new(self.history))
+        self.facts.get_or_init(|| Facts::new(self.history, self.setup))
     }
 
     /// The final states of the nodes, or the reason why there are none to judge.

@@ -8,15 +8,17 @@ use crate::{Check, CheckResult, Run, Sight, Verdict, plain};
 impl Sight {
     /// What is missing, and how to get it; `None` if the history shows it.
     fn missing(self, run: &Run, check: &Check) -> Option<String> {
-        let history = run.history;
+        let (history, tracer) = (run.history, run.setup.tracer());
         match self {
             Sight::Answer => (!history.ops.iter().any(|op| op.is_load() && op.is_ok())).then(|| {
-                "no operation of a client succeeded; `harness try` shows requests and answers".to_owned()
+                format!("no operation of a client succeeded; {tracer} shows requests and answers")
             }),
             Sight::Effect => (!run.load.is_changed_in(history)).then(|| {
-                "no answer showed anything that a client had changed, so a system that stores nothing would pass too; `mix` in \
-                 `[load]` needs changes and reads, and `harness try` shows whether the nodes keep what they acknowledge"
-                    .to_owned()
+                let mix = run.setup.key_or_flag("`mix` in `[load]` needs changes and reads, and ", "");
+                format!(
+                    "no answer showed anything that a client had changed, so a system that stores nothing would pass too; \
+                     {mix}{tracer} shows whether the nodes keep what they acknowledge"
+                )
             }),
             Sight::AnswerAfterFault => {
                 let faults = history.faults.iter().filter(|fault| fault.took_effect);
@@ -24,8 +26,9 @@ impl Sight {
                 (!is_answered_after(history, check, first.began_ns)).then(|| {
                     format!(
                         "no read was answered after \"{}\" had begun, so it was not seen what faults do to them; with a longer \
-                         `duration` in `[load]` some are",
-                        first.label
+                         {} some are",
+                        first.label,
+                        run.setup.duration()
                     )
                 })
             }

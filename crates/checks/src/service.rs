@@ -39,7 +39,7 @@ pub fn unserved(run: &Run) -> Vec<String> {
     let history = run.history;
     // A workload that names `served` says by it how much service it demands. If it is optional, its doubts do not count.
     let mut sentences = match history.asked.get("served").map(|mode| CheckMode::from_name(mode)) {
-        None => mostly_refused(history, run.load),
+        None => mostly_refused(run),
         Some(Some(CheckMode::Optional)) => BTreeMap::new(),
         Some(Some(CheckMode::Required)) => return gave_up(history, run.load).into_iter().collect(),
         Some(_) => return Vec::new(),
@@ -103,7 +103,8 @@ fn commonest_error<'h>(ops: &[&'h Op]) -> Option<&'h str> {
     errors.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
 }
 
-fn mostly_refused<'h>(history: &'h History, load: &Load) -> BTreeMap<&'h str, String> {
+fn mostly_refused<'h>(run: &Run<'h>) -> BTreeMap<&'h str, String> {
+    let (history, load) = (run.history, run.load);
     let main = main_phase(history);
     let elect_ns = history.contract.elect_within_ms.map_or(0, |ms| ms.saturating_mul(1_000_000));
     let grace_ns = elect_ns.max(GRACE_NS);
@@ -124,10 +125,11 @@ fn mostly_refused<'h>(history: &'h History, load: &Load) -> BTreeMap<&'h str, St
             asked.entry(&op.f).or_default().entry(node).or_default().push(op);
         }
     }
-    asked.iter().filter_map(|(f, nodes)| Some((*f, sentence(history, f, nodes)?))).collect()
+    asked.iter().filter_map(|(f, nodes)| Some((*f, sentence(run, f, nodes)?))).collect()
 }
 
-fn sentence(history: &History, f: &str, nodes: &BTreeMap<&str, Vec<&Op>>) -> Option<String> {
+fn sentence(run: &Run, f: &str, nodes: &BTreeMap<&str, Vec<&Op>>) -> Option<String> {
+    let history = run.history;
     let failed = |ops: &[&Op]| ops.iter().filter(|op| !op.is_ok()).count();
     let mostly = |ops: &[&Op]| 2 * failed(ops) > ops.len();
     let serving: Vec<&str> = nodes.iter().filter(|(_, ops)| !mostly(ops)).map(|(node, _)| *node).collect();
@@ -147,16 +149,24 @@ fn sentence(history: &History, f: &str, nodes: &BTreeMap<&str, Vec<&Op>>) -> Opt
     let error = if told.is_empty() { String::new() } else { format!(" ({})", told.join("; ")) };
     let leader = match (serving.as_slice(), loads::spec(f).mutates()) {
         ([], _) => String::new(),
+        // Maelstrom's clients know no leader.
+        _ if run.maelstrom.is_some() => String::new(),
         ([only], true) => format!(
             "; if this is correct because {only} is the leader, add --set cluster.leader={only}, or --set load.route.{f}=leader where \
              leaders are elected"
         ),
         (_, true) => {
-            format!("; if this is correct because another node is the leader, add --set load.route.{f}=leader")
+            format!(
+                "; if this is correct because another node is the leader, add --set load.route.{f}=leader"
+            )
         }
-        _ => "; if this is correct because another node is the leader, the protocol file must say where an answer tells so: `role` of \
-              `[status]`"
-            .to_owned(),
+        _ => {
+            let advice = run.setup.file_or_program(
+                "the protocol file must say where an answer tells so: `role` of `[status]`",
+                "the client program must name it as `leader` in its `fail`",
+            );
+            format!("; if this is correct because another node is the leader, {advice}")
+        }
     };
     (!names.is_empty()).then(|| {
         format!(

@@ -8,7 +8,7 @@ use super::results::{
 pub use super::run_facts::RunFacts;
 use super::verdict::Basis;
 use super::{load, machines, power, settled, untested, violation_row};
-use checks::{CheckMode, Checked, Run, Verdict, downtime, hides_nodes, unserved};
+use checks::{CheckMode, Checked, Run, Verdict, Violation, downtime, hides_nodes, unserved};
 use histories::history::{Fault, History, Life, Op, Phase};
 
 /// Below this share of time spent waiting for a CPU, a node is hardly affected.
@@ -167,6 +167,11 @@ fn excuse_missing_anomaly(check: &mut CheckRow, but: &str) {
 }
 
 fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
+    let reporters: Vec<&str> = run.maelstrom.into_iter().chain([name.as_str()]).collect();
+    let row = |violation: &Violation| {
+        violation_row::row(run, violation, result.headline(violation.kind, &reporters))
+    };
+    let violations = result.violations.iter().map(row).collect();
     CheckRow {
         promise: checks::find(&name).map(|check| check.about.to_owned()).unwrap_or_default(),
         name,
@@ -174,7 +179,7 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
         verdict: result.verdict,
         reason: result.reason,
         evidence: result.evidence,
-        violations: result.violations.iter().map(|violation| violation_row::row(run, violation)).collect(),
+        violations,
         violations_total: result.violations_total,
         excused: result.excused,
         stats: result.stats,

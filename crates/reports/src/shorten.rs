@@ -80,7 +80,12 @@ impl Results {
 
 fn violation(row: &mut ViolationRow) {
     let texts = [&mut row.story, &mut row.cause].into_iter();
-    texts.chain(&mut row.key).chain(&mut row.logged).chain(&mut row.diagram).for_each(in_place);
+    texts
+        .chain(&mut row.key)
+        .chain(&mut row.hint)
+        .chain(&mut row.logged)
+        .chain(&mut row.diagram)
+        .for_each(in_place);
     row.cycle.iter_mut().flat_map(|edge| [&mut edge.steps, &mut edge.reason]).for_each(in_place);
     for op in &mut row.proof {
         op.key.iter_mut().chain(&mut op.error).for_each(in_place);

@@ -93,7 +93,7 @@ pub fn reasons(faults: &[FaultRow]) -> Vec<String> {
         };
         let advice = match why {
             Untested::Suspended => "run it again",
-            Untested::NoLoad => "a longer `for`, or a higher `rate` in `[load]`, brings some",
+            Untested::NoLoad => "a longer fault, or a higher rate of operations, brings some",
             Untested::Unwritten => {
                 "data in `shared` folders, or beyond the first 4 MiB of a mapping, is not seen"
             }

@@ -1,12 +1,14 @@
 //! A violation as the results have it: with its proof, the final states and a diagram.
 
+use serde_json::Value as Json;
+
 use crate::page::in_text;
 use crate::proof::{delivered_row, held_now, proof_row};
 use crate::results::ViolationRow;
 use checks::{Run, Violation, logged};
 
 /// Formats a violation with its operations and the nodes' final state.
-pub fn row(run: &Run, violation: &Violation) -> ViolationRow {
+pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
     let (history, load, key) = (run.history, run.load, violation.key.as_deref());
     let find = |index: &u64| match history.op(*index) {
         Some(op) => Some(proof_row(load, op, key)),
@@ -15,8 +17,8 @@ pub fn row(run: &Run, violation: &Violation) -> ViolationRow {
     let named = |name: &String| history.faults.iter().position(|fault| fault.describe() == *name);
     let mut row = ViolationRow {
         kind: violation.kind.to_owned(),
-        headline: checks::kinds::of(violation.kind).map(|kind| kind.headline(&[], None)).unwrap_or_default(),
-        hint: None,
+        headline,
+        hint: run.hints.get(violation.kind).cloned(),
         key: violation.key.clone(),
         nodes: violation.nodes.clone(),
         story: violation.story.clone(),
@@ -30,8 +32,27 @@ pub fn row(run: &Run, violation: &Violation) -> ViolationRow {
         proof: violation.ops.iter().filter_map(find).collect(),
         now: key.map(|key| held_now(history, load, key)).unwrap_or_default(),
     };
+    if run.is_of_broadcasts() {
+        in_words_of_broadcasts(&mut row);
+    }
     if row.diagram.is_none() {
         row.diagram = in_text(run, &row);
     }
     row
+}
+
+/// The history has a broadcast as an addition to a set with a key, but the nodes were asked to `broadcast` and `read` messages.
+fn in_words_of_broadcasts(row: &mut ViolationRow) {
+    for op in &mut row.proof {
+        op.key = None;
+        if loads::spec(&op.f).mutates() {
+            "broadcast".clone_into(&mut op.f);
+        }
+    }
+    let values = row.proof.iter_mut().map(|op| &mut op.value);
+    for value in values.chain(row.now.iter_mut().map(|held| &mut held.value)) {
+        if let Json::String(listing) = value {
+            *listing = listing.replacen(" element", " message", 1).replacen("an empty set", "no messages", 1);
+        }
+    }
 }

@@ -93,6 +93,11 @@ pub(super) const KEYS: &[Key] = &[
             table
         },
     ),
+    key(
+        "hints",
+        "advice for each kind of violation, which reports show with it: `diverged = \"See rule 6.\"`",
+        sections::hints::schema,
+    ),
 ];
 
 /// Keys that a document must have.
@@ -330,6 +335,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
             }
             sections::checks(&section, load.as_ref())
         });
+    let hints = top.field("hints").map(|field| sections::hints::hints(&field)).unwrap_or_default();
 
     if let (Some(client), Some(load), Some(protocol)) = (&mut client, &load, protocol)
         && client.probe.is_none()
@@ -343,6 +349,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         about: about.to_owned(),
         seed,
         file: path.to_owned(),
+        is_from_flags: false,
         vars: vars?,
         cluster: cluster?,
         setup: setup?,
@@ -353,6 +360,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         requests: requests?,
         settle: settle?,
         checks: checks?,
+        hints,
         matrix: matrix?,
         warnings,
         resolved: String::new(),

@@ -148,6 +148,8 @@ pub struct Workload {
     /// The seed in force: from `--seed`, from the file, or random.
     pub seed: u64,
     pub file: PathBuf,
+    /// Whether `harness maelstrom` has made it from its flags, so that the user has no file to change.
+    pub is_from_flags: bool,
     /// `[vars]` in force, rendered.
     pub vars: BTreeMap<String, String>,
     /// `[cluster]`
@@ -168,6 +170,8 @@ pub struct Workload {
     pub settle: Settle,
     /// `[checks]`, in the file's order.
     pub checks: Vec<(String, CheckMode)>,
+    /// `[hints]`, by kind of violation.
+    pub hints: BTreeMap<String, String>,
     /// `[matrix]`, without the variables set by a flag or by [`Overrides::cell`].
     pub matrix: Vec<Axis>,
     /// Possible mistakes, in sentences without a full stop.

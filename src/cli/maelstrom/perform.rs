@@ -96,6 +96,7 @@ impl<'a> Tester<'a> {
                 let each = errors.list.iter().map(|problem| format!("{} ({})", problem.title, problem.label));
                 format!("these flags make no workload: {}", each.collect::<Vec<_>>().join("; "))
             })?;
+        workload.is_from_flags = true;
         // A name without a check is `unknown`, so the weaker level can fail the test but not pass it.
         workload.checks.extend(unchecked.into_iter().map(|model| (model, CheckMode::Required)));
         Ok(workload)

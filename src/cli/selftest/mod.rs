@@ -275,7 +275,8 @@ fn is_violated(check: &&CheckRow) -> bool {
 fn is_explained(case: &Case, results: &Results) -> bool {
     let texts = case.causes();
     let mut violations = results.checks.iter().flat_map(|check| &check.violations);
-    texts.is_empty() || violations.any(|violation| texts.iter().any(|text| violation.cause.contains(text)))
+    texts.is_empty()
+        || violations.any(|violation| texts.iter().any(|text| causes::contains(&violation.cause, text)))
 }
 
 /// The kind of the violation that is shown first.

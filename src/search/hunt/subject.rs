@@ -59,6 +59,7 @@ impl Subject {
         if let Some(toml::Value::Table(checks)) = base.settings.get_mut("checks") {
             checks.retain(|name, _| !["crashes", "same-reads"].contains(&name));
         }
+        base.settings.remove("hints");
         Rng::new(0, &format!("{base} {kinds:?} {targets:?} {longest_ms} {is_random}")).bits()
     }
 

@@ -36,7 +36,7 @@ fn a_message_that_needs_several_rounds() {
         let chat = if fault { chat.links("partition", "C", 72, 90) } else { chat };
         cause(chat.history(), messages, ("total-order", "missing"))
     };
-    let once = "A sent it to C only once at 0.071 s";
+    let once = "A sent lost to C only once at 0.071 s";
     let usual = "What C delivered had been sent to it at least 2 times.";
     assert_eq!(told(2, false), format!("{once}. {usual}"));
     assert_eq!(told(2, true), format!("{once}. {usual}"), "the partition may be there by chance");
@@ -78,7 +78,7 @@ fn messages_that_were_delivered_in_different_orders() {
         cause_if_received(&chat, &[(["A", "B", "a"], a_ms), (["B", "A", "b"], b_ms)], "order")
     };
     let told = |came_ms| told_if(0, came_ms);
-    let both = "Both had received both messages before they delivered one of them.";
+    let both = "A and B had each received both a and b before they delivered one of them.";
     let own = "Each of them delivered its own message first.";
     assert_eq!(told([13, 13]), both);
     assert_eq!(told([79, 13]), own, "B may not have read it yet");
@@ -169,6 +169,6 @@ fn a_node_that_is_left_out() {
         let sent = SentWrites::new(writes, true).with_times(rows.as_bytes()).unwrap();
         cause_with(two_writes().ends(&new, &new, &old).parse(), sent, ("convergence", "diverged"))
     };
-    assert_eq!(told(2), "A sent B 13 writes, this one among them, and C none at all.");
+    assert_eq!(told(2), "A sent B 13 writes, k=2 among them, and C none at all.");
     assert_eq!(told(12), "", "they may have brought it in a form that is not recognised");
 }

@@ -26,11 +26,11 @@ fn a_leader_that_was_never_sent_the_message() {
         messages.extend(to_c.map(|ms| sent("A", "C", "b", ms)));
         cause(log.agree(&["a"]).history(), messages, ("log", "lost-acknowledged"))
     };
-    let never = "No node ever showed it in its log.";
-    assert_eq!(told(2, None, None), lacked(2, "it"));
-    assert_eq!(told(4, None, None), lacked(4, "it"));
+    let never = "No node ever showed b in its log.";
+    assert_eq!(told(2, None, None), lacked(2, "b"));
+    assert_eq!(told(4, None, None), lacked(4, "b"));
     assert_eq!(told(2, Some(35), None), never, "C had it, too");
-    assert_eq!(told(2, Some(950), None), lacked(2, "it"), "too late");
+    assert_eq!(told(2, Some(950), None), lacked(2, "b"), "too late");
     assert_eq!(told(2, None, Some("B")), never, "B may have lost it");
     assert_eq!(told(1, None, None), never, "it may have led before");
 }
@@ -42,7 +42,7 @@ fn a_restart_that_only_shows_the_loss_is_no_cause() {
     let log = leads(log, 500, "C", 2).shows([600, 610], "B", &["a", "b"]).killed("B", 700, 800);
     let messages = [vec![sent("A", "B", "b", 31)], others("A", "C", 9)].concat();
     let told = cause(log.agree(&["a"]).history(), messages, ("log", "vanished"));
-    assert_eq!(told, lacked(2, "it"));
+    assert_eq!(told, lacked(2, "b"));
 }
 
 /// C forwards b to A, which replicates it to B, echoes it in its response to C, and is killed. C leads next.
@@ -59,7 +59,7 @@ fn a_leader_that_had_only_passed_the_message_on() {
     };
     assert_eq!(
         told(None),
-        "C was elected (term 2) although it lacked an acknowledged write: it had only passed it on as a follower. It was replicated to B, but not to C."
+        "C was elected (term 2) although it lacked an acknowledged write: it had only passed b on as a follower. It was replicated to B, but not to C."
     );
     for replicated in [33, 45] {
         assert!(!told(Some(replicated)).contains("elected"), "{replicated}");
@@ -110,6 +110,6 @@ fn a_restart_is_not_the_only_explanation_after_an_election() {
         let log = log.shows([100, 110], "B", &["a", "b"]).killed(restarted, 200, 300).killed("B", 700, 800);
         cause(leads(log, 500, "C", 2).agree(&["a"]).history(), Vec::new(), ("log", "lost-acknowledged"))
     };
-    assert!(told("A").starts_with("B still had it at 0.110 s, but not at "), "{}", told("A"));
-    assert_eq!(told("C"), "B still had it at 0.110 s, but not after it was restarted.");
+    assert!(told("A").starts_with("B still had b at 0.110 s, but not at "), "{}", told("A"));
+    assert_eq!(told("C"), "B still had b at 0.110 s, but not after it was restarted.");
 }

@@ -25,7 +25,7 @@ fn a_restart_after_another_write_had_been_shown() {
         let held = [("k", 3, "")];
         cause(build.ends(&held, &held, &[]).parse(), messages, ("lww", "lost-update"))
     };
-    assert_eq!(told(3), "C was restarted at 0.500 s, and C never showed it since.");
+    assert_eq!(told(3), "C was restarted at 0.500 s, and has not shown k=2 since.");
     assert_eq!(told(1), "", "it did not have it before the restart either");
 }
 
@@ -39,7 +39,7 @@ fn a_write_of_unknown_outcome_that_its_own_node_lost() {
         let build = build.restart("B", 400, 500).ends(&held, &[], &held);
         cause(build.parse(), messages.into(), ("convergence", "diverged"))
     };
-    assert_eq!(told(110), "B was restarted at 0.500 s, and B never showed it since.");
+    assert_eq!(told(110), "B was restarted at 0.500 s, and has not shown k=1 since.");
     assert_eq!(told(600), "", "it took it after the restart");
 }
 
@@ -53,9 +53,9 @@ fn a_broadcast_that_did_not_reach_everybody() {
         cause(chat.history(), messages, ("total-order", "own-message-missing"))
     };
     let to = |node, lost| SentWrite { lost, ..sent("A", node, "b", 31) };
-    assert_eq!(told(vec![]), "A never sent it to another node.");
-    assert_eq!(told(vec![to("B", true)]), "A sent it to B only once, and that message was lost.");
-    let never = "No message with it ever came to C, which received 9 other writes.";
+    assert_eq!(told(vec![]), "A never sent b to another node.");
+    assert_eq!(told(vec![to("B", true)]), "A sent b to B only once, and that message was lost.");
+    let never = "No message with b ever came to C, which received 9 other writes.";
     assert_eq!(told(vec![to("B", false)]), never);
     assert_eq!(told(vec![to("B", false), to("C", false)]), "", "all received it");
 }
@@ -66,7 +66,7 @@ fn a_record_that_may_lack_messages_does_not_say_how_often_one_was_sent() {
     let history = history("disk").write(0, "A", ("k", 1), "1A", [100, 110]).ends(&held, &held, &[]).parse();
     let sent = SentWrites::new([SentWrite { lost: true, ..sent("A", "C", "1", 111) }], false);
     let told = cause_with(history, sent, ("convergence", "diverged"));
-    assert!(told.ends_with("A sent it to C at 0.111 s, and that message was lost."), "{told}");
+    assert!(told.ends_with("A sent k=1 to C at 0.111 s, and that message was lost."), "{told}");
 }
 
 #[test]
@@ -143,9 +143,9 @@ fn a_message_whose_sender_could_not_connect() {
         let chat = chat.sent(400, "A", "c").all_got(410, &["c"]);
         cause(chat.history(), messages, ("total-order", "own-message-missing"))
     };
-    let cut_off = "A could not connect to B and C during \"partition A | B C 0.0–0.3 s\", and did not send it after that.";
+    let cut_off = "A could not connect to B and C during \"partition A | B C 0.0–0.3 s\", and did not send b after that.";
     assert_eq!(told(2), cut_off);
-    assert_eq!(told(0), "A never sent it to another node.");
+    assert_eq!(told(0), "A never sent b to another node.");
 }
 
 /// A was given 1 while it could not connect to B.
@@ -184,7 +184,7 @@ fn an_entry_that_others_took_late_was_not_lost_for_that() {
         let late = answered(sent("A", "B", "b", 45), 46, answer);
         cause(log.history(), vec![late], ("log", "lost-acknowledged"))
     };
-    let late = "A acknowledged it at 0.040 s, and sent it to another node only at 0.045 s.";
+    let late = "A acknowledged b at 0.040 s, and sent it to another node only at 0.045 s.";
     assert_eq!(told(r#"{"success": false}"#), late);
     assert!(!told(r#"{"success": true}"#).contains("only at"), "two of three had it");
 }
@@ -197,11 +197,11 @@ fn an_entry_that_was_not_on_the_disk() {
         let log = log.killed("A", 70, 200).shows([210, 211], "A", kept).agree(kept);
         cause(log.history(), others("A", "B", recognised), ("log", "lost-acknowledged"))
     };
-    let lost = "A was ended 30 ms after it had acknowledged it, and came back without it, but with c, which it had sent to no other \
+    let lost = "A was killed 30 ms after it had acknowledged b, and came back without it, but with c, which it had sent to no other \
                 node either: it was not on A's disk.";
     assert_eq!(told(&["a", "c"], 9), lost);
     assert!(!told(&["a", "c"], 0).contains("sent"), "messages may be sent in a form that is not recognised");
-    assert_eq!(told(&[], 9), "A acknowledged it without ever sending it to another node.");
+    assert_eq!(told(&[], 9), "A acknowledged a without ever sending it to another node.");
 }
 
 /// B is restarted twice. Its final log has everything twice.

@@ -21,34 +21,34 @@ fn an_entry_that_disappeared() {
         let topic = topic().publish([10, 20], "A", "a").publish([30, 40], "A", "b");
         cause(&more(topic).agree(&["a"]).judge(), "lost-acknowledged")
     };
-    assert_eq!(told(|topic| topic), "No node ever showed it in its log.");
+    assert_eq!(told(|topic| topic), "No node ever showed b in its log.");
     assert_eq!(
         told(|topic| topic.shows([50, 51], "B", &["a", "b"])),
-        "B still had it at 0.051 s, and removed it without a restart."
+        "B still had b at 0.051 s, and removed it without a restart."
     );
     assert_eq!(
         told(|topic| topic.shows([50, 51], "B", &["a", "b"]).killed("B", 100, 200)),
-        "B still had it at 0.051 s, but not after it was restarted."
+        "B still had b at 0.051 s, but not after it was restarted."
     );
     // C removed it only later, following A.
     let followed = |topic: Topic| {
         let all = topic.shows([50, 51], "A", &["a", "b"]).shows([50, 51], "C", &["a", "b"]);
         all.killed("A", 100, 200).shows([210, 211], "C", &["a", "b"]).shows([220, 221], "A", &["a"])
     };
-    assert_eq!(told(followed), "A still had it at 0.051 s, but not after it was restarted.");
+    assert_eq!(told(followed), "A still had b at 0.051 s, but not after it was restarted.");
     // Each copy was lost in a restart, B's last.
     let one_by_one = |topic: Topic| {
         let both = topic.shows([50, 51], "A", &["a", "b"]).killed("A", 100, 200);
         let one = both.shows([210, 211], "A", &["a"]).shows([220, 221], "B", &["a", "b"]);
         one.killed("B", 300, 400).shows([410, 411], "B", &["a"])
     };
-    assert_eq!(told(one_by_one), "B still had it at 0.221 s, but not after it was restarted.");
+    assert_eq!(told(one_by_one), "B still had b at 0.221 s, but not after it was restarted.");
     // It disappeared before the restart.
     assert_eq!(
         told(|topic| {
             topic.shows([50, 51], "B", &["a", "b"]).shows([60, 61], "B", &["a"]).killed("B", 100, 200)
         }),
-        "B still had it at 0.051 s, and removed it without a restart."
+        "B still had b at 0.051 s, and removed it without a restart."
     );
 }
 
@@ -61,7 +61,7 @@ fn an_entry_that_was_published_again() {
     };
     assert_eq!(
         told("info", 30),
-        "Clients published it 2 times, as the same message each time: at A (0.010 s) and B (0.030 s)."
+        "Clients published a 2 times, as the same message each time: at A (0.010 s) and B (0.030 s)."
     );
     // If the repetition was refused or came later, it is not the cause.
     assert_eq!((told("fail", 30), told("info", 200)), (String::new(), String::new()));
@@ -73,12 +73,12 @@ fn an_entry_that_was_published_again() {
         cause(&topic.agree(&["a"]).judge(), "duplicated")
     };
     assert_eq!(restarted(&["a"]), "");
-    assert!(restarted(&["a", "a"]).starts_with("Clients published it 2 times"));
+    assert!(restarted(&["a", "a"]).starts_with("Clients published a 2 times"));
     let often =
         (0..5).fold(topic(), |topic, place| topic.publish([10 + 10 * place, 15 + 10 * place], "B", "a"));
     assert_eq!(
         cause(&often.shows([100, 101], "C", &["a", "a"]).agree(&["a", "a"]).judge(), "duplicated"),
-        "Clients published it 5 times, as the same message each time: first at B (0.010 s), last at B (0.050 s)."
+        "Clients published a 5 times, as the same message each time: first at B (0.010 s), last at B (0.050 s)."
     );
     // Three entries are more than the number of requests.
     let thrice = topic().publish_as("info", [10, 20], "A", "a").publish([30, 40], "B", "a");
@@ -94,7 +94,7 @@ fn an_entry_that_was_published_again_after_a_restart() {
         let topic = first.killed("A", 100, 200).publish([300, 310], "A", "a");
         let topic = topic.publish([320, 330], "A", "b").publish([340, 350], "A", "b");
         let told = cause(&topic.shows([400, 401], "C", log).agree(log).judge(), "duplicated");
-        let sent = "Clients published it 3 times, as the same message each time: at A (0.010 s), A (0.030 s) and A (0.300 s).";
+        let sent = "Clients published a 3 times, as the same message each time: at A (0.010 s), A (0.030 s) and A (0.300 s).";
         told.strip_prefix(sent).unwrap_or_else(|| panic!("{told}")).to_owned()
     };
     assert_eq!(told(&["a", "a", "b"]), " Until A was restarted at 0.200 s, the log had it only once.");
@@ -145,7 +145,7 @@ fn messages_that_were_split_or_joined() {
     };
     assert_eq!(told("m12m1"), "Several messages were joined in one: m12 and m1.");
     assert_eq!(told("m12, hello"), "Several messages were joined in one: m12 and hello.");
-    assert_eq!(told("ello"), "It is a part of hello, which was sent.");
+    assert_eq!(told("ello"), "The delivered text is a part of hello, which was sent.");
     // Containing other messages is not sufficient, nor are two common letters.
     assert_eq!([told("m12 says hello"), told("m123"), told("lo")], ["", "", ""]);
 }

@@ -80,10 +80,10 @@ fn a_restart_is_not_blamed_for_what_may_have_been_rolled_back_before() {
     assert_eq!(told(shown()), "");
     assert_eq!(
         told(reads(shown(), &["B"], None, 3_000)),
-        "B had it at 1.105 s and lost it again, without a restart."
+        "B had k=1 at 1.105 s and lost it again, without a restart."
     );
     let healed = reads(rolled_back(), &["B"], Some(1), 3_000);
-    assert_eq!(told(healed), "B had it at 3.005 s, but not after it was restarted at 9.500 s.");
+    assert_eq!(told(healed), "B had k=1 at 3.005 s, but not after it was restarted at 9.500 s.");
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn a_node_that_refuses_everything_has_received_nothing() {
     };
     for no in [r#"200 {"success": false}"#, r#"200 {"Success":false}"#, r#"{"ok":false}"#, "409"] {
         let refuses = "Since its restart at 0.500 s C has refused every replication message that it answered";
-        assert_eq!(told(no, no, 0), format!("{refuses}. It told A: `{no}`."));
+        assert_eq!(told(no, no, 0), format!("{refuses}. C told A: `{no}`."));
     }
     let one_taken = told("409", "200", 0);
     assert!(!one_taken.contains("every") && one_taken.contains("which received 1 other"), "{one_taken}");
@@ -179,15 +179,13 @@ fn a_store_whose_leader_was_elected_without_an_acknowledged_write() {
         cause(build.settles(ends[0], ends[1], ends[2]).parse(), messages, kind)
     };
     let (k, j, both): (Held, Held, Held) = (&[("k", 1, "")], &[("j", 2, "")], &[("k", 1, ""), ("j", 2, "")]);
-    for (ends, kind, name) in [
-        ([j, j, j], ("quorum", "lost-acknowledged"), "it"),
-        ([both, both, j], ("convergence", "diverged"), "it"),
-        ([k, k, j], ("quorum", "too-few-replicas"), "k = 1"),
+    for (ends, kind) in [
+        ([j, j, j], ("quorum", "lost-acknowledged")),
+        ([both, both, j], ("convergence", "diverged")),
+        ([k, k, j], ("quorum", "too-few-replicas")),
     ] {
-        let elected = format!(
-            "C was elected (term 2) although it lacked an acknowledged write: it had never received {name}, though B had."
-        );
-        assert_eq!([None, Some("409")].map(|to_c| told(to_c, ends, kind)), [elected.as_str(); 2]);
+        let elected = "C was elected (term 2) although it lacked an acknowledged write: it had never received k=1, though B had.";
+        assert_eq!([None, Some("409")].map(|to_c| told(to_c, ends, kind)), [elected; 2]);
         assert_eq!(told(Some("200"), ends, kind), "", "C had it");
     }
     assert_eq!(told(None, [k, k, both], ("quorum", "too-few-replicas")), "", "C caught up");
@@ -210,7 +208,8 @@ fn equal_timestamps_are_a_tie() {
     };
     let (tie, newer) = (told("5B"), told("6B"));
     assert!(
-        tie.story.contains("the tie goes to") && tie.cause.starts_with("The timestamps are equal"),
+        tie.story.contains("the tie goes to")
+            && tie.cause.starts_with("Two writes of k have equal timestamps"),
         "{tie:#?}"
     );
     assert!(newer.story.contains("The newest") && newer.cause.is_empty(), "{newer:#?}");

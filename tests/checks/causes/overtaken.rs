@@ -67,8 +67,8 @@ fn a_read_of_an_older_write_that_came_late() {
     assert!(!told(2, 207, session).contains("older"), "{}", told(2, 207, session));
     // A had 2 itself, but asked B as well.
     let strong = ("quorum", "stale-strong-read");
-    assert_eq!(told(2, 209, strong), format!("A itself had it. {late}."));
-    assert!(!told(2, 207, strong).contains("itself had it"), "{}", told(2, 207, strong));
+    assert_eq!(told(2, 209, strong), format!("A itself had k=2. {late}."));
+    assert!(!told(2, 207, strong).contains("itself had"), "{}", told(2, 207, strong));
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn an_exchange_of_whole_states_that_brings_back_older_values() {
     assert_eq!(told(None, &[150, 250, 350, 450], &[300]), again);
     assert!(!told(None, &[150, 250], &[300]).contains("older"), "the newer one came last");
     assert!(!told(None, &[150], &[]).contains("older"), "it came before");
-    let had = "A had it at 0.230 s and lost it again, without a restart.";
+    let had = "A had k=2 at 0.230 s and lost it again, without a restart.";
     assert_eq!(told(Some(220), &[150, 250, 350, 450], &[]), had);
 }
 
@@ -158,6 +158,6 @@ fn a_write_that_a_repeated_state_may_have_replaced_was_not_lost_at_once() {
         let (old, new) = ([("k", 1, "3B")], [("k", 2, "5A")]);
         cause(build.ends(&old, &new, &new).parse(), messages, ("convergence", "diverged"))
     };
-    assert_eq!(told(4), "A acknowledged it, but never showed it.");
+    assert_eq!(told(4), "A acknowledged k=2, but never showed that write.");
     assert_eq!(told(5), "");
 }

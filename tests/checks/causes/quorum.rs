@@ -81,13 +81,13 @@ fn a_write_that_a_node_had_and_lost() {
         if shown { build.does(2, "B", read, [300, 310]) } else { build }
     };
     let scarce = |shown: bool| cause(&writes(shown).settles(new, old, old), "quorum", "too-few-replicas");
-    assert_eq!(scarce(true), "B had it at 0.310 s and lost it again, without a restart.");
+    assert_eq!(scarce(true), "B had k=2 at 0.310 s and lost it again, without a restart.");
     assert_eq!(scarce(false), "");
     // That B was down explains B's missing copy, but not C's, which is needed for W.
     let down = writes(false).restart("B", 150, 3_000).settles(new, old, old);
     assert_eq!(cause(&down, "quorum", "too-few-replicas"), "");
     let gone = |shown: bool| cause(&writes(shown).settles(old, old, old), "quorum", "lost-acknowledged");
-    assert_eq!(gone(true), "B had it at 0.310 s and lost it again, without a restart.");
+    assert_eq!(gone(true), "B had k=2 at 0.310 s and lost it again, without a restart.");
     assert_eq!(gone(false), "", "nobody read it at A");
 }
 
@@ -154,7 +154,7 @@ fn no_node_that_could_serve_was_leader() {
     let told = |roles| cause(&refusing(roles), "quorum", "refused-with-quorum");
     assert_eq!(
         told([("follower", 1), ("follower", 1), ("candidate", 1)]),
-        "None of them said that it leads."
+        "No node among A and C said that it leads."
     );
     assert_eq!(told([("leader", 1), ("follower", 1), ("follower", 1)]), "");
 }

@@ -60,11 +60,11 @@ fn answer(from: &str, to: &str, write: &str, ms: u64) -> SentWrite {
 #[test]
 fn a_session_read_that_did_not_wait() {
     let told = |message| outdated_read("session-read", vec![message]);
-    let late = |when: &str| format!("B did not wait for the session's write, which came to it {when}.");
+    let late = |when: &str| format!("B did not wait for the session's write k=2, which came to it {when}.");
     assert_eq!(told(sent("A", "B", "2", 350)), late("40 ms after it had answered"));
     assert_eq!(told(sent("A", "B", "2", 305)), late("5 ms after it was asked"));
     assert_eq!(told(sent("A", "B", "2", 250)), "", "it had come");
-    assert_eq!(told(answer("A", "B", "2", 305)), "A had sent it to B at 0.305 s, before B answered.");
+    assert_eq!(told(answer("A", "B", "2", 305)), "A had sent k=2 to B at 0.305 s, before B answered.");
 }
 
 #[test]
@@ -73,7 +73,10 @@ fn an_answer_that_is_older_than_what_the_node_had_confirmed() {
         let newer = answered(sent("A", "B", "2", 201), 250, text);
         outdated_read("strong-read", vec![newer, answer("C", "B", "1", 305)])
     };
-    assert!(told("200").ends_with("B itself had confirmed the newer write at 0.250 s, before it was asked."));
+    assert!(
+        told("200")
+            .ends_with("B itself had confirmed the newer write (k=2) at 0.250 s, before it was asked.")
+    );
     assert!(told("400").ends_with("and B returned that value."));
 }
 
@@ -89,7 +92,7 @@ fn an_older_value_that_was_stored_from_an_answer() {
     };
     assert_eq!(
         told(300),
-        "B had it at 0.300 s, when it sent it to C. The older 1 came to it at 0.400 s, in C's answer to `GET k`, and B holds it in the end."
+        "B had k=2 at 0.300 s, when it sent it to C. The older 1 came to B at 0.400 s, in C's answer to `GET k`, and B holds it in the end."
     );
     assert!(!told(500).contains("older"), "it still had it after that");
 }

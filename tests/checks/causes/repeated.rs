@@ -119,8 +119,7 @@ fn a_process_that_stopped_waiting_for_answers() {
         passed.extend(is_answered.then(|| ("B", "A", "ack".to_owned(), [302; 2])));
         told(&chat.sent(300, "A", "x").got(601, "A", "x"), &passed, "missing")
     };
-    let alone =
-        "A delivered it 300 ms after it had sent it, though nothing had come from another node since.";
+    let alone = "A delivered x 300 ms after it had sent it, though nothing had come from another node since.";
     assert!(answered(5, false).starts_with(alone), "{}", answered(5, false));
     assert!(!answered(5, true).contains("though nothing"));
     assert!(!answered(2, false).contains("though nothing"), "it may never wait");

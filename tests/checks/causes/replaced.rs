@@ -124,7 +124,7 @@ fn a_write_that_a_read_proves_was_never_taken() {
         let (old, new) = ([("k", 1, "3B")], [("k", 2, "5A")]);
         cause(build.ends(&old, &new, &new).parse(), messages, ("convergence", "diverged"))
     };
-    assert_eq!(told(&[300], 400), "A acknowledged it, but never showed it.");
+    assert_eq!(told(&[300], 400), "A acknowledged k=2, but never showed that write.");
     let sent =
         "B sent A the older 1 at 0.250 s, 40 ms after A had acknowledged 2, and A holds it in the end.";
     assert_eq!(told(&[300], 250), sent, "the older one may have replaced it");
@@ -139,8 +139,8 @@ fn a_read_that_misses_what_its_node_had_sent_on() {
         let messages = vec![sent("A", "B", "1", sent_ms)];
         cause(build.agree(&[("k", 2, "2A")]).parse(), messages, ("lww", "version-backwards"))
     };
-    assert_eq!(told(120), "A had already sent it to B at 0.120 s, before it answered.");
-    assert_eq!(told(220), "A acknowledged it, but never showed it.");
+    assert_eq!(told(120), "A had already sent k=1 to B at 0.120 s, before it answered.");
+    assert_eq!(told(220), "A acknowledged k=1, but never showed that write.");
 }
 
 #[test]

@@ -15,9 +15,9 @@ fn a_write_that_was_confirmed_before_a_restart() {
         let messages = vec![answered(sent("A", "C", "2", 201), 202, answer)];
         cause(build.ends(&new, &new, &old).parse(), messages, ("convergence", "diverged"))
     };
-    assert_eq!(told("200 {}", 600), "C was restarted at 0.500 s, and C never showed it since.");
+    assert_eq!(told("200 {}", 600), "C was restarted at 0.500 s, and has not shown k=2 since.");
     assert_eq!(told("200 {}", 300), "", "it did not have it before the restart either");
-    let failed = "A sent it to C at 0.201 s, and C answered `500 {}`.";
+    let failed = "A sent k=2 to C at 0.201 s, and C answered `500 {}`.";
     assert_eq!(told("500 {}", 600), failed, "it had not confirmed it");
 }
 
@@ -37,8 +37,8 @@ fn a_process_that_ended_before_it_had_sent_a_write() {
     };
     let never = |after: &str, count: u64| {
         format!(
-            "A ended by itself (code 3) {after} after it had acknowledged it, and had sent it to no other node. Its log says: \
-             `KeyError: 'k'`. No message with it ever came to B, which received {count} other writes."
+            "A ended by itself (code 3) {after} after it had acknowledged k=2, and had sent that write to no other node. Its log says: \
+             `KeyError: 'k'`. No message with k=2 ever came to B, which received {count} other writes."
         )
     };
     assert_eq!(told(250, [None, None]), never("40 ms", 9));
@@ -75,10 +75,10 @@ fn a_restarted_node_that_lacks_a_write_was_sent_it_again_or_not() {
         let held = [("k", 1, "1A")];
         cause(build.ends(&held, &held, &[]).parse(), messages, ("convergence", "diverged"))
     };
-    let restarted = "C was restarted at 0.500 s, and C never showed it since.";
-    let had = "C had it at 0.310 s, but not after it was restarted at 0.500 s.";
+    let restarted = "C was restarted at 0.500 s, and has not shown k=1 since.";
+    let had = "C had k=1 at 0.310 s, but not after it was restarted at 0.500 s.";
     for (shown, restarted) in [(false, restarted), (true, had)] {
-        let never = "After the restart no message with it came to C";
+        let never = "After the restart no message with k=1 came to C";
         assert_eq!(told(shown, vec![]), format!("{restarted} {never}."));
         let other = told(shown, vec![sent("B", "C", "700", 600)]);
         assert_eq!(other, format!("{restarted} {never}, which received other writes."));
@@ -90,7 +90,7 @@ fn a_restarted_node_that_lacks_a_write_was_sent_it_again_or_not() {
     let again = |text: &str| vec![answered(sent("B", "C", "1", 600), 601, text)];
     assert_eq!([true, false].map(|shown| told(shown, again("200 {}"))), [had, ""]);
     let refused =
-        format!("{restarted} After the restart B sent it to C at 0.600 s, which refused it: `400 {{}}`.");
+        format!("{restarted} After the restart B sent k=1 to C at 0.600 s, which refused it: `400 {{}}`.");
     assert_eq!(told(false, again("400 {}")), refused);
     let often = (0..4).map(|time| sent("A", "C", "1", 120 + time)).collect();
     assert_eq!(told(true, often), had, "later messages were not recorded");

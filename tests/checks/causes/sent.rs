@@ -60,14 +60,14 @@ fn a_write_that_a_node_lacks() {
         cause(two_writes().ends(&new, &new, &old).parse(), messages, ("convergence", "diverged"))
     };
     let first = || sent("A", "C", "2", 201);
-    let never = "No message with it ever came to C, which received 12 other writes.";
+    let never = "No message with k=2 ever came to C, which received 12 other writes.";
     assert_eq!(told(vec![], others("A", "C", 12)), never);
     assert_eq!(told(vec![], others("A", "C", 2)), "", "writes may not be recognised on this link");
     assert_eq!(told(vec![first()], vec![]), "", "a message that arrived explains nothing");
     let refused = || answered(first(), 202, "400 {\"error\":\"ts\"}");
     assert_eq!(
         told(vec![refused()], vec![]),
-        "A sent it to C at 0.201 s, which refused it: `400 {\"error\":\"ts\"}`."
+        "A sent k=2 to C at 0.201 s, which refused it: `400 {\"error\":\"ts\"}`."
     );
     assert_eq!(
         told(vec![answered(first(), 202, "200 {}"), refused()], vec![]),
@@ -77,13 +77,13 @@ fn a_write_that_a_node_lacks() {
     let failed = answered(first(), 202, "500 {}");
     assert_eq!(
         told(vec![failed], vec![]),
-        "A sent it to C at 0.201 s, and C answered `500 {}`.",
+        "A sent k=2 to C at 0.201 s, and C answered `500 {}`.",
         "a node may fail after it has taken a write"
     );
     let raft = || answered(first(), 202, "{\"term\": 3, \"success\": false}");
     assert_eq!(
         told(vec![raft()], vec![]),
-        "A sent it to C at 0.201 s, which refused it: `{\"term\": 3, \"success\": false}`."
+        "A sent k=2 to C at 0.201 s, which refused it: `{\"term\": 3, \"success\": false}`."
     );
     let passed_on = answered(first(), 202, "{\"method\": \"append\", \"status\": \"not_leader\"}");
     assert_eq!(told(vec![passed_on], others("A", "C", 12)), "", "it was asked to publish it, not to keep it");
@@ -96,14 +96,14 @@ fn a_write_that_a_node_lacks() {
     let many = (0..5).map(|again| answered(sent("A", "C", "2", 201 + again), 210, "400 {}")).collect();
     assert_eq!(
         told(many, vec![]),
-        "A sent it to C at 0.201 s, and again after that. C refused it each of the first 5 times: `400 {}`.",
+        "A sent k=2 to C at 0.201 s, and again after that. C refused it each of the first 5 times: `400 {}`.",
         "later ones are not recorded"
     );
     let taken =
         (0..5).map(|again| answered(sent("A", "C", "2", 201 + again), 210 + again, "200 {}")).collect();
     assert_eq!(told(taken, vec![]), "", "the others carried it again, with later writes");
     let lost = || SentWrite { lost: true, ..first() };
-    let once = "A sent it to C only once, and that message was lost.";
+    let once = "A sent k=2 to C only once, and that message was lost.";
     assert_eq!(told(vec![lost()], vec![]), once);
     assert!(!told(vec![lost(), first()], vec![]).contains("lost"), "the second one arrived");
 }
@@ -132,7 +132,7 @@ fn a_node_that_was_emptied_after_it_had_taken_the_write() {
         let messages = answered_ms.iter().map(send).collect();
         cause(build.ends(&all, &all, &without).parse(), messages, ("convergence", "diverged"))
     };
-    let restarted = "C was restarted at 0.500 s, and C never showed it since.";
+    let restarted = "C was restarted at 0.500 s, and has not shown k=1 since.";
     assert_eq!(told(&[210, 220, 230, 240, 250]), restarted);
     assert_eq!(told(&[210, 700]), "", "it was sent again after the restart");
 }
@@ -161,10 +161,10 @@ fn a_node_that_was_never_sent_the_winner_decides_no_tie() {
     let sent_to_b = |writes: std::ops::Range<i64>| -> Vec<SentWrite> {
         writes.map(|write| sent("C", "B", &write.to_string(), 200)).collect()
     };
-    let tie = "The timestamps are equal, and B does not decide a tie by origin.";
+    let tie = "Two writes of k1 have equal timestamps, and B does not decide a tie by origin.";
     let diverged = ("convergence", "diverged");
     assert_eq!([diverged, ("lww", "wrong-tie-winner")].map(|kind| told(kind, sent_to_b(20..26))), [tie, tie]);
-    let never = "No message with it ever came to B, which received 8 other writes.";
+    let never = "No message with k1=20 ever came to B, which received 8 other writes.";
     let others = || [sent_to_b(23..26), others("C", "B", 5)].concat();
     assert_eq!([diverged, ("lww", "lost-update")].map(|kind| told(kind, others())), [never, never]);
     // If writes are not recognised, it is not known whether they came.
@@ -181,7 +181,7 @@ fn a_write_that_was_sent_during_a_fault() {
         let messages = times.iter().map(|ms| sent("A", "C", "2", *ms)).collect();
         cause(build.ends(&new, &new, &old).parse(), messages, ("convergence", "diverged"))
     };
-    let during = "A sent it to C at 0.250 s, during \"partition 0.2–0.3 s\"";
+    let during = "A sent k=2 to C at 0.250 s, during \"partition 0.2–0.3 s\"";
     let once = told("partition", &[201, 250]);
     assert!(once.ends_with(&format!("{during}, and nobody sent it there again after that.")), "{once}");
     assert_eq!(told("partition", &[201, 350]), "");
@@ -201,7 +201,7 @@ fn a_write_that_was_acknowledged_before_it_was_replicated() {
         cause(build.settles(end, end, end).parse(), messages, ("quorum", "stale-strong-read"))
     };
     let late = |ms| vec![sent("A", "B", "2", ms)];
-    let alone = "A acknowledged it at 0.210 s, and sent it to another node only at 0.215 s.";
+    let alone = "A acknowledged k=2 at 0.210 s, and sent it to another node only at 0.215 s.";
     assert_eq!(told(2, late(215)), alone);
     assert!(!told(2, late(211)).contains("only at"), "B had it when it was asked");
     assert!(!told(1, late(215)).contains("only at"), "W = 1 allows that");
@@ -218,7 +218,7 @@ fn a_write_that_was_acknowledged_before_it_was_replicated() {
     let unrecorded = [soon(220), vec![sent("A", "C", "2", 205)]].concat();
     assert!(!told(2, unrecorded).contains("before any"), "C may have answered");
     let never = || others("A", "B", 9);
-    assert_eq!(told(2, never()), "A acknowledged it without ever sending it to another node.");
+    assert_eq!(told(2, never()), "A acknowledged k=2 without ever sending it to another node.");
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn a_record_with_gaps_proves_no_absence() {
         find("log").unwrap().check(&history).violations[0].cause.to_string()
     };
     assert!(told(true).ends_with("sent it to another node only at 0.045 s."), "{}", told(true));
-    assert_eq!(told(false), "No node ever showed it in its log.");
+    assert_eq!(told(false), "No node ever showed b in its log.");
 }
 
 #[test]
@@ -239,7 +239,7 @@ fn a_write_that_others_had_was_not_lost_for_being_sent_late() {
         topic().publish([10, 20], "A", "a").publish([30, 40], "A", "b").shows([60, 61], "B", &["a", "b"]);
     let told =
         cause(log.agree(&["a"]).history(), vec![sent("A", "B", "b", 45)], ("log", "lost-acknowledged"));
-    assert_eq!(told, "B still had it at 0.061 s, and removed it without a restart.");
+    assert_eq!(told, "B still had b at 0.061 s, and removed it without a restart.");
 }
 
 #[test]
@@ -258,7 +258,7 @@ fn a_strong_read_that_asked_nobody() {
         found.iter().find(|violation| violation.kind == "stale-strong-read").unwrap().cause.to_string()
     };
     let others = [10.0, 20.0, 150.0, 299.5, 310.5];
-    let alone = "B answered without asking another node: it sent none of them anything meanwhile.";
+    let alone = "B answered the read without asking another node: it sent none of them anything meanwhile.";
     assert_eq!(told(2, &others), alone);
     assert!(!told(2, &[&others[..], &[305.0]].concat()).contains("without asking"), "it may have asked then");
     assert!(!told(1, &others).contains("without asking"), "R = 1 allows that");
@@ -277,8 +277,8 @@ fn a_read_that_ignored_an_answer() {
         let messages = vec![replicated, sent("C", "B", "2", ms)];
         cause(build.settles(end, end, end).parse(), messages, ("quorum", "stale-strong-read"))
     };
-    assert_eq!(told(305), "C had sent it to B at 0.305 s, before B answered.");
-    assert!(!told(315).contains("C had sent it"), "{}", told(315));
+    assert_eq!(told(305), "C had sent k=2 to B at 0.305 s, before B answered.");
+    assert!(!told(315).contains("C had sent"), "{}", told(315));
 }
 
 #[test]
@@ -290,7 +290,7 @@ fn the_node_that_took_the_winner_of_a_tie_lacks_it() {
         .ends(&[("k", 2, "5C")], &[("k", 1, "5B")], &[("k", 1, "5B")]);
     let messages = [vec![sent("C", "A", "2", 111), sent("B", "C", "1", 115)], others("C", "B", 9)].concat();
     // B's never receiving it is a consequence.
-    let tie = "The timestamps are equal, and C does not decide a tie by origin.";
+    let tie = "Two writes of k have equal timestamps, and C does not decide a tie by origin.";
     assert_eq!(cause(build.parse(), messages, ("convergence", "diverged")), tie);
 }
 
@@ -349,7 +349,7 @@ fn messages_of_chats_and_logs() {
         let chat = chat("").sent(10, "A", "a").all_got(20, &["a"]).got(30, "C", "a");
         cause(chat.history(), messages, ("total-order", "duplicate"))
     };
-    assert_eq!([duplicate(1), duplicate(2)], ["", "A sent it to C 2 times."]);
+    assert_eq!([duplicate(1), duplicate(2)], ["", "A sent a to C 2 times."]);
     // C delivers b once.
     let other = |times: u64| {
         let messages =
@@ -357,7 +357,7 @@ fn messages_of_chats_and_logs() {
         let chat = chat("").sent(10, "A", "a").sent(11, "A", "b").all_got(20, &["a", "b"]).got(30, "C", "a");
         cause(chat.history(), messages.concat(), ("total-order", "duplicate"))
     };
-    assert_eq!([other(1), other(2)], ["A sent it to C 2 times.", ""]);
+    assert_eq!([other(1), other(2)], ["A sent a to C 2 times.", ""]);
     let missing = |messages| {
         let chat = chat("").sent(10, "A", "a").sent(11, "A", "b").all_got(20, &["a"]);
         let chat = chat.got(30, "A", "b").got(30, "B", "b");
@@ -365,7 +365,7 @@ fn messages_of_chats_and_logs() {
     };
     assert_eq!(
         missing(others("A", "C", 7)),
-        "No message with it ever came to C, which received 7 other writes."
+        "No message with b ever came to C, which received 7 other writes."
     );
     assert_eq!(missing(Vec::new()), "");
     // B delivers b before a, which it was sent at this time.
@@ -394,8 +394,8 @@ fn messages_of_chats_and_logs() {
         let log = topic().publish([10, 20], "A", "a").publish([30, 40], "A", "b").agree(&["a"]);
         cause(log.history(), vec![sent("A", "B", "b", ms)], ("log", "lost-acknowledged"))
     };
-    assert_eq!(lost(45), "A acknowledged it at 0.040 s, and sent it to another node only at 0.045 s.");
-    assert_eq!(lost(35), "No node ever showed it in its log.");
+    assert_eq!(lost(45), "A acknowledged b at 0.040 s, and sent it to another node only at 0.045 s.");
+    assert_eq!(lost(35), "No node ever showed b in its log.");
 }
 
 #[test]
@@ -515,7 +515,7 @@ fn a_node_that_was_down_is_not_the_one_to_explain() {
     let (new, old) = ([("k", 2, "2A")], [("k", 1, "1A")]);
     let build = two_writes().restart("B", 190, 400).ends(&new, &old, &old);
     let told = cause(build.parse(), others("A", "C", 9), ("convergence", "diverged"));
-    assert_eq!(told, "No message with it ever came to C, which received 9 other writes.");
+    assert_eq!(told, "No message with k=2 ever came to C, which received 9 other writes.");
 }
 
 #[test]
@@ -531,7 +531,7 @@ fn an_entry_that_was_confirmed_but_never_shown() {
         ];
         cause(topic.agree(&["a"]).history(), messages, ("log", "lost-acknowledged"))
     };
-    let never = "No node ever showed it in its log.";
+    let never = "No node ever showed b in its log.";
     assert_eq!(told("200 {}"), never);
     assert_eq!(told("400 {}"), never);
 }

@@ -33,10 +33,10 @@ fn a_clock_that_gives_one_timestamp_twice() {
             .agree(&[("k1", 1, "7A"), ("k2", 2, "7A")]);
         cause(&build, "lww", "two-values-one-version")
     };
-    assert_eq!(told(200), "A's clock did not advance for the second write.");
+    assert_eq!(told(200), "A's clock did not advance between k1=1 and k2=2.");
     assert_eq!(
         told(105),
-        "A took both at the same time: the second read the clock before the first had advanced it."
+        "A took k1=1 and k2=2 at the same time: the second read the clock before the first had advanced it."
     );
 }
 
@@ -115,7 +115,10 @@ fn a_delete_that_did_not_come_to_a_node() {
             "diverged",
         )
     };
-    assert_eq!(told([350, 700]), "B was down when A took the write, and B was never seen without k since.");
+    assert_eq!(
+        told([350, 700]),
+        "B was down when A took the delete of k, and was never seen without k since."
+    );
     assert!(!told([320, 380]).contains("never seen without k since"), "it was up again");
 }
 
@@ -126,7 +129,7 @@ fn a_read_without_a_write_after_a_restart() {
         let build = build.read(0, "A", ("k", None), "", [400, 410]).agree(&[("k", 1, "5A")]);
         cause(&build, "read-your-writes", "read-your-writes")
     };
-    assert_eq!(told([200, 300]), "A was restarted in between, at 0.300 s.");
+    assert_eq!(told([200, 300]), "Between having k=1 and answering without it, A was restarted at 0.300 s.");
     assert!(!told([50, 80]).contains("restarted"));
 }
 
@@ -143,8 +146,8 @@ fn a_value_that_a_node_no_longer_shows() {
             if first.contains(&last) { build } else { build.write(9, "A", ("k", last), "", [500, 510]) };
         cause(&build.agree(&[("k", last, "")]), "monotonic-reads", "monotonic-reads")
     };
-    assert_eq!(told(&[1], 1), "A had not lost it: it showed it again at 1.410 s.");
-    assert_eq!(told(&[1], 2), "A never showed it again.");
+    assert_eq!(told(&[1], 1), "A had not lost k=1, and showed it again at 1.410 s.");
+    assert_eq!(told(&[1], 2), "A never showed k=1 again.");
     assert_eq!(told(&[1, 1], 1), "", "two clients wrote it: either of them may have been shown again");
 }
 
@@ -184,7 +187,7 @@ fn messages_that_were_all_lost() {
         let history = two_writes().ends(&new, &new, &old).parse();
         cause_if_sent(history, messages.collect(), ("convergence", "diverged"))
     };
-    assert_eq!(told(&[true, true]), "Each of the 2 messages that were to bring it to C was lost.");
-    assert_eq!(told(&[true]), "A sent it to C only once, and that message was lost.");
+    assert_eq!(told(&[true, true]), "Each of the 2 messages that were to bring k=2 to C was lost.");
+    assert_eq!(told(&[true]), "A sent k=2 to C only once, and that message was lost.");
     assert!(!told(&[true, false]).contains("lost"));
 }

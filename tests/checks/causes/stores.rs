@@ -100,11 +100,11 @@ fn a_node_that_was_down_is_distinguished() {
             .ends(&[("k", 2, "5A")], &[("k", 1, "1A")], &[("k", 2, "5A")])
     };
     let told = cause(&build([300, 700]), "convergence", "diverged");
-    assert_eq!(told, "B was down when A took the write, and B never showed it since.");
+    assert_eq!(told, "B was down when A took k=2, and has not shown that write since.");
     assert_eq!(cause(&build([100, 200]), "convergence", "diverged"), "");
     let slow = build([300, 350]).event(700, "ready", Some("B"), "{}");
     let told = cause(&slow, "convergence", "diverged");
-    assert_eq!(told, "B was starting when A took the write, and B never showed it since.");
+    assert_eq!(told, "B was starting when A took k=2, and has not shown that write since.");
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn a_write_of_unknown_outcome_gives_no_cause() {
         let build = if shown { build.read(1, "A", ("k", Some(5)), "5A", [300, 310]) } else { build };
         cause(&build.ends(&[("k", 5, "5A")], &[], &[("k", 5, "5A")]), "convergence", "diverged")
     };
-    let down = "B was down when A took the write, and B never showed it since.";
+    let down = "B was down when A took k=5, and has not shown that write since.";
     assert_eq!([build("ok", false), build("info", true), build("info", false)], [down, down, ""]);
 }
 
@@ -132,7 +132,7 @@ fn a_node_that_restarted_empty_was_not_updated() {
             history(durability).write(0, "A", ("k", 5), "5A", [100, 110]).restart(restarted, 300, 700);
         cause(&build.ends(&[("k", 5, "5A")], &[], &[("k", 5, "5A")]), "convergence", "diverged")
     };
-    assert_eq!(told("memory", "B"), "B was restarted at 0.700 s, and B never showed it since.");
+    assert_eq!(told("memory", "B"), "B was restarted at 0.700 s, and has not shown k=5 since.");
     // With a disk it still has its data; a node that was not restarted has lost nothing.
     assert_eq!([told("disk", "B"), told("memory", "C")], ["", ""]);
 }
@@ -148,13 +148,13 @@ fn none_of_several_restarts_is_blamed_alone() {
     };
     assert_eq!(
         told("memory", 100, false),
-        "B was restarted 2 times, the last time at 0.700 s, and B never showed it since."
+        "B was restarted 2 times, the last time at 0.700 s, and has not shown k=5 since."
     );
-    assert_eq!(told("memory", 450, false), "B was restarted at 0.700 s, and B never showed it since.");
-    assert_eq!(told("disk", 350, false), "B was down when A took the write, and B never showed it since.");
+    assert_eq!(told("memory", 450, false), "B was restarted at 0.700 s, and has not shown k=5 since.");
+    assert_eq!(told("disk", 350, false), "B was down when A took k=5, and has not shown that write since.");
     assert_eq!(
         told("memory", 100, true),
-        "B had it at 0.210 s, but not after it was restarted 2 times, the last time at 0.700 s."
+        "B had k=5 at 0.210 s, but not after it was restarted 2 times, the last time at 0.700 s."
     );
 }
 
@@ -250,7 +250,7 @@ fn a_node_that_confuses_two_writes_has_lost_neither() {
         cause(&build.agree(&[("k", 1, ts[0])]), "read-your-writes", "read-your-writes")
     };
     assert_eq!(told(["7A"; 4]), "A's clock never advances: all 4 writes it took have ts 7.");
-    assert_eq!(told(["1A", "2A", "3A", "4A"]), "A acknowledged it, but never showed it.");
+    assert_eq!(told(["1A", "2A", "3A", "4A"]), "A acknowledged k=4, but never showed that write.");
 }
 
 #[test]
@@ -262,7 +262,7 @@ fn data_that_had_arrived_was_not_lost_with_its_sender() {
     };
     assert_eq!(
         cause(&build(false), "lww", "lost-update"),
-        "A was ended 10 ms after it had acknowledged it, and never showed it."
+        "A was killed 10 ms after it had acknowledged k=1, and never showed that write."
     );
     let all = build(true).judge("convergence").violations;
     assert!(all.is_empty(), "{all:#?}");
@@ -297,10 +297,10 @@ fn reads_that_never_find_anything_are_not_called_early() {
     let told = |build: Build| cause(&build, "read-your-writes", "read-your-writes");
     let late = build(false).read(0, "A", ("k0", None), "", [1200, 1210]);
     assert_eq!(told(late), "A answered each of its 7 reads as if there were no such key.");
-    let early = "A answered without it 10 ms after A had acknowledged it, and showed it the next time that it was asked, at ";
+    let early = " 10 ms after A had acknowledged it, and showed it the next time that it was asked, at ";
     for build in [build(false), build(true)] {
         let told = told(build);
-        assert!(told.starts_with(early), "{told}");
+        assert!(told.starts_with("A answered without k") && told.contains(early), "{told}");
     }
 }
 
@@ -418,11 +418,11 @@ fn verify(history: &History, violation: &Violation) {
         return;
     };
     let record = Record { history, key: &key };
-    if let Some(parts) = told(r"(\w) never showed it\.") {
+    if let Some(parts) = told(r"(\w) acknowledged \S+, but never showed that write\.") {
         assert!(record.shown(&parts[0], &value).is_empty(), "it did: {violation:#?}");
     }
     if let Some(parts) =
-        told(r"(\w) was restarted (?:\d+ times, the last time )?at ([\d.]+) s, and \w never showed it since")
+        told(r"(\w) was restarted (?:\d+ times, the last time )?at ([\d.]+) s, and has not shown \S+ since")
     {
         let since = |ns: &u64| *ns as f64 / 1e9 > parts[1].parse().unwrap();
         assert!(!record.shown(&parts[0], &value).iter().any(since), "it did: {violation:#?}");
@@ -434,13 +434,13 @@ fn verify(history: &History, violation: &Violation) {
             .any(|node| !record.shown(node, &value).is_empty());
         assert!(!shown, "one did: {violation:#?}");
     }
-    if let Some(parts) = told(r"(\w) had it at ([\d.]+) s") {
+    if let Some(parts) = told(r"(\w) had \S+=\S+ at ([\d.]+) s") {
         let at = |ns: &u64| format!("{:.3}", *ns as f64 / 1e9) == parts[1];
         assert!(record.shown(&parts[0], &value).iter().any(at), "it had not: {violation:#?}");
     }
     for pattern in [
         r"in force when (\w) took the write, and (\w) ",
-        r"(\w) was down when (\w) took the write",
+        r"(\w) was down when (\w) took ",
         r"(\w) never showed a single write that (\w) had",
     ] {
         if let Some(parts) = told(pattern) {

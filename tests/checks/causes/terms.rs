@@ -15,7 +15,7 @@ fn a_node_that_confirms_a_write_of_an_earlier_term() {
     };
     assert_eq!(
         told(2, "200"),
-        "C had reported term 2 at 0.105 s, and did not refuse this write of the earlier term 1: A sent it at 0.201 s, and C answered `200`."
+        "C had reported term 2 at 0.105 s, and did not refuse k=1, a write of the earlier term 1: A sent it at 0.201 s, and C answered `200`."
     );
     assert_eq!([told(1, "200"), told(2, "409")], ["", ""]);
 }

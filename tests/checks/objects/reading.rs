@@ -120,7 +120,10 @@ fn what_failed_did_not_happen() {
     assert_eq!(answer.proofs[0].ops, [0, 1]);
     let answer = check("counter", &[("add", "5", "fail", "5"), ("read", "nil", "ok", "5")]);
     assert_eq!(answer.proofs[0].ops, [0, 1]);
-    assert_eq!(story(&answer), "p1 read 5, but all that had been asked for by then makes it 0 at the most");
+    assert_eq!(
+        story(&answer),
+        "p1 read 5, but the additions that had begun by then make the counter at most 0"
+    );
     let answer = check("queue", &[("enqueue", "1", "fail", "1"), ("dequeue", "nil", "ok", "1")]);
     assert_eq!(story(&answer), "p1 dequeued 1, which only p0 had tried to enqueue, and failed");
 }
@@ -138,7 +141,10 @@ fn a_counter_has_its_bounds() {
     ];
     let answer = check("counter", &operations);
     assert_eq!(kinds(&answer), ["too-low"]);
-    assert_eq!(story(&answer), "p6 read 4, but what had been acknowledged before makes it 5 at the least");
+    assert_eq!(
+        story(&answer),
+        "p6 read 4, but the additions that had been acknowledged before make the counter at least 5"
+    );
     // With the decrement forgotten, seven of what was added must be known to contradict a read of 4.
     assert_eq!(answer.proofs[0].ops, [0, 3, 6]);
     assert!(

@@ -119,8 +119,7 @@ fn results(history: &History, measured: &[&str], proof: &[usize]) -> Results {
             evidence: Map::new(),
             violations: vec![found],
             violations_total: 1,
-            excused: 0,
-            stats: Map::new(),
+            ..CheckResult::unknown("")
         };
         checks.push(("linearizability".into(), CheckMode::Required, result));
     }

@@ -3,7 +3,7 @@
 use crate::causes::Cause;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, NodeId, Observation, ObservationId, Witness, Write, WriteId};
-use crate::findings::text::at;
+use crate::findings::text::{at, written};
 use histories::history::Number;
 use histories::history::hash::FastMap;
 
@@ -80,11 +80,14 @@ pub fn why_versions_equal(facts: &Facts, one: WriteId, other: WriteId) -> Cause 
         .or(|| clock_went_back(facts, second))
         .or(|| goes_back(facts, second))
         .or_when(same_life && first.acked_ns() < second.op.invoked_ns, || {
-            format!("{} did not advance for the second write.", clock_name(facts, second))
+            let [one, other] = [first.op, second.op].map(written);
+            format!("{} did not advance between {one} and {other}.", clock_name(facts, second))
         })
         .or_when(same_life && !repeats(facts, second), || {
             format!(
-                "{node} took both at the same time: the second read the clock before the first had advanced it."
+                "{node} took {} and {} at the same time: the second read the clock before the first had advanced it.",
+                written(first.op),
+                written(second.op)
             )
         })
 }

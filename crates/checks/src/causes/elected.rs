@@ -6,6 +6,7 @@ use crate::causes::shown::is_older;
 use crate::causes::terms::reported;
 use crate::facts::reach::answers::leads;
 use crate::facts::{Facts, Write};
+use crate::findings::text::written;
 use histories::history::sent::MIN_RECOGNISED;
 use histories::history::{History, Op, Value};
 
@@ -17,8 +18,9 @@ pub struct Elected<'h> {
     holder: &'h str,
 }
 
-/// If the next leader had not received an acknowledged write that a surviving follower had. `name`: its name in the text.
-pub fn lacked_it(history: &History, acked: &Op, name: &str) -> Cause {
+/// If the next leader had not received an acknowledged write that a surviving follower had.
+pub fn lacked_it(history: &History, acked: &Op) -> Cause {
+    let name = written(acked);
     Cause::of(elected_without(history, acked), |Elected { node, term, holder }| {
         let how = match acked.node.as_deref() == Some(node) {
             true => format!(
@@ -50,9 +52,7 @@ pub fn lacked_others(facts: &Facts, write: &Write) -> Cause {
     let is_elected =
         |other: &&Write| elected_without(history, other.op).is_some_and(|elected| elected.node == name);
     let lacked = facts.writes.iter().rev().filter(is_lacking).take(MAX_TRIED).find(is_elected);
-    lacked.map_or_else(Cause::none, |other| {
-        lacked_it(history, other.op, &format!("{} = {}", facts.key_name(other.key), other.op.value))
-    })
+    lacked.map_or_else(Cause::none, |other| lacked_it(history, other.op))
 }
 
 pub fn elected_without<'h>(history: &'h History, acked: &Op) -> Option<Elected<'h>> {

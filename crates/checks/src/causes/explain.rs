@@ -19,7 +19,7 @@ use crate::causes::shown::ShownState;
 use crate::causes::terms::in_a_later_term;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
-use crate::findings::text::{at, duration};
+use crate::findings::text::{at, duration, written};
 use histories::history::hash::FastMap;
 use histories::history::sent::SentWrite;
 use histories::history::{Level, Outcome};
@@ -34,7 +34,7 @@ pub fn why_missing(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
     let is_leader = || elected_without(facts.history, own.op).is_some_and(|elected| elected.node == name);
     no_clock_advances(facts)
         .or(|| why_kept(facts, write, node, None))
-        .or(|| if is_leader() { lacked_it(facts.history, own.op, "it") } else { Cause::none() })
+        .or(|| if is_leader() { lacked_it(facts.history, own.op) } else { Cause::none() })
         .or(|| match refuses_all(facts.history, name) {
             refuses if refuses.is_empty() || own.node == node => {
                 why_absent(facts, write, node).or(|| refuses)
@@ -54,9 +54,10 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
     if state.ever_at(facts, node) {
         return Cause::none();
     }
-    let unseen = match own.deletes() {
-        true => format!("{name} was never seen without {}", facts.key_name(own.key)),
-        false => format!("{name} never showed it"),
+    let what = written(own.op);
+    let unseen = |what: &str| match own.deletes() {
+        true => format!("was never seen without {} since", facts.key_name(own.key)),
+        false => format!("has not shown {what} since"),
     };
     let taken = taken_during(facts, own);
     // After losing its state, the node needed a resend.
@@ -78,12 +79,13 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
     let sent_again = || match (own.deletes(), own.node != node && !how_sent.is_empty()) {
         (true, _) => Cause::none(),
         // `how_sent` follows and reports any later message.
-        (false, true) => not_sent_since_restart(facts.history, &own.op.value, name),
-        (false, false) => sent_since_restart(facts.history, &own.op.value, name),
+        (false, true) => not_sent_since_restart(facts.history, own.op, name),
+        (false, false) => sent_since_restart(facts.history, own.op, name),
     };
     let after_restart = || {
-        let known =
-            Cause::of(emptied.as_ref(), |when| format!("{name} was restarted {when}, and {unseen} since."));
+        let known = Cause::of(emptied.as_ref(), |when| {
+            format!("{name} was restarted {when}, and {}.", unseen(&what))
+        });
         if known.is_empty() { known } else { known.and(sent_again()) }
     };
     if own.node == node {
@@ -94,13 +96,13 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
                     !lacked_before && !may_have_rolled_back(facts, node, acked_ns, acked_ns + after_ns)
                 });
                 Cause::of(ended, |(life, after_ns)| {
-                    describe_end(facts, name, life, after_ns, "never showed it")
+                    describe_end(facts, own, life, after_ns, "never showed that write")
                 })
             })
             .or(|| replaces_newer(facts, node, own.key))
             .or(|| brought_back(facts, write, node))
             .or_when(never_taken(facts, write, node), || {
-                format!("{name} acknowledged it, but never showed it.")
+                format!("{name} acknowledged {what}, but never showed that write.")
             });
     }
     if own.deletes() && !replicates_deletes(facts, own.node) {
@@ -129,13 +131,13 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
         .or(|| {
             let taken = taken.filter(|_| !facts.disk || emptied.is_none());
             Cause::of(taken.and_then(|taken| was_out(facts, node, taken)), |out| {
-                format!("{name} was {out} when {from} took the write, and {unseen} since.")
+                format!("{name} was {out} when {from} took {what}, and {}.", unseen("that write"))
             })
         })
         .or(after_restart)
         .or(|| {
             Cause::of(soon, |(life, after_ns)| {
-                describe_end(facts, from, life, after_ns, "had sent it to no other node")
+                describe_end(facts, own, life, after_ns, "had sent that write to no other node")
             })
         })
         .and(how_sent)
@@ -164,7 +166,7 @@ pub fn why_given_up(facts: &Facts, id: WriteId, nodes: impl Iterator<Item = Node
         let arrived = last_arrived(history, &write.op.value, facts.node_name(*node));
         !write.deletes() && arrived.is_some_and(|sent| sent.confirmed_ns().is_some())
     };
-    let known = lacked_it(history, write.op, "it").or(|| why_gone(facts, id, nodes.clone()));
+    let known = lacked_it(history, write.op).or(|| why_gone(facts, id, nodes.clone()));
     let known = nodes
         .filter(has_confirmed)
         .fold(known, |known, node| known.or(|| in_a_later_term(facts, write, node)));
@@ -176,7 +178,7 @@ fn how_sent(facts: &Facts, write: &Write, node: NodeId) -> Cause {
     match write.deletes() {
         true => Cause::none(),
         false => stopped_sending(facts.history, write.op)
-            .or(|| sent_to(facts.history, &write.op.value, facts.node_name(node), "it")),
+            .or(|| sent_to(facts.history, &write.op.value, facts.node_name(node), &written(write.op))),
     }
 }
 
@@ -202,8 +204,13 @@ fn why_lost_later(facts: &Facts, state: ShownState, last: ObservationId) -> Caus
             (format!("{gone} at {}", at(observation.answered_ns())), "came back")
         }
         false => {
-            let it = if observation.writer == state.writer { "it" } else { "a newer one" };
-            (format!("{name} had {it} at {}", at(observation.answered_ns())), "lost it again")
+            let what = state.name(facts);
+            let what = if observation.writer == state.writer {
+                what
+            } else {
+                format!("something newer than {what}")
+            };
+            (format!("{name} had {what} at {}", at(observation.answered_ns())), "lost it again")
         }
     };
     let later = state
@@ -216,7 +223,7 @@ fn why_lost_later(facts: &Facts, state: ShownState, last: ObservationId) -> Caus
     let later = later.filter(|_| !facts.history.restarted_between(name, observation.asked_ns(), until_ns));
     let itself = state.writer.filter(|writer| !deleted && observation.writer == Some(*writer));
     let since_restart = match itself.filter(|_| restarted.is_some()) {
-        Some(writer) => sent_since_restart(facts.history, &facts.write(writer).op.value, name),
+        Some(writer) => sent_since_restart(facts.history, facts.write(writer).op, name),
         None => Cause::none(),
     };
     Cause::of(restarted, |when| format!("{had}, but not after it was restarted {when}."))
@@ -230,7 +237,7 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
     let observation = facts.observation(after);
     let (node, name) = (observation.node, facts.node_name(observation.node));
     let state = ShownState::of(facts, before);
-    let had_ns = facts.op(before).end_ns();
+    let (had_ns, what) = (facts.op(before).end_ns(), state.name(facts));
     let follows = |id: &ObservationId| facts.observation(*id).asked_ns() > observation.answered_ns();
     let later: Vec<ObservationId> = state.observations(facts, node).filter(follows).collect();
     // A newer value does not tell whether this one was lost.
@@ -267,8 +274,7 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
     let from_links = |write: WriteId| {
         let alone = acknowledged_alone(facts, write, Some(observation.asked_ns()));
         let (history, read) = (facts.history, observation.op);
-        let value = &facts.write(write).op.value;
-        let sent_during = || sent::sent_during(history, read, value);
+        let sent_during = || sent::sent_during(history, read, facts.write(write).op);
         alone
             .or(|| match observation.writer {
                 Some(kept) => why_kept(facts, write, node, Some(kept)),
@@ -292,7 +298,11 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
         .or(|| one_version(facts, state, observation))
         .or(|| outranked(facts, before, observation))
         .or(|| write.map_or_else(returned, from_links))
-        .or(|| Cause::of(restarted, |when| format!("{name} was restarted in between, {when}.")));
+        .or(|| {
+            Cause::of(restarted, |when| {
+                format!("Between having {what} and answering without it, {name} was restarted {when}.")
+            })
+        });
     if let Some(delete) = state.writer.map(|writer| facts.write(writer)).filter(|write| write.deletes()) {
         let is_ignored = delete.node != node && !replicates_deletes(facts, delete.node);
         return known.and(if is_ignored { keeps_deleted(facts, delete.node, node) } else { Cause::none() });
@@ -307,10 +317,10 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
                 let next = later.iter().min_by_key(|id| facts.observation(**id).asked_ns());
                 let next = if next == Some(&id) { " the next time that it was asked," } else { "" };
                 match before_that {
-                    true => format!("{name} had not lost it: it showed it again at {when}."),
+                    true => format!("{name} had not lost {what}, and showed it again at {when}."),
                     false => {
                         format!(
-                            "{name} answered without it {gap} after {from} had acknowledged it, and showed it{next} at {when}."
+                            "{name} answered without {what} {gap} after {from} had acknowledged it, and showed it{next} at {when}."
                         )
                     }
                 }
@@ -319,22 +329,22 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
         .or(|| if at_node && is_comparable { shows_own_late(facts, node) } else { Cause::none() })
         .or(|| if at_node { replaces_newer(facts, node, state.key) } else { Cause::none() })
         .or_when(!later.is_empty() && had_sent.is_none() && write.is_some_and(|id| never_taken(facts, id, node)), || {
-            format!("{name} acknowledged it, but never showed it.")
+            format!("{name} acknowledged {what}, but never showed that write.")
         })
         .or_when((before_that || is_comparable && sent_on.is_some()) && at_node && !later.is_empty() && may_win_tie && !observation.is_nil(), || {
             match ignores_origins(facts, node) {
                 true => format!("{name} does not decide a tie by origin: it had the winner, and kept the loser."),
-                false => format!("The timestamps are equal: {name} had the winner of the tie, and kept the loser."),
+                false => format!("{what} has the same timestamp as another write: {name} had the winner of the tie, and kept the loser."),
             }
         })
         .or_when(is_gone && !observation.is_nil(), || {
-            format!("{name} let an older write replace it, and never showed it again.")
+            format!("{name} let an older write replace {what}, and never showed that again.")
         })
-        .or_when(is_gone, || format!("{name} never showed it again."))
+        .or_when(is_gone, || format!("{name} never showed {what} again."))
         .or(|| {
             // Irrelevant if an older write replaced it.
             Cause::of(had_sent.filter(|_| observation.is_nil()), |sent| {
-                format!("{name} had already sent it to {} at {}, before it answered.", sent.to, at(sent.time))
+                format!("{name} had already sent {what} to {} at {}, before it answered.", sent.to, at(sent.time))
             })
         })
 }

@@ -6,7 +6,7 @@ use crate::causes::sent::{SAME_MOMENT_NS, came_ns, first_since, never_came_betwe
 use crate::causes::shown::{got, is_older, last_held, new_version};
 use crate::causes::terms::in_a_later_term;
 use crate::facts::{Facts, NodeId, Observation, ObservationId, WriteId};
-use crate::findings::text::{at, duration, list, times};
+use crate::findings::text::{at, duration, list, times, written};
 use histories::history::sent::{SentWrite, words};
 use histories::history::{Level, Value};
 
@@ -39,8 +39,9 @@ fn stored_answer(facts: &Facts, id: WriteId, held: &Observation) -> Cause {
     Cause::of(find(), |(had, older, asked, came_ns)| {
         let [had_at, came_at] = times([had.time, came_ns]);
         format!(
-            "{name} had it at {had_at}, when it sent it to {}. The older {} came to it at {came_at}, in {}'s answer to `{asked}`, and \
+            "{name} had {} at {had_at}, when it sent it to {}. The older {} came to {name} at {came_at}, in {}'s answer to `{asked}`, and \
              {name} holds it in the end{}.",
+            written(write.op),
             had.to,
             held.value,
             older.from,
@@ -72,7 +73,7 @@ pub fn replaced_elsewhere(facts: &Facts, id: WriteId, read: &Observation) -> Cau
         && facts.same_life(read.node, write.op.invoked_ns, read.answered_ns());
     let find = |node| LateMessage::find(facts, id, node, read.value, read.answered_ns());
     let late = facts.nodes.all().filter(|node| asks_others && has_it && *node != read.node).find_map(find);
-    Cause::of(late, |late| format!("{name} itself had it. {}.", late.describe(facts)))
+    Cause::of(late, |late| format!("{name} itself had {}. {}.", written(write.op), late.describe(facts)))
 }
 
 /// If nodes hold different writes although each received all of them, and no version decides the winner.

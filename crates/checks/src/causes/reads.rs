@@ -3,7 +3,7 @@
 use crate::causes::Cause;
 use crate::causes::sent::asked_nobody;
 use crate::facts::{Facts, Observation, WriteId};
-use crate::findings::text::{at, duration};
+use crate::findings::text::{at, duration, written};
 use histories::history::sent::SentWrite;
 
 /// If a node answered a session read before receiving the session's write.
@@ -24,7 +24,7 @@ pub fn did_not_wait(facts: &Facts, id: WriteId, read: &Observation) -> Cause {
             Some(late_ns) => format!("{} after it had answered", duration(late_ns)),
             None => format!("{} after it was asked", duration(came_ns - read.asked_ns())),
         };
-        format!("{name} did not wait for the session's write, which came to it {when}.")
+        format!("{name} did not wait for the session's write {}, which came to it {when}.", written(write.op))
     })
     .and(asked_nobody(history, read.op))
 }
@@ -41,6 +41,10 @@ pub fn had_newer(facts: &Facts, id: WriteId, read: &Observation) -> Cause {
         *had_ns < read.asked_ns() && facts.same_life(read.node, write.op.invoked_ns, read.answered_ns())
     });
     Cause::of(had_ns, |had_ns| {
-        format!("{name} itself had confirmed the newer write at {}, before it was asked.", at(had_ns))
+        format!(
+            "{name} itself had confirmed the newer write ({}) at {}, before it was asked.",
+            written(write.op),
+            at(had_ns)
+        )
     })
 }

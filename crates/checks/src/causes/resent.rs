@@ -3,9 +3,9 @@
 use crate::causes::Cause;
 use crate::causes::sent::{lost_in, was_received};
 use crate::findings::gone::shows;
-use crate::findings::text::at;
+use crate::findings::text::{at, written};
 use histories::history::sent::{MAX_REPEATS, MIN_RECOGNISED, SentWrite};
-use histories::history::{History, Op, Value};
+use histories::history::{History, Op};
 
 /// If `node` refused many writes, none of which it showed afterwards, and confirmed none in that time.
 pub fn refuses_all(history: &History, node: &str) -> Cause {
@@ -34,7 +34,7 @@ pub fn refuses_all(history: &History, node: &str) -> Cause {
                 Some(restarted_ns) => format!("its restart at {}", at(restarted_ns)),
                 None => at(first.time),
             };
-        let told = format!("It told {}: `{}`.", first.from, first.answer.as_ref()?.text);
+        let told = format!("{node} told {}: `{}`.", first.from, first.answer.as_ref()?.text);
         (refused.len() >= MIN_RECOGNISED && !refused.iter().any(was_taken)).then(|| {
             format!("Since {since} {node} has refused every replication message that it answered. {told}")
         })
@@ -42,10 +42,10 @@ pub fn refuses_all(history: &History, node: &str) -> Cause {
     Cause::of(find(), |text| text)
 }
 
-/// If `value` was refused or lost when it was sent to `node` after its last restart, or was not sent.
-pub fn sent_since_restart(history: &History, value: &Value, node: &str) -> Cause {
+/// If `write` was refused or lost when it was sent to `node` after its last restart, or was not sent.
+pub fn sent_since_restart(history: &History, write: &Op, node: &str) -> Cause {
     let Some((since_ns, after)) = last_restart(history, node) else { return Cause::none() };
-    let all = history.sent.as_ref().map_or(&[][..], |all| all.of(value));
+    let all = history.sent.as_ref().map_or(&[][..], |all| all.of(&write.value));
     let again = all.iter().filter(|sent| &*sent.to == node && sent.time > since_ns);
     let again = again.max_by_key(|sent| (was_received(sent), !sent.lost));
     Cause::of(again.filter(|sent| !was_received(sent)), |sent| {
@@ -53,18 +53,18 @@ pub fn sent_since_restart(history: &History, value: &Value, node: &str) -> Cause
             Some(answer) => format!("which refused it: `{}`", answer.text),
             None => format!("and that message was lost{}", lost_in(history, sent)),
         };
-        format!("{after} {} sent it to {node} at {}, {then}.", sent.from, at(sent.time))
+        format!("{after} {} sent {} to {node} at {}, {then}.", sent.from, written(write), at(sent.time))
     })
-    .or(|| not_sent_since_restart(history, value, node))
+    .or(|| not_sent_since_restart(history, write, node))
 }
 
-/// If nobody sent `value` to `node` after its last restart.
-pub fn not_sent_since_restart(history: &History, value: &Value, node: &str) -> Cause {
+/// If nobody sent `write` to `node` after its last restart.
+pub fn not_sent_since_restart(history: &History, write: &Op, node: &str) -> Cause {
     let Some((since_ns, after)) = last_restart(history, node) else { return Cause::none() };
     let Some(all) = history.all_sent() else { return Cause::none() };
     let to_node = |sent: &SentWrite| &*sent.to == node;
     let came_before = |sent: &&SentWrite| sent.time.max(all.arrival(sent).unwrap_or(0)) < since_ns;
-    let came: Vec<&SentWrite> = all.of(value).iter().filter(|sent| to_node(sent)).collect();
+    let came: Vec<&SentWrite> = all.of(&write.value).iter().filter(|sent| to_node(sent)).collect();
     // Later ones may not have been recorded.
     let is_known =
         came.len() < MAX_REPEATS && came.iter().all(came_before) && all.count(to_node) >= MIN_RECOGNISED;
@@ -73,7 +73,7 @@ pub fn not_sent_since_restart(history: &History, value: &Value, node: &str) -> C
         let is_other = |sent: &SentWrite| sent.time > since_ns && sent.asked.is_none() && was_received(sent);
         let has_others = all.count(|sent| to_node(sent) && is_other(sent)) > 0;
         let others = if has_others { ", which received other writes" } else { "" };
-        format!("{after} no message with it came to {node}{others}.")
+        format!("{after} no message with {} came to {node}{others}.", written(write))
     })
 }
 

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use crate::facts::{Facts, NodeId, Write};
-use crate::findings::text::{at, duration, ended, without_escapes};
+use crate::findings::text::{at, duration, ended, without_escapes, written};
 use histories::history::{Fault, Impact, Life, Logged};
 
 /// `down` or `starting`, if `node` was out of service for the whole interval in which another node took a write, and lost
@@ -35,10 +35,11 @@ pub fn sends_within(facts: &Facts, node: NodeId) -> u64 {
     sent.max().unwrap_or(0)
 }
 
-/// `A ended by itself (code 1) 10 ms after it had acknowledged it, and never showed it.`, with the error in its log.
-pub fn describe_end(facts: &Facts, name: &str, life: &Life, after_ns: u64, then: &str) -> String {
+/// `A ended by itself (code 1) 10 ms after it had acknowledged k3=108, and never showed that write.`, with the error in its log.
+pub fn describe_end(facts: &Facts, write: &Write, life: &Life, after_ns: u64, then: &str) -> String {
     /// The log and the process state are polled.
     const APART_NS: u64 = 1_000_000_000;
+    let (name, what) = (facts.node_name(write.node), written(write.op));
     let is_last = |error: &&Logged| {
         &*error.node == name
             && life.ended_ns.is_some_and(|ended_ns| error.at_ns.abs_diff(ended_ns) < APART_NS)
@@ -47,7 +48,7 @@ pub fn describe_end(facts: &Facts, name: &str, life: &Life, after_ns: u64, then:
     let error = error.or(life.log.last()).filter(|_| !life.expected);
     let log = error.map(|text| format!(" Its log says: `{}`.", without_escapes(text))).unwrap_or_default();
     let (ended, after) = (ended(life), duration(after_ns));
-    format!("{name} {ended} {after} after it had acknowledged it, and {then}.{log}")
+    format!("{name} {ended} {after} after it had acknowledged {what}, and {then}.{log}")
 }
 
 /// `at 0.700 s`: when `node` was restarted within `span`. With several restarts it is unknown which one lost the write,

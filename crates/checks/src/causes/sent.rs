@@ -2,7 +2,7 @@
 
 use crate::causes::Cause;
 use crate::facts::silence::answered_alone;
-use crate::findings::text::{at, list, times};
+use crate::findings::text::{at, brief, list, times, written};
 use histories::history::hash::FastSet;
 use histories::history::sent::{ANSWERED_WITHIN_NS, MAX_REPEATS, MIN_RECOGNISED, SentWrite, words};
 use histories::history::{Fault, History, Impact, Op, SentWrites, Value};
@@ -34,7 +34,7 @@ fn way_to(history: &History, value: &Value, node: &str, name: &str, until_ns: u6
             return None;
         }
         if !history.never_sent(value, node) {
-            return left_out(history, value, node);
+            return left_out(history, value, node, name);
         }
         let others = all.count(|sent| &*sent.to == node && was_received(sent));
         let others =
@@ -115,7 +115,7 @@ pub fn was_received(sent: &SentWrite) -> bool {
 
 /// If `node` was never sent a client write while another node was sent many, including `value`, and `node` received too few
 /// messages to carry them in an unrecognised form.
-fn left_out(history: &History, value: &Value, node: &str) -> Option<String> {
+fn left_out(history: &History, value: &Value, node: &str, name: &str) -> Option<String> {
     let all = history.all_sent()?;
     let first = all.of(value).first()?;
     let elsewhere = all.count(|sent| (&sent.from, &sent.to) == (&first.from, &first.to));
@@ -125,7 +125,7 @@ fn left_out(history: &History, value: &Value, node: &str) -> Option<String> {
         && !history.ops.iter().any(came);
     is_left_out.then(|| {
         format!(
-            "{} sent {} {elsewhere} writes, this one among them, and {node} none at all.",
+            "{} sent {} {elsewhere} writes, {name} among them, and {node} none at all.",
             first.from, first.to
         )
     })
@@ -159,6 +159,7 @@ fn not_reached(history: &History, op: &Op, others: &[&str]) -> Option<String> {
 
 /// If `value`, which `node` was to send to all others, did not reach one of them.
 pub fn sent_to_few(history: &History, value: &Value, node: &str) -> Cause {
+    let name = brief(value);
     let others = || history.contract.nodes.iter().filter(|other| *other != node);
     let never_sent = |other: &&String| history.never_sent(value, other);
     let all = history.sent.as_ref().map_or(&[][..], |all| all.of(value));
@@ -167,15 +168,15 @@ pub fn sent_to_few(history: &History, value: &Value, node: &str) -> Cause {
         let others: Vec<&str> = others().map(String::as_str).collect();
         let blocked = given.and_then(|op| not_reached(history, op, &others));
         return Cause::when(true, || match blocked {
-            Some(blocked) => format!("{node} {blocked}, and did not send it after that."),
-            None => format!("{node} never sent it to another node."),
+            Some(blocked) => format!("{node} {blocked}, and did not send {name} after that."),
+            None => format!("{node} never sent {name} to another node."),
         });
     }
     // Nodes may relay it, so one missed receiver can affect others.
     let is_lost = |to: &str| all.iter().filter(|sent| &*sent.to == to).all(|sent| sent.lost);
     let lost = all.iter().map(|sent| &*sent.to).find(|to| is_lost(to));
     let lacks = lost.or_else(|| others().find(never_sent).map(String::as_str));
-    lacks.map_or_else(Cause::none, |lacks| sent_to(history, value, lacks, "it"))
+    lacks.map_or_else(Cause::none, |lacks| sent_to(history, value, lacks, &name))
 }
 
 /// If the sender of `value` sent it to `node` fewer times than nearly all `others`, which `node` delivered. In protocols
@@ -195,9 +196,10 @@ pub fn sent_less<'v>(
     Cause::of(most(value).filter(|(times, _)| is_known && *times < usual), |(times, last)| {
         let how_often = if times == 1 { "once".to_owned() } else { format!("{times} times, the last") };
         format!(
-            "{} sent it to {node} only {how_often} at {}. What {node} delivered had been sent to it at least {usual} \
+            "{} sent {} to {node} only {how_often} at {}. What {node} delivered had been sent to it at least {usual} \
              times.",
             last.from,
+            brief(value),
             at(last.time)
         )
     })
@@ -238,7 +240,7 @@ fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Op
     let node = op.node.as_deref().filter(|_| op.is_ok())?;
     let sent: Vec<&SentWrite> = all.sent_by(&op.value, node).collect();
     let is_late = |ns: u64| ns > op.end_ns() && read_ns.is_none_or(|read_ns| ns > read_ns);
-    let acked = at(op.end_ns());
+    let (name, acked) = (written(op), at(op.end_ns()));
     let others: Vec<&str> =
         history.contract.nodes.iter().map(String::as_str).filter(|other| *other != node).collect();
     let Some(first) = sent.first() else {
@@ -246,9 +248,9 @@ fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Op
             others.iter().map(|other| all.count(|sent| &*sent.from == node && &*sent.to == *other)).sum();
         return (recognised >= MIN_RECOGNISED).then(|| match not_reached(history, op, &others) {
             Some(blocked) => {
-                format!("{node} acknowledged it, but {blocked}, and did not send it after that.")
+                format!("{node} acknowledged {name}, but {blocked}, and did not send it after that.")
             }
-            None => format!("{node} acknowledged it without ever sending it to another node."),
+            None => format!("{node} acknowledged {name} without ever sending it to another node."),
         });
     };
     // The write would have been lost even if the node had waited.
@@ -261,7 +263,9 @@ fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Op
     }
     if is_late(first.time) {
         let when = if at(first.time) == acked { "after that" } else { &format!("at {}", at(first.time)) };
-        return Some(format!("{node} acknowledged it at {acked}, and sent it to another node only {when}."));
+        return Some(format!(
+            "{node} acknowledged {name} at {acked}, and sent it to another node only {when}."
+        ));
     }
     let answers = || sent.iter().map(|sent| Some(sent.answer.as_ref()?.time));
     let Some(first_ns) = answers().flatten().min() else {
@@ -270,14 +274,14 @@ fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Op
             && !sent.iter().any(|sent| sent.unclear)
             && op.end_ns() < first.time + ANSWERED_WITHIN_NS;
         return (answered >= MIN_RECOGNISED && is_known).then(|| {
-            format!("{node} acknowledged it at {acked}, and no other node had answered that it has it.")
+            format!("{node} acknowledged {name} at {acked}, and no other node had answered that it has it.")
         });
     };
     // An answer that was not recorded may have come earlier.
     (is_late(first_ns) && answers().all(|answer| answer.is_some())).then(|| {
         let [acked, first] = times([op.end_ns(), first_ns]);
         format!(
-            "{node} acknowledged it at {acked}, before any other node had answered: the first did at {first}."
+            "{node} acknowledged {name} at {acked}, before any other node had answered: the first did at {first}."
         )
     })
 }
@@ -285,7 +289,9 @@ fn early_acknowledgement(history: &History, op: &Op, read_ns: Option<u64>) -> Op
 /// If a node answered `read` without asking another node.
 pub fn asked_nobody(history: &History, read: &Op) -> Cause {
     Cause::of(read.node.as_deref().filter(|_| answered_alone(history, read)), |node| {
-        format!("{node} answered without asking another node: it sent none of them anything meanwhile.")
+        format!(
+            "{node} answered the read without asking another node: it sent none of them anything meanwhile."
+        )
     })
 }
 
@@ -328,11 +334,11 @@ pub fn sent_alike<'h>(history: &'h History, writes: [&Op; 2]) -> Option<[&'h Sen
     (is_apart && names_both && !one.symmetric_difference(&other).any(|word| is_lower(word))).then_some(sent)
 }
 
-/// If another node sent `value` to the node of `read` during the read.
-pub fn sent_during(history: &History, read: &Op, value: &Value) -> Cause {
+/// If another node sent `write` to the node of `read` during the read.
+pub fn sent_during(history: &History, read: &Op, write: &Op) -> Cause {
     let Some(node) = read.node.as_deref() else { return Cause::none() };
     // Responses count too: they carry the value that the node should have returned.
-    let sent = history.sent.as_ref().map_or(&[][..], |all| all.of(value)).iter();
+    let sent = history.sent.as_ref().map_or(&[][..], |all| all.of(&write.value)).iter();
     // A fault may have let it arrive after the answer.
     let is_in_time = |sent: &&SentWrite| {
         &*sent.to == node
@@ -340,7 +346,12 @@ pub fn sent_during(history: &History, read: &Op, value: &Value) -> Cause {
             && history.faults_on_the_way(&sent.from, node, sent.time, read.end_ns()).is_empty()
     };
     Cause::of(sent.filter(|sent| was_received(sent)).find(is_in_time), |sent| {
-        format!("{} had sent it to {node} at {}, before {node} answered.", sent.from, at(sent.time))
+        format!(
+            "{} had sent {} to {node} at {}, before {node} answered.",
+            sent.from,
+            written(write),
+            at(sent.time)
+        )
     })
 }
 
@@ -457,7 +468,7 @@ pub fn sent_again<'v>(
     });
     Cause::of(again, |(times, last)| {
         let more = if times >= MAX_REPEATS { "at least " } else { "" };
-        format!("{} sent it to {node} {more}{times} times.", last.from)
+        format!("{} sent {} to {node} {more}{times} times.", last.from, brief(value))
     })
 }
 

@@ -3,6 +3,7 @@
 use super::sent::last_arrived;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
+use crate::findings::text::written;
 
 /// `, under a new version (ts 9)`: if a value is shown with another version than it was written with.
 pub fn new_version(facts: &Facts, shown: &Observation) -> Option<String> {
@@ -34,6 +35,12 @@ pub struct ShownState {
 }
 
 impl ShownState {
+    /// Its name in a cause: `k3=108`.
+    pub fn name(self, facts: &Facts) -> String {
+        let unknown = || format!("the newer state of {}", facts.key_name(self.key));
+        self.writer.map_or_else(unknown, |writer| written(facts.write(writer).op))
+    }
+
     pub fn of(facts: &Facts, witness: Witness) -> Self {
         let writer = match witness {
             Witness::Write(id) => Some(id),

@@ -3,7 +3,7 @@
 use crate::causes::Cause;
 use crate::facts::reach::answers::leads;
 use crate::facts::{Facts, NodeId, Observation, Write};
-use crate::findings::text::at;
+use crate::findings::text::{at, written};
 use histories::history::sent::SentWrite;
 use histories::history::{History, Op};
 
@@ -33,9 +33,10 @@ pub fn confirmed_in_later_term(history: &History, write: &Op) -> Cause {
                     && !history.restarted_between(node, op.invoked_ns, write.end_ns())
             })?;
             Some(format!(
-                "{node} had reported term {later} at {}, and did not refuse this write of the earlier term {term}: {leader} sent it \
+                "{node} had reported term {later} at {}, and did not refuse {}, a write of the earlier term {term}: {leader} sent it \
                  at {}, and {node} answered `{}`.",
                 at(ahead.end_ns()),
+                written(write),
                 at(sent.time),
                 sent.answer.as_ref()?.text
             ))

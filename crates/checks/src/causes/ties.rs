@@ -24,6 +24,7 @@ const MIN_ARRIVED: u64 = 3;
 /// If `node` keeps the loser of a tie although it is known to have had `winner`.
 pub fn keeps_loser(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
     let name = facts.node_name(node);
+    let tie = format!("Two writes of {} have equal timestamps", facts.key_name(facts.write(winner).key));
     let came = || {
         let arrived = last_arrived(facts.history, &facts.write(winner).op.value, name);
         arrived.is_some_and(|sent| facts.disk || facts.same_life(node, sent.time, u64::MAX))
@@ -31,9 +32,9 @@ pub fn keeps_loser(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
     Cause::when(had(facts, winner, node) || came(), || match facts.smaller_wins() {
         true => "At every node the smaller of two names wins a tie; the greater one should.".to_owned(),
         false if ignores_origins(facts, node) => {
-            format!("The timestamps are equal, and {name} does not decide a tie by origin.")
+            format!("{tie}, and {name} does not decide a tie by origin.")
         }
-        false => format!("The timestamps are equal. {name} got both writes, and kept the loser of the tie."),
+        false => format!("{tie}. {name} got both writes, and kept the loser of the tie."),
     })
 }
 
@@ -72,9 +73,10 @@ pub fn why_tie_differs(facts: &Facts, held: [ObservationId; 2]) -> Cause {
                 true => ": they have no common rule for ties",
                 false => "",
             };
+            let key = facts.key_name(facts.write(one.1).key);
             let (one, other) = (facts.node_name(one.0), facts.node_name(other.0));
             format!(
-                "The timestamps are equal. {one} and {other} got both writes and kept different ones{rule}."
+                "Two writes of {key} have equal timestamps. {one} and {other} got both writes and kept different ones{rule}."
             )
         })
         // A node that got both holds the winner, which the other one lacks.

@@ -20,7 +20,7 @@ pub fn explain(history: &History, violation: &Violation) -> Cause {
     let Some(last) = sent.last() else {
         let others = all.count(|sent| &*sent.to == node);
         return Cause::when(history.never_sent(element, node), || {
-            format!("No node ever sent {element} to {node}, which was sent {others} other elements.")
+            format!("No node ever sent {element} to {node}, which was sent {others} other values.")
         });
     };
     // Beyond so many, messages on one link are not recorded.

@@ -81,17 +81,18 @@ pub static AVAILABILITY: Check = Check {
         CheckResult {
             verdict: if load.is_empty() { Verdict::Unknown } else { Verdict::Valid },
             reason: load.is_empty().then(|| {
-                "no client asked anything in the main phase; `duration` in `[load]` says how long it lasts".into()
+                format!(
+                    "no client asked anything in the main phase; {} says how long it lasts",
+                    run.setup.duration()
+                )
             }),
             evidence: counts([
                 ("ok", total(Outcome::Ok)),
                 ("fail", total(Outcome::Fail)),
                 ("info", total(Outcome::Info)),
             ]),
-            violations: Vec::new(),
-            violations_total: 0,
-            excused: 0,
             stats,
+            ..CheckResult::unknown("")
         }
     },
     ..Check::DEFAULT

@@ -124,10 +124,13 @@ pub static CONVERGENCE: Check = Check {
             ))
         } else if let Some((node, key, told)) = refused {
             Some(format!(
-                "{} did not show what it holds under {}, but answered `{told}`; if that means that there is no such key, a rule \
-                 with `outcome = \"miss\"` in the protocol file has to say so",
+                "{} did not show what it holds under {}, but answered `{told}`; if that means that there is no such key, {}",
                 facts.node_name(*node),
-                facts.key_name(*key)
+                facts.key_name(*key),
+                facts.setup.file_or_program(
+                    "a rule with `outcome = \"miss\"` in the protocol file has to say so",
+                    "the client program has to answer `ok` with the value null"
+                )
             ))
         } else if let [first, ..] = finals.silent[..] {
             Some(format!(
@@ -413,9 +416,9 @@ fn no_answer(facts: &Facts, node: NodeId) -> Violation {
     let gone = last.and_then(|life| Some((life, life.ended_ns?))).filter(|(life, _)| !life.expected);
     let tried = last_asked(facts.history, name);
     let cause =
-        Cause::of(gone, |(life, ns)| format!("Its process {} at {}.", ended(life), at(ns))).or(|| {
+        Cause::of(gone, |(life, ns)| format!("{name}'s process {} at {}.", ended(life), at(ns))).or(|| {
             let error = tried.and_then(|op| op.error.as_deref());
-            Cause::of(error, |error| format!("The last time it was asked: {error}."))
+            Cause::of(error, |error| format!("The last request to {name} ended with: {error}."))
         });
     Violation {
         kind: "no-answer",

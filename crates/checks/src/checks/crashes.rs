@@ -12,9 +12,10 @@
 use super::recovery::{self, RECOVERY};
 use crate::causes::Cause;
 use crate::facts::ends::{End, excuses_end, watched_since_ns};
+use crate::findings::by_kind;
 use crate::findings::last_words::last_words;
 use crate::findings::text::at;
-use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Verdict, Violation, counts};
+use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Setup, Verdict, Violation, counts};
 use histories::history::{Durability, Fault, Harm, History, Impact, Life, Phase};
 
 /// How long a node may take to act on what it finds when a fault is lifted, or when it has opened its port, ns.
@@ -85,7 +86,7 @@ fn check(run: &Run) -> CheckResult {
     found.sort_by_key(|(finding, process)| (*finding, process.ended_ns()));
 
     let mut violations: Vec<Violation> = Vec::new();
-    let (mut violations_total, mut doubt, mut caveat) = (0, None, None);
+    let (mut kinds, mut doubt, mut caveat) = (Vec::new(), None, None);
     for (finding, process) in &found {
         let (kind, what) = match finding {
             Finding::Crashed => ("crashed", format!("crashed {}", process.end())),
@@ -98,13 +99,9 @@ fn check(run: &Run) -> CheckResult {
             }
             Finding::Ended => ("ended", format!("ended by itself {}, with no fault in force", process.end())),
             Finding::Stopped if forbids_stops => {
-                let end = process.end();
-                (
-                    "stopped-itself",
-                    format!(
-                        "stopped itself {end}, which `crashes = \"required\"` forbids also under a fault"
-                    ),
-                )
+                let (end, rule) =
+                    (process.end(), run.setup.key_or_flag("`crashes = \"required\"`", "Maelstrom"));
+                ("stopped-itself", format!("stopped itself {end}, which {rule} forbids also under a fault"))
             }
             Finding::Stopped => {
                 caveat.get_or_insert_with(|| {
@@ -122,12 +119,12 @@ fn check(run: &Run) -> CheckResult {
                 continue;
             }
             Finding::Doubt(why) => {
-                doubt.get_or_insert_with(|| process.doubt(*why));
+                doubt.get_or_insert_with(|| process.doubt(*why, run.setup));
                 continue;
             }
             Finding::Excused => continue,
         };
-        violations_total += 1;
+        kinds.push(kind);
         let is_told = |told: &Violation| told.kind == kind && told.nodes == [process.node];
         if violations.len() < MAX_VIOLATIONS && !violations.iter().any(is_told) {
             violations.push(process.violation(kind, &what));
@@ -141,12 +138,21 @@ fn check(run: &Run) -> CheckResult {
         ("excused_ends", count(Finding::Excused)),
     ]);
     evidence.retain(|_, count| count.as_u64() != Some(0));
+    let (violations_total, affected) = (kinds.len() as u64, by_kind(kinds));
     let (verdict, reason) = match doubt {
         _ if violations_total > 0 => (Verdict::Invalid, None),
         Some(doubt) => (Verdict::Unknown, Some(doubt)),
         None => (Verdict::Valid, caveat),
     };
-    CheckResult { verdict, reason, evidence, violations, violations_total, ..CheckResult::unknown("") }
+    CheckResult {
+        verdict,
+        reason,
+        evidence,
+        violations,
+        violations_total,
+        affected,
+        ..CheckResult::unknown("")
+    }
 }
 
 /// One process of a node.
@@ -302,30 +308,35 @@ impl Process<'_, '_> {
         format!("at {} ({how})", at(self.ended_ns()))
     }
 
-    fn doubt(&self, why: Doubt) -> String {
+    fn doubt(&self, why: Doubt, setup: Setup) -> String {
+        let duration = setup.duration();
         let (node, end, started) = (self.node, self.end(), at(self.life.started_ns));
         match why {
             Doubt::Foreign if self.life.limit.is_some() => {
                 format!("{node} was stopped by `cluster.limits` {end}")
             }
             Doubt::Foreign => format!(
-                "{node} ended {end}, which others may have caused, as the kernel does when memory runs out; if the node does that \
-                 itself, `crashes = \"reported\"` allows it"
+                "{node} ended {end}, which others may have caused, as the kernel does when memory runs out{}",
+                setup.key_or_flag("; if the node does that itself, `crashes = \"reported\"` allows it", "")
             ),
             Doubt::Starved => format!(
-                "{node} ended {end} on a machine so busy that it was as good as paused; repeat the run, or with fewer `--jobs`"
+                "{node} ended {end} on a machine so busy that it was as good as paused; repeat the run{}",
+                setup.key_or_flag(", or with fewer `--jobs`", "")
             ),
             Doubt::NotRestarted => format!(
-                "{node} stopped itself {end}, too late to be started again; faults that end earlier, or a longer `duration` in \
-                 `[load]`, show whether it comes back"
+                "{node} stopped itself {end}, too late to be started again; faults that end earlier, or a longer \
+                 {duration}, show whether it comes back"
             ),
             Doubt::Hindered => format!(
                 "{node} was started at {started}, under a fault or before its peers were up, and ended {end}; faults that end \
-                 earlier, or a longer `duration` in `[load]`, give it another try"
+                 earlier, or a longer {duration}, give it another try"
             ),
             Doubt::StillStarting => format!(
-                "{node} was started again at {started} and never answered; if it only starts slowly, a longer `ready-within` in \
-                 `[cluster]` waits for it"
+                "{node} was started again at {started} and never answered{}",
+                setup.key_or_flag(
+                    "; if it only starts slowly, a longer `ready-within` in `[cluster]` waits for it",
+                    ""
+                )
             ),
         }
     }

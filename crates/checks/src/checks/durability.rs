@@ -85,7 +85,7 @@ pub static DURABILITY: Check = Check {
             Err(reason) => Some(reason.to_owned()),
             // With a write quorum, real-time order is enough to compare writes.
             Ok(_) if history.contract.write_quorum.is_none() && 2 * blind > exposed => {
-                Some(without_versions(history, "writes acknowledged before a crash", blind, exposed))
+                Some(without_versions(facts, "writes acknowledged before a crash", blind, exposed))
             }
             Ok(_) if judged + seen_again == 0 && excused > 0 => Some(
                 "no write that a crash could lose was there in the end, as the declared durability allows, so nothing shows what the \

@@ -83,7 +83,7 @@ pub static MONOTONIC_READS: Check = Check {
                 "no client read a key twice at one node; with fewer `keys` in `[load]`, or more reads in its `mix`, some do".into(),
             ),
             _ => (2 * judged < pairs)
-                .then(|| without_versions(run.history, "reads after another", pairs - judged, pairs)),
+                .then(|| without_versions(facts, "reads after another", pairs - judged, pairs)),
         };
         findings.conclude(facts, counts([("reads_after_read", pairs), ("judged", judged)]), unknown)
     },

@@ -28,9 +28,8 @@ pub static MONOTONIC_WRITES: Check = Check {
         let mut findings = Findings::new();
         let compared = judge_clock(facts, false, &mut findings);
         let unknown = (compared == 0).then(|| {
-            "no client made two acknowledged writes at one node whose versions are known; `ts` in the protocol file says where the answer \
-             to a write has its timestamp"
-                .into()
+            let advice = run.setup.versions();
+            format!("no client made two acknowledged writes at one node whose versions are known; {advice}")
         });
         findings.conclude(facts, counts([("writes_after_write", compared)]), unknown)
     },

@@ -118,7 +118,7 @@ pub static READ_YOUR_WRITES: Check = Check {
                     .into(),
             ),
             _ => (2 * judged < pairs)
-                .then(|| without_versions(run.history, "reads after an own write", pairs - judged, pairs)),
+                .then(|| without_versions(facts, "reads after an own write", pairs - judged, pairs)),
         };
         findings.conclude(facts, counts([("reads_after_own_write", pairs), ("judged", judged)]), unknown)
     },

@@ -10,6 +10,7 @@
 //! nothing of its disk, or whose files were damaged, may refuse to start.
 
 use crate::causes::Cause;
+use crate::findings::by_kind;
 use crate::findings::last_words::last_words;
 use crate::findings::text::{at, ended, list, without_escapes};
 use crate::{Check, CheckMode, CheckResult, Run, Verdict, Violation, counts};
@@ -74,6 +75,7 @@ fn check(run: &Run) -> CheckResult {
     }
     result.evidence = counts([("power_losses", count)]);
     result.violations_total = result.violations.len() as u64;
+    result.affected = by_kind(result.violations.iter().map(|violation| violation.kind));
     result.verdict = match (result.violations.is_empty(), &result.reason) {
         (false, _) => Verdict::Invalid,
         (true, Some(_)) => Verdict::Unknown,

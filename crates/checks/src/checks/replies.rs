@@ -37,7 +37,7 @@ fn check(run: &Run) -> CheckResult {
         }
     }
     if replies == 0 {
-        proofs.doubt("no operation succeeded; `harness try` shows requests and answers");
+        proofs.doubt(format!("no operation succeeded; {} shows requests and answers", run.setup.tracer()));
     }
     proofs.conclude(counts([("replies", replies)]))
 }

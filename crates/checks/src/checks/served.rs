@@ -77,7 +77,7 @@ fn served(run: &Run) -> CheckResult {
                     failure(op)
                 )
             }),
-            None => proofs.doubt(format!("{none}; with a longer `duration` in `[load]` one may")),
+            None => proofs.doubt(format!("{none}; with a longer {} one may", run.setup.duration())),
         }
     }
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
@@ -112,7 +112,7 @@ fn served(run: &Run) -> CheckResult {
             proofs.doubt(format!("{node} did not serve its final `{}` ({})", last.f, error(last)));
         }
     }
-    let mut result = conclude(proofs, &load);
+    let mut result = conclude(run, proofs, &load);
     // They only kept the findings apart.
     result.violations.iter_mut().for_each(|violation| violation.key = None);
     result
@@ -127,15 +127,15 @@ fn always_served(run: &Run) -> CheckResult {
     if !starved.is_empty() {
         proofs.doubt(format!("{} of {} requests timed out, {BUSY}", starved.len(), load.len()));
     }
-    if let Some(first) = failed.first() {
-        proofs.add(("unserved", None), &[first], &[], || {
-            format!("{} of {} requests did not succeed. {}", failed.len(), load.len(), failure(first))
+    for op in &failed {
+        proofs.add(("unserved", None), &[op], &[], || {
+            format!("{} of {} requests did not succeed. {}", failed.len(), load.len(), failure(op))
         });
     }
     CheckResult {
         violations_total: failed.len() as u64,
         excused: excused.len() as u64,
-        ..conclude(proofs, &load)
+        ..conclude(run, proofs, &load)
     }
 }
 
@@ -189,10 +189,12 @@ fn failure(op: &Op) -> String {
     format!("The `{}` to {} at {} ended with: {}", op.f, node(op), at(op.invoked_ns), error(op))
 }
 
-fn conclude(mut proofs: Proofs<'_>, load: &[&Op]) -> CheckResult {
+fn conclude(run: &Run, mut proofs: Proofs<'_>, load: &[&Op]) -> CheckResult {
     let succeeded = load.iter().filter(|op| op.is_ok()).count();
     if succeeded == 0 {
-        proofs.doubt("no request of the main phase succeeded; `duration` and `rate` in `[load]` say how many there are");
+        let settings =
+            run.setup.key_or_flag("`duration` and `rate` in `[load]`", "`--time-limit` and `--rate`");
+        proofs.doubt(format!("no request of the main phase succeeded; {settings} say how many there are"));
     }
     proofs.conclude(counts([("requests", load.len() as u64), ("succeeded", succeeded as u64)]))
 }

@@ -59,15 +59,14 @@ pub static STALENESS: Check = Check {
         CheckResult {
             verdict,
             reason: (reads == 0).then(|| {
-                "no read of known version came after an acknowledged write to its key; `ts` in the protocol file says where an answer has \
-                 its timestamp"
-                    .into()
+                format!(
+                    "no read of known version came after an acknowledged write to its key; {}",
+                    run.setup.versions()
+                )
             }),
             evidence: counts([("reads", reads), ("stale_reads", stale)]),
-            violations: Vec::new(),
-            violations_total: 0,
-            excused: 0,
             stats,
+            ..CheckResult::unknown("")
         }
     },
     ..Check::DEFAULT

@@ -93,8 +93,8 @@ fn own_writes(run: &Run) -> CheckResult {
         }
     }
     if reads == 0 {
-        proofs
-            .doubt("no transaction read a key that it had written; with a higher `rate` in `[load]` some do");
+        let rate = run.setup.rate();
+        proofs.doubt(format!("no transaction read a key that it had written; with a higher {rate} some do"));
     }
     proofs.conclude(counts([("own_reads", reads)]))
 }

@@ -27,9 +27,10 @@ pub static WRITES_FOLLOW_READS: Check = Check {
         let mut findings = Findings::new();
         let compared = judge_clock(facts, true, &mut findings);
         let unknown = (compared == 0).then(|| {
-            "no client wrote after a read at one node with both versions known; `ts` in the protocol file says where an answer has its \
-             timestamp"
-                .into()
+            format!(
+                "no client wrote after a read at one node with both versions known; {}",
+                run.setup.versions()
+            )
         });
         findings.conclude(facts, counts([("writes_after_read", compared)]), unknown)
     },

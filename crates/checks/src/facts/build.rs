@@ -8,13 +8,15 @@ use super::reach::merge;
 use super::silence::answered_alone;
 use super::stamp::Origins;
 use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, SessionStep, Write, WriteId, Writers};
+use crate::Setup;
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Durability, History, Level, Op, Outcome, Value, Version};
 
 impl<'h> Facts<'h> {
-    pub fn new(history: &'h History) -> Self {
+    pub fn new(history: &'h History, setup: Setup) -> Self {
         let mut facts = Facts {
             history,
+            setup,
             origins: Origins::new(history),
             nodes: Names::default(),
             keys: Names::default(),

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::Setup;
 use histories::history::{Durability, History, Op, Phase};
 use loads::{Effect, Load, Replica, Shape};
 
@@ -49,7 +50,7 @@ pub fn undrained<'h>(history: &'h History, load: &Load) -> Option<&'h str> {
 }
 
 /// Why the final answers do not show all that was kept; `None` if they do.
-pub fn gap(history: &History, load: &Load) -> Option<String> {
+pub fn gap(history: &History, load: &Load, setup: Setup) -> Option<String> {
     if let Some(why) = history.unfinished() {
         return Some(why);
     }
@@ -66,7 +67,8 @@ pub fn gap(history: &History, load: &Load) -> Option<String> {
     let unread = changed.find(|op| finals.binary_search(&&op.key).is_err())?;
     let what = unread.key.as_deref().unwrap_or("what it holds");
     Some(format!(
-        "no node showed {what} after the faults were healed; `harness try` shows requests and answers"
+        "no node showed {what} after the faults were healed; {} shows requests and answers",
+        setup.tracer()
     ))
 }
 

@@ -1,11 +1,12 @@
 //! The final states of the nodes.
 
+use crate::Setup;
 use crate::facts::groups::Groups;
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::list;
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{History, Op, Outcome, Phase};
+use histories::history::{Op, Outcome, Phase};
 
 pub struct Finals<'h> {
     /// Start of the settle phase, ns.
@@ -63,12 +64,15 @@ fn is_late(write: &Write, settle_ns: u64) -> bool {
 }
 
 /// Why the final states were not read.
-fn no_final_reads(history: &History) -> &'static str {
+fn no_final_reads(facts: &Facts) -> &'static str {
+    let history = facts.history;
     if history.phases.is_empty() {
         "the history does not say when the load was over, so it is not known what each node held in the end"
     } else if history.phase_began_ns(Phase::Done).is_none() {
         "the run was ended before the final state of each node was read, or still goes on; to have that judged, let it \
          go on until it ends by itself"
+    } else if facts.setup != Setup::ProtocolFile {
+        "it was not read what each node holds in the end; that needs `read` in `mix` of `[load]`"
     } else {
         "it was not read what each node holds in the end; that needs `[read]`, `[eventual-read]` or `[snapshot]` in the \
          protocol file"
@@ -83,7 +87,7 @@ impl<'h> Finals<'h> {
     pub fn new(facts: &Facts<'h>) -> Result<Self, String> {
         let history = facts.history;
         let Some(settle_ns) = history.phase_began_ns(Phase::Settle) else {
-            return Err(no_final_reads(history).into());
+            return Err(no_final_reads(facts).into());
         };
         if let Some(reason) = history.unfinished() {
             return Err(reason);

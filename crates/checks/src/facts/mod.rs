@@ -68,6 +68,7 @@ pub mod unversioned;
 
 use std::sync::OnceLock;
 
+use crate::Setup;
 use crate::facts::deletes::Deletes;
 use crate::facts::stamp::{Origins, Stamp};
 use choices::Choices;
@@ -152,6 +153,7 @@ struct Sighting {
 /// Index of a history. Building it takes time and memory linear in the history.
 pub struct Facts<'h> {
     pub history: &'h History,
+    pub setup: Setup,
     pub origins: Origins,
     /// The contract's nodes in its order, then others.
     pub nodes: Names<'h>,

@@ -6,10 +6,10 @@
 use crate::causes::Cause;
 use crate::causes::sent::never_came_between;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
-use crate::findings::text::at;
+use crate::findings::text::{at, written};
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::MIN_RECOGNISED;
-use histories::history::{Op, Outcome, Value};
+use histories::history::{Fault, Harm, Op, Outcome, Value};
 
 /// Above this number of writes of one value, values are not unique and prove nothing.
 const MAX_WRITERS: usize = 64;
@@ -199,7 +199,7 @@ impl Phantom {
             (facts.node_name(observation.node), facts.key_name(observation.key), observation.value);
         // A flipped bit can make any value, also one of another key or of a refused write.
         if facts.history.lives.keys().any(|node| facts.history.was_damaged(node)) {
-            return Cause::none();
+            return if matches!(self, Phantom::NeverWritten) { damaged(facts, id) } else { Cause::none() };
         }
         let first_ns = facts.writes.iter().map(|write| write.op.invoked_ns).min().unwrap_or(u64::MAX);
         let earlier = || {
@@ -237,11 +237,14 @@ impl Phantom {
                 let write = facts.write(write);
                 match facts.history.asked_first.contains_key(&write.op.index) {
                     true => format!(
-                        "It was sent to {}, was refused, and was done all the same.",
+                        "The write of {value} was sent to {}, was refused, and was done all the same.",
                         facts.asked(write)
                     ),
                     false => {
-                        format!("{} refused the write, and it was done all the same.", facts.asked(write))
+                        format!(
+                            "{} refused the write of {value}, and it was done all the same.",
+                            facts.asked(write)
+                        )
                     }
                 }
             }),
@@ -264,4 +267,30 @@ impl Phantom {
     pub fn faults(self, facts: &Facts, id: ObservationId) -> Vec<String> {
         facts.faults_between(Witness::Observation(id), Witness::Observation(id))
     }
+}
+
+/// If a node whose file was damaged shows a long text that is, but for one character, a value that was written to the key.
+fn damaged(facts: &Facts, id: ObservationId) -> Cause {
+    /// Shorter values differ in one character by chance.
+    const MIN_LENGTH: usize = 16;
+    let observation = facts.observation(id);
+    let (node, shown) = (facts.node_name(observation.node), observation.value.plain());
+    let is_damage = |fault: &&Fault| {
+        fault.harms(node, Harm::DamagesFiles)
+            && !fault.did_nothing()
+            && fault.began_ns < observation.answered_ns()
+    };
+    let is_near = |text: String| {
+        let differences = text.bytes().zip(shown.bytes()).filter(|(one, other)| one != other).count();
+        text.len() == shown.len() && shown.len() >= MIN_LENGTH && differences == 1
+    };
+    let write =
+        facts.writes.iter().find(|write| write.key == observation.key && is_near(write.op.value.plain()));
+    Cause::of(write.zip(facts.history.faults.iter().find(is_damage)), |(write, damage)| {
+        format!(
+            "A file of {node} was damaged at {}, and {node} then served {} with one byte changed.",
+            at(damage.began_ns),
+            written(write.op)
+        )
+    })
 }

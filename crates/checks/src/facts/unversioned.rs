@@ -119,12 +119,9 @@ impl Shown {
 }
 
 /// Reason for `unknown` if most observations have no version: `blind` of `all`.
-pub fn without_versions(history: &History, what: &str, blind: u64, all: u64) -> String {
-    let why = who_shows_versions(history);
-    format!(
-        "of {all} {what}, {blind} could not be compared, for {why}: `ts` and `origin` in the protocol file say where an answer has its \
-         timestamp and the node that gave it"
-    )
+pub fn without_versions(facts: &Facts, what: &str, blind: u64, all: u64) -> String {
+    let why = who_shows_versions(facts.history);
+    format!("of {all} {what}, {blind} could not be compared, for {why}: {}", facts.setup.versions())
 }
 
 /// Which answers show versions, and which do not.

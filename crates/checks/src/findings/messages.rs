@@ -32,10 +32,13 @@ pub fn conclude<F, L: MessageFinding<F>>(
     let messages: FastSet<&Value> = found.iter().filter_map(|found| found.message(facts)).collect();
     let others = found.iter().filter(|found| found.message(facts).is_none()).count();
     let violations_total = (messages.len() + others) as u64;
+    let subjects = found.iter().filter_map(|found| Some((found.kind(), found.message(facts)?)));
+    let affected = super::by_kind(subjects.collect::<FastSet<_>>().into_iter().map(|(kind, _)| kind));
     found.sort_by_cached_key(|found| (found.severity(), found.moment(facts)));
     let mut seen = FastSet::default();
     found.retain(|found| seen.insert((found.kind(), found.about(facts))));
     let violations: Vec<_> =
         found.iter().take(MAX_VIOLATIONS).map(|found| found.to_violation(facts)).collect();
-    super::conclusion(violations, violations_total, evidence, unknown.map(str::to_owned))
+    let unknown = unknown.map(str::to_owned);
+    CheckResult { affected, ..super::conclusion(violations, violations_total, evidence, unknown) }
 }

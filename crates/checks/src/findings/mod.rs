@@ -9,6 +9,7 @@ pub mod proofs;
 pub mod session;
 pub mod text;
 
+use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
 
 use serde_json::{Map, Value as Json};
@@ -62,6 +63,10 @@ impl<V: Finding> Findings<V> {
         let keys: FastSet<KeyId> = self.worst.keys().filter_map(|(_, key, _)| *key).collect();
         let others = self.worst.keys().filter(|(_, key, _)| key.is_none()).count();
         let violations_total = (keys.len() + others) as u64;
+        // A key counts once, also if several of its nodes have a finding.
+        let subjects =
+            self.worst.keys().map(|(kind, key, node)| (*kind, *key, node.filter(|_| key.is_none())));
+        let affected = by_kind(subjects.collect::<FastSet<_>>().into_iter().map(|(kind, ..)| kind));
         let mut worst: Vec<V> = self.worst.into_values().collect();
         worst.sort_by_key(|finding| {
             (std::cmp::Reverse(finding.weight()), finding.kind(), finding.key(facts), finding.node())
@@ -75,8 +80,15 @@ impl<V: Finding> Findings<V> {
             };
             Violation { story, ..violation }
         });
-        conclusion(told.collect(), violations_total, evidence, unknown)
+        CheckResult { affected, ..conclusion(told.collect(), violations_total, evidence, unknown) }
     }
+}
+
+/// How often each kind occurs, for [`CheckResult::affected`].
+pub fn by_kind(kinds: impl IntoIterator<Item = &'static str>) -> BTreeMap<&'static str, u64> {
+    let mut counts = BTreeMap::new();
+    kinds.into_iter().for_each(|kind| *counts.entry(kind).or_default() += 1);
+    counts
 }
 
 /// Invalid if there is any violation, else unknown if there is a reason, else valid.
@@ -91,5 +103,5 @@ fn conclusion(
         Some(reason) => (Verdict::Unknown, Some(reason)),
         None => (Verdict::Valid, None),
     };
-    CheckResult { verdict, reason, evidence, violations, violations_total, excused: 0, stats: Map::new() }
+    CheckResult { verdict, reason, evidence, violations, violations_total, ..CheckResult::unknown("") }
 }

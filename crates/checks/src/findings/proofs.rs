@@ -1,5 +1,7 @@
 //! Collects the violations of checks that compare operations directly, without the [`Facts`](crate::facts::Facts) of a store.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Map, Value as Json};
 
 use crate::{Cause, CheckResult, MAX_VIOLATIONS, Violation};
@@ -10,6 +12,8 @@ pub struct Proofs<'h> {
     history: &'h History,
     /// The keys that are affected, by kind.
     found: FastMap<&'static str, FastSet<Option<String>>>,
+    /// The number of these keys, and of the violations that are about none.
+    affected: BTreeMap<&'static str, u64>,
     /// Each with the number of those of its kind before it.
     shown: Vec<(usize, Violation)>,
     unknown: Option<String>,
@@ -17,7 +21,13 @@ pub struct Proofs<'h> {
 
 impl<'h> Proofs<'h> {
     pub fn new(history: &'h History) -> Self {
-        Self { history, found: FastMap::default(), shown: Vec::new(), unknown: None }
+        Self {
+            history,
+            found: FastMap::default(),
+            affected: BTreeMap::new(),
+            shown: Vec::new(),
+            unknown: None,
+        }
     }
 
     /// Adds a violation, unless one of its kind and key is known. `blamed` are the operations whose answers are wrong, and
@@ -30,7 +40,9 @@ impl<'h> Proofs<'h> {
         story: impl FnOnce() -> String,
     ) {
         let (keys, key) = (self.found.entry(kind).or_default(), key.map(str::to_owned));
-        if !keys.insert(key.clone()) || keys.len() > MAX_VIOLATIONS {
+        let is_new = keys.insert(key.clone());
+        *self.affected.entry(kind).or_default() += u64::from(is_new || key.is_none());
+        if !is_new || keys.len() > MAX_VIOLATIONS {
             return;
         }
         let all = || blamed.iter().chain(witnesses);
@@ -62,10 +74,11 @@ impl<'h> Proofs<'h> {
 
     pub fn conclude(mut self, evidence: Map<String, Json>) -> CheckResult {
         self.shown.sort_by_key(|(place, _)| *place);
-        let affected: FastSet<&Option<String>> = self.found.values().flatten().collect();
+        let keys: FastSet<&Option<String>> = self.found.values().flatten().collect();
         let violations =
             self.shown.into_iter().map(|(_, violation)| violation).take(MAX_VIOLATIONS).collect();
-        super::conclusion(violations, affected.len() as u64, evidence, self.unknown)
+        let result = super::conclusion(violations, keys.len() as u64, evidence, self.unknown);
+        CheckResult { affected: self.affected, ..result }
     }
 }
 

@@ -1,7 +1,8 @@
 //! Formats values, versions, times, operations and faults for reports.
 
-use histories::history::Life;
 use histories::history::hash::FastSet;
+use histories::history::{Life, Op, Value};
+use loads::Shape;
 
 /// `3.214 s`
 pub fn at(ns: u64) -> String {
@@ -47,10 +48,27 @@ pub fn list<S: AsRef<str>>(names: &[S]) -> String {
     }
 }
 
-/// How a process ended: `was ended`, or `ended by itself (code 1)`.
+/// A message or a written value. Of a long one, the beginning identifies it.
+pub fn brief(value: &Value) -> String {
+    const MAX_CHARS: usize = 20;
+    let text = value.plain();
+    text.char_indices().nth(MAX_CHARS).map_or_else(|| text.clone(), |(end, _)| format!("{}…", &text[..end]))
+}
+
+/// What an operation wrote or sent, as a cause names it: `k3=108`, `the delete of k3`, `m17`.
+pub fn written(op: &Op) -> String {
+    match (op.key.as_deref(), loads::spec(&op.f).input) {
+        (Some(key), Shape::Nothing) => format!("the {} of {key}", op.f),
+        (None, _) | (_, Shape::Message) => brief(&op.value),
+        (Some(key), _) => format!("{key}={}", brief(&op.value)),
+    }
+}
+
+/// How a process ended: `was killed`, `was stopped`, or `ended by itself (code 1)`.
 pub fn ended(life: &Life) -> String {
     match (life.expected, &life.limit, life.signal, life.code) {
-        (true, ..) => "was ended".to_owned(),
+        (true, _, Some(9), _) => "was killed".to_owned(),
+        (true, ..) => "was stopped".to_owned(),
         (_, Some(limit), ..) => format!("was stopped ({limit})"),
         (.., Some(signal), _) => format!("ended by itself (signal {signal})"),
         (.., Some(code)) => format!("ended by itself (code {code})"),

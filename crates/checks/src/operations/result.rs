@@ -2,13 +2,15 @@
 
 use crate::facts::swaps;
 use crate::findings::gone::gone_ns;
-use crate::plain::{CheckOptions, PlainResult, PlainViolation, Registration};
+use crate::findings::proofs::node;
+use crate::plain::{self, CheckOptions, PlainResult, PlainViolation, Registration};
 use crate::{
-    Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, isolation, linearizability,
+    Cause, CheckResult, MAX_VIOLATIONS, ProofDetails, Run, Verdict, Violation, isolation, kinds,
+    linearizability,
 };
 use histories::history::calls::Calls;
 use histories::history::transactions::Transactions;
-use histories::history::{History, Op, Value};
+use histories::history::{Op, Value};
 
 /// Judges a run with a plain check. Its violations name nodes and faults.
 pub fn of_run(plain: &Registration, run: &Run) -> CheckResult {
@@ -16,7 +18,7 @@ pub fn of_run(plain: &Registration, run: &Run) -> CheckResult {
         return CheckResult::unknown("the history has more events than can be checked (4,294,967,293)");
     };
     let mut result = match plain.check.judge(calls, &swaps::options(calls)) {
-        Ok(answer) => check_result(answer, |proof| in_run(plain, &proof, calls, run.history)),
+        Ok(answer) => check_result(answer, |proof| in_run(plain, &proof, calls, run)),
         Err(why) => CheckResult::unknown(why),
     };
     // A run is meant to test the system, so it does not pass because nothing could have been found.
@@ -62,6 +64,8 @@ fn detailed(proof: PlainViolation, ops: Vec<u64>, told: Vec<String>, context: Ve
 
 fn check_result(mut answer: PlainResult, tell: impl Fn(PlainViolation) -> Violation) -> CheckResult {
     let mut cycles = isolation::take_cycles(&mut answer);
+    let counted = plain::take_affected(&mut answer).into_iter();
+    let affected = counted.filter_map(|(kind, count)| Some((kinds::of(&kind)?.name, count))).collect();
     let tell = |proof: PlainViolation| {
         let cycle = (!proof.states.is_empty()).then(|| cycles.remove(proof.kind)).flatten();
         let mut violation = tell(proof);
@@ -76,6 +80,7 @@ fn check_result(mut answer: PlainResult, tell: impl Fn(PlainViolation) -> Violat
         evidence: answer.evidence,
         violations: answer.proofs.into_iter().take(MAX_VIOLATIONS).map(tell).collect(),
         violations_total: answer.total,
+        affected,
         excused: 0,
         stats: answer.stats,
     }
@@ -100,7 +105,8 @@ fn violation(proof: &PlainViolation, ops: Vec<u64>) -> Violation {
     }
 }
 
-fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls, history: &History) -> Violation {
+fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls, run: &Run) -> Violation {
+    let history = run.history;
     let ops = |indices: &[u32]| -> Vec<&Op> {
         positions(indices, calls).into_iter().filter_map(|index| history.op(index)).collect()
     };
@@ -115,8 +121,18 @@ fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls, history: 
     Violation {
         nodes: histories::sorted(blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned)),
         faults: history.faults_during(from_ns, to_ns),
+        story: lost_broadcast(run, proof, &all).unwrap_or_else(|| proof.story.clone()),
         ..violation(proof, positions(&proof.ops, calls))
     }
+}
+
+/// The story of a lost element, if that is a message which a node has acknowledged.
+fn lost_broadcast(run: &Run, proof: &PlainViolation, ops: &[&Op]) -> Option<String> {
+    let [sent, read] = ops else { return None };
+    (run.is_of_broadcasts() && proof.kind == "lost" && loads::spec(&sent.f).mutates()).then(|| {
+        let (from, message, to) = (node(sent), sent.input(), node(read));
+        format!("{from} acknowledged the broadcast of message {message}, yet {to} does not have it in its final read")
+    })
 }
 
 /// The positions in the history at which these calls were invoked.

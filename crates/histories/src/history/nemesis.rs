@@ -110,6 +110,18 @@ pub struct Declared {
     /// The figures that the run must reach.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub goals: Option<Goals>,
+    /// The name of the workload in Maelstrom's protocol, if the nodes speak that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub maelstrom: Option<String>,
+    /// Whether the workload was made from the flags of `harness maelstrom`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub from_flags: bool,
+    /// Whether a client program performed the operations.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub client_program: bool,
+    /// The workload's advice, by kind of violation.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub hints: BTreeMap<String, String>,
 }
 
 /// How a process ended.

@@ -160,8 +160,7 @@ fn result(verdict: Verdict, evidence: Json, violations: Vec<Violation>) -> Check
         evidence: object(evidence),
         violations_total: violations.len() as u64,
         violations,
-        excused: 0,
-        stats: Map::new(),
+        ..CheckResult::unknown("")
     }
 }
 

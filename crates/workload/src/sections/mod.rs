@@ -13,6 +13,7 @@ use loads::{Replica, Values};
 
 pub(super) mod client;
 pub(super) mod cluster;
+pub(super) mod hints;
 mod inputs;
 pub(super) mod load;
 pub(super) mod maelstrom;

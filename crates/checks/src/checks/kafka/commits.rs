@@ -68,7 +68,8 @@ fn judge(run: &Run, rule: fn(&History, &Commits<'_>, &Lists<'_>, &mut Proofs<'_>
         }
     }
     if acknowledged == 0 || lists.is_empty() {
-        proofs.doubt("no offsets were both committed and listed; with a higher `rate` in `[load]` some are");
+        let rate = run.setup.rate();
+        proofs.doubt(format!("no offsets were both committed and listed; with a higher {rate} some are"));
     }
     rule(history, &commits, &lists, &mut proofs);
     proofs.conclude(counts([("commits", acknowledged), ("lists", lists.len() as u64)]))

@@ -240,7 +240,7 @@ impl<'h> Log<'h> {
             let Some((offset, send)) = self.acknowledged.range(next..).next() else { continue };
             if highest.is_some() {
                 proofs.doubt(format!(
-                    "{} was not polled to the end of {key}; `at-most` in `[settle]` limits the time for that",
+                    "{} was not polled to the end of {key} in the time that the final reads may take",
                     node(poll)
                 ));
             } else if finals.proves(send, poll, proofs) {

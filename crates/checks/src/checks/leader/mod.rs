@@ -91,16 +91,20 @@ fn unknown(facts: &Facts, led: &[LeaderClaim], windows: Windows) -> Option<Strin
     let led_ever = answers_of_leaders(facts).next().is_some();
     let roles = history.ops.iter().any(|op| op.claim.as_ref().is_some_and(|claim| claim.role.is_some()));
     if !led_ever && !roles {
-        return Some(
-            "no answer tells who leads: if the system has a leader, `role` of `[status]` in the protocol file says where its \
-             answer has that"
-                .to_owned(),
+        let advice = facts.setup.file_or_program(
+            "`role` of `[status]` in the protocol file says where its answer has that",
+            "the client program has to name it when it is asked for `status`",
         );
+        return Some(format!("no answer tells who leads: if the system has a leader, {advice}"));
     }
+    let of_terms = facts.setup.file_or_program(
+        "`term` of `[status]` in the protocol file says where it is",
+        "the client program can give a `term` when it is asked for `status`",
+    );
     if let Some((one, other)) = led_at_once(facts, led) {
         return Some(format!(
-            "{} and {} led at the same time, it seems. That is right only in different terms, and their answers name none: let `[status]` \
-             tell the term of the election; `term` in the protocol file says where it is",
+            "{} and {} led at the same time, it seems. That is right only in different terms, and their answers name no term; \
+             {of_terms}",
             facts.node_name(one),
             facts.node_name(other)
         ));
@@ -145,9 +149,7 @@ fn unknown(facts: &Facts, led: &[LeaderClaim], windows: Windows) -> Option<Strin
     }
     let lacking = match led_ever {
         false => "no node said that it leads",
-        true => {
-            "no leader's answer names its term (`term` of `[status]` in the protocol file says where it is)"
-        }
+        true => &format!("no leader's answer names its term ({of_terms})"),
     };
     (led.is_empty() && windows.judged == 0).then(|| {
         let undeclared = "; `elect-within` in `[cluster]` says how long an election may take";

@@ -12,7 +12,7 @@ use crate::causes::resent::refuses_all;
 use crate::causes::sent::{acknowledged_alone, last_arrived, lists_all, sent_before, sent_to};
 use crate::causes::terms::reported;
 use crate::facts::reach::answers::leads;
-use crate::findings::text::{at, duration, ended, list};
+use crate::findings::text::{at, brief, duration, ended, list};
 use histories::history::hash::FastSet;
 use histories::history::sent::{MIN_RECOGNISED, SentWrite};
 use histories::history::{History, Life, Op, Value};
@@ -99,7 +99,7 @@ impl LogViolation {
             }
             LogAnomaly::Vanished { value, .. } => {
                 // A node may go on showing what a new leader has replaced, until it is restarted.
-                next_leader_lacked(facts, self.topic(facts), value, "it").or(|| self.why_gone(facts, value))
+                next_leader_lacked(facts, self.topic(facts), value).or(|| self.why_gone(facts, value))
             }
             LogAnomaly::Duplicated { value, op } => {
                 let shown_ns = facts.history.op(*op).map_or(u64::MAX, Op::end_ns);
@@ -177,19 +177,20 @@ impl LogViolation {
                 }
                 all => format!("at {}", list(all)),
             };
+            let name = brief(value);
             let agreed = topic.reference().filter(|_| facts.settled && facts.limit.is_none());
             if let Some(keeper) =
                 agreed.filter(|log| times_in(log, value) == 1).and_then(|log| log.node.as_deref())
             {
                 return format!(
-                    "Clients published it {} times, {asked}. {keeper}'s final log, with which most nodes agree, has it once: the \
+                    "Clients published {name} {} times, {asked}. {keeper}'s final log, with which most nodes agree, has it once: the \
                      other copy is not in the common log.",
                     taken.len()
                 );
             }
             let restart = once_until_restart(facts, topic, value);
             format!(
-                "Clients published it {} times, as the same message each time: {asked}.{restart}",
+                "Clients published {name} {} times, as the same message each time: {asked}.{restart}",
                 taken.len()
             )
         })
@@ -203,10 +204,10 @@ impl LogViolation {
         let alone = || if spread { Cause::none() } else { acknowledged_alone(facts.history, acked, None) };
         not_on_disk(facts, self.topic(facts), acked)
             .or(alone)
-            .or(|| lacked_it(facts.history, acked, "it"))
+            .or(|| lacked_it(facts.history, acked))
             .or(|| self.why_gone(facts, &acked.value))
             .or_when(self.topic(facts).answers.iter().any(|op| op.invoked_ns > acked.end_ns()), || {
-                "No node ever showed it in its log.".to_owned()
+                format!("No node ever showed {} in its log.", brief(&acked.value))
             })
     }
 
@@ -226,7 +227,7 @@ impl LogViolation {
             false => restarted.into_iter().min_by_key(by_time),
         };
         let last = last.or_else(|| last_shown(topic, value, |_| true));
-        last.map_or_else(Cause::none, |last| lost_later(facts, topic, value, last, "it"))
+        last.map_or_else(Cause::none, |last| lost_later(facts, topic, value, last))
     }
 }
 
@@ -288,9 +289,10 @@ fn not_on_disk(facts: &Logs, topic: &Topic, acked: &Op) -> Cause {
     Cause::of(lost(), |(node, life, kept)| {
         let after = duration(life.ended_ns.unwrap_or_default().saturating_sub(acked.end_ns()));
         format!(
-            "{node} {} {after} after it had acknowledged it, and came back without it, but with {}, which it had sent to no other \
+            "{node} {} {after} after it had acknowledged {}, and came back without it, but with {}, which it had sent to no other \
              node either: it was not on {node}'s disk.",
             ended(life),
+            brief(&acked.value),
             kept.value.plain()
         )
     })
@@ -310,16 +312,10 @@ fn shown_after(topic: &Topic, node: &str, since_ns: u64) -> Option<u64> {
     later.map(|op| op.invoked_ns).min()
 }
 
-/// How a node lost a message that it last showed at `shown_ns`. `name`: the word for it in the text.
-fn lost_later(
-    facts: &Logs,
-    topic: &Topic,
-    value: &Value,
-    (node, shown_ns): (&str, u64),
-    name: &str,
-) -> Cause {
+/// How a node lost a message that it last showed at `shown_ns`.
+fn lost_later(facts: &Logs, topic: &Topic, value: &Value, (node, shown_ns): (&str, u64)) -> Cause {
     Cause::of(shown_after(topic, node, shown_ns), |without_ns| {
-        let shown = format!("{node} still had {name} at {}", at(shown_ns));
+        let shown = format!("{node} still had {} at {}", brief(value), at(shown_ns));
         if !facts.history.restarted_between(node, shown_ns, without_ns) {
             return format!("{shown}, and removed it without a restart.");
         }
@@ -342,17 +338,17 @@ fn elected_between(history: &History, from_ns: u64, to_ns: u64) -> Option<&str> 
 }
 
 /// [`lacked_it`], for the first acknowledgement of `value`.
-fn next_leader_lacked(facts: &Logs, topic: &Topic, value: &Value, name: &str) -> Cause {
+fn next_leader_lacked(facts: &Logs, topic: &Topic, value: &Value) -> Cause {
     let acked = topic.messages.get(value).and_then(Message::acked);
-    acked.map_or_else(Cause::none, |acked| lacked_it(facts.history, acked, name))
+    acked.map_or_else(Cause::none, |acked| lacked_it(facts.history, acked))
 }
 
 /// Why the final log of `node` lacks a message that another node has.
 fn why_lacking(facts: &Logs, topic: &Topic, value: &Value, node: &str) -> Cause {
     let name = value.plain();
-    next_leader_lacked(facts, topic, value, &name).or(|| refuses_all(facts.history, node)).or(|| {
+    next_leader_lacked(facts, topic, value).or(|| refuses_all(facts.history, node)).or(|| {
         match last_shown(topic, value, |other| other == node) {
-            Some(last) => lost_later(facts, topic, value, last, &name),
+            Some(last) => lost_later(facts, topic, value, last),
             None => {
                 emptied_since(facts, topic, value, node).or(|| sent_to(facts.history, value, node, &name))
             }
@@ -426,7 +422,7 @@ fn compare(
     }
     // The node may be right, and most others wrong.
     let kept = instead.filter(|value| !theirs.contains(value));
-    let elected = kept.map_or_else(Cause::none, |kept| next_leader_lacked(facts, topic, kept, &kept.plain()));
+    let elected = kept.map_or_else(Cause::none, |kept| next_leader_lacked(facts, topic, kept));
     let sent = elected.or(|| match ours.contains(first) {
         true if lacks + adds == 0 => any_swapped(facts, topic, [here, there]),
         true => Cause::none(),

@@ -14,7 +14,7 @@ use super::anomaly::{LogAnomaly, LogViolation};
 use super::facts::Logs;
 use crate::causes::Cause;
 use crate::facts::reach::transfers::Transfers;
-use crate::findings::text::times;
+use crate::findings::text::{brief, times};
 use histories::history::sent::{FILE_NAME, MESSAGES_FILE_NAME, SentWrite};
 use histories::history::{History, Impact, Op};
 
@@ -88,18 +88,19 @@ pub fn story(history: &History, op: &Op) -> String {
 
 /// When the node sent the message, and when that was answered.
 pub fn cause(history: &History, op: &Op) -> Cause {
+    let name = brief(&op.value);
     let sent = || sent_by_node(history, op).filter(|_| history.all_sent().is_some());
     let answered = sent().filter_map(|sent| Some((sent.answer.as_ref()?.time, sent)));
     let answered = answered.min_by_key(|(answered_ns, _)| *answered_ns).filter(|(ns, _)| *ns > op.end_ns());
     Cause::of(sent().next().filter(|sent| sent.time > op.end_ns()), |sent| {
         let [acked, sent_at] = times([op.end_ns(), sent.time]);
-        format!("{} acknowledged it at {acked}, and sent it to another node only at {sent_at}.", sent.from)
+        format!("{} acknowledged {name} at {acked}, and sent it to another node only at {sent_at}.", sent.from)
     })
     .or(|| {
         Cause::of(answered, |(answered_ns, sent)| {
             let [sent_at, acked, answered] = times([sent.time, op.end_ns(), answered_ns]);
             format!(
-                "{} sent it to {} at {sent_at}, and did not wait for the answer: it acknowledged at {acked}, and {1} answered at \
+                "{} sent {name} to {} at {sent_at}, and did not wait for the answer: it acknowledged at {acked}, and {1} answered at \
                  {answered}.",
                 sent.from, sent.to
             )

@@ -39,7 +39,6 @@ use crate::facts::unversioned::{who_shows_versions, without_versions};
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::findings::Findings;
 use crate::{Check, CheckMode, DetectedMistake, Need};
-use histories::history::History;
 use histories::history::spelling::{Spelling, quoted};
 use violation::LwwViolation;
 
@@ -48,7 +47,8 @@ const UNCLEAR: &str = "some writes have no greater timestamp than what their nod
                        counts the writes of each key; the writes are too few to tell which, so let the load last longer";
 
 /// Reason for `unknown` if `blind` of `all` acknowledged writes have no version, with advice.
-fn unversioned_reason(history: &History, blind: u64, all: u64) -> String {
+fn unversioned_reason(facts: &Facts, blind: u64, all: u64) -> String {
+    let history = facts.history;
     match &history.spelling {
         Some(Spelling { vector: Some(vector), .. }) => format!(
             "your answers have vector clocks ({}): of two concurrent writes neither is newer, so that there is no last writer to judge",
@@ -65,7 +65,7 @@ fn unversioned_reason(history: &History, blind: u64, all: u64) -> String {
              show its timestamp, as `ts`, and the node that gave it, as `origin`",
             who_shows_versions(history)
         ),
-        None => without_versions(history, "acknowledged writes", blind, all),
+        None => without_versions(facts, "acknowledged writes", blind, all),
     }
 }
 
@@ -101,7 +101,7 @@ pub static LWW: Check = Check {
             Some("no write was acknowledged; `harness try` shows what a node answers to one".into())
         } else if 2 * versioned < acked {
             // Without versions a loss can be proven from values, but not that nothing was lost.
-            Some(unversioned_reason(history, acked - versioned, acked))
+            Some(unversioned_reason(facts, acked - versioned, acked))
         } else if doubtful > 0 {
             Some(UNCLEAR.into())
         } else if unjudged && !facts.starts().is_empty() {

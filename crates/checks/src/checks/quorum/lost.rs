@@ -60,10 +60,11 @@ impl UnclearWrites {
             Some(_) => {
                 "That is a loss, unless a node that was restarted had forgotten its versions, as `durability` allows"
             }
-            None => {
-                "Whether that is a loss cannot be told without versions: `ts` and `origin` in the protocol file say where an answer has \
-                 them. With `once` in `[load]` there are keys that nobody writes again, and what is lost of them shows"
-            }
+            None => &format!(
+                "Whether that is a loss cannot be told without versions: {}. With `once` in `[load]` there are keys that nobody writes \
+                 again, and what is lost of them shows",
+                facts.setup.versions()
+            ),
         };
         Some(format!(
             "{end} with something that was acknowledged before another write: {}, and in the end {} holds {held}. {why}",

@@ -152,7 +152,7 @@ fn one_version(facts: &Facts, first: WriteId, second: WriteId) -> Description {
         ),
         cause: Cause::of(messages, |[first, second]| {
             format!(
-                "{node} took both at the same time, and read the same last version for both. It sent `{}` and `{}`.",
+                "{node} took two writes of one key at the same time, and read the same last version for both. It sent `{}` and `{}`.",
                 first.message, second.message
             )
         }),
@@ -240,7 +240,7 @@ fn refusals(
             at(until_ns),
         ),
         cause: Cause::when(leader.is_none() && none_claimed_to_lead(facts, group, due_ns, until_ns), || {
-            "None of them said that it leads.".to_owned()
+            format!("No node among {nodes} said that it leads.")
         })
         .or_when(needs_all_nodes(facts), || {
             "Not one write was acknowledged in the whole run unless all nodes could be reached.".to_owned()

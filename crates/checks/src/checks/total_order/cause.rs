@@ -85,7 +85,7 @@ impl OrderViolation {
                                 Self::Gap { later, .. } => before_it_came(facts, lacks, later, missing),
                                 _ => Cause::none(),
                             })
-                            .or(|| sent_to(facts.history, value, node, "it"))
+                            .or(|| sent_to(facts.history, value, node, &facts.name(missing)))
                     }
                 })
             }
@@ -142,7 +142,11 @@ fn both_had_both(facts: &Broadcasts, processes: [ProcessId; 2], messages: [Messa
         messages.iter().all(|id| came(facts, *id, process).is_some_and(is_read))
     };
     Cause::when(processes.into_iter().all(has_both), || {
-        "Both had received both messages before they delivered one of them.".to_owned()
+        let [one, other] = processes.map(|process| facts.sequences[process].node);
+        let [first, then] = messages.map(|message| facts.name(message));
+        format!(
+            "{one} and {other} had each received both {first} and {then} before they delivered one of them."
+        )
     })
 }
 
@@ -295,5 +299,5 @@ fn explain_unknown_text(facts: &Broadcasts, text: &str) -> Cause {
     Cause::when(joined.len() > 1 && nothing_else, || {
         format!("Several messages were joined in one: {}.", list(&joined))
     })
-    .or(|| Cause::of(whole, |whole| format!("It is a part of {whole}, which was sent.")))
+    .or(|| Cause::of(whole, |whole| format!("The delivered text is a part of {whole}, which was sent.")))
 }

@@ -71,8 +71,9 @@ pub fn delivered_alone(facts: &Broadcasts, process: ProcessId, message: MessageI
     };
     Cause::of(waited(), |waited_ns| {
         format!(
-            "{node} delivered it {} after it had sent it, though nothing had come from another node since. For most of its messages it \
+            "{node} delivered {} {} after it had sent it, though nothing had come from another node since. For most of its messages {node} \
              waited for an answer.",
+            facts.name(message),
             duration(waited_ns)
         )
     })

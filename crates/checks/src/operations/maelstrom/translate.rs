@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::plain::{PlainResult, PlainViolation};
+use crate::plain::{PlainResult, PlainViolation, with_affected};
 use crate::{CheckResult, Violation};
 use histories::history::calls::{Call, Calls, OPEN};
 use histories::history::{Op, Outcome, Value};
@@ -51,6 +51,6 @@ pub(super) fn result(calls: &Calls, result: CheckResult, key: fn(&str) -> &str) 
         evidence: result.evidence,
         proofs: result.violations.into_iter().map(proof).collect(),
         total: result.violations_total,
-        stats: result.stats,
+        stats: with_affected(result.stats, result.affected),
     }
 }

@@ -83,11 +83,12 @@ impl Findings {
         }
     }
 
-    /// The proofs of what the level forbids, worst first, and how many there are in all.
-    pub(super) fn against(&self, level: Level) -> (Vec<PlainViolation>, u64) {
+    /// The proofs of what the level forbids, worst first, and the number of keys for each kind.
+    pub(super) fn against(&self, level: Level) -> (Vec<PlainViolation>, Vec<(&'static str, u64)>) {
         let forbidden = KINDS.iter().filter(|(kind, _)| kind.is_forbidden_at(level));
-        let found = forbidden.map(|(kind, _)| &self.kinds[*kind as usize]);
-        (found.clone().flat_map(|(proofs, _)| proofs.clone()).collect(), found.map(|(_, count)| count).sum())
+        let found = forbidden.map(|(kind, name)| (*name, &self.kinds[*kind as usize]));
+        let proofs = found.clone().flat_map(|(_, (proofs, _))| proofs.clone()).collect();
+        (proofs, found.map(|(name, (_, count))| (name, *count)).collect())
     }
 }
 

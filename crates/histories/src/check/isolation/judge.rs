@@ -14,7 +14,7 @@ use super::proof::{self, Cycle, EDGES, FRACTURED_READ, G2_ITEM};
 use super::search::{self, Failure};
 use super::versions::{self, Fact, Versions};
 use crate::check::budget::Budget;
-use crate::check::plain::{PlainResult, PlainViolation};
+use crate::check::plain::{PlainResult, PlainViolation, with_affected};
 use crate::check::{MAX_VIOLATIONS, Verdict, counts};
 use crate::history::hash::FastMap;
 use crate::history::transactions::Transactions;
@@ -95,12 +95,13 @@ impl<'a> Judge<'a> {
     }
 
     fn level(&mut self, level: Level, budget: Budget) -> PlainResult {
-        let (mut proofs, mut total) = self.observed.findings.against(level);
+        let (mut proofs, mut affected) = self.observed.findings.against(level);
         let forbids_loss = level.rules().0.order() == Some(Order::Realtime);
         if let Some(loss) = self.loss.as_ref().filter(|_| forbids_loss) {
             proofs.insert(0, loss.proof(&self.observed));
-            total += loss.txns.len() as u64;
+            affected.push((proofs[0].kind, loss.txns.len() as u64));
         }
+        let mut total: u64 = affected.iter().map(|(_, count)| count).sum();
         let (cycles, undecided) = self.cycles(level, proofs.is_empty(), budget);
         let mut edges_by_kind = Map::new();
         for (cycle, edges) in cycles {
@@ -147,7 +148,7 @@ impl<'a> Judge<'a> {
         let mut stats: Map<_, _> =
             (!assumed.is_empty()).then(|| ("assumptions".to_owned(), json!(assumed))).into_iter().collect();
         stats.extend((!edges_by_kind.is_empty()).then(|| (EDGES.to_owned(), edges_by_kind.into())));
-        PlainResult { verdict, reason, evidence, proofs, total, stats }
+        PlainResult { verdict, reason, evidence, proofs, total, stats: with_affected(stats, affected) }
     }
 
     /// Why `valid` says little.

@@ -8,7 +8,7 @@ use super::{Failure, Judgement, Options, judge};
 use crate::check::Verdict;
 use crate::check::counts;
 use crate::check::models::{Model, Register, read};
-use crate::check::plain::{PlainCheck, PlainResult, PlainViolation, observes};
+use crate::check::plain::{PlainCheck, PlainResult, PlainViolation, observes, with_affected};
 use crate::history::Outcome;
 use crate::history::calls::{Call, Calls, ValueId};
 
@@ -89,7 +89,7 @@ fn answer(calls: &Calls, model: Model, judgement: Judgement) -> PlainResult {
         evidence,
         proofs: judgement.failure.into_iter().map(proof).collect(),
         total: judgement.keys_invalid as u64,
-        stats: Map::new(),
+        stats: with_affected(Map::new(), [(KIND, judgement.keys_invalid as u64)]),
     }
 }
 

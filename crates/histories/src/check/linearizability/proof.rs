@@ -17,7 +17,7 @@ use super::sweep::DeadEnd;
 use super::timeline::show_states;
 use super::zones::{Conflict, RegisterFunctions, ends};
 use super::{Failure, Options};
-use crate::check::models::show_value;
+use crate::check::models::{show, show_value};
 use crate::history::calls::{Call, Calls, OPEN, ValueId};
 use crate::history::{Outcome, Value};
 
@@ -78,9 +78,26 @@ pub(super) fn explain(
 fn story_from_proof(calls: &Calls, last: &Step) -> String {
     format!(
         "{} fits no order: when it completed the value could only be {}, whatever the order of the other operations",
-        calls.describe(&calls.calls[last.call as usize]),
+        subject(calls, last.call),
         show_states(&last.states, " or ", MAX_STATE_CHARS),
     )
+}
+
+/// An operation as the subject of a sentence: `p3's read of "k1", which returned 17,`.
+fn subject(calls: &Calls, index: u32) -> String {
+    let call = &calls.calls[index as usize];
+    let input: Vec<Value> = calls.values.get(call.input).items().into_iter().flatten().collect();
+    let key = calls.keys.get(call.key as usize).filter(|key| !key.is_nil());
+    let (process, of) = (call.process, key.map(|key| format!(" of {key}")).unwrap_or_default());
+    match (calls.name(call), call.outcome, &input[..]) {
+        ("cas", Outcome::Ok, [from, to]) if [call.input, ValueId::NIL].contains(&call.output) => {
+            format!("p{process}'s successful compare-and-set{of} from {} to {}", show(from), show(to))
+        }
+        (f, Outcome::Ok, _) if call.input == ValueId::NIL && (f == "read" || call.output != ValueId::NIL) => {
+            format!("p{process}'s {f}{of}, which returned {},", show_value(calls, call.output))
+        }
+        _ => calls.describe(call),
+    }
 }
 
 /// Names the element that a read of a growing set lacks. Long states cannot be compared by eye.
@@ -148,7 +165,7 @@ fn story_from_history(calls: &Calls, stuck: &DeadEnd, proof: &[u32]) -> (String,
         let last = proof.iter().copied().max_by_key(ret).unwrap_or(stuck.call);
         let story = format!(
             "{} fits no order: not after the other {} operations of the proof, whatever all others did",
-            calls.describe(&calls.calls[last as usize]),
+            subject(calls, last),
             proof.len().saturating_sub(1)
         );
         return (story, Vec::new());
@@ -161,7 +178,7 @@ fn story_from_history(calls: &Calls, stuck: &DeadEnd, proof: &[u32]) -> (String,
     };
     let story = format!(
         "{} fits no order: when it completed, everything before it left only {} possible{order}",
-        calls.describe(&calls.calls[stuck.call as usize]),
+        subject(calls, stuck.call),
         show_states(&stuck.states, " or ", MAX_STATE_CHARS),
     );
     (story, stuck.states.clone())

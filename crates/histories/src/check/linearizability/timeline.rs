@@ -286,7 +286,7 @@ p3  4─5  read 17   = ✗ 18
         let proof = &answer.proofs[0];
         assert_eq!(
             proof.story,
-            "p2 read [] fits no order: when it completed the value could only be {1} or {1 2}, \
+            "p2's read, which returned [], fits no order: when it completed the value could only be {1} or {1 2}, \
              whatever the order of the other operations"
         );
         assert_eq!(proof.states, ["{1}", "{1 2}"]);
@@ -326,7 +326,10 @@ p3  4─5  read 17   = ✗ 18
         let options = CheckOptions { model: Some(Model::Register), ..CheckOptions::default() };
         let story = &LINEARIZABILITY.judge(&calls, &options).unwrap().proofs[0].story;
         let end = "; or p1 was wrong to read nil, which needs a delete such as that of p5, whose outcome is unknown";
-        assert!(story.starts_with("p2 read 7 fits no order") && story.ends_with(end), "{story}");
+        assert!(
+            story.starts_with("p2's read, which returned 7, fits no order") && story.ends_with(end),
+            "{story}"
+        );
     }
 
     #[test]

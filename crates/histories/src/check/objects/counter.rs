@@ -356,22 +356,24 @@ fn explain(
     let story = if kind == "lost" && !too_low {
         let high = outside.high;
         format!(
-            "p{process}'s final read shows {value}, but the acknowledged additions make it {high} at the most"
+            "p{process}'s final read shows {value}, but the acknowledged additions make the counter at most {high}"
         )
     } else if kind == "lost" {
         format!(
-            "p{process}'s final read shows {value}, but the acknowledged additions make it {low} at the least"
+            "p{process}'s final read shows {value}, but the acknowledged additions make the counter at least {low}"
         )
     } else if too_low && binds {
-        format!("p{process} read {value}, but what had been acknowledged before makes it {low} at the least")
+        format!(
+            "p{process} read {value}, but the additions that had been acknowledged before make the counter at least {low}"
+        )
     } else if too_low {
         format!(
-            "p{process} read {value}, but all that had been asked for by then makes it {low} at the least"
+            "p{process} read {value}, but the additions that had begun by then make the counter at least {low}"
         )
     } else {
         let high = outside.high;
         format!(
-            "p{process} read {value}, but all that had been asked for by then makes it {high} at the most"
+            "p{process} read {value}, but the additions that had begun by then make the counter at most {high}"
         )
     };
     proof(calls, kind, key, ops, story)

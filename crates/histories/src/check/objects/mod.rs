@@ -25,7 +25,7 @@ use serde_json::{Map, Value as Json};
 
 use super::counts;
 use super::models::RawOp;
-use super::plain::{PlainResult, PlainViolation};
+use super::plain::{PlainResult, PlainViolation, with_affected};
 use super::{MAX_VIOLATIONS, Verdict};
 use crate::history::calls::{Call, Calls, ValueId};
 use crate::history::hash::FastMap;
@@ -37,6 +37,7 @@ struct Violations {
     /// (severity, violation)
     proofs: Vec<(u64, PlainViolation)>,
     total: u64,
+    by_kind: FastMap<&'static str, u64>,
     /// Why part of the history could not be judged.
     unknown: Option<String>,
     /// Why `valid` says too little for a run, which is then `unknown`; see [`PlainResult::reason`].
@@ -47,6 +48,7 @@ impl Violations {
     /// Adds `count` violations of one kind for one key, of which `proof` proves one.
     fn add(&mut self, count: u64, proof: PlainViolation) {
         self.total += count;
+        *self.by_kind.entry(proof.kind).or_default() += count;
         self.proofs.push((count, proof));
         // Bounds memory for histories with very many violations.
         if self.proofs.len() > 64 * MAX_VIOLATIONS {
@@ -72,7 +74,7 @@ impl Violations {
             evidence,
             proofs: self.proofs.into_iter().map(|(_, proof)| proof).collect(),
             total: self.total,
-            stats,
+            stats: with_affected(stats, self.by_kind),
         }
     }
 }

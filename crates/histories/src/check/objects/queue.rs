@@ -333,8 +333,8 @@ impl Contents {
         let story = match excused {
             0 => format!("{what} was acknowledged and never dequeued, yet p{process} found the queue empty"),
             unknown => format!(
-                "of {what} … at most {unknown} can have gone to dequeues of unknown outcome; the others were never dequeued, yet \
-                 p{process} found the queue empty"
+                "p{process} found the queue empty, yet acknowledged elements such as {what} had never come out; dequeues of unknown \
+                 outcome can have taken at most {unknown} of them"
             ),
         };
         let mut proof = proof(calls, "lost", key, ops, story);

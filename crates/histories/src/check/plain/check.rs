@@ -1,5 +1,7 @@
 //! What a plain check is given and what it returns.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Map, Value as Json};
 
 use crate::check::budget::Budget;
@@ -68,6 +70,27 @@ impl PlainResult {
             stats: Map::new(),
         }
     }
+}
+
+/// The member of [`PlainResult::stats`] with the count of each kind of violation, for which a [`PlainResult`] has no field.
+const AFFECTED: &str = "affected";
+
+/// Adds to `stats` how many keys, elements or operations each kind of violation affects. A kind may be given several times.
+pub fn with_affected(
+    mut stats: Map<String, Json>,
+    counts: impl IntoIterator<Item = (&'static str, u64)>,
+) -> Map<String, Json> {
+    let mut sums: BTreeMap<&str, u64> = BTreeMap::new();
+    for (kind, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+        *sums.entry(kind).or_default() += count;
+    }
+    stats.extend((!sums.is_empty()).then(|| (AFFECTED.to_owned(), Json::from_iter(sums))));
+    stats
+}
+
+/// Takes the counts of [`with_affected`] out of a result. A check that stops at the first violation of a kind has none for it.
+pub fn take_affected(result: &mut PlainResult) -> BTreeMap<String, u64> {
+    result.stats.remove(AFFECTED).and_then(|counts| serde_json::from_value(counts).ok()).unwrap_or_default()
 }
 
 /// A check on plain operations, registered in [`REGISTRY`](super::REGISTRY).

@@ -5,6 +5,8 @@ mod check;
 mod registration;
 mod registry;
 
-pub use check::{CheckOptions, PlainCheck, PlainResult, PlainViolation, judge, observes};
+pub use check::{
+    CheckOptions, PlainCheck, PlainResult, PlainViolation, judge, observes, take_affected, with_affected,
+};
 pub use registration::Registration;
 pub use registry::{PLAIN, REGISTRY, find, of_object, registration, without_model};

@@ -1,0 +1,128 @@
+//! The table of kinds of violation, and the headlines, hints and advice that reports take from it and from the workload.
+
+use std::path::Path;
+
+use harness::check::kinds::{self, KINDS};
+use harness::check::{CheckMode, MAX_VIOLATIONS, Run, judge, names};
+use harness::loads::RunRecord;
+use harness::report::build::RunFacts;
+use harness::report::results::{CheckRow, Results};
+
+use crate::build::{Build, history};
+use crate::cli::said;
+use crate::sets::{add, done, round, settling};
+
+/// The row of one check, for a run whose first event also has the members `declared`.
+fn row(build: &Build, declared: &str, check: &str) -> CheckRow {
+    let mut build = build.clone();
+    build.contract.insert_str(1, declared);
+    let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h.jsonl"), None).unwrap();
+    let run = Run::prepared(&mut record);
+    Results::build(&run, judge([(check, CheckMode::Required)], &run), RunFacts::default()).checks.remove(0)
+}
+
+/// A has taken a write of each key, and B has none of them.
+fn diverged(keys: usize) -> Build {
+    let names: Vec<String> = (0..keys).map(|key| format!("k{key}")).collect();
+    let versions: Vec<String> = (1..=keys).map(|ts| format!("{ts}A")).collect();
+    let held: Vec<(&str, i64, &str)> =
+        (0..keys).map(|key| (names[key].as_str(), key as i64, versions[key].as_str())).collect();
+    let write = |build: Build, (key, value, version): &(&str, i64, &str)| {
+        build.write(*value as u64, "A", (*key, *value), version, [100, 110])
+    };
+    held.iter().fold(history("memory"), write).ends(&held, &[], &held)
+}
+
+#[test]
+fn a_headline_counts_also_the_violations_that_are_not_listed() {
+    let many = row(&diverged(1127), "", "convergence");
+    assert_eq!(many.violations.len(), MAX_VIOLATIONS);
+    assert!(many.violations.iter().all(|row| row.headline == "The replicas disagree on 1,127 keys"));
+    assert_eq!(row(&diverged(1), "", "convergence").violations[0].headline, "The replicas disagree on 1 key");
+}
+
+#[test]
+fn each_kind_of_a_check_has_its_own_count() {
+    let shown: Option<&[u64]> = Some(&[7, 99]);
+    let build = done(round(add(add(settling("disk"), 9, "ok", 30), 10, "ok", 40), [shown; 3], 1400));
+    let headlines: Vec<String> =
+        row(&build, "", "set").violations.into_iter().map(|row| row.headline).collect();
+    let lost = "3 elements that had been acknowledged or read are missing in the end";
+    assert_eq!(headlines, [lost, "Reads showed 1 element that had not been added"]);
+}
+
+#[test]
+fn a_lost_broadcast_is_a_message_and_no_element_of_a_key() {
+    let build = done(round(settling("disk"), [Some(&[7, 8]), Some(&[7]), Some(&[7, 8])], 1400));
+    let lost = row(&build, r#""maelstrom":"broadcast","#, "set").violations.remove(0);
+    assert_eq!(lost.headline, "1 broadcast message is missing from at least one node in the end");
+    assert_eq!(
+        lost.story,
+        "A acknowledged the broadcast of message 8, yet B does not have it in its final read"
+    );
+    let proof: Vec<_> = lost.proof.iter().map(|op| (op.f.as_str(), op.key.as_deref())).collect();
+    assert_eq!(proof, [("broadcast", None), ("read", None)]);
+    assert_eq!(lost.proof[1].value, "1 message: 7");
+}
+
+#[test]
+fn a_violation_has_the_hint_for_its_kind() {
+    let hint = |hints: &str| row(&diverged(1), hints, "convergence").violations.remove(0).hint;
+    assert_eq!(hint(r#""hints":{"diverged":"See rule 6."},"#).as_deref(), Some("See rule 6."));
+    assert_eq!(hint(r#""hints":{"lamport":"See rule 3."},"#), None);
+}
+
+#[test]
+fn advice_names_only_what_the_user_has() {
+    let reason = |declared: &str, check: &str| row(&history("memory"), declared, check).reason.unwrap();
+    assert!(reason("", "served").ends_with("`duration` and `rate` in `[load]` say how many there are"));
+    let flags = reason(r#""maelstrom":"echo","from_flags":true,"#, "served");
+    assert!(flags.ends_with("`--time-limit` and `--rate` say how many there are"), "{flags}");
+    for check in ["leader", "staleness", "monotonic-writes"] {
+        assert!(reason("", check).contains("protocol file"), "{check}");
+        let program = reason(r#""client_program":true,"#, check);
+        assert!(program.contains("client program") && !program.contains("protocol file"), "{program}");
+    }
+}
+
+#[test]
+fn every_entry_is_complete_and_reads_well_with_any_count() {
+    let checks = names();
+    for kind in KINDS.iter() {
+        assert_eq!(kinds::of(kind.name).unwrap().rank, kind.rank, "{} has two entries", kind.name);
+        assert!([kind.rule, kind.example, kind.causes].iter().all(|text| text.ends_with('.')), "{kind:#?}");
+        assert!(checks.iter().any(|check| kind.is_reported_by(check)), "{kind:#?}");
+        for reporter in kind.headlines.iter().flat_map(kinds::Headline::names) {
+            assert!(checks.contains(&reporter) || reporter == "broadcast", "{reporter} in {kind:#?}");
+            for count in [None, Some(1), Some(2)] {
+                let headline = kind.headline(&[reporter], count);
+                let is_clean =
+                    !headline.contains('/') && !headline.contains("(s") && !headline.ends_with('.');
+                assert!(is_clean && !headline.starts_with(char::is_lowercase), "{headline}");
+            }
+        }
+    }
+    let finds_none = |check: &&str| !KINDS.iter().any(|kind| kind.is_reported_by(check));
+    assert_eq!(checks.into_iter().filter(finds_none).collect::<Vec<_>>(), ["staleness", "availability"]);
+}
+
+#[test]
+fn explain_tells_a_kind_or_a_check_and_suggests_the_nearest_name() {
+    let explained = |args: &[&str]| {
+        let said = said("explain", args);
+        assert_eq!(said.code, 0, "{}", said.err);
+        said.out.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    let (kind, told) = (kinds::of("diverged").unwrap(), explained(&["diverged"]));
+    assert!(
+        [kind.rule, kind.example, kind.causes, "convergence"].iter().all(|part| told.contains(part)),
+        "{told}"
+    );
+    let check = explained(&["serializable"]);
+    assert!(check.contains("G2-item") && check.contains("G1a") && !check.contains("realtime"), "{check}");
+    let all = explained(&[]);
+    assert!(KINDS.iter().all(|kind| all.contains(kind.name)), "{all}");
+    let wrong = said("explain", &["divergd"]);
+    assert_eq!((wrong.code, wrong.out.as_str()), (2, ""));
+    assert!(wrong.err.contains("did you mean `diverged`?"), "{}", wrong.err);
+}

@@ -4,10 +4,11 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use super::finding::{self, Finding};
+use super::markdown;
 use super::results::{CheckRow, Results};
 use super::style::{clean, one_line};
 use super::verdict::{EXIT_VALID, beside_checks, is_open};
-use super::{markdown, problems, violations};
 use checks::{CheckMode, Verdict};
 
 /// GitHub rejects step summaries above 1 MiB.
@@ -21,12 +22,8 @@ const MESSAGE_WIDTH: usize = 1000;
 pub fn annotations(results: &Results) -> String {
     let mut out = String::new();
     let mut error = |title: &str, message: &str| {
-        // GitHub ignores annotations for paths outside the checkout.
-        let relative = !results.file.is_empty() && Path::new(&results.file).is_relative();
-        let file = if relative { format!("file={},", property(&results.file)) } else { String::new() };
         let title = format!("{}: {title} (seed {})", results.workload, results.seed);
-        let message = data(&one_line(&clean(message), MESSAGE_WIDTH));
-        out.push_str(&format!("::error {file}title={}::{message}\n", property(&clean(&title))));
+        out.push_str(&annotation(&results.file, &title, message));
     };
     if results.exit_code == EXIT_VALID {
         return out;
@@ -35,9 +32,8 @@ pub fn annotations(results: &Results) -> String {
     if !why.is_empty() {
         error("the run could not be judged", &why.join("; "));
     }
-    for problem in problems::group(&results.checks).iter().filter(|problem| problem.mode.forbids_violations())
-    {
-        error(&problem.seen_by(), &format!("{}: {}", problem.title(), violations::in_short(problem.first())));
+    for found in finding::all(&results.checks).iter().filter(|found| !found.is_allowed) {
+        error(&checks::list(&found.checks), &of_finding(found));
     }
     for check in &results.checks {
         if let Some(message) = message(check, &results.checks) {
@@ -45,6 +41,25 @@ pub fn annotations(results: &Results) -> String {
         }
     }
     out
+}
+
+/// One `::error …` line about the workload `file`.
+pub(crate) fn annotation(file: &str, title: &str, message: &str) -> String {
+    // GitHub ignores annotations for paths outside the checkout.
+    let is_relative = !file.is_empty() && Path::new(file).is_relative();
+    let file = if is_relative { format!("file={},", property(file)) } else { String::new() };
+    let message = data(&one_line(&clean(message), MESSAGE_WIDTH));
+    format!("::error {file}title={}::{message}\n", property(&clean(title)))
+}
+
+pub(crate) fn of_finding(finding: &Finding) -> String {
+    let rule = if finding.rule.is_empty() { String::new() } else { format!(" Rule: {}", finding.rule) };
+    format!("{}.{rule} {} {}", finding.heading(), finding.in_short(), finding.hint).trim_end().to_owned()
+}
+
+/// Whether this process is a step of GitHub Actions.
+pub fn is_running() -> bool {
+    std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true")
 }
 
 /// The message of a check, or `None` if it came out as expected.

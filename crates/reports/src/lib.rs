@@ -3,13 +3,15 @@
 //! [`results`] defines `results.json` as typed data. It is built once from a history and the checks' results
 //! ([`build`]), with the verdict computed in a single place ([`verdict`]). All other modules only render it:
 //! [`table`] for the terminal, [`repeat`] for several runs, [`matrix`] for those of a matrix, [`overview`] for
-//! several workloads, [`selftest`] for the bundled bugs. [`progress`] shows a run while it is in progress.
+//! several workloads, [`selftest`] for the bundled bugs. Each shows a violation as a [`finding`].
+//! [`progress`] shows a run while it is in progress.
 
 // `println!` panics if the reader has closed the pipe.
 #![cfg_attr(not(test), deny(clippy::print_stdout))]
 
 pub mod build;
 pub mod ci_log;
+pub mod finding;
 pub mod github;
 mod isolation;
 pub mod junit;
@@ -31,6 +33,7 @@ pub mod untested;
 pub mod verdict;
 
 mod evidence;
+mod finding_text;
 mod figures;
 mod layout;
 mod load;

@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use super::evidence::{describe_check, describe_fault};
-use super::problems::{self, Problem};
+use super::finding::{self, Finding};
 use super::results::{CheckRow, Results};
 use super::style::{clean, one_line};
-use super::{power, table, violations};
+use super::{power, shrunk, table};
 use checks::{CheckMode, Verdict};
 
 /// Maximum length of a table cell, in characters.
@@ -19,7 +19,10 @@ const PROOF_LIMIT: usize = 16 << 10;
 /// The run in sections, most important first, so that the text can be truncated after any section.
 pub fn sections(results: &Results) -> Vec<String> {
     let mut out = vec![head(results)];
-    out.extend(problems::group(&results.checks).iter().flat_map(|problem| of_problem(results, problem)));
+    for found in finding::all(&results.checks) {
+        let checks = format!("Found by {}.", plain(&checks::list(&found.checks)));
+        out.push(format!("### {}\n\n{checks}\n\n{}\n", plain(found.heading()), of_finding(&found).trim_end()));
+    }
     out.push(faults(results));
     out.push(tail(results));
     out.retain(|section| !section.is_empty());
@@ -97,34 +100,29 @@ fn sign(check: &CheckRow) -> &'static str {
     }
 }
 
-/// One section per violation that the terminal's summary also writes out.
-fn of_problem(results: &Results, problem: &Problem) -> Vec<String> {
-    let chosen = problem.chosen(violations::SHOWN_PER_PROBLEM);
-    let mut out = Vec::new();
-    for (at, violation) in chosen.iter().enumerate() {
-        let mut text = String::new();
-        if at == 0 {
-            let note = violations::note(problem.mode);
-            let _ = writeln!(text, "### {}{note}\n\nSeen by:\n", plain(&problem.title()));
-            for check in problem.checks() {
-                let line = format!("- {}: {}", plain(&check.name), plain(&check.promise));
-                let _ = writeln!(text, "{}", line.trim_end_matches([' ', ':']));
-            }
-            text.push('\n');
-        }
-        let _ = writeln!(
-            text,
-            "**{}** {}\n",
-            plain(&violations::title(violation)),
-            plain(&violations::in_short(violation))
-        );
-        let _ = writeln!(text, "{}", fenced(&violations::as_text(violation)));
-        out.push(text);
+/// What follows the heading of a finding, in paragraphs that each end with an empty line.
+pub fn of_finding(finding: &Finding) -> String {
+    let paragraph = |label: &str, text: &str| match text {
+        "" => String::new(),
+        _ => format!("**{label}:** {}\n\n", plain(text)),
+    };
+    let mut out = paragraph("Rule", &finding.rule);
+    out += &paragraph("Cause", &finding.cause);
+    out += &paragraph("Log", &finding.logged);
+    out += &paragraph("Proof", &finding.story);
+    let drawn = [finding.proof.join("\n"), finding.diagram.clone()].join("\n\n");
+    if !drawn.trim().is_empty() {
+        let _ = writeln!(out, "The operations that prove it:\n\n{}\n", fenced(drawn.trim_matches('\n')));
     }
-    let rest = problem.found.len() - chosen.len();
-    if rest > 0 {
-        let folder = results.folder.as_deref().unwrap_or("the run's folder");
-        out.push(format!("{rest} more like these: see {}.\n", plain(folder)));
+    out += &paragraph("Faults at that time", &finding.faults.join("; "));
+    out += &paragraph("Held in the end", &finding.now.replace('\n', "; "));
+    for other in &finding.related {
+        let text = if other.title.is_empty() { format!("{} [{}]", other.rule, other.kind) } else { format!("{}. {}", other.title, other.rule) };
+        out += &paragraph("Also violated", text.trim());
+    }
+    out += &paragraph("Hint", &finding.hint);
+    if let Some(command) = finding.explain() {
+        let _ = writeln!(out, "**Next:** `{command}` describes this kind of violation and its usual causes.\n");
     }
     out
 }
@@ -162,8 +160,8 @@ fn tail(results: &Results) -> String {
     if results.rerun.is_empty() {
         return String::new();
     }
-    let shrink = super::shrunk::command(results)
-        .map(|command| format!("Find out what the violation needs:\n\n{}\n\n", fenced(&command).trim_end()));
+    let shrink = shrunk::command(results)
+        .map(|command| format!("{}:\n\n{}\n\n", shrunk::purpose(results), fenced(&command).trim_end()));
     format!("{}Run it again with the same seed:\n\n{}\n", shrink.unwrap_or_default(), fenced(&results.rerun))
 }
 

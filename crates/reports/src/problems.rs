@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 
 use super::results::{CheckRow, ProofRow, ViolationRow};
 use super::style::one_line;
+use super::violations;
 use checks::{CheckMode, Verdict};
 use histories::history::hash::FastMap;
 use loads::{Replica, Shape};
@@ -21,23 +22,24 @@ const ROOTS: [&str; 2] = ["relabelled", "impossible-quorum"];
 /// Maximum length of a key in a title, in characters.
 const KEY_WIDTH: usize = 24;
 
-pub type Finding<'r> = (&'r CheckRow, &'r ViolationRow);
+/// A violation with the check that found it.
+pub type Found<'r> = (&'r CheckRow, &'r ViolationRow);
 
 /// Findings that have the same origin.
 pub struct Problem<'r> {
     pub mode: CheckMode,
     /// The findings, most informative first.
-    pub found: Vec<Finding<'r>>,
+    pub found: Vec<Found<'r>>,
 }
 
 /// Groups everything that the checks of a run found, in the checks' order.
 pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
     let violated = checks.iter().filter(|check| check.verdict == Verdict::Invalid);
-    let mut kinds: Vec<Vec<Finding>> = Vec::new();
+    let mut kinds: Vec<Vec<Found>> = Vec::new();
     for check in violated {
         for violation in &check.violations {
             let same =
-                |kind: &&mut Vec<Finding>| kind[0].0.name == check.name && kind[0].1.kind == violation.kind;
+                |kind: &&mut Vec<Found>| kind[0].0.name == check.name && kind[0].1.kind == violation.kind;
             match kinds.iter_mut().find(same) {
                 Some(kind) => kind.push((check, violation)),
                 None => kinds.push(vec![(check, violation)]),
@@ -56,7 +58,7 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
     let mut problems: Vec<Problem> = Vec::new();
     for first in 0..kinds.len() {
         let members = (0..kinds.len()).filter(|kind| groups[*kind] == first);
-        let mut found: Vec<Finding> = members.flat_map(|kind| kinds[kind].iter().copied()).collect();
+        let mut found: Vec<Found> = members.flat_map(|kind| kinds[kind].iter().copied()).collect();
         // A stable sort: first findings with a cause, then `ROOTS`, then those with the most frequent cause,
         // which points to a bug rather than a single event. Otherwise in the order of the checks.
         let mut explained: FastMap<String, usize> = FastMap::default();
@@ -80,27 +82,33 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
     // Problems that make the run fail come first, and of these the ones from which others follow.
     problems.sort_by_key(|problem| {
         let is_root = problem.found.iter().any(|(_, violation)| ROOTS.contains(&&*violation.kind));
-        (!problem.mode.forbids_violations(), !problem.found[0].0.is_of_processes(), !is_root)
+        (!problem.mode.forbids_violations(), !problem.found[0].0.is_of_processes(), !is_root, rank(&problem.first().kind))
     });
     problems
 }
 
+/// Lower for a kind of violation that is more basic, and so should be mended first.
+pub(crate) fn rank(kind: &str) -> impl Ord + use<> {
+    let rank = checks::kinds::of(kind).map(|kind| kind.rank);
+    (rank.is_none(), rank)
+}
+
 /// A cause without times and values, which differ in each finding.
-fn without_numbers(cause: &str) -> String {
+pub fn without_numbers(cause: &str) -> String {
     cause.chars().filter(|letter| !letter.is_ascii_digit()).collect()
 }
 
-fn related(left: &[Finding], right: &[Finding]) -> bool {
+fn related(left: &[Found], right: &[Found]) -> bool {
     let modes = [left[0].0.mode, right[0].0.mode];
     let same_mode = modes[0] == modes[1] || modes.iter().all(|mode| mode.forbids_violations());
-    let shared = |few: &[Finding], many: &[Finding]| {
+    let shared = |few: &[Found], many: &[Found]| {
         let met = few.iter().filter(|one| many.iter().any(|other| same_event(one, other))).count();
         2 * met >= few.len()
     };
     same_mode && if left.len() <= right.len() { shared(left, right) } else { shared(right, left) }
 }
 
-fn same_event((check, left): &Finding, (_, right): &Finding) -> bool {
+fn same_event((check, left): &Found, (_, right): &Found) -> bool {
     let lacking = |violation: &ViolationRow| LACKING.contains(&&*violation.kind);
     // Under the key of a topic there are many messages, and an answer with the whole log is about all of them.
     let of_messages = check.is_of_messages();
@@ -126,7 +134,7 @@ pub fn described_by<'r>(
     check: &CheckRow,
     violation: &ViolationRow,
 ) -> Option<&'r str> {
-    let part = |(_, found): &Finding| std::ptr::eq(*found, violation);
+    let part = |(_, found): &Found| std::ptr::eq(*found, violation);
     let problem = problems.iter().find(|problem| problem.found.iter().any(part))?;
     Some(&*problem.found[0].0.name).filter(|name| *name != check.name)
 }
@@ -154,8 +162,13 @@ impl<'r> Problem<'r> {
         checks::list(&names)
     }
 
-    /// A title such as `diverged: k3` or `diverged: 28 keys`.
+    /// What went wrong: `The replicas disagree on 28 keys [diverged]`.
     pub fn title(&self) -> String {
+        violations::headline(self.first()).unwrap_or_else(|| self.title_of_older())
+    }
+
+    /// Results of earlier versions have no sentence, only keys to count: `diverged: k3` or `diverged: 28 keys`.
+    fn title_of_older(&self) -> String {
         let first = self.first();
         let keys: BTreeSet<&str> = self.found.iter().filter_map(|(_, found)| found.key.as_deref()).collect();
         let hidden = self.checks().iter().any(|check| check.violations_total > check.violations.len() as u64);
@@ -175,19 +188,6 @@ impl<'r> Problem<'r> {
             }
         };
         if what.is_empty() { first.kind.clone() } else { format!("{}: {what}", first.kind) }
-    }
-
-    /// The findings to write out: one per kind, and only one per set of operations.
-    pub fn chosen(&self, most: usize) -> Vec<&'r ViolationRow> {
-        let mut chosen: Vec<&ViolationRow> = Vec::new();
-        for (_, violation) in &self.found {
-            let is_covered =
-                |known: &&ViolationRow| known.kind == violation.kind || known.ops == violation.ops;
-            if chosen.len() < most && !chosen.iter().any(is_covered) {
-                chosen.push(violation);
-            }
-        }
-        chosen
     }
 }
 
@@ -437,9 +437,10 @@ mod tests {
         // Each problem is described under one check, and the others refer to it.
         assert_eq!(described_by(&problems, &checks[1], &checks[1].violations[0]), Some("lww"));
         assert_eq!(described_by(&problems, &checks[2], &checks[2].violations[0]), None);
-        // One finding per kind, and per set of operations.
-        let kinds: Vec<&str> = required.chosen(3).iter().map(|found| &*found.kind).collect();
-        assert_eq!(kinds, ["lamport", "diverged"]);
+        // One example of each kind.
+        let finding = crate::finding::Finding::of(required);
+        let related: Vec<&str> = finding.related.iter().map(|found| &*found.kind).collect();
+        assert_eq!((&*finding.kind, &related[..]), ("lamport", &["diverged", "lost-update"][..]));
     }
 
     #[test]

@@ -86,6 +86,11 @@ pub fn command(results: &Results) -> Option<String> {
     Some(format!("harness shrink {}", shell_words::quote(folder)))
 }
 
+/// What that command is for.
+pub fn purpose(results: &Results) -> &'static str {
+    if results.faults.is_empty() { "To find a smaller run that shows this" } else { "To find which faults cause this" }
+}
+
 fn seconds(ms: u64) -> String {
     format!("{} s", ms as f64 / 1e3)
 }

@@ -156,6 +156,14 @@ impl Style {
         lines.join("\n")
     }
 
+    /// `To do this: COMMAND`, with a final newline. The command is never wrapped, so that it can be copied; if it does not
+    /// fit beside its purpose, it gets a line of its own.
+    pub fn advice(&self, purpose: &str, command: &str) -> String {
+        let command = one_line(&self.text(command), usize::MAX);
+        let fits = purpose.len() + 2 + command.chars().count() <= self.width;
+        format!("{purpose}:{}{command}\n", if fits { " " } else { "\n  " })
+    }
+
     /// Formats a table that fits the width without breaking words, with numeric columns right-aligned. If its columns
     /// are too many for that, it continues in further tables. `paint` selects a colour by column and text of a cell;
     /// cells that are wrapped remain uncoloured. `headers` may be empty.

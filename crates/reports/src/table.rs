@@ -5,10 +5,12 @@ use std::fmt::Write as _;
 
 use super::evidence::{describe_check, describe_fault, number};
 use super::figures;
+use super::finding::Finding;
+use super::finding_text;
 use super::isolation;
 use super::power;
 use super::problems::{self, Problem};
-use super::results::{CheckRow, ExitRow, FailureReason, FaultRow, LoadRow, Results};
+use super::results::{CheckRow, ExitRow, FailureReason, FaultRow, LoadRow, Results, ViolationRow};
 use super::screen::{self, ReportPart};
 use super::settled::settled;
 use super::shrunk;
@@ -52,7 +54,7 @@ pub fn render_checks(results: &Results, style: &Style, verbose: bool) -> String 
     let problems = problems::group(&results.checks);
     let parts = |more: bool| {
         let mut parts = of_checks(results, &problems, style);
-        let hint = if more { "\nMore with --verbose.\n" } else { "" };
+        let hint = if more { "\nTo see all that was found, add --verbose.\n" } else { "" };
         parts.push(ReportPart::fixed(hint.to_owned()));
         parts
     };
@@ -84,18 +86,40 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
     ];
     for (at, problem) in problems.iter().take(SHOWN_PROBLEMS).enumerate() {
         let rank = if at == 0 { 1 } else { 3 };
-        parts.push(ReportPart { forms: violations::of_problem(problem, style), rank });
+        parts.push(ReportPart { forms: of_problem(problem, style), rank });
     }
     let others = problems.get(SHOWN_PROBLEMS..).unwrap_or_default();
     if !others.is_empty() {
         let whole =
-            others.iter().filter_map(|problem| violations::of_problem(problem, style).into_iter().next());
+            others.iter().filter_map(|problem| of_problem(problem, style).into_iter().next());
         let named: Vec<String> = others.iter().map(Problem::title).collect();
         let named =
             one_line(&style.text(&format!("and {} more: {}", others.len(), named.join("; "))), style.width);
         parts.push(part(5, [whole.collect(), format!("{named}\n")]));
     }
     parts
+}
+
+/// The forms of a problem, longest first. That one also has the proof of each related kind, and names the other cases.
+fn of_problem(problem: &Problem, style: &Style) -> Vec<String> {
+    let finding = Finding::of(problem);
+    let mut forms = finding_text::forms(&finding, &finding_text::Context::default(), style);
+    let mut whole = forms[0].clone();
+    for other in finding.related.iter().filter(|other| other.proof != finding.proof) {
+        whole.push_str(&finding_text::related(other, style));
+    }
+    let mut kinds: Vec<&str> = Vec::new();
+    let mut others: Vec<&ViolationRow> = Vec::new();
+    for (_, violation) in &problem.found {
+        if kinds.contains(&&*violation.kind) { others.push(violation) } else { kinds.push(&violation.kind) }
+    }
+    if !others.is_empty() {
+        let _ = writeln!(whole, "{}", style.wrap(&violations::name_others(&others), 2));
+    }
+    if whole != forms[0] {
+        forms.insert(0, whole);
+    }
+    forms
 }
 
 fn section(style: &Style, name: &str) -> String {
@@ -523,26 +547,22 @@ fn verdict(results: &Results, style: &Style, most: usize) -> String {
 fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> String {
     let mut out = String::new();
     if let Some(folder) = &results.folder {
-        let word = |text: &str| style.text(&shell_words::quote(text));
-        let what = match (more, key) {
-            (true, Some(_)) => {
-                "The whole report, and who sent what to whom (pictures: report.html there):".to_owned()
-            }
-            (true, None) => "This is the short report; all of it:".to_owned(),
-            (false, Some(_)) => "Which node sent what to whom:".to_owned(),
-            (false, None) => format!("All files of the run are in {}", style.text(folder)),
-        };
-        let _ = writeln!(out, "{what}");
-        // Not wrapped either.
+        let quoted = shell_words::quote(folder);
         if more {
-            let _ = writeln!(out, "  harness report {} --verbose", word(folder));
+            out.push_str(&style.advice("To see the whole report", &format!("harness report {quoted} --verbose")));
         }
         if let Some(key) = key {
-            let _ = writeln!(out, "  harness trace {} {}", word(folder), word(key));
+            let trace = format!("harness trace {quoted} {}", shell_words::quote(key));
+            out.push_str(&style.advice("To see which node sent what to whom", &trace));
+        }
+        if results.checks.iter().any(|check| !check.violations.is_empty()) {
+            out.push_str(&style.advice("To see the proof in pictures", &format!("{folder}/report.html")));
+        } else {
+            let _ = writeln!(out, "All files of the run are in {}", style.text(folder));
         }
     }
     if let Some(command) = shrunk::command(results) {
-        let _ = writeln!(out, "What it needs: {}", style.text(&command));
+        out.push_str(&style.advice(shrunk::purpose(results), &command));
     }
     if !results.rerun.is_empty() {
         // Not wrapped, so that it can be copied.

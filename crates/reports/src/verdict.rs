@@ -131,6 +131,12 @@ pub fn beside_checks(results: &Results) -> Vec<String> {
     Basis { checks: &[], nodes: &[], suspended_ms: 0, ..results.basis() }.conclude().why
 }
 
+/// The reasons for the verdict of a run that are not [findings](crate::finding).
+pub fn beside_findings(results: &Results) -> Vec<&str> {
+    let titles: Vec<String> = problems::group(&results.checks).iter().map(|problem| problem.title()).collect();
+    results.why.iter().filter(|why| !titles.contains(why)).map(String::as_str).collect()
+}
+
 impl Results {
     pub fn basis(&self) -> Basis<'_> {
         let Results { checks, faults, bypasses, failures, unserved, nodes, .. } = self;
@@ -177,8 +183,7 @@ fn of(checks: &[CheckRow], mode: CheckMode, verdict: Verdict) -> impl Iterator<I
 /// One sentence per problem, regardless of how many checks found it.
 fn violated(checks: &[CheckRow]) -> Vec<String> {
     let problems = problems::group(checks).into_iter().filter(|problem| problem.mode.forbids_violations());
-    let mut reasons: Vec<String> =
-        problems.map(|problem| format!("{}; seen by {}", problem.title(), problem.seen_by())).collect();
+    let mut reasons: Vec<String> = problems.map(|problem| problem.title()).collect();
     // The summary of several runs has only verdicts.
     let bare = checks.iter().filter(|check| {
         check.mode.forbids_violations() && check.verdict == Verdict::Invalid && check.violations.is_empty()

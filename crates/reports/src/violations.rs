@@ -1,25 +1,17 @@
-//! Formats the problems of a run: the cause, if known, then what happened, where, under which fault, the
-//! operations that prove it, and which nodes disagree at the end.
+//! Puts the parts of one violation into words: its title, the operations that prove it, and what the nodes hold at the end.
 
 use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
 use super::evidence::scalar;
-use super::problems::Problem;
 use super::results::{HeldRow, ProofRow, ViolationRow};
-use super::style::{Paint, Style, one_line};
-use checks::{CheckMode, Verdict};
+use super::style::one_line;
+use checks::CheckMode;
 use histories::history::Version;
 
-/// Maximum number of findings written out per problem; others are named, and `results.json` has all.
-pub const SHOWN_PER_PROBLEM: usize = 3;
-/// Maximum number of other findings named.
+/// Maximum number of other violations named.
 const NAMED_PER_PROBLEM: usize = 8;
-/// Maximum number of faults shown per violation.
-const SHOWN_FAULTS: usize = 3;
-/// Maximum number of lines for a story and its cause in the shortened form.
-const FEW_LINES: usize = 4;
 /// Maximum length of a value, in characters.
 const VALUE_WIDTH: usize = 40;
 /// Maximum length of the steps of a transaction, in characters.
@@ -27,48 +19,8 @@ const STEPS_WIDTH: usize = 300;
 /// Maximum length of a key, in characters.
 const KEY_WIDTH: usize = 24;
 
-/// Formats a problem in several forms, each shorter than the previous one: all findings; the first finding;
-/// the same without details; a few lines; one line.
-pub fn of_problem(problem: &Problem, style: &Style) -> Vec<String> {
-    let said = format!("{}{}; seen by {}", problem.title(), note(problem.mode), problem.seen_by());
-    let heading = style.paint(Paint::Strong, &style.wrap(&said, 2));
-    let line = one_line(&style.text(&said), style.width);
-    let chosen = problem.chosen(SHOWN_PER_PROBLEM);
-    let mut whole = format!("\n{heading}\n");
-    for check in problem.checks().iter().filter(|check| !check.promise.is_empty()) {
-        let _ = writeln!(whole, "{}", style.wrap(&format!("{} promised: {}", check.name, check.promise), 2));
-    }
-    for (at, violation) in chosen.iter().enumerate() {
-        let _ = writeln!(whole, "{}", one(at + 1, violation, style, &[]));
-    }
-    let is_shown = |violation: &ViolationRow| chosen.iter().any(|chosen| std::ptr::eq(*chosen, violation));
-    let others: Vec<&ViolationRow> = problem
-        .found
-        .iter()
-        .map(|(_, violation)| *violation)
-        .filter(|violation| !is_shown(violation))
-        .collect();
-    if !others.is_empty() {
-        let _ = writeln!(whole, "{}", style.wrap(&name_others(&others), 2));
-    }
-    let first = problem.first();
-    let table = |without: &[&str]| format!("\n{heading}\n{}\n", one(1, first, style, without));
-    let few = format!(
-        "\n{heading}\n{}\n",
-        style.wrap(&format!("  {}", one_line(&in_short(first), FEW_LINES * style.width)), 2)
-    );
-    vec![
-        whole,
-        table(&[]),
-        table(&["now", "node"]),
-        table(&["now", "node", "under", "proof", ""]),
-        few,
-        format!("{line}\n"),
-    ]
-}
-
 /// Such as `and 41 more: diverged of k1, k2, k7 …`.
-fn name_others(others: &[&ViolationRow]) -> String {
+pub(super) fn name_others(others: &[&ViolationRow]) -> String {
     let mut kinds: Vec<(&str, Vec<String>)> = Vec::new();
     for violation in others.iter().take(NAMED_PER_PROBLEM) {
         let key = violation.key.as_deref().map(|key| one_line(key, KEY_WIDTH));
@@ -94,55 +46,10 @@ pub(super) fn note(mode: CheckMode) -> &'static str {
     }
 }
 
-fn one(number: usize, violation: &ViolationRow, style: &Style, without: &[&str]) -> String {
-    let mut rows: Vec<Vec<String>> = Vec::new();
-    let mut row = |label: &str, text: String| {
-        if !text.is_empty() && !without.contains(&label) {
-            rows.push(vec![label.to_owned(), text]);
-        }
-    };
-    row("cause", violation.cause.clone());
-    row("log", violation.logged.clone().unwrap_or_default());
-    row("what", sentence(&violation.story));
-    row("node", violation.nodes.join(", "));
-    row("under", under(&violation.faults));
-    row("proof", proof(violation));
-    row("", violation.diagram.clone().unwrap_or_default());
-    row("now", now(&violation.now));
-    let title = title(violation);
-    style.table(&[&format!("#{number}"), &title], &rows, |column, text| match (column, text) {
-        (0, _) => Some(Paint::Faint),
-        (1, text) if text == title => Some(Paint::of(Verdict::Invalid)),
-        _ => None,
-    })
-}
-
-/// The known reasons and then the story, as one paragraph.
-pub(super) fn in_short(violation: &ViolationRow) -> String {
-    match (violation.why(), sentence(&violation.story)) {
-        (why, story) if why.is_empty() => story,
-        (why, story) if why.ends_with('.') => format!("{why} {story}"),
-        (why, story) => format!("{why}. {story}"),
-    }
-}
-
-/// The same as [`one`] without a table.
-pub(super) fn as_text(violation: &ViolationRow) -> String {
-    let parts = [
-        title(violation),
-        if violation.cause.is_empty() { String::new() } else { format!("cause: {}", violation.cause) },
-        violation.logged.clone().unwrap_or_default(),
-        format!("what: {}", sentence(&violation.story)),
-        if violation.faults.is_empty() {
-            String::new()
-        } else {
-            format!("under: {}", violation.faults.join("; "))
-        },
-        if violation.ops.is_empty() { String::new() } else { format!("proof:\n{}", proof(violation)) },
-        violation.diagram.clone().unwrap_or_default(),
-        if violation.now.is_empty() { String::new() } else { format!("now:\n{}", now(&violation.now)) },
-    ];
-    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
+/// Such as `The replicas disagree on 28 keys [diverged]`; `None`: the results are of an earlier version.
+pub(super) fn headline(violation: &ViolationRow) -> Option<String> {
+    let sentence = violation.headline.trim_end_matches('.');
+    (!sentence.is_empty()).then(|| format!("{sentence} [{}]", violation.kind))
 }
 
 /// Such as `diverged: k3`.
@@ -159,15 +66,6 @@ pub(super) fn sentence(story: &str) -> String {
         Some(rest) => format!("Process {rest}"),
         None => story.to_owned(),
     }
-}
-
-fn under(faults: &[String]) -> String {
-    let mut lines: Vec<String> = faults.iter().take(SHOWN_FAULTS).cloned().collect();
-    let hidden = faults.len() - lines.len();
-    if hidden > 0 {
-        lines.push(format!("and {hidden} more"));
-    }
-    lines.join("\n")
 }
 
 /// One line per operation, in aligned columns: `p3 B  write k1=17  ok  1.874–1.875 s  ts 9 of B`. A transaction has the name

@@ -11,10 +11,11 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use self::file::{Case, Outcome, Suite};
+use super::finding::Finding;
 use super::results::{CheckRow, Results, ViolationRow};
 use super::run_period::{self, RunPeriod};
 use super::verdict::{EXIT_BROKEN, beside_checks, is_open};
-use super::{problems, violations};
+use super::{finding_text, problems, violations};
 use checks::{CheckMode, Verdict};
 
 /// Maximum number of violations written out per case; the message has their total number.
@@ -156,9 +157,12 @@ fn failed(results: &Results, check: &CheckRow, here: &[&ViolationRow], total: u6
         return Outcome::Failed("violation".to_owned(), message.clone(), message);
     };
     let more = if total > 1 { format!(" (and {} more)", total - 1) } else { String::new() };
-    let message = format!("{}: {}{more}", violations::title(worst), violations::in_short(worst));
-    let mut body =
-        if check.promise.is_empty() { String::new() } else { format!("promised: {}\n", check.promise) };
+    let finding = Finding::of_violation(check, worst);
+    let message = format!("{}: {}{more}", finding.title, finding.in_short());
+    let mut body = format!("{}\n", finding.title);
+    if !finding.rule.is_empty() {
+        let _ = writeln!(body, "rule: {}", finding.rule);
+    }
     // Problems that are described under another check are only referred to.
     let problems = problems::group(&results.checks);
     let (mut own, mut others) = (Vec::new(), BTreeSet::new());
@@ -172,11 +176,15 @@ fn failed(results: &Results, check: &CheckRow, here: &[&ViolationRow], total: u6
         let _ = writeln!(body, "the same problem as in {other}");
     }
     for violation in own.iter().take(SHOWN_PER_CASE) {
-        let _ = write!(body, "\n{}\n", violations::as_text(violation));
+        let case = finding_text::case(&Finding::of_violation(check, violation));
+        let _ = write!(body, "\n{}\n{case}", violations::title(violation));
     }
     let hidden = own.len().saturating_sub(SHOWN_PER_CASE);
     if hidden > 0 {
         let _ = write!(body, "\n{hidden} more are not written out here, but in results.json.\n");
+    }
+    if !finding.hint.is_empty() {
+        let _ = write!(body, "\nhint: {}\n", finding.hint);
     }
     Outcome::Failed(worst.kind.clone(), message, body)
 }

@@ -1,6 +1,6 @@
 //! The pieces of HTML and SVG that all parts of the page use.
 
-use crate::problems::{Finding, Problem};
+use crate::problems::{Found, Problem};
 use crate::results::ViolationRow;
 use crate::style::{clean, one_line};
 
@@ -60,7 +60,7 @@ pub fn shown(text: &str) -> String {
 }
 
 /// The findings of a problem that are drawn, most informative first.
-pub(super) fn drawn_of<'r>(problem: &Problem<'r>) -> Vec<Finding<'r>> {
+pub(super) fn drawn_of<'r>(problem: &Problem<'r>) -> Vec<Found<'r>> {
     let chosen = problem.chosen(AT_ONCE);
     let place = |found: &ViolationRow| chosen.iter().position(|chosen| std::ptr::eq(*chosen, found));
     let mut found = problem.found.clone();

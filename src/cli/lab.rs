@@ -190,7 +190,7 @@ fn left(results: &Results, style: &Style) -> String {
     let mut lines = vec![format!("The session recorded {operations} and {faults}.")];
     let problems = problems::group(&results.checks);
     let found = problems.iter().filter(|problem| problem.mode.forbids_violations());
-    lines.extend(found.map(|problem| format!("Found: {}; seen by {}", problem.title(), problem.seen_by())));
+    lines.extend(found.map(|problem| format!("Found: {}", problem.title())));
     let failures = results.failures.iter().filter(|failure| failure.what != INTERRUPTED);
     lines.extend(failures.map(|failure| format!("warning: {}", failure.what)));
     lines.push("Its report lacks the replicas' final state, which Finish on the page adds.".to_owned());

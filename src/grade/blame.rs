@@ -21,19 +21,22 @@
 //! ([`timeless`](check::Check::timeless)): no delay makes a session read an older value. Convergence in time, by
 //! contrast, cannot be expected on an overloaded machine.
 
-use super::record::{Blame, CheckMark, FoundViolation, Mark};
+use super::record::{Blame, CheckMark, Mark};
 use super::rubric::RubricItem;
 use super::run_unit::{RunEnd, RunOutcome};
 use crate::check::{self, CheckMode, Need, Verdict};
-use crate::report::results::{CheckRow, ExitRow, Results, ViolationRow};
+use crate::report::finding::{self, Finding};
+use crate::report::results::{CheckRow, ExitRow, Results};
 use crate::report::style::{clean, one_line};
+use crate::report::untested;
 use crate::report::verdict::{Basis, Conclusion};
-use crate::report::{problems, untested, violations};
 
 /// If the run used at least this share of all CPU time, it caused the load itself.
 const OWN_LOAD: f64 = 0.7;
 /// Maximum length of a sentence, in characters.
 const LONG: usize = 600;
+/// Maximum number of findings that are recorded for a check.
+const FINDINGS: usize = 3;
 
 /// Maximum number of runs of a unit before it is undecided.
 pub const ATTEMPTS: u32 = 3;
@@ -270,35 +273,12 @@ fn violated(row: &CheckRow) -> String {
     }
 }
 
-/// The violations shown to the student. A problem found by several checks of the item is described only for
-/// the first of them.
-fn found(row: &CheckRow, item: &RubricItem, results: &Results) -> Vec<FoundViolation> {
+/// The findings of a check, which it may share with the item's other checks.
+fn found(row: &CheckRow, item: &RubricItem, results: &Results) -> Vec<Finding> {
     let asked = |name: &str| item.checks.iter().any(|points| points.check == name);
     let asked: Vec<CheckRow> = results.checks.iter().filter(|check| asked(&check.name)).cloned().collect();
-    let problems = problems::group(&asked);
-    let mut out = Vec::new();
-    for problem in &problems {
-        let checks = problem.checks();
-        if !checks.iter().any(|check| check.name == row.name) {
-            continue;
-        }
-        let first = problem.found[0].0;
-        if first.name != row.name {
-            let story = format!("the same problem as under {}", first.name);
-            out.push(FoundViolation { kind: problem.title(), story, ..FoundViolation::default() });
-            continue;
-        }
-        let of = |violation: &ViolationRow| FoundViolation {
-            kind: violation.kind.clone(),
-            story: sentence(&violation.story),
-            cause: sentence(&violation.why()),
-            proof: violations::proof(violation).lines().map(sentence).collect(),
-            faults: violation.faults.clone(),
-        };
-        out.extend(problem.chosen(violations::SHOWN_PER_PROBLEM).into_iter().map(of));
-    }
-    out.truncate(violations::SHOWN_PER_PROBLEM);
-    out
+    let found = finding::all(&asked).into_iter().filter(|finding| finding.checks.contains(&row.name));
+    found.take(FINDINGS).map(Finding::summed_up).collect()
 }
 
 #[cfg(test)]

@@ -32,9 +32,7 @@ pub mod tree;
 pub mod unpack;
 
 pub use crate::runner::{host, own_network};
-pub use record::{
-    Blame, CheckMark, ClassPart, FoundViolation, HostLoad, JournalLine, Mark, Prepared, UnitId, UnitRecord,
-};
+pub use record::{Blame, CheckMark, ClassPart, HostLoad, JournalLine, Mark, Prepared, UnitId, UnitRecord};
 pub use rubric::{CheckPoints, Credit, Rubric, RubricItem, SubmissionRules};
 
 /// Settings for property tests that try the same cases in every run.

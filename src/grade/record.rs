@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::report::finding::Finding;
 pub use crate::runner::host::HostLoad;
 
 /// One repeat of one item of the rubric for one submission.
@@ -40,24 +41,6 @@ pub enum Blame {
     Machine,
 }
 
-/// A violation, as shown in feedback.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct FoundViolation {
-    /// The kind: `diverged`, `lost-update` …
-    pub kind: String,
-    /// What was promised and what happened instead.
-    pub story: String,
-    /// Why it happened; empty if unknown.
-    #[serde(default)]
-    pub cause: String,
-    /// The operations that prove it, one line each.
-    #[serde(default)]
-    pub proof: Vec<String>,
-    /// The faults in force at the time.
-    #[serde(default)]
-    pub faults: Vec<String>,
-}
-
 /// One check of one unit.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CheckMark {
@@ -71,9 +54,9 @@ pub struct CheckMark {
     /// Why it did not pass, in one sentence; otherwise empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// At most three violations, preferably of different kinds.
+    /// The most basic findings in which it has a part, at most three.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub found: Vec<FoundViolation>,
+    pub found: Vec<Finding>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -59,7 +59,7 @@ fn the_input_of_a_pipe_is_read_to_the_end() {
     for file in ["-", "/dev/stdin"] {
         let said = pipe(ours.clone(), file);
         assert_eq!(said.code, 1, "{}{}", said.out, said.err);
-        assert!(said.out.contains("diverged: k "), "{}", said.out);
+        assert!(said.out.contains(" [diverged]\n"), "{}", said.out);
         let said = pipe(edn.to_owned(), file);
         assert_eq!(said.code, 1, "{}{}", said.out, said.err);
         let name = if file == "-" { "standard input" } else { file };
@@ -95,9 +95,9 @@ fn verdicts_and_exit_codes() {
 
     let said = harness(&[valid, invalid, "--check", "convergence"]);
     assert_eq!(said.code, 1);
-    assert!(said.out.contains("diverged: k "), "{}", said.out);
-    assert!(said.out.contains("diverged: k; seen by convergence"), "{}", said.out);
-    assert!(said.out.contains("│ under ┆ kill B 0.2–0.3 s"), "{}", said.out);
+    assert!(said.out.contains(" [diverged]\n  found: by convergence\n"), "{}", said.out);
+    assert!(said.out.contains(" snapshot k=1 "), "{}", said.out);
+    assert!(said.out.contains("faults: kill B 0.2–0.3 s"), "{}", said.out);
 
     let said = harness(&[invalid, "--json"]);
     assert_eq!(said.code, 1);
@@ -204,7 +204,7 @@ fn operations_of_a_run_can_be_drawn_and_checked_with_a_model() {
         "{}",
         rich.out
     );
-    assert!(rich.out.contains("│ node  ┆ C "), "A is innocent: {}", rich.out);
+    assert!(rich.out.contains(" node: C\n"), "A is innocent: {}", rich.out);
 
     let plain = harness(&[file, "--check", "linearizability", "--model", "register"]);
     assert_eq!(plain.code, 1, "{}{}", plain.out, plain.err);

@@ -53,7 +53,8 @@ fn expect_isolated(lab: &Lab, output: &Output) {
         |file: &str| std::fs::read_to_string(lab.dir.path().join("out").join(file)).unwrap_or_default();
     let (csv, feedback, said) = (read("grades.csv"), read("submissions/ann/feedback.md"), said(output));
     assert!(csv.lines().any(|line| line.starts_with("ann,15,")), "{csv}\n{feedback}\n{said}");
-    assert!(said.contains("kept from nodes: files signals network"), "{said}");
+    let words = said.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains("Nodes were isolated from your files, processes and network."), "{said}");
     assert!(!said.contains("solation is missing") && !said.contains("solation was missing"), "{said}");
     assert!(!read("index.html").contains("solation was missing"));
 }
@@ -182,7 +183,7 @@ fn missing_isolation_is_said_before_and_after_grading() {
     let (before, after) = (String::from_utf8_lossy(&output.stderr), String::from_utf8_lossy(&output.stdout));
     assert!(before.contains("warning: isolation is missing: ipc, mount, pid, user not in force"), "{before}");
     assert!(before.contains("nodes and builds can read your files and other submissions"), "{before}");
-    let missing = "Isolation was missing: nodes were not kept from files";
+    let missing = "Isolation was missing: nodes were not isolated from your files";
     assert!(after.contains(missing), "{after}\n{before}");
     let page = std::fs::read_to_string(lab.dir.path().join("out/index.html")).unwrap();
     assert!(page.contains(missing), "{page}");

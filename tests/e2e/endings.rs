@@ -34,11 +34,12 @@ fn run(specs: &[Spec], flags: &[&str]) -> (Lab, Ended) {
     (lab, running.wait())
 }
 
-/// The overview without its borders and line breaks.
-fn overview(ended: &Ended) -> String {
-    let (_, text) = ended.stdout.split_once("\nAll workloads\n").unwrap_or_else(|| panic!("{ended:?}"));
-    let words = text.split_whitespace().filter(|word| word.contains(char::is_alphanumeric));
-    words.collect::<Vec<_>>().join(" ")
+/// The line of the workload `name`, with single blanks and without its duration.
+fn line_of(ended: &Ended, name: &str) -> String {
+    let lines = ended.stdout.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+    let mut own = lines.filter(|words| words.get(1) == Some(&name) && words.get(3) == Some(&"s"));
+    let words = own.next().unwrap_or_else(|| panic!("{ended:?}"));
+    [&words[..2], &words[4..]].concat().join(" ")
 }
 
 fn last_line(ended: &Ended) -> &str {
@@ -63,9 +64,12 @@ fn a_valid_last_workload_does_not_hide_a_violation() {
         "[[request]]\nat = \"1s\"\nnode = \"A\"\nf = \"write\"\nkey = \"own\"\nvalue = \"word\"\n";
     let (lab, ended) = run(&[wrong, fine("fine")], &["--jobs", "1"]);
     assert_eq!(last_line(ended.expect_code(1)), "INVALID 2 workloads: 1 invalid, 1 valid");
-    let rows = "wrong invalid violated: convergence results/wrong/latest/report.html \
-                fine valid results/fine/latest/report.html";
-    assert!(overview(&ended).contains(rows), "{}", ended.stdout);
+    assert_eq!(line_of(&ended, "wrong"), "invalid wrong diverged");
+    assert_eq!(line_of(&ended, "fine"), "valid fine no check had to hold");
+    for part in [" [diverged]\n  found: in wrong\n   rule: ", " results/wrong/latest/report.html\n"] {
+        assert!(ended.stdout.contains(part), "{}", ended.stdout);
+    }
+    assert_eq!(ended.stderr, "running 2 workloads, 1 at a time\n");
     assert!(lab.results().join("wrong/latest/report.html").is_file());
 }
 
@@ -73,9 +77,10 @@ fn a_valid_last_workload_does_not_hide_a_violation() {
 fn side_by_side_the_rows_count_repeats_and_name_what_broke() {
     let (_lab, ended) = run(&[broken("broken"), fine("fine")], &["--jobs", "2", "--repeat", "2"]);
     assert_eq!(last_line(ended.expect_code(4)), "UNKNOWN 2 workloads: 1 unknown, 1 valid");
-    let rows = overview(&ended);
-    assert!(rows.contains("broken unknown ") && rows.contains("(in 2 of 2 runs)"), "{rows}");
-    assert!(rows.contains("fine valid all 2 runs"), "{rows}");
+    let line = line_of(&ended, "broken");
+    assert!(line.starts_with("unknown broken node ") && line.ends_with(" (in 2 of 2 runs)"), "{line}");
+    assert_eq!(line_of(&ended, "fine"), "valid fine no check had to hold (all 2 runs)");
+    assert_eq!(ended.stdout.matches("  found: in broken with seed ").count(), 1, "{}", ended.stdout);
     assert!(!ended.stdout.contains('\0'), "{}", ended.stdout);
 }
 
@@ -98,12 +103,16 @@ fn an_interrupted_command_says_so_last() {
 #[test]
 fn side_by_side_annotations_begin_their_lines() {
     let lab = broken("broken").lab();
-    let mut command = lab.command();
-    command.env("GITHUB_ACTIONS", "true").env_remove("GITHUB_STEP_SUMMARY");
-    command.arg("run").args([lab.file(), lab.file()]).args(["--jobs", "2"]);
-    let ended = lab.start_command(command).wait();
-    let annotations = ended.expect_code(4).stderr.lines().filter(|line| line.starts_with("::error "));
-    assert_eq!(annotations.count(), 2, "{}", ended.stderr);
+    // The summary has one for each distinct reason, and each run's own report has its own.
+    for (flags, count) in [(&[][..], 1), (&["--verbose"], 2)] {
+        let mut command = lab.command();
+        command.env("GITHUB_ACTIONS", "true").env_remove("GITHUB_STEP_SUMMARY");
+        command.arg("run").args([lab.file(), lab.file()]).args(["--jobs", "2"]).args(flags);
+        let ended = lab.start_command(command).wait();
+        let annotations = ended.expect_code(4).stderr.lines().filter(|line| line.starts_with("::error "));
+        assert_eq!(annotations.count(), count, "{}", ended.stderr);
+        assert_eq!(ended.stdout.matches(" · seed ").count(), 2 * flags.len(), "{}", ended.stdout);
+    }
 }
 
 /// Starts a self-test of many runs, sends `signal` during the first, and checks that no process remains.

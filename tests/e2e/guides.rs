@@ -4,7 +4,7 @@
 use std::fs;
 use std::net::UdpSocket;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use nix::sys::signal::Signal;
@@ -121,6 +121,17 @@ impl Reader {
         write.captures(&self.read("results/outage/latest/history.jsonl")).unwrap()[1].to_owned()
     }
 
+    /// The number of runs whose load has begun.
+    fn loads(&self) -> usize {
+        let within =
+            |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        let runs = within(self.0.dir.path().join("results")).flat_map(within).filter(|run| !run.is_symlink());
+        runs.filter(|run| {
+            fs::read_to_string(run.join("history.jsonl")).is_ok_and(|text| text.contains("\"main\""))
+        })
+        .count()
+    }
+
     /// `requests`: the `curl` commands of the page, for a lab of a workload.
     fn perform(&self, command: &str, requests: &[String]) {
         let (verb, rest) = command.split_once(' ').unwrap();
@@ -149,6 +160,7 @@ impl Reader {
             let short = "--seed 1 --set load.duration=7s --set settle.within=2s";
             self.start(&format!("run chaos {bug} {short}")).wait().expect_code(1);
         }
+        let loads_before = self.loads();
         let mut running = self.start(&command);
         // What shows that it is under way.
         let (file, text) = match verb {
@@ -171,7 +183,10 @@ impl Reader {
                 return;
             }
         };
-        running.until(&format!("`{command}` prints `{text}`"), || self.read(file).contains(text));
+        // Several workloads show no progress of their own.
+        let has_begun = || verb == "run" && self.loads() > loads_before;
+        running
+            .until(&format!("`{command}` prints `{text}`"), || self.read(file).contains(text) || has_begun());
         if verb == "lab" && !rest.contains("--tour") {
             require("curl");
             self.ask(requests);

@@ -163,7 +163,7 @@ fn an_unknown_destination_gets_a_sentence() {
 #[test]
 fn a_crash_gets_a_sentence_with_the_last_lines() {
     let ended = script(&format!("{INIT_OK}; read -r line; echo 'KeyError: 7' >&2; exit 3"));
-    expect(&ended, 255, "ended: n0; seen by crashes");
+    expect(&ended, 255, "[ended] found: by crashes");
     expect(&ended, 255, "KeyError: 7");
 }
 

@@ -34,7 +34,10 @@ fn the_one_fault_that_a_bug_needs_is_found_and_written_as_a_workload() {
     // The bug needs a peer to try again while B is down, which a shorter outage does not ensure.
     let spec = spec.fault("1s", "1500ms", "kill = \"B\"").fault("3s", "200ms", "jitter = { by = \"10ms\" }");
     let (lab, ended) = spec.run_with(&[]);
-    assert!(ended.expect_code(1).stdout.contains("\nWhat it needs: harness shrink "), "{ended:?}");
+    assert!(
+        ended.expect_code(1).stdout.contains("\nTo find which faults cause this:\n  harness shrink "),
+        "{ended:?}"
+    );
     let folder = lab.folder();
     let folder = folder.to_str().unwrap();
 

@@ -31,8 +31,10 @@ fn reports_have_the_order_of_the_files_and_the_worst_verdict_counts() {
     let lab = lab_of([("slow", false, "6s"), ("wrong", true, "2s"), ("fine", false, "2s")]);
     let mut command = lab.command();
     command.arg0("my-harness");
-    let output =
-        command.args(["run", "slow.toml", "wrong.toml", "fine.toml", "--jobs", "3"]).output().unwrap();
+    let output = command
+        .args(["run", "slow.toml", "wrong.toml", "fine.toml", "--jobs", "3", "--verbose"])
+        .output()
+        .unwrap();
     lab.nothing_left();
     let (said, told) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert_eq!(output.status.code(), Some(1), "{said}{told}");
@@ -55,7 +57,8 @@ fn an_interrupt_ends_all_runs_with_a_report_each() {
     let lab = lab_of([("one", false, "60s"), ("two", false, "60s"), ("three", false, "60s")]);
     let file = |name: &str| lab.dir.path().join(format!("{name}.toml")).display().to_string();
     let (two, three) = (file("two"), file("three"));
-    let mut running = lab.start_file(std::path::Path::new(&file("one")), &[&two, &three, "--jobs", "2"]);
+    let mut running =
+        lab.start_file(std::path::Path::new(&file("one")), &[&two, &three, "--jobs", "2", "--verbose"]);
     running.until("two loads", || running_loads(&lab) == 2);
     running.signal(Signal::SIGTERM);
     let ended = running.wait();

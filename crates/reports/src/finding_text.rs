@@ -80,7 +80,8 @@ pub fn related(finding: &Finding, style: &Style) -> String {
 /// The cause and the proof, as they are, for a file.
 pub fn case(finding: &Finding) -> String {
     let rows = of_case(finding).into_iter().filter(|(.., text)| !text.is_empty());
-    rows.map(|(_, label, _, text)| if label.is_empty() { text + "\n" } else { format!("{label}: {text}\n") }).collect()
+    rows.map(|(_, label, _, text)| if label.is_empty() { text + "\n" } else { format!("{label}: {text}\n") })
+        .collect()
 }
 
 fn opening(finding: &Finding, context: &Context) -> Vec<Row> {

@@ -33,8 +33,8 @@ pub mod untested;
 pub mod verdict;
 
 mod evidence;
-mod finding_text;
 mod figures;
+mod finding_text;
 mod layout;
 mod load;
 mod machines;

@@ -21,7 +21,11 @@ pub fn sections(results: &Results) -> Vec<String> {
     let mut out = vec![head(results)];
     for found in finding::all(&results.checks) {
         let checks = format!("Found by {}.", plain(&checks::list(&found.checks)));
-        out.push(format!("### {}\n\n{checks}\n\n{}\n", plain(found.heading()), of_finding(&found).trim_end()));
+        out.push(format!(
+            "### {}\n\n{checks}\n\n{}\n",
+            plain(found.heading()),
+            of_finding(&found).trim_end()
+        ));
     }
     out.push(faults(results));
     out.push(tail(results));
@@ -117,12 +121,17 @@ pub fn of_finding(finding: &Finding) -> String {
     out += &paragraph("Faults at that time", &finding.faults.join("; "));
     out += &paragraph("Held in the end", &finding.now.replace('\n', "; "));
     for other in &finding.related {
-        let text = if other.title.is_empty() { format!("{} [{}]", other.rule, other.kind) } else { format!("{}. {}", other.title, other.rule) };
+        let text = if other.title.is_empty() {
+            format!("{} [{}]", other.rule, other.kind)
+        } else {
+            format!("{}. {}", other.title, other.rule)
+        };
         out += &paragraph("Also violated", text.trim());
     }
     out += &paragraph("Hint", &finding.hint);
     if let Some(command) = finding.explain() {
-        let _ = writeln!(out, "**Next:** `{command}` describes this kind of violation and its usual causes.\n");
+        let _ =
+            writeln!(out, "**Next:** `{command}` describes this kind of violation and its usual causes.\n");
     }
     out
 }

@@ -17,8 +17,6 @@ use loads::{Replica, Shape};
 
 /// Kinds of findings that say that a node lacks something in the end.
 const LACKING: [&str; 5] = ["diverged", "lost-update", "wrong-tie-winner", "lost-acknowledged", "forgotten"];
-/// Kinds of findings whose bug also causes other findings.
-const ROOTS: [&str; 2] = ["relabelled", "impossible-quorum"];
 /// Maximum length of a key in a title, in characters.
 const KEY_WIDTH: usize = 24;
 
@@ -59,7 +57,7 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
     for first in 0..kinds.len() {
         let members = (0..kinds.len()).filter(|kind| groups[*kind] == first);
         let mut found: Vec<Found> = members.flat_map(|kind| kinds[kind].iter().copied()).collect();
-        // A stable sort: first findings with a cause, then `ROOTS`, then those with the most frequent cause,
+        // A stable sort: first findings with a cause, then the most basic kinds, then those with the most frequent cause,
         // which points to a bug rather than a single event. Otherwise in the order of the checks.
         let mut explained: FastMap<String, usize> = FastMap::default();
         found
@@ -68,29 +66,25 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
         found.sort_by_cached_key(|(_, violation)| {
             let cause = &*violation.cause;
             let explained = explained[&without_numbers(cause)];
-            (
-                cause.is_empty(),
-                !ROOTS.contains(&&*violation.kind),
-                Reverse(explained),
-                violation.logged.is_none(),
-            )
+            (cause.is_empty(), rank(&violation.kind), Reverse(explained), violation.logged.is_none())
         });
         if let Some((check, _)) = found.first() {
             problems.push(Problem { mode: check.mode, found });
         }
     }
-    // Problems that make the run fail come first, and of these the ones from which others follow.
-    problems.sort_by_key(|problem| {
-        let is_root = problem.found.iter().any(|(_, violation)| ROOTS.contains(&&*violation.kind));
-        (!problem.mode.forbids_violations(), !problem.found[0].0.is_of_processes(), !is_root, rank(&problem.first().kind))
+    // Problems that make the run fail come first, and of these the ones from which others may follow.
+    problems.sort_by_cached_key(|problem| {
+        (
+            !problem.mode.forbids_violations(),
+            problem.found.iter().map(|(_, violation)| rank(&violation.kind)).min(),
+        )
     });
     problems
 }
 
 /// Lower for a kind of violation that is more basic, and so should be mended first.
-pub(crate) fn rank(kind: &str) -> impl Ord + use<> {
-    let rank = checks::kinds::of(kind).map(|kind| kind.rank);
-    (rank.is_none(), rank)
+pub(crate) fn rank(kind: &str) -> usize {
+    checks::kinds::of(kind).map_or(usize::MAX, |kind| kind.rank)
 }
 
 /// A cause without times and values, which differ in each finding.

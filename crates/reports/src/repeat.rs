@@ -322,8 +322,8 @@ mod tests {
         let end =
             format!("downtime: 1 of 3 runs, the first with seed 43\n- {outage}\nall 3 runs were valid\n");
         assert!(text.ends_with(&end), "{text}");
-        let text = crate::overview::render(&[row], EXIT_VALID, &Style::PLAIN);
-        assert!(text.contains(&format!("Seed 43: {outage}")), "{text}");
+        let text = crate::overview::render(&[row], EXIT_VALID, 1, &Style::PLAIN);
+        assert!(text.contains(&format!("note: {outage}\n  found: in outage with seed 43\n")), "{text}");
     }
 
     #[test]

@@ -258,14 +258,6 @@ pub struct ViolationRow {
     pub now: Vec<HeldRow>,
 }
 
-impl ViolationRow {
-    /// All known reasons: the cause, and the error in a log.
-    pub fn why(&self) -> String {
-        let known = [Some(&self.cause).filter(|cause| !cause.is_empty()), self.logged.as_ref()];
-        known.into_iter().flatten().map(String::as_str).collect::<Vec<_>>().join(" ")
-    }
-}
-
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ProofRow {
     /// Index of its `invoke` event.

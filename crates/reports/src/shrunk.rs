@@ -88,7 +88,11 @@ pub fn command(results: &Results) -> Option<String> {
 
 /// What that command is for.
 pub fn purpose(results: &Results) -> &'static str {
-    if results.faults.is_empty() { "To find a smaller run that shows this" } else { "To find which faults cause this" }
+    if results.faults.is_empty() {
+        "To find a smaller run that shows this"
+    } else {
+        "To find which faults cause this"
+    }
 }
 
 fn seconds(ms: u64) -> String {

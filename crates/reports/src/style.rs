@@ -159,8 +159,8 @@ impl Style {
     /// `To do this: COMMAND`, with a final newline. The command is never wrapped, so that it can be copied; if it does not
     /// fit beside its purpose, it gets a line of its own.
     pub fn advice(&self, purpose: &str, command: &str) -> String {
-        let command = one_line(&self.text(command), usize::MAX);
-        let fits = purpose.len() + 2 + command.chars().count() <= self.width;
+        let (purpose, command) = (self.text(purpose), self.text(command));
+        let fits = purpose.chars().count() + 2 + command.chars().count() <= self.width;
         format!("{purpose}:{}{command}\n", if fits { " " } else { "\n  " })
     }
 

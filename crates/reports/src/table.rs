@@ -90,8 +90,7 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
     }
     let others = problems.get(SHOWN_PROBLEMS..).unwrap_or_default();
     if !others.is_empty() {
-        let whole =
-            others.iter().filter_map(|problem| of_problem(problem, style).into_iter().next());
+        let whole = others.iter().filter_map(|problem| of_problem(problem, style).into_iter().next());
         let named: Vec<String> = others.iter().map(Problem::title).collect();
         let named =
             one_line(&style.text(&format!("and {} more: {}", others.len(), named.join("; "))), style.width);
@@ -549,7 +548,9 @@ fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> Strin
     if let Some(folder) = &results.folder {
         let quoted = shell_words::quote(folder);
         if more {
-            out.push_str(&style.advice("To see the whole report", &format!("harness report {quoted} --verbose")));
+            out.push_str(
+                &style.advice("To see the whole report", &format!("harness report {quoted} --verbose")),
+            );
         }
         if let Some(key) = key {
             let trace = format!("harness trace {quoted} {}", shell_words::quote(key));

@@ -133,7 +133,8 @@ pub fn beside_checks(results: &Results) -> Vec<String> {
 
 /// The reasons for the verdict of a run that are not [findings](crate::finding).
 pub fn beside_findings(results: &Results) -> Vec<&str> {
-    let titles: Vec<String> = problems::group(&results.checks).iter().map(|problem| problem.title()).collect();
+    let titles: Vec<String> =
+        problems::group(&results.checks).iter().map(|problem| problem.title()).collect();
     results.why.iter().filter(|why| !titles.contains(why)).map(String::as_str).collect()
 }
 

@@ -115,7 +115,7 @@ pub fn main(args: &GradeArgs) -> ExitCode {
     let text = text.as_deref();
     let done = if args.merge { merge(args, &rubric, text, &out) } else { grade(args, &rubric, text, &out) };
     match done {
-        Ok(Some((class, known))) => show(args, &rubric, &class, &known),
+        Ok(Some((class, known))) => show(args, &rubric, (&class, &known), &out),
         Ok(None) => {
             eprintln!(
                 "interrupted; the results so far are in {}, and the same command continues from there",
@@ -315,18 +315,24 @@ fn merge(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     Ok(Some((class, known)))
 }
 
-fn show(args: &GradeArgs, rubric: &Rubric, class: &ClassScore, known: &KnownResults) -> ExitCode {
+fn show(
+    args: &GradeArgs,
+    rubric: &Rubric,
+    (class, known): (&ClassScore, &KnownResults),
+    out: &Path,
+) -> ExitCode {
     let text = match (args.format, &class.submissions[..]) {
         (Format::Table, _) => {
             let style = Style::stdout();
             format!(
-                "{}\n{}\n{}",
+                "{}\n{}\n{}{}",
                 outputs::table(rubric, class, &style),
                 style.wrap(&outputs::machine(known), 2),
                 match outputs::missing_isolation(known) {
                     missing if missing.is_empty() => missing,
                     missing => style.wrap(&missing, 2) + "\n",
-                }
+                },
+                written(out, &style)
             )
         }
         (Format::Csv, _) if prints_to_log() => as_log(&outputs::csv(rubric, class)),
@@ -339,8 +345,23 @@ fn show(args: &GradeArgs, rubric: &Rubric, class: &ClassScore, known: &KnownResu
         }
     };
     print_exactly(&text);
+    if args.format != Format::Table && !args.quiet {
+        // Standard output is data.
+        eprint!("{}", written(out, &Style::stdout()));
+    }
     let open = class.submissions.iter().any(SubmissionScore::needs_review);
     ExitCode::from(if open { EXIT_UNKNOWN } else { EXIT_VALID })
+}
+
+/// Where the outputs are.
+fn written(out: &Path, style: &Style) -> String {
+    let [feedback, ..] = outputs::names::files_of("NAME");
+    let files = [
+        ("The points are in", Path::new("grades.csv")),
+        ("The page of the class is", Path::new("index.html")),
+        ("Each student's feedback is in", feedback.as_path()),
+    ];
+    files.map(|(what, file)| style.text(&format!("{what} {}\n", out.join(file).display()))).concat()
 }
 
 /// Cleans the rows of a CSV file, and keeps their ends.

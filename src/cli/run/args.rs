@@ -35,7 +35,7 @@ pub struct RunArgs {
     /// No progress, no tables: only the exit code, and errors
     #[arg(long, short)]
     pub quiet: bool,
-    /// Show everything that was found, not only what fits on a screen
+    /// Show everything that was found, not only what fits on a screen; of several workloads, the progress and report of each
     #[arg(long, short, conflicts_with = "quiet")]
     pub verbose: bool,
     /// Isolate nodes from other files, processes and networks: none; auto, as far as this system supports it; full,
@@ -51,6 +51,13 @@ pub struct RunArgs {
     /// Stop after the first run that is not valid
     #[arg(long)]
     pub fail_fast: bool,
+}
+
+impl RunArgs {
+    /// Whether several workloads get a line each in place of their progress and reports.
+    pub(super) fn is_brief(&self) -> bool {
+        !(self.verbose || self.json || self.quiet)
+    }
 }
 
 /// How far nodes are isolated.

@@ -15,9 +15,7 @@ use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, EXIT_VALID};
 use crate::machine;
-use crate::report::overview::{self, WorkloadRow};
-use crate::report::repeat::worse;
-use crate::report::style::Style;
+use crate::report::overview::WorkloadRow;
 use crate::run::interrupt::Interrupt;
 use crate::runner::{self, own_network};
 use crate::sandbox::{self, Isolation};
@@ -58,12 +56,12 @@ pub fn main(args: &RunArgs) -> ExitCode {
         None => runner::default_jobs(),
     };
     let mut rows: Vec<WorkloadRow> = workloads.iter().map(|cells| planned(args, cells)).collect();
-    // `fail_fast` needs sequential runs.
-    if workloads.len() > 1 && jobs > 1 && !args.fail_fast {
-        return run_side_by_side(args, rows, jobs);
-    }
+    let ([cells], [row]) = (workloads.as_slice(), rows.as_mut_slice()) else {
+        // `fail_fast` needs sequential runs.
+        return run_several(args, rows, if args.fail_fast { 1 } else { jobs });
+    };
     // Must happen before a second thread is started. If private networks are not permitted, the run reports that.
-    if !workloads.iter().flat_map(|cells| &cells.list).any(|(_, workload)| workload.cluster.host_network) {
+    if !cells.list.iter().any(|(_, workload)| workload.cluster.host_network) {
         let _ = machine::prepare();
     }
     let isolation = match isolate(args) {
@@ -80,15 +78,12 @@ pub fn main(args: &RunArgs) -> ExitCode {
             return ExitCode::from(EXIT_BROKEN);
         }
     };
-    let mut worst = EXIT_VALID;
-    for (workload, row) in workloads.iter().zip(&mut rows) {
-        let code = series::run(args, workload, (&interrupt, isolation.as_ref()), row);
-        worst = worse(worst, code);
-        if interrupt.asked() || (args.fail_fast && code != EXIT_VALID) {
-            break;
-        }
+    let code = series::run(args, cells, (&interrupt, isolation.as_ref()), row);
+    if args.part.is_some() {
+        side_by_side::hand_over(row);
     }
-    conclude(args, &rows, worst)
+    // An interrupt between two runs leaves only valid ones behind, which say nothing about the rest.
+    ExitCode::from(if code == EXIT_VALID && !row.is_complete() { EXIT_INTERRUPTED } else { code })
 }
 
 /// The row of a workload before its first run.
@@ -97,25 +92,10 @@ fn planned(args: &RunArgs, cells: &Cells) -> WorkloadRow {
     WorkloadRow::new(name, cells.list.len() as u64 * u64::from(args.repeat))
 }
 
-/// Ends the output of several workloads with one verdict for all, and returns the exit code.
-fn conclude(args: &RunArgs, rows: &[WorkloadRow], worst: u8) -> ExitCode {
-    // An interrupt between two runs leaves only valid ones behind, which say nothing about the rest.
-    let is_cut_short = worst == EXIT_VALID && !rows.iter().all(WorkloadRow::is_complete);
-    let code = if is_cut_short { EXIT_INTERRUPTED } else { worst };
-    if args.part.is_some() {
-        rows.iter().for_each(side_by_side::hand_over);
-    } else if rows.len() > 1 && !args.json && !args.quiet {
-        print(&overview::render(rows, code, &Style::stdout()));
-    }
-    ExitCode::from(code)
-}
-
-fn run_side_by_side(args: &RunArgs, mut rows: Vec<WorkloadRow>, jobs: usize) -> ExitCode {
+/// Runs several workloads, and ends with one verdict for all.
+fn run_several(args: &RunArgs, rows: Vec<WorkloadRow>, jobs: usize) -> ExitCode {
     match Interrupt::install() {
-        Ok(interrupt) => {
-            let worst = side_by_side::run(&mut rows, jobs, &|| interrupt.asked());
-            conclude(args, &rows, worst)
-        }
+        Ok(interrupt) => ExitCode::from(side_by_side::run(args, rows, jobs, &|| interrupt.asked())),
         Err(error) => {
             eprintln!("error: cannot listen for signals: {error}");
             ExitCode::from(EXIT_BROKEN)

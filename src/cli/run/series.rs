@@ -2,7 +2,6 @@
 //!
 //! They run one after another within this process, as their figures are compared with each other.
 
-use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -130,7 +129,8 @@ impl Jobs for Series<'_> {
     fn next(&mut self, _running: &[&Repeat]) -> Option<Repeat> {
         let Repeat { cell: at, number } = self.next;
         let (cell, _) = self.cells.list.get(at).filter(|_| !(self.args.fail_fast && self.has_failed))?;
-        if number == 0 && self.matrix.is_some() && !self.args.quiet {
+        let is_shown = !(self.args.quiet || self.args.part.is_some() && self.args.is_brief());
+        if number == 0 && self.matrix.is_some() && is_shown {
             eprintln!("cell {} of {}: {}", at + 1, self.cells.list.len(), named(cell));
         }
         Some(self.next)
@@ -185,7 +185,7 @@ impl Series<'_> {
         } else if !args.quiet {
             print(&table::render(results, &Style::stdout(), args.verbose));
         }
-        report_to_github(results, |name| std::env::var_os(name));
+        report_to_github(results);
         code
     }
 
@@ -259,12 +259,13 @@ fn one_line(cell: &[(String, String)], results: &Results) -> String {
 
 /// Writes annotations and a summary if this runs in GitHub Actions. Annotations go to stderr, which the runner reads
 /// too, because stdout may be JSON.
-fn report_to_github(results: &Results, var: impl Fn(&str) -> Option<OsString>) {
-    if var("GITHUB_ACTIONS").is_none_or(|value| value != "true") {
+fn report_to_github(results: &Results) {
+    if !github::is_running() {
         return;
     }
     eprint!("{}", github::annotations(results));
-    if let Some(path) = var("GITHUB_STEP_SUMMARY").filter(|path| !path.is_empty()).map(PathBuf::from)
+    if let Some(path) =
+        std::env::var_os("GITHUB_STEP_SUMMARY").filter(|path| !path.is_empty()).map(PathBuf::from)
         && let Err(error) = github::append_summary(results, &path)
     {
         // Not a reason to change the verdict.

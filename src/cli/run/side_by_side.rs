@@ -1,18 +1,30 @@
-//! Runs several workload files in parallel, each in its own process and network. Their output is printed in the order
+//! Runs several workload files, each in its own process and network.
+//!
+//! Each gets a line when it ends, and a summary follows. With `--verbose` or `--json`, their own outputs come first, in the order
 //! of the files.
 
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
+use super::args::RunArgs;
 use super::output::print;
-use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED};
-use crate::report::overview::WorkloadRow;
+use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_VALID};
+use crate::report::github;
+use crate::report::overview::{self, WorkloadRow};
 use crate::report::progress::ProgressMode;
 use crate::report::repeat::worse;
 use crate::report::style::{Style, clean};
-use crate::runner::progress::Board;
+use crate::runner::progress::{Board, LiveLine};
 use crate::runner::{self, Capacity, Stop, process};
+
+/// After so long without a line, a log gets one of progress: CI systems end a job that is silent for 10 minutes.
+const LONGEST_SILENCE: Duration = Duration::from_secs(300);
+/// Lines for the notes that come before the first run.
+const EARLIER_LINES: usize = 2;
 
 /// The file that a child process runs, and the style of its output.
 #[derive(Clone, Copy, Debug)]
@@ -45,7 +57,6 @@ impl Part {
 const BEFORE_ROW: char = '\0';
 
 /// What a child process left.
-#[derive(Clone)]
 struct Outcome {
     text: String,
     /// Its row of the overview, or why there is none.
@@ -58,43 +69,136 @@ pub fn hand_over(row: &WorkloadRow) {
     print(&format!("{BEFORE_ROW}{}", serde_json::json!(row)));
 }
 
-/// Runs the files of `rows`, `jobs` at a time, until `stop` returns true, and fills in the rows. Each child process is
-/// this command with a single file. Returns the exit code for all.
-pub fn run(rows: &mut [WorkloadRow], jobs: usize, stop: Stop<'_>) -> u8 {
+/// Runs the files of `rows`, `jobs` at a time, until they are `interrupted`. Each child process is this command with a single
+/// file. Returns the exit code for all.
+pub fn run(args: &RunArgs, mut rows: Vec<WorkloadRow>, jobs: usize, interrupted: Stop<'_>) -> u8 {
+    let style = Style::stdout();
     let width = rows.iter().map(|row| row.workload().chars().count()).max().unwrap_or(0);
     let names: Vec<String> = rows.iter().map(|row| format!("{:<width$}", row.workload())).collect();
-    // With --quiet the children print only errors, which must be shown.
-    let board = Board::new(ProgressMode::choose(false));
+    let console = Console::new(args.is_brief());
+    if args.is_brief() {
+        console.say(&format!("running {} workloads, {} at a time", rows.len(), jobs.min(rows.len())));
+    }
+    let has_failed = AtomicBool::new(false);
+    let stop = || interrupted() || args.fail_fast && has_failed.load(Ordering::Relaxed);
     let perform = |&file: &usize| {
-        run_file(file, &names[file], &board, stop).unwrap_or_else(|error| {
-            board.say(&clean(&format!("{} error: cannot run it: {error}", names[file])));
+        run_file(file, &names[file], &console, &stop).unwrap_or_else(|error| {
+            console.say(&clean(&format!("{} error: cannot run it: {error}", names[file])));
             let row = Err(format!("it could not be started: {error}"));
             Outcome { text: String::new(), row, code: EXIT_BROKEN }
         })
     };
-    let mut done: Vec<Option<Outcome>> = vec![None; rows.len()];
-    let mut printed = 0;
-    runner::run_all(0..rows.len(), Capacity::fixed(jobs), stop, perform, |file, outcome| {
-        done[file] = Some(outcome);
-        while let Some(Some(Outcome { text, .. })) = done.get(printed) {
-            if !text.is_empty() {
-                board.suspend(|| print(text));
-            }
-            printed += 1;
-        }
-    });
-    let codes = done.into_iter().zip(rows).map(|(outcome, row)| {
-        let Some(outcome) = outcome else { return EXIT_INTERRUPTED };
+    let mut texts: Vec<Option<String>> = vec![None; rows.len()];
+    let (mut worst, mut in_order) = (EXIT_VALID, 0);
+    runner::run_all(0..rows.len(), Capacity::fixed(jobs), &stop, perform, |file, outcome| {
+        worst = worse(worst, outcome.code);
+        has_failed.store(worst != EXIT_VALID, Ordering::Relaxed);
         match outcome.row {
-            Ok(filled) => *row = filled,
-            Err(why) => row.push_error(&why, outcome.code),
+            Ok(filled) => rows[file] = filled,
+            Err(why) => rows[file].push_error(&why, outcome.code),
         }
-        outcome.code
+        if args.is_brief() {
+            console.print(&rows[file].line(width, &style));
+        }
+        texts[file] = Some(if args.is_brief() { String::new() } else { outcome.text });
+        while let Some(Some(text)) = texts.get(in_order) {
+            console.print(text);
+            in_order += 1;
+        }
     });
-    codes.reduce(worse).unwrap_or(EXIT_BROKEN)
+    let code = if in_order < rows.len() && interrupted() { EXIT_INTERRUPTED } else { worst };
+    if args.json || args.quiet {
+        return code;
+    }
+    if args.is_brief() {
+        rows[in_order..].iter().for_each(|row| console.print(&row.line(width, &style)));
+        let annotations = if github::is_running() { overview::annotations(&rows) } else { String::new() };
+        annotations.lines().for_each(|line| console.say(line));
+    } else {
+        print("");
+        rows.iter().for_each(|row| print(&row.line(width, &style)));
+    }
+    let printed = if args.is_brief() { console.said().lines } else { 0 };
+    print(&overview::render(&rows, code, printed, &style));
+    code
 }
 
-fn run_file(file: usize, name: &str, board: &Board, stop: Stop<'_>) -> io::Result<Outcome> {
+/// Standard output and standard error together, which are often one log.
+struct Console {
+    board: Board,
+    is_brief: bool,
+    said: Mutex<Said>,
+}
+
+struct Said {
+    lines: usize,
+    last: Instant,
+    /// The errors and warnings of the children so far.
+    messages: Vec<String>,
+}
+
+impl Console {
+    fn new(is_brief: bool) -> Self {
+        let said = Said { lines: EARLIER_LINES, last: Instant::now(), messages: Vec::new() };
+        // With --quiet the children print only errors, which must be shown.
+        Console { board: Board::new(ProgressMode::choose(false)), is_brief, said: Mutex::new(said) }
+    }
+
+    /// Ignores poisoning: it only decides what is shown.
+    fn said(&self) -> MutexGuard<'_, Said> {
+        self.said.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn count(&self, text: &str) {
+        let mut said = self.said();
+        said.lines += text.lines().count();
+        said.last = Instant::now();
+    }
+
+    /// Prints `text` on standard output, unless it is empty.
+    fn print(&self, text: &str) {
+        if !text.is_empty() {
+            self.count(text);
+            self.board.suspend(|| print(text));
+        }
+    }
+
+    /// Prints a line on standard error.
+    fn say(&self, line: &str) {
+        self.count(line);
+        self.board.say(line);
+    }
+
+    /// Handles a line from the standard error of the child `name`.
+    fn pass_on(&self, name: &str, live: Option<&LiveLine>, line: &str) {
+        let is_progress = line.starts_with('[');
+        match live {
+            // On a terminal, the progress of a run replaces the previous one.
+            Some(live) if is_progress => live.show(line.to_owned()),
+            // GitHub obeys an annotation only at the start of a line. The child has escaped all other text of this form.
+            _ if line.starts_with("::error ") && !self.is_brief => self.say(line),
+            _ if !self.is_brief || self.is_news(line, is_progress) => self.say(&format!("{name} {line}")),
+            _ => {}
+        }
+    }
+
+    /// Whether a line tells what neither the summary nor another child does.
+    fn is_news(&self, line: &str, is_progress: bool) -> bool {
+        let mut said = self.said();
+        if is_progress {
+            return said.last.elapsed() > LONGEST_SILENCE;
+        }
+        if line.starts_with("::error ") || said.messages.iter().any(|known| known == line) {
+            return false;
+        }
+        if ["error: ", "warning: ", "note: "].iter().any(|level| line.starts_with(level)) {
+            said.messages.push(line.to_owned());
+        }
+        true
+    }
+}
+
+fn run_file(file: usize, name: &str, console: &Console, stop: Stop<'_>) -> io::Result<Outcome> {
     let part = Part { file, style: Style::stdout() };
     let mut arguments: Vec<_> = std::env::args_os().skip(1).collect();
     // After the subcommand `run`.
@@ -102,14 +206,9 @@ fn run_file(file: usize, name: &str, board: &Board, stop: Stop<'_>) -> io::Resul
     let mut command = Command::new(std::env::current_exe()?);
     // The commands that it prints name the program as the user did.
     command.arg0(std::env::args_os().next().unwrap_or_else(|| "harness".into())).args(arguments);
-    let live = board.line("{spinner} {prefix} {wide_msg}", name.to_owned());
-    let (ended, printed) = process::output(&mut command, stop, |line| match &live {
-        // On a terminal, the progress of a run replaces the previous one.
-        Some(live) if line.starts_with('[') => live.show(line.to_owned()),
-        // GitHub obeys an annotation only at the start of a line. The child has escaped all other text of this form.
-        _ if line.starts_with("::error ") => board.say(line),
-        _ => board.say(&format!("{name} {line}")),
-    })?;
+    let live = console.board.line("{spinner} {prefix} {wide_msg}", name.to_owned());
+    let (ended, printed) =
+        process::output(&mut command, stop, |line| console.pass_on(name, live.as_ref(), line))?;
     let output = String::from_utf8_lossy(&printed);
     let (text, row) = output.rsplit_once(BEFORE_ROW).unwrap_or((&output, ""));
     Ok(Outcome {

@@ -110,7 +110,7 @@ fn violations_count_on_a_machine_that_is_not_overloaded() {
     assert_eq!(judged_three_ways(&violated), same("F P"));
     let Judgement { checks, .. } = judge(&item(), &violated, 1, true);
     assert_eq!(checks[0].why, "a violation: B holds 3.");
-    let FoundViolation { kind, story, cause, proof, faults } = &checks[0].found[0];
+    let Finding { kind, story, cause, proof, faults, .. } = &checks[0].found[0];
     assert_eq!((kind.as_str(), story.as_str(), cause.as_str()), ("diverged", "B holds 3.", "Lost."));
     assert_eq!((proof.as_slice(), faults.len()), (&["p0 B  read k=3  ok  0.001–0.002 s".to_owned()][..], 1));
     // Checks that are not in the item are ignored; those missing in the results are undecided.

@@ -1,12 +1,14 @@
-//! `feedback.md`: the feedback for a student, without hidden items.
+//! `feedback.md`: the feedback for a student, without hidden items. Each problem is told once, with all the points that it cost.
 
 use std::fmt::Write as _;
 
 use crate::grade::journal::KnownResults;
-use crate::grade::record::{CheckMark, FoundViolation, Mark, UnitRecord};
+use crate::grade::record::{CheckMark, Mark, UnitRecord};
 use crate::grade::rubric::{Rubric, RubricItem};
 use crate::grade::score::{CheckScore, ItemScore, SubmissionScore, show};
-use crate::report::markdown::{cell_of, fenced, plain};
+use crate::report::finding::{self, Finding};
+use crate::report::markdown::{cell_of, fenced, of_finding, plain};
+use crate::report::problems::without_numbers;
 
 pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> String {
     let visible = |item: &&ItemScore| item.visible;
@@ -29,11 +31,11 @@ pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -
         let log =
             known.prepared.get(&scored.name).map(|prepared| prepared.log.join("\n")).unwrap_or_default();
         if !log.is_empty() {
-            let _ = writeln!(out, "The last that was printed:\n\n{}\n", fenced(&log));
+            let _ = writeln!(out, "The last lines that the build printed:\n\n{}\n", fenced(&log));
         }
         return out;
     }
-    out.push_str("| what | check | points | how it went |\n|---|---|---|---|\n");
+    out.push_str("| test | check | points | result |\n|---|---|---|---|\n");
     for item in &shown {
         for check in &item.checks {
             let points = check.points.map_or("–".to_owned(), show);
@@ -47,33 +49,35 @@ pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -
             );
         }
     }
-    for score in &shown {
-        let Some(item) = rubric.items.iter().find(|item| item.name == score.name) else { continue };
-        out.push_str(&of_item(item, score, &scored.name, known));
+    let losses = losses(rubric, &shown, &scored.name, known);
+    let sections = sections(&losses);
+    let mut counted: Vec<&Loss> = Vec::new();
+    for (number, section) in (1..).zip(&sections) {
+        out.push_str(&of_section(number, section, &counted));
+        counted.extend(&section.losses);
     }
     out
 }
 
-/// Such as `failed 1 of 3 repeats (6–79% at 95% confidence)`.
+/// Such as `failed 1 of 3 runs (6–79% at 95% confidence)`.
 pub(super) fn describe_result(check: &CheckScore) -> String {
     let decided = check.passed + check.failed;
     let mut text = match check.failed_share() {
         None => word(check).to_owned(),
         Some(_) if check.failed == 0 && decided == 1 => "passed".to_owned(),
-        Some(_) if check.failed == 0 => format!("passed all {decided} repeats"),
-        Some(_) if check.never_ran() => "it did not run".to_owned(),
+        Some(_) if check.failed == 0 => format!("passed all {decided} runs"),
+        Some(_) if check.never_ran() => "the program did not run".to_owned(),
         Some((_, low, high)) => {
             let percent = |share: f64| (share * 100.0).round();
-            let repeats = if decided == 1 { "repeat" } else { "repeats" };
             let bounds = format!("{}–{}% at 95% confidence", percent(low), percent(high));
             match decided {
-                1 => format!("failed the only {repeats}"),
-                _ => format!("failed {} of {decided} {repeats} ({bounds})", check.failed),
+                1 => "failed (1 run)".to_owned(),
+                _ => format!("failed {} of {decided} runs ({bounds})", check.failed),
             }
         }
     };
     if check.not_run > 0 && !check.never_ran() {
-        let _ = write!(text, ", {} of them because it did not run", check.not_run);
+        let _ = write!(text, ", {} of them because the program did not run", check.not_run);
     }
     if check.undecided > 0 {
         let _ = write!(text, ", {} not decided", check.undecided);
@@ -87,92 +91,158 @@ pub(super) fn describe_result(check: &CheckScore) -> String {
     text
 }
 
-fn of_item(item: &RubricItem, score: &ItemScore, submission: &str, known: &KnownResults) -> String {
-    let units: Vec<&UnitRecord> = known
-        .units
-        .values()
-        .filter(|unit| unit.unit.submission == submission && unit.unit.item == item.name)
-        .collect();
-    let troubled = |check: &&CheckScore| check.failed > 0 || check.undecided > 0;
-    let checks: Vec<&CheckScore> = score.checks.iter().filter(troubled).collect();
-    if checks.is_empty() {
-        return String::new();
+/// A check that did not pass in one run.
+struct Loss<'a> {
+    item: &'a RubricItem,
+    unit: &'a UnitRecord,
+    mark: &'a CheckMark,
+    /// This run's share of the points that the check lost.
+    points: f64,
+}
+
+impl Loss<'_> {
+    /// Violations that were found on an overloaded machine prove nothing.
+    fn findings(&self) -> &[Finding] {
+        if self.mark.mark == Mark::Failed { &self.mark.found } else { &[] }
     }
-    let mut out = format!("\n## {}\n\n", plain(&item.name));
-    if !item.about.is_empty() {
-        let _ = writeln!(out, "{}\n", plain(&item.about));
-    }
-    let mut mentioned = Vec::new();
-    for check in checks {
-        let marks = units
-            .iter()
-            .filter_map(|unit| Some((*unit, unit.checks.iter().find(|mark| mark.check == check.check)?)));
-        // The most informative unit.
-        let worst = marks.filter(|(_, mark)| mark.mark != Mark::Passed).max_by_key(|(unit, mark)| {
-            (mark.mark == Mark::Failed, !mark.found.is_empty(), std::cmp::Reverse(unit.unit.repeat))
-        });
-        let Some((unit, mark)) = worst else { continue };
-        // The same reason often applies to all checks of a run, so it is given only once.
-        let same = mark.found.is_empty().then(|| mark.why.clone());
-        if same.as_ref().is_some_and(|why| mentioned.contains(why)) {
-            continue;
+}
+
+/// One problem of the program.
+struct Section<'a> {
+    /// `None`: there is only a reason why the checks did not pass, as when the program did not run.
+    finding: Option<Finding>,
+    /// All that it has a part in. The first is the example.
+    losses: Vec<&'a Loss<'a>>,
+}
+
+fn losses<'a>(
+    rubric: &'a Rubric,
+    shown: &[&ItemScore],
+    submission: &str,
+    known: &'a KnownResults,
+) -> Vec<Loss<'a>> {
+    let mut out = Vec::new();
+    for score in shown {
+        let Some(item) = rubric.items.iter().find(|item| item.name == score.name) else { continue };
+        let is_of_item = |unit: &&UnitRecord| {
+            unit.unit.submission == submission
+                && unit.unit.item == item.name
+                && unit.unit.repeat <= item.repeats
+        };
+        for unit in known.units.values().filter(is_of_item) {
+            for mark in unit.checks.iter().filter(|mark| mark.mark != Mark::Passed) {
+                let Some(check) = score.checks.iter().find(|check| check.check == mark.check) else {
+                    continue;
+                };
+                let lost = check.of - check.points.unwrap_or_default();
+                out.push(Loss {
+                    item,
+                    unit,
+                    mark,
+                    points: lost / f64::from((check.failed + check.undecided).max(1)),
+                });
+            }
         }
-        mentioned.extend(same);
-        // Several checks of one run can be reproduced with a single command.
-        let again = !mentioned.contains(&unit.rerun);
-        mentioned.push(unit.rerun.clone());
-        out.push_str(&of_check(unit, mark, again));
     }
     out
 }
 
-/// `again`: whether to include the command that repeats the run, and the run's folder.
-fn of_check(unit: &UnitRecord, mark: &CheckMark, again: bool) -> String {
-    // Without violations, the reason applies to the whole run.
-    let title = if mark.found.is_empty() { "Nothing to judge".to_owned() } else { plain(&mark.check) };
-    let mut out = format!("### {title}\n\n");
-    if mark.mark == Mark::Undecided {
-        let why = plain(&mark.why);
-        let _ = writeln!(out, "Not decided, and earns nothing until somebody has looked at it: {why}.\n");
-    } else if mark.found.is_empty() {
-        let _ = writeln!(out, "{}.\n", plain(&capital(&mark.why)));
+/// The problems in the order in which they are best mended: a program that does not run, findings, and what was not decided.
+fn sections<'a>(losses: &'a [Loss<'a>]) -> Vec<Section<'a>> {
+    let mut sections: Vec<Section> = Vec::new();
+    for loss in losses.iter().filter(|loss| loss.findings().is_empty()) {
+        let gist = |loss: &Loss| (loss.mark.mark, without_numbers(&loss.mark.why));
+        match sections.iter_mut().find(|section| gist(section.losses[0]) == gist(loss)) {
+            Some(section) => section.losses.push(loss),
+            None => sections.push(Section { finding: None, losses: vec![loss] }),
+        }
     }
-    for found in &mark.found {
-        out.push_str(&of_found(found));
-    }
-    if mark.found.is_empty() && !unit.log.is_empty() {
-        let _ = writeln!(out, "The last lines of its log:\n\n{}\n", fenced(&unit.log.join("\n")));
-    }
-    if !again {
-        return out;
+    let found =
+        losses.iter().flat_map(|loss| loss.findings().iter().map(move |finding| (finding.clone(), loss)));
+    let distinct = finding::distinct(found.collect()).into_iter();
+    sections.extend(distinct.map(|(finding, losses)| Section { finding: Some(finding), losses }));
+    sections
+        .sort_by_key(|section| (section.losses[0].mark.mark == Mark::Undecided, section.finding.is_some()));
+    sections
+}
+
+/// `counted`: the losses of the sections before it.
+fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&Loss]) -> String {
+    let Loss { item, unit, mark, .. } = losses[0];
+    let title = match finding {
+        Some(finding) => finding.heading(),
+        None if mark.mark == Mark::Undecided => "Some checks could not be decided",
+        None if mark.not_run => "Your program did not run",
+        None => "Some checks failed",
+    };
+    let mut out = format!("\n## {number}. {}\n\n{}\n\n", plain(title), cost(losses, counted));
+    let about = if item.about.is_empty() { String::new() } else { format!(" {}", plain(&item.about)) };
+    let _ = writeln!(
+        out,
+        "What follows is from run {} of the test {}.{about}\n",
+        unit.unit.repeat,
+        plain(&item.name)
+    );
+    match finding {
+        Some(finding) => out.push_str(&of_finding(finding)),
+        None => {
+            let _ = writeln!(out, "{}.\n", plain(&capital(mark.why.trim_end_matches('.'))));
+            if mark.mark == Mark::Undecided {
+                out.push_str("These checks earn nothing until somebody has looked at them.\n\n");
+            }
+            if !unit.log.is_empty() {
+                let _ =
+                    writeln!(out, "The last lines of the node's log:\n\n{}\n", fenced(&unit.log.join("\n")));
+            }
+        }
     }
     if !unit.rerun.is_empty() {
+        let commands = fenced(&unit.rerun);
         let _ = writeln!(
             out,
-            "To see it yourself (repeat {}), paste this into a shell in the folder of your program:\n\n{}\n",
-            unit.unit.repeat,
-            fenced(&unit.rerun)
+            "To see it yourself, paste this into a shell in the folder of your program:\n\n{commands}\n"
         );
     }
     if !unit.folder.is_empty() {
-        let _ = writeln!(out, "All of that run: `{}`\n", unit.folder.replace('`', "'"));
+        let _ = writeln!(out, "The files of that run are in `{}`.\n", unit.folder.replace('`', "'"));
     }
-    out
+    out.truncate(out.trim_end().len());
+    out + "\n"
 }
 
-fn of_found(found: &FoundViolation) -> String {
-    let mut out = format!("**{}**: ", plain(&found.kind));
-    if !found.cause.is_empty() {
-        let _ = write!(out, "Where to look first: {}\n\nWhat happened: ", plain(&found.cause));
+/// `**This cost 30 points:** convergence and lww in outage; lww in delay.` Points that several problems lost together count for
+/// the first, so that the costs add up to what is missing.
+fn cost(losses: &[&Loss], counted: &[&Loss]) -> String {
+    let (mut own, mut shared): (Vec<&Loss>, Vec<&Loss>) = (Vec::new(), Vec::new());
+    for &loss in losses {
+        let is_among = |others: &[&Loss]| others.iter().any(|other| std::ptr::eq(other.mark, loss.mark));
+        if is_among(counted) {
+            shared.push(loss);
+        } else if !is_among(&own) {
+            own.push(loss);
+        }
     }
-    let _ = writeln!(out, "{}\n", plain(&found.story));
-    if !found.proof.is_empty() {
-        let _ = writeln!(out, "The operations that prove it:\n\n{}\n", fenced(&found.proof.join("\n")));
+    let points = show(own.iter().map(|loss| loss.points).sum());
+    let unit = if points == "1" { "point" } else { "points" };
+    let own = (!own.is_empty()).then(|| format!("**This cost {points} {unit}:** {}.", named(&own)));
+    let too = if own.is_some() { "It also fails" } else { "This fails" };
+    let shared =
+        (!shared.is_empty()).then(|| format!("{too} {}; those points are counted above.", named(&shared)));
+    own.into_iter().chain(shared).collect::<Vec<_>>().join(" ")
+}
+
+/// `convergence and lww in outage; lww in delay`
+fn named(losses: &[&Loss]) -> String {
+    let mut items: Vec<(&str, Vec<&str>)> = Vec::new();
+    for Loss { item, mark, .. } in losses {
+        match items.iter_mut().find(|(name, _)| *name == item.name) {
+            Some((_, checks)) if checks.contains(&&*mark.check) => {}
+            Some((_, checks)) => checks.push(&mark.check),
+            None => items.push((&item.name, vec![&mark.check])),
+        }
     }
-    if !found.faults.is_empty() {
-        let _ = writeln!(out, "Meanwhile: {}.\n", plain(&found.faults.join("; ")));
-    }
-    out
+    let each = items.iter().map(|(name, checks)| format!("{} in {name}", checks::list(checks)));
+    plain(&each.collect::<Vec<_>>().join("; "))
 }
 
 fn capital(text: &str) -> String {

@@ -2,10 +2,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::*;
-use crate::grade::record::{
-    Blame, CheckMark, FoundViolation, JournalLine, Mark, Prepared, UnitId, UnitRecord,
-};
+use crate::grade::record::{Blame, CheckMark, JournalLine, Mark, Prepared, UnitId, UnitRecord};
 use crate::grade::rubric::{CheckPoints, Credit, RubricItem, SubmissionRules};
+use crate::report::finding::Finding;
 
 /// A name with a spreadsheet formula, a tag, the end of a CDATA section, a pipe and quotes.
 const HOSTILE: &str = "=cmd|'<script>]]>\"";
@@ -44,12 +43,15 @@ fn rubric() -> Rubric {
 }
 
 fn mark(check: &str, mark: Mark, why: &str, found: &[&str]) -> CheckMark {
-    let found = found.iter().map(|story| FoundViolation {
+    let found = found.iter().map(|story| Finding {
         kind: "diverged".into(),
+        title: "The replicas disagree on 1 key [diverged]".into(),
+        rule: "All replicas agree in the end.".into(),
         story: (*story).to_owned(),
         cause: "B never asked.".into(),
         proof: vec!["p0 A  write k=1  ok".into(), "``` p1 B  read k=0 <b>".into()],
         faults: vec!["kill B 3.0–7.0 s".into()],
+        ..Finding::default()
     });
     let not_run = mark == Mark::Failed && found.len() == 0;
     CheckMark { check: check.to_owned(), mark, not_run, why: why.to_owned(), found: found.collect() }
@@ -162,7 +164,7 @@ fn the_state_of_the_machine_is_reported() {
         unit.host.late_ms = at as u64;
         unit.attempts = 1 + u32::from(at == 0);
     }
-    insta::assert_snapshot!(super::machine::summary(&known), @"10 runs; 1 was repeated; the machine was busy 50% of the time, and a thread that could run waited up to 9 ms; kept from nodes: files signals");
+    insta::assert_snapshot!(super::machine::summary(&known), @"10 runs; 1 was repeated; the machine was busy 50% of the time, and a thread that could run waited up to 9 ms. Nodes were isolated from your files and processes.");
     let csv = super::machine::render(&known);
     insta::assert_snapshot!(csv.replace('\r', "").lines().take(3).collect::<Vec<_>>().join("\n"), @r#"
     submission,item,repeat,attempts,seconds,busy_percent,longest_wait_ms,least_memory_mib,kept_from_nodes
@@ -195,6 +197,33 @@ fn feedback_describes_failures_without_hidden_items() {
     insta::assert_snapshot!("feedback_hostile", feedback::render(&rubric, &class.submissions[0], &known));
     insta::assert_snapshot!("feedback_max", feedback::render(&rubric, &class.submissions[2], &known));
     insta::assert_snapshot!("feedback_zoe", feedback::render(&rubric, &class.submissions[3], &known));
+}
+
+#[test]
+fn feedback_tells_a_bug_once_with_all_the_points_that_it_cost() {
+    let (mut rubric, _, mut known) = class();
+    rubric.items[1].visible = true;
+    let diverged = |check: &str| mark(check, Mark::Failed, "violated", &["A holds 1, B holds 0."]);
+    for repeat in 1..=2 {
+        let mut lww = diverged("lww");
+        lww.found.push(Finding { kind: "stale".into(), story: "B read 0.".into(), ..Finding::default() });
+        known.add(unit("bob", "outage", repeat, vec![diverged("convergence"), lww]));
+    }
+    known.add(unit("bob", "secret", 1, vec![mark("convergence", Mark::Passed, "", &[])]));
+    known.add(unit("bob", "secret", 2, vec![diverged("convergence")]));
+    let text = feedback::render(&rubric, &score(&rubric, &["bob".to_owned()], &known).submissions[0], &known);
+    let in_order = [
+        "**2.5 of 17.5 points.**",
+        "## 1. The replicas disagree on 1 key",
+        "**This cost 15 points:** convergence and lww in outage; convergence in secret.",
+        "All replicas agree in the end.",
+        "B never asked.",
+        "A holds 1, B holds 0.",
+        "## 2. stale",
+        "This fails lww in outage; those points are counted above.",
+    ];
+    assert!(in_order.iter().all(|part| text.matches(part).count() == 1), "{text}");
+    assert!(in_order.map(|part| text.find(part)).is_sorted(), "{text}");
 }
 
 #[test]

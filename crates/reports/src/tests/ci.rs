@@ -201,8 +201,8 @@ fn a_folder_in_a_printed_command_is_one_word() {
     let results = Results { folder: Some(folder.into()), ..diverged_runs() };
     let text = crate::table::render(&results, &crate::style::Style::PLAIN, false);
     for command in ["report", "trace"] {
-        let line = text.lines().find(|line| line.trim_start().starts_with(&format!("harness {command} ")));
-        assert_eq!(shell_words::split(line.unwrap()).unwrap()[2], folder, "{text}");
+        let line = text.split_once(&format!(" harness {command} ")).unwrap().1.lines().next();
+        assert_eq!(shell_words::split(line.unwrap()).unwrap()[0], folder, "{text}");
     }
 }
 

@@ -154,6 +154,31 @@ fn an_invalid_run() {
 }
 
 #[test]
+fn a_finding_reads_in_the_same_order_in_every_form() {
+    let mut results = diverged_runs();
+    results.checks.truncate(1);
+    results.why.clear();
+    let violation = &mut results.checks[0].violations[0];
+    (violation.headline, violation.hint) = ("The-headline".to_owned(), Some("The-hint.".to_owned()));
+    (violation.cause, violation.story) = ("The-cause.".to_owned(), "The-story.".to_owned());
+    let finding = &crate::finding::all(&results.checks)[0];
+    let mut forms = crate::finding_text::forms(finding, &Default::default(), &Style::PLAIN);
+    assert_eq!(forms.pop().unwrap(), "The-headline [diverged]\n");
+    assert!(forms.iter().all(|form| form.ends_with("next: harness explain diverged\n")), "{forms:?}");
+    let junit = crate::junit::render(&results);
+    forms.push(junit[junit.rfind("The-headline").unwrap()..].to_owned());
+    forms.extend([crate::markdown::render(&results), crate::github::annotations(&results)]);
+    let rule = checks::kinds::of("diverged").unwrap().rule;
+    for text in forms {
+        let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let mut rest = &*words;
+        for part in ["The-headline", rule, "The-cause.", "The-story.", "The-hint."] {
+            rest = rest.split_once(part).unwrap_or_else(|| panic!("no {part} in its place: {text}")).1;
+        }
+    }
+}
+
+#[test]
 fn the_trace_that_is_proposed_is_of_the_key_that_is_shown() {
     let mut results = diverged_runs();
     let violations = &mut results.checks[0].violations;
@@ -173,7 +198,7 @@ fn colours_do_not_change_the_text() {
     let codes = regex::Regex::new("\x1b\\[[0-9;]*m").unwrap();
     assert_eq!(codes.replace_all(&coloured, ""), plain(&results));
     let visible = coloured.replace('\x1b', "ESC");
-    let interesting = ["convergence ", "staleness ", "#1", "INVALID", "(A B C)"];
+    let interesting = ["│ convergence ", "staleness ", "[diverged]", "found:", "INVALID", "(A B C)"];
     let lines: Vec<&str> =
         visible.lines().filter(|line| interesting.iter().any(|word| line.contains(word))).collect();
     insta::assert_snapshot!(lines.join("\n"), @r"
@@ -410,14 +435,17 @@ fn every_failing_run_fits_on_a_screen() {
             let results = Results::build(&Run::new(&history), invalid.collect(), facts);
             let text = plain(&results);
             assert!(text.lines().count() <= 50, "{} lines:\n{text}", text.lines().count());
-            let is_told = kinds.iter().any(|kind| {
-                text.contains(&format!("INVALID {kind}: ")) || text.contains(&format!("\n- {kind}: "))
-            });
-            assert!(is_told, "{text}");
+            let verdict =
+                text.split_once("\nINVALID ").unwrap().1.split_whitespace().collect::<Vec<_>>().join(" ");
+            let first = results.why[0].split(' ').take(5).collect::<Vec<_>>().join(" ");
+            assert!(
+                verdict.contains(&first) && kinds.iter().any(|kind| results.why[0].contains(kind)),
+                "{text}"
+            );
             assert!(text.trim_end().ends_with("--seed 42"), "{text}");
             let whole = table::render(&results, &Style::PLAIN, true);
             assert_eq!(whole.lines().count() > 50, text.contains("--verbose"), "{whole}");
-            seen.insert(text.contains("│ proof ┆"));
+            seen.insert(text.contains("write k3=118  "));
         }
     }
     assert!(seen.contains(&true), "there is room for a proof");

@@ -5,6 +5,7 @@ mod links;
 mod looks;
 mod pages;
 mod rules;
+mod several;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,0 +1,175 @@
+//! The output of a command that runs several workloads: a [line](WorkloadRow::line) for each, then each distinct finding and each
+//! other reason for a verdict once, and one verdict for all.
+
+mod row;
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+pub use row::WorkloadRow;
+use row::{Ending, Remark, RunRef, Weight};
+
+use super::finding::{self, Finding};
+use super::finding_text::{self, Context, Shape};
+use super::github;
+use super::screen::{self, ReportPart};
+use super::style::{Paint, Style, one_line};
+use super::verdict::EXIT_VALID;
+use checks::list;
+
+/// The most lines of the whole command, if it passes and if it does not.
+const PASSING_LINES: usize = 40;
+const FAILING_LINES: usize = 80;
+/// The lines that the summary may take however many workloads there are, as a share of these.
+const LEAST_SHARE: usize = 5;
+/// Maximum number of other workloads that are named beside the one shown.
+const NAMED: usize = 7;
+/// GitHub shows no more annotations of one step.
+const ANNOTATIONS: usize = 10;
+
+/// Where something was seen.
+type Place<'r> = (&'r WorkloadRow, &'r RunRef);
+
+/// Formats what follows the lines of the workloads, with a final newline. The verdict is that of `exit_code`, the command's.
+/// It is shortened so that it fits on a screen with the lines that were `printed` before it.
+pub fn render(rows: &[WorkloadRow], exit_code: u8, printed: usize, style: &Style) -> String {
+    let (findings, remarks) = (findings(rows), remarks(rows));
+    let mut parts = Vec::new();
+    for (at, (finding, places)) in findings.iter().enumerate() {
+        let context = Context { found: Some(found_in(places)), report: report_command(places[0].1) };
+        let forms = finding_text::forms(finding, &context, style);
+        parts.push(ReportPart { forms, rank: if at == 0 { 0 } else { 2 } });
+    }
+    parts.extend(remarks.iter().map(|(remark, places)| of_remark(remark, places, style)));
+    let decisive = remarks.iter().filter(|(remark, _)| remark.weight == Weight::Decisive);
+    let first = findings.iter().map(|(_, places)| places).chain(decisive.map(|(_, places)| places)).next();
+    let end = advice(rows, first.map(|places| places[0]), style) + &verdict(rows, exit_code, style);
+    parts.push(ReportPart::fixed(end));
+    let all = if exit_code == EXIT_VALID { PASSING_LINES } else { FAILING_LINES };
+    screen::fit(&parts, Some(all.saturating_sub(printed).max(all / LEAST_SHARE))).0
+}
+
+/// GitHub's `::error …` lines: one for each distinct finding, and for each other reason why a run is not valid.
+pub fn annotations(rows: &[WorkloadRow]) -> String {
+    let of = |places: &[Place], message: &str| {
+        let (row, run) = places[0];
+        let title = format!("{} (seed {})", row.workload(), run.seed);
+        github::annotation(&run.file, &title, &format!("{message} Found {}.", found_in(places)))
+    };
+    let (findings, remarks) = (findings(rows), remarks(rows));
+    let decisive = remarks.iter().filter(|(remark, _)| remark.weight == Weight::Decisive);
+    let found = findings.iter().map(|(finding, places)| of(places, &github::of_finding(finding)));
+    found
+        .chain(decisive.map(|(remark, places)| of(places, &format!("{}.", remark.text))))
+        .take(ANNOTATIONS)
+        .collect()
+}
+
+fn findings(rows: &[WorkloadRow]) -> Vec<(Finding, Vec<Place<'_>>)> {
+    let mut found = Vec::new();
+    for row in rows {
+        found.extend(row.findings.iter().map(|(finding, run)| (finding.clone(), (row, run))));
+    }
+    // The run with the fewest faults is the easiest to understand.
+    found.sort_by_key(|(_, (_, run))| run.faults);
+    finding::distinct(found)
+}
+
+/// Each distinct remark once, the weightiest first.
+fn remarks(rows: &[WorkloadRow]) -> Vec<(&Remark, Vec<Place<'_>>)> {
+    let mut all: Vec<_> =
+        rows.iter().flat_map(|row| row.remarks.iter().map(move |remark| (row, remark))).collect();
+    all.sort_by_key(|(_, remark)| remark.weight);
+    let mut out: Vec<(&Remark, Vec<Place>)> = Vec::new();
+    for (row, remark) in all {
+        match out.iter_mut().find(|(known, _)| known.gist == remark.gist) {
+            Some((_, places)) => places.push((row, &remark.run)),
+            None => out.push((remark, vec![(row, &remark.run)])),
+        }
+    }
+    out
+}
+
+/// `in outage (shown here), and in chaos and delay`
+fn found_in(places: &[Place]) -> String {
+    let (shown, run) = places[0];
+    let mut others: Vec<String> = Vec::new();
+    for name in places.iter().map(|(row, _)| row.workload()) {
+        if name != shown.workload() && !others.iter().any(|known| known == name) {
+            others.push(name.to_owned());
+        }
+    }
+    if others.len() > NAMED {
+        let hidden = others.split_off(NAMED - 1).len();
+        others.push(format!("{hidden} more"));
+    }
+    let seed = if shown.is_repeated() && !run.rerun.is_empty() {
+        format!(" with seed {}", run.seed)
+    } else {
+        String::new()
+    };
+    match others.is_empty() {
+        true => format!("in {}{seed}", shown.workload()),
+        false => format!("in {}{seed} (shown here), and in {}", shown.workload(), list(&others)),
+    }
+}
+
+fn of_remark(remark: &Remark, places: &[Place], style: &Style) -> ReportPart {
+    let text = format!("{}{}", if remark.weight == Weight::Note { "note: " } else { "" }, remark.text);
+    let found = found_in(places);
+    let short = format!("\n{}\n", style.paint(Paint::Doubt, &style.wrap(&text, 2)))
+        + &finding_text::row("found", Shape::Sentences, &found, style);
+    let line = format!("{}\n", one_line(&style.text(&format!("{text} ({found})")), style.width));
+    if remark.weight != Weight::Decisive {
+        let rank = if remark.weight == Weight::Note { 4 } else { 3 };
+        return ReportPart { forms: vec![short, line, String::new()], rank };
+    }
+    let log: Vec<String> = remark.log.iter().map(|line| one_line(line.trim_end(), 2 * style.width)).collect();
+    let whole = short.clone()
+        + &finding_text::row("log", Shape::Lines, &log.join("\n"), style)
+        + &finding_text::row("next", Shape::Command, &report_command(places[0].1).unwrap_or_default(), style);
+    ReportPart { forms: vec![whole, short, line], rank: 1 }
+}
+
+/// The folder of a run, by the shorter path through the link `latest` if that leads to it.
+fn short_folder(run: &RunRef) -> Option<String> {
+    let folder = Path::new(run.folder.as_ref()?);
+    let latest = folder.with_file_name("latest");
+    let is_latest = latest.read_link().is_ok_and(|target| Some(target.as_os_str()) == folder.file_name());
+    Some(if is_latest { &latest } else { folder }.display().to_string())
+}
+
+fn report_command(run: &RunRef) -> Option<String> {
+    short_folder(run).map(|folder| format!("harness report {}", shell_words::quote(&folder)))
+}
+
+/// What to do next, with the run that was shown `first`.
+fn advice(rows: &[WorkloadRow], first: Option<Place>, style: &Style) -> String {
+    let mut out = String::from("\n");
+    let any = rows.iter().filter_map(|row| row.last.as_ref());
+    if let Some(folder) = first.map(|(_, run)| run).into_iter().chain(any).find_map(short_folder) {
+        out += &style.advice("Each run has a page, such as", &format!("{folder}/report.html"));
+    }
+    let Some((row, run)) = first else { return out };
+    if let Some(folder) = short_folder(run).filter(|_| run.can_shrink && run.faults > 0) {
+        let shrink = format!("harness shrink {}", shell_words::quote(&folder));
+        out += &style.advice(&format!("To find which faults make {} fail", row.workload()), &shrink);
+    }
+    if !run.rerun.is_empty() {
+        out += &style.advice(&format!("To run {} again with the same seed", row.workload()), &run.rerun);
+    }
+    out
+}
+
+fn verdict(rows: &[WorkloadRow], exit_code: u8, style: &Style) -> String {
+    let count = |ending: Ending| {
+        let count = rows.iter().filter(|row| row.ending() == ending).count();
+        (count > 0).then(|| format!("{count} {}", ending.name()))
+    };
+    let counts: Vec<String> = Ending::WORST_FIRST.into_iter().filter_map(count).collect();
+    let ending = Ending::of(exit_code);
+    let mut out = style.paint(ending.paint(), &ending.name().to_uppercase());
+    // Not wrapped, so that the last line always begins with the verdict.
+    let _ = writeln!(out, " {} workloads: {}", rows.len(), counts.join(", "));
+    out
+}

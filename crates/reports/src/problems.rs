@@ -183,6 +183,19 @@ impl<'r> Problem<'r> {
         };
         if what.is_empty() { first.kind.clone() } else { format!("{}: {what}", first.kind) }
     }
+
+    /// The findings to write out: one per kind, and only one per set of operations.
+    pub fn chosen(&self, most: usize) -> Vec<&'r ViolationRow> {
+        let mut chosen: Vec<&ViolationRow> = Vec::new();
+        for (_, violation) in &self.found {
+            let is_covered =
+                |known: &&ViolationRow| known.kind == violation.kind || known.ops == violation.ops;
+            if chosen.len() < most && !chosen.iter().any(is_covered) {
+                chosen.push(violation);
+            }
+        }
+        chosen
+    }
 }
 
 impl CheckRow {
@@ -433,7 +446,9 @@ mod tests {
         // Each problem is described under one check, and the others refer to it.
         assert_eq!(described_by(&problems, &checks[1], &checks[1].violations[0]), Some("lww"));
         assert_eq!(described_by(&problems, &checks[2], &checks[2].violations[0]), None);
-        // One example of each kind.
+        // One finding per kind, and per set of operations.
+        let kinds: Vec<&str> = required.chosen(3).iter().map(|found| &*found.kind).collect();
+        assert_eq!(kinds, ["lamport", "diverged"]);
         let finding = crate::finding::Finding::of(required);
         let related: Vec<&str> = finding.related.iter().map(|found| &*found.kind).collect();
         assert_eq!((&*finding.kind, &related[..]), ("lamport", &["diverged", "lost-update"][..]));

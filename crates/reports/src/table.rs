@@ -104,14 +104,14 @@ fn of_problem(problem: &Problem, style: &Style) -> Vec<String> {
     let finding = Finding::of(problem);
     let mut forms = finding_text::forms(&finding, &finding_text::Context::default(), style);
     let mut whole = forms[0].clone();
-    for other in finding.related.iter().filter(|other| other.proof != finding.proof) {
+    let chosen = problem.chosen(usize::MAX);
+    for other in finding.related.iter().filter(|other| chosen.iter().any(|chosen| chosen.kind == other.kind))
+    {
         whole.push_str(&finding_text::related(other, style));
     }
-    let mut kinds: Vec<&str> = Vec::new();
-    let mut others: Vec<&ViolationRow> = Vec::new();
-    for (_, violation) in &problem.found {
-        if kinds.contains(&&*violation.kind) { others.push(violation) } else { kinds.push(&violation.kind) }
-    }
+    let is_shown = |violation: &&ViolationRow| chosen.iter().any(|chosen| std::ptr::eq(*chosen, *violation));
+    let all = problem.found.iter().map(|(_, violation)| *violation);
+    let others: Vec<&ViolationRow> = all.filter(|violation| !is_shown(violation)).collect();
     if !others.is_empty() {
         let _ = writeln!(whole, "{}", style.wrap(&violations::name_others(&others), 2));
     }

@@ -91,6 +91,12 @@ fn workloads_after_the_first_failure_are_listed_as_not_run() {
 }
 
 #[test]
+fn a_mistake_in_a_flag_is_told_once_for_all_workloads() {
+    let (_lab, ended) = run(&[fine("one"), fine("two")], &["--set", "load.rate=fast"]);
+    assert_eq!(ended.expect_code(2).stderr.matches("error: ").count(), 1, "{}", ended.stderr);
+}
+
+#[test]
 fn an_interrupted_command_says_so_last() {
     let long = Spec { load: "rate = 20\nduration = \"10m\"", ..fine("long") };
     let (lab, mut running) = start(&[long, fine("late")], &["--jobs", "1"]);

@@ -72,7 +72,7 @@ pub fn forms(finding: &Finding, context: &Context, style: &Style) -> Vec<String>
 
 /// A kind of violation that came with the finding above it.
 pub fn related(finding: &Finding, style: &Style) -> String {
-    let heading = style.paint(Paint::Strong, &style.wrap(&format!("With it: {}", finding.heading()), 2));
+    let heading = style.paint(Paint::Strong, &style.wrap(&format!("Also: {}", finding.heading()), 2));
     let rows = [opening(finding, &Context::default()), of_case(finding)].concat();
     format!("\n{heading}\n{}", text(&rows, Detail::All, style))
 }

@@ -322,7 +322,7 @@ mod tests {
         let end =
             format!("downtime: 1 of 3 runs, the first with seed 43\n- {outage}\nall 3 runs were valid\n");
         assert!(text.ends_with(&end), "{text}");
-        let text = crate::overview::render(&[row], EXIT_VALID, 1, &Style::PLAIN);
+        let text = crate::overview::render(&[row], EXIT_VALID, None, &Style::PLAIN);
         assert!(text.contains(&format!("note: {outage}\n  found: in outage with seed 43\n")), "{text}");
     }
 

@@ -3,7 +3,11 @@
 /// Number of lines of a screen.
 pub const LINES: usize = 50;
 
+/// The advice below a report that was shortened.
+pub const MORE: &str = "To see all that was found, add --verbose.\n";
+
 /// A part of a report in several forms, each shorter than the previous one. The last one is always shown.
+#[derive(Clone)]
 pub struct ReportPart {
     /// Longest first; each ends with a newline or is empty.
     pub forms: Vec<String>,
@@ -24,7 +28,7 @@ fn lines(text: &str) -> usize {
 
 /// Joins the parts, each in the longest form that fits in `room` lines (`None`: unlimited). Also returns
 /// whether any part was shortened.
-pub fn fit(parts: &[ReportPart], room: Option<usize>) -> (String, bool) {
+fn fit(parts: &[ReportPart], room: Option<usize>) -> (String, bool) {
     let shortest = |part: &ReportPart| part.forms.len().saturating_sub(1);
     let Some(room) = room else {
         return (parts.iter().filter_map(|part| part.forms.first()).map(String::as_str).collect(), false);
@@ -41,6 +45,14 @@ pub fn fit(parts: &[ReportPart], room: Option<usize>) -> (String, bool) {
     }
     let text = parts.iter().zip(&chosen).filter_map(|(part, form)| part.forms.get(*form));
     (text.map(String::as_str).collect(), chosen.iter().any(|form| *form > 0))
+}
+
+/// Like [`fit`]. The argument of `parts` tells whether to mention that there is more.
+pub fn fitted(parts: impl Fn(bool) -> Vec<ReportPart>, room: Option<usize>) -> String {
+    match fit(&parts(false), room) {
+        (text, false) => text,
+        (_, true) => fit(&parts(true), room).0,
+    }
 }
 
 #[cfg(test)]

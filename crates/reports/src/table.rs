@@ -36,7 +36,7 @@ const KEPT: f64 = 0.95;
 /// The last line is the command that repeats the run.
 pub fn render(results: &Results, style: &Style, verbose: bool) -> String {
     let problems = problems::group(&results.checks);
-    let key = problems.first().and_then(|problem| problem.first().key.as_deref());
+    let key = problems.first().and_then(|problem| violations::known_key(problem.first()));
     let around = |more: bool| {
         let mut parts = vec![head(results, style)];
         parts.extend(of_checks(results, &problems, style));
@@ -54,20 +54,14 @@ pub fn render_checks(results: &Results, style: &Style, verbose: bool) -> String 
     let problems = problems::group(&results.checks);
     let parts = |more: bool| {
         let mut parts = of_checks(results, &problems, style);
-        let hint = if more { "\nTo see all that was found, add --verbose.\n" } else { "" };
-        parts.push(ReportPart::fixed(hint.to_owned()));
+        parts.push(ReportPart::fixed(if more { format!("\n{}", screen::MORE) } else { String::new() }));
         parts
     };
     fitted(parts, verbose)
 }
 
-/// The argument of `parts` tells whether to mention that there is more.
 fn fitted(parts: impl Fn(bool) -> Vec<ReportPart>, verbose: bool) -> String {
-    let room = (!verbose).then_some(screen::LINES);
-    match screen::fit(&parts(false), room) {
-        (text, false) => text,
-        (_, true) => screen::fit(&parts(true), room).0,
-    }
+    screen::fitted(parts, (!verbose).then_some(screen::LINES))
 }
 
 fn part<const N: usize>(rank: u8, forms: [String; N]) -> ReportPart {
@@ -86,11 +80,14 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
     ];
     for (at, problem) in problems.iter().take(SHOWN_PROBLEMS).enumerate() {
         let rank = if at == 0 { 1 } else { 3 };
-        parts.push(ReportPart { forms: of_problem(problem, style), rank });
+        parts.push(ReportPart { forms: forms(problem, style), rank });
+        parts.push(part(6, [further_cases(problem, style), String::new()]));
     }
     let others = problems.get(SHOWN_PROBLEMS..).unwrap_or_default();
     if !others.is_empty() {
-        let whole = others.iter().filter_map(|problem| of_problem(problem, style).into_iter().next());
+        let whole = others
+            .iter()
+            .map(|problem| forms(problem, style).swap_remove(0) + &further_cases(problem, style));
         let named: Vec<String> = others.iter().map(Problem::title).collect();
         let named =
             one_line(&style.text(&format!("and {} more: {}", others.len(), named.join("; "))), style.width);
@@ -99,11 +96,13 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
     parts
 }
 
-/// The forms of a problem, longest first. That one also has the proof of each related kind, and names the other cases.
-fn of_problem(problem: &Problem, style: &Style) -> Vec<String> {
-    let finding = Finding::of(problem);
-    let mut forms = finding_text::forms(&finding, &finding_text::Context::default(), style);
-    let mut whole = forms[0].clone();
+fn forms(problem: &Problem, style: &Style) -> Vec<String> {
+    finding_text::forms(&Finding::of(problem), &finding_text::Context::default(), style)
+}
+
+/// The proof of each related kind, and the names of the other cases.
+fn further_cases(problem: &Problem, style: &Style) -> String {
+    let (finding, mut whole) = (Finding::of(problem), String::new());
     let chosen = problem.chosen(usize::MAX);
     for other in finding.related.iter().filter(|other| chosen.iter().any(|chosen| chosen.kind == other.kind))
     {
@@ -115,10 +114,7 @@ fn of_problem(problem: &Problem, style: &Style) -> Vec<String> {
     if !others.is_empty() {
         let _ = writeln!(whole, "{}", style.wrap(&violations::name_others(&others), 2));
     }
-    if whole != forms[0] {
-        forms.insert(0, whole);
-    }
-    forms
+    whole
 }
 
 fn section(style: &Style, name: &str) -> String {

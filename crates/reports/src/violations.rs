@@ -23,7 +23,7 @@ const KEY_WIDTH: usize = 24;
 pub(super) fn name_others(others: &[&ViolationRow]) -> String {
     let mut kinds: Vec<(&str, Vec<String>)> = Vec::new();
     for violation in others.iter().take(NAMED_PER_PROBLEM) {
-        let key = violation.key.as_deref().map(|key| one_line(key, KEY_WIDTH));
+        let key = known_key(violation).map(|key| one_line(key, KEY_WIDTH));
         match kinds.iter_mut().find(|(kind, _)| *kind == violation.kind) {
             Some((_, keys)) => keys.extend(key.filter(|key| !keys.contains(key))),
             None => kinds.push((&violation.kind, key.into_iter().collect())),
@@ -52,9 +52,16 @@ pub(super) fn headline(violation: &ViolationRow) -> Option<String> {
     (!sentence.is_empty()).then(|| format!("{sentence} [{}]", violation.kind))
 }
 
+/// Its key, unless the proof has none: the history files broadcasts under a key of which the nodes know nothing.
+pub(super) fn known_key(violation: &ViolationRow) -> Option<&str> {
+    let is_keyless = |op: &ProofRow| op.key.is_none() && !op.is_transaction();
+    let is_hidden = !violation.proof.is_empty() && violation.proof.iter().all(is_keyless);
+    violation.key.as_deref().filter(|_| !is_hidden)
+}
+
 /// Such as `diverged: k3`.
 pub(super) fn title(violation: &ViolationRow) -> String {
-    match &violation.key {
+    match known_key(violation) {
         Some(key) => format!("{}: {}", violation.kind, one_line(key, KEY_WIDTH)),
         None => violation.kind.clone(),
     }

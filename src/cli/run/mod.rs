@@ -30,17 +30,21 @@ pub fn main(args: &RunArgs) -> ExitCode {
         files = files.get(part.file..=part.file).unwrap_or_default();
     }
     let mut workloads = Vec::new();
-    let mut has_errors = false;
+    let mut shown: Vec<String> = Vec::new();
     for file in files {
         match Workload::load_cells(file, &args.overrides.overrides()) {
             Ok(workload) => workloads.push(workload),
             Err(errors) => {
-                show_errors(&errors);
-                has_errors = true;
+                // A mistake in a flag is the same for every file.
+                let text = errors.render(false);
+                if !shown.contains(&text) {
+                    show_errors(&errors);
+                    shown.push(text);
+                }
             }
         }
     }
-    if has_errors {
+    if !shown.is_empty() {
         return ExitCode::from(EXIT_USAGE);
     }
     // Workloads with the same fixed ports cannot run in parallel, unless each run has its own network.

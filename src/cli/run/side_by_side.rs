@@ -118,7 +118,7 @@ pub fn run(args: &RunArgs, mut rows: Vec<WorkloadRow>, jobs: usize, interrupted:
         print("");
         rows.iter().for_each(|row| print(&row.line(width, &style)));
     }
-    let printed = if args.is_brief() { console.said().lines } else { 0 };
+    let printed = args.is_brief().then(|| console.said().lines);
     print(&overview::render(&rows, code, printed, &style));
     code
 }

@@ -20,8 +20,8 @@ use checks::list;
 /// The most lines of the whole command, if it passes and if it does not.
 const PASSING_LINES: usize = 40;
 const FAILING_LINES: usize = 80;
-/// The lines that the summary may take however many workloads there are, as a share of these.
-const LEAST_SHARE: usize = 5;
+/// The lines of a summary that has only the advice and the verdict.
+const LEAST_LINES: usize = 5;
 /// Maximum number of other workloads that are named beside the one shown.
 const NAMED: usize = 7;
 /// GitHub shows no more annotations of one step.
@@ -31,8 +31,8 @@ const ANNOTATIONS: usize = 10;
 type Place<'r> = (&'r WorkloadRow, &'r RunRef);
 
 /// Formats what follows the lines of the workloads, with a final newline. The verdict is that of `exit_code`, the command's.
-/// It is shortened so that it fits on a screen with the lines that were `printed` before it.
-pub fn render(rows: &[WorkloadRow], exit_code: u8, printed: usize, style: &Style) -> String {
+/// It is shortened so that it fits on a screen with the lines that were `printed` before it; `None`: it is complete.
+pub fn render(rows: &[WorkloadRow], exit_code: u8, printed: Option<usize>, style: &Style) -> String {
     let (findings, remarks) = (findings(rows), remarks(rows));
     let mut parts = Vec::new();
     for (at, (finding, places)) in findings.iter().enumerate() {
@@ -43,10 +43,16 @@ pub fn render(rows: &[WorkloadRow], exit_code: u8, printed: usize, style: &Style
     parts.extend(remarks.iter().map(|(remark, places)| of_remark(remark, places, style)));
     let decisive = remarks.iter().filter(|(remark, _)| remark.weight == Weight::Decisive);
     let first = findings.iter().map(|(_, places)| places).chain(decisive.map(|(_, places)| places)).next();
-    let end = advice(rows, first.map(|places| places[0]), style) + &verdict(rows, exit_code, style);
-    parts.push(ReportPart::fixed(end));
+    let advice = advice(rows, first.map(|places| places[0]), style);
+    let whole = |more: bool| {
+        let more = if more { screen::MORE } else { "" };
+        let end = format!("\n{more}{advice}{}", verdict(rows, exit_code, style));
+        [parts.clone(), vec![ReportPart::fixed(end)]].concat()
+    };
     let all = if exit_code == EXIT_VALID { PASSING_LINES } else { FAILING_LINES };
-    screen::fit(&parts, Some(all.saturating_sub(printed).max(all / LEAST_SHARE))).0
+    // If the workloads alone fill the screen, a shorter summary gains nothing.
+    let room = |printed: usize| if printed + LEAST_LINES <= all { all - printed } else { all / 2 };
+    screen::fitted(whole, printed.map(room))
 }
 
 /// GitHub's `::error …` lines: one for each distinct finding, and for each other reason why a run is not valid.
@@ -145,10 +151,10 @@ fn report_command(run: &RunRef) -> Option<String> {
 
 /// What to do next, with the run that was shown `first`.
 fn advice(rows: &[WorkloadRow], first: Option<Place>, style: &Style) -> String {
-    let mut out = String::from("\n");
+    let mut out = String::new();
     let any = rows.iter().filter_map(|row| row.last.as_ref());
     if let Some(folder) = first.map(|(_, run)| run).into_iter().chain(any).find_map(short_folder) {
-        out += &style.advice("Each run has a page, such as", &format!("{folder}/report.html"));
+        out += &style.advice("To see a run in the browser", &format!("{folder}/report.html"));
     }
     let Some((row, run)) = first else { return out };
     if let Some(folder) = short_folder(run).filter(|_| run.can_shrink && run.faults > 0) {

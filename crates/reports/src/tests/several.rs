@@ -33,7 +33,7 @@ fn unready(node: &str, after_s: u64, logged: &str) -> Results {
 /// All that the command prints.
 fn output(rows: &[WorkloadRow], code: u8) -> String {
     let lines: String = rows.iter().map(|row| row.line(8, &Style::PLAIN) + "\n").collect();
-    lines + &overview::render(rows, code, rows.len(), &Style::PLAIN)
+    lines + &overview::render(rows, code, Some(rows.len()), &Style::PLAIN)
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn the_last_line_has_the_verdict_of_the_exit_code() {
         [(0, "VALID"), (1, "INVALID"), (3, "UNKNOWN"), (4, "UNKNOWN"), (130, "INTERRUPTED")]
     {
         let rows = [row("first", 1, &[(&good, code)]), row("last", 1, &[(&good, 0)])];
-        let text = overview::render(&rows, code, 2, &Style { width: 40, ..Style::PLAIN });
+        let text = overview::render(&rows, code, None, &Style { width: 40, ..Style::PLAIN });
         assert!(text.lines().last().unwrap().starts_with(&format!("{verdict} 2 workloads: ")), "{text}");
     }
 }
@@ -85,7 +85,7 @@ fn each_finding_is_told_once_and_the_most_basic_first() {
     let calm = Results { faults: Vec::new(), ..diverged_runs() };
     let rows = [("chaos", &diverged_runs()), ("calm", &calm), ("restart", &crashed)]
         .map(|(name, run)| row(name, 1, &[(run, 1)]));
-    let text = overview::render(&rows, 1, 3, &Style::PLAIN);
+    let text = overview::render(&rows, 1, None, &Style::PLAIN);
     let in_order = [
         "[ended]\n  found: in restart\n",
         "[diverged]\n  found: in calm (shown here), and in chaos\n",
@@ -104,7 +104,7 @@ fn each_reason_for_a_broken_run_is_told_once() {
         ("three", unready("A", 5, "SyntaxError")),
     ];
     let rows = runs.map(|(name, run)| row(name, 1, &[(&run, 4)]));
-    let text = overview::render(&rows, 4, 3, &Style::PLAIN);
+    let text = overview::render(&rows, 4, None, &Style::PLAIN);
     for part in
         ["in one (shown here), and in two\n    log: no such port\n", "in three\n    log: SyntaxError\n"]
     {

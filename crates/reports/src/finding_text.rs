@@ -11,7 +11,7 @@ use std::fmt::Write as _;
 
 use super::finding::Finding;
 use super::shorten;
-use super::style::{Paint, Style, one_line, shortened};
+use super::style::{Paint, Style, shortened};
 use checks::list;
 
 /// The columns that a label takes, with its colon and a blank.
@@ -62,11 +62,14 @@ pub fn forms(finding: &Finding, context: &Context, style: &Style) -> Vec<String>
     };
     let label = if finding.cause.is_empty() { "proof" } else { "cause" };
     let few = shortened(&finding.in_short(), FEW_LINES * (style.width - 2 * MARGIN));
-    let line = format!("{} {}", finding.heading(), context.found.as_deref().unwrap_or_default());
     let mut forms: Vec<String> =
         [Detail::All, Detail::Proof, Detail::Sentences].map(|most| form(&of_case(finding), most)).into();
     forms.push(form(&[(Detail::Least, label, Shape::Sentences, few)], Detail::Least));
-    forms.push(format!("{}\n", one_line(&style.text(line.trim_end()), style.width)));
+    // The kind stays, however much of the sentence is cut.
+    let kind = format!(" [{}]", finding.kind);
+    let (sentence, end) =
+        finding.heading().split_at(finding.heading().rfind(&kind).unwrap_or(finding.heading().len()));
+    forms.push(style.line(sentence, end));
     forms
 }
 

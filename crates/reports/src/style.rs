@@ -118,7 +118,8 @@ impl Style {
         let mut out = String::with_capacity(cleaned.len());
         for letter in cleaned.chars() {
             match letter {
-                '–' | '—' => out.push('-'),
+                '–' | '—' | '─' => out.push('-'),
+                '├' | '┤' => out.push('|'),
                 '→' => out.push_str("->"),
                 '·' => out.push_str("--"),
                 '…' => out.push_str("..."),
@@ -132,6 +133,15 @@ impl Style {
             }
         }
         out
+    }
+
+    /// `text` and then `end` on one line, with a final newline. `text` loses its last words if they do not fit.
+    pub fn line(&self, text: &str, end: &str) -> String {
+        let (text, end) = (one_line(&self.text(text), usize::MAX), self.text(end));
+        let room = self.width.saturating_sub(end.chars().count());
+        // In ASCII the ellipsis takes three columns.
+        let kept = if text.chars().count() <= room { text } else { shortened(&text, room.saturating_sub(3)) };
+        format!("{}{end}\n", self.text(&kept))
     }
 
     /// Wraps a sentence to the width, indenting all lines but the first by `hang` columns.

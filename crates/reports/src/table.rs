@@ -89,9 +89,8 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
             .iter()
             .map(|problem| forms(problem, style).swap_remove(0) + &further_cases(problem, style));
         let named: Vec<String> = others.iter().map(Problem::title).collect();
-        let named =
-            one_line(&style.text(&format!("and {} more: {}", others.len(), named.join("; "))), style.width);
-        parts.push(part(5, [whole.collect(), format!("{named}\n")]));
+        let named = style.line(&format!("and {} more: {}", others.len(), named.join("; ")), "");
+        parts.push(part(5, [whole.collect(), named]));
     }
     parts
 }

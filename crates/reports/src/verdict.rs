@@ -34,7 +34,9 @@ enum Ground {
     /// The harness stopped a node because of a limit, the client program made a mistake, or the disk of the results was full.
     /// A system need not survive these, and what follows from them cannot be told from its own errors.
     Disturbed,
-    /// A check proved a violation, or a node broke Maelstrom's protocol during the load. That holds whatever else went wrong.
+    /// A node broke Maelstrom's protocol during the load. That holds whatever else went wrong.
+    Slipped,
+    /// A check proved a violation, which holds in the same way.
     Violated,
     /// A fault did not take effect, a link was bypassed, or the harness failed otherwise.
     Broken,
@@ -51,7 +53,7 @@ enum Ground {
 impl Ground {
     fn outcome(self) -> (Verdict, u8) {
         match self {
-            Ground::Violated | Ground::NoAnomaly => (Verdict::Invalid, EXIT_INVALID),
+            Ground::Slipped | Ground::Violated | Ground::NoAnomaly => (Verdict::Invalid, EXIT_INVALID),
             Ground::Disturbed | Ground::Broken => (Verdict::Unknown, EXIT_BROKEN),
             Ground::Untested | Ground::Unserved | Ground::Undecided => (Verdict::Unknown, EXIT_UNKNOWN),
         }
@@ -61,7 +63,7 @@ impl Ground {
         if failure.limit.is_some() || failure.client_program || failure.disk_full {
             Ground::Disturbed
         } else if failure.slip {
-            Ground::Violated
+            Ground::Slipped
         } else {
             Ground::Broken
         }
@@ -84,6 +86,11 @@ pub struct Basis<'r> {
 
 impl<'r> Basis<'r> {
     pub fn conclude(&self) -> Conclusion {
+        self.conclude_telling(|_| true)
+    }
+
+    /// The conclusion, with the reasons of those grounds that are `told`.
+    fn conclude_telling(&self, told: fn(Ground) -> bool) -> Conclusion {
         let mut grounds = self.grounds();
         grounds.sort_by_key(|(ground, _)| *ground);
         let (verdict, exit_code) =
@@ -96,7 +103,7 @@ impl<'r> Basis<'r> {
         let why = suspension
             .into_iter()
             .chain(ended)
-            .chain(grounds.into_iter().map(|(_, sentence)| sentence))
+            .chain(grounds.into_iter().filter(|(ground, _)| told(*ground)).map(|(_, sentence)| sentence))
             .collect();
         Conclusion { verdict, exit_code, why }
     }
@@ -132,10 +139,8 @@ pub fn beside_checks(results: &Results) -> Vec<String> {
 }
 
 /// The reasons for the verdict of a run that are not [findings](crate::finding).
-pub fn beside_findings(results: &Results) -> Vec<&str> {
-    let titles: Vec<String> =
-        problems::group(&results.checks).iter().map(|problem| problem.title()).collect();
-    results.why.iter().filter(|why| !titles.contains(why)).map(String::as_str).collect()
+pub fn beside_findings(results: &Results) -> Vec<String> {
+    results.basis().conclude_telling(|ground| ground != Ground::Violated).why
 }
 
 impl Results {

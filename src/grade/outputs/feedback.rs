@@ -172,7 +172,7 @@ fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&
     let title = match finding {
         Some(finding) => finding.heading(),
         None if mark.mark == Mark::Undecided => "Some checks could not be decided",
-        None if mark.not_run => "Your program did not run",
+        None if mark.not_run => "Your program could not be tested",
         None => "Some checks failed",
     };
     let mut out = format!("\n## {number}. {}\n\n{}\n\n", plain(title), cost(losses, counted));

@@ -125,7 +125,7 @@ fn of_remark(remark: &Remark, places: &[Place], style: &Style) -> ReportPart {
     let found = found_in(places);
     let short = format!("\n{}\n", style.paint(Paint::Doubt, &style.wrap(&text, 2)))
         + &finding_text::row("found", Shape::Sentences, &found, style);
-    let line = format!("{}\n", one_line(&style.text(&format!("{text} ({found})")), style.width));
+    let line = style.line(&text, &format!(" ({})", places[0].0.workload()));
     if remark.weight != Weight::Decisive {
         let rank = if remark.weight == Weight::Note { 4 } else { 3 };
         return ReportPart { forms: vec![short, line, String::new()], rank };

@@ -141,7 +141,7 @@ impl WorkloadRow {
         if exit_code != EXIT_INTERRUPTED {
             for (at, (text, log)) in reasons(results).into_iter().enumerate() {
                 let weight = if at == 0 && found.is_empty() { Weight::Decisive } else { Weight::Further };
-                self.remark(weight, text, log, &nodes, &run);
+                self.remark(weight, &text, log, &nodes, &run);
             }
             for note in notes(results) {
                 self.remark(Weight::Note, &note, Vec::new(), &nodes, &run);
@@ -243,11 +243,11 @@ impl WorkloadRow {
 }
 
 /// Why a run is not valid, besides its findings, each with the lines that show it.
-fn reasons(results: &Results) -> Vec<(&str, Vec<String>)> {
+fn reasons(results: &Results) -> Vec<(String, Vec<String>)> {
     let tail = |log: &[String]| log[log.len().saturating_sub(LOG_LINES)..].to_vec();
     // That checks had nothing to judge only follows from a failure.
     if !results.failures.is_empty() && results.suspended_ms == 0 {
-        return results.failures.iter().map(|failure| (&*failure.what, tail(&failure.log))).collect();
+        return results.failures.iter().map(|failure| (failure.what.clone(), tail(&failure.log))).collect();
     }
     let mut exits = results.nodes.iter().flat_map(|node| &node.exits);
     let crash = exits.find(|exit| !exit.expected).map(|exit| tail(&exit.log));

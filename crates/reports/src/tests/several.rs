@@ -39,7 +39,8 @@ fn output(rows: &[WorkloadRow], code: u8) -> String {
 #[test]
 fn a_line_shows_the_worst_run_of_its_workload() {
     let (good, wrong, broken) = (passing(), diverged_runs(), unready("B", 5, "no such port"));
-    let open = Results { why: vec!["lww could not be decided".into()], ..passing() };
+    let undecided = ("lww".into(), CheckMode::Required, CheckResult::unknown("no write was acknowledged"));
+    let open = Results::build(&Run::new(&history()), vec![undecided], facts());
     let mut lost = WorkloadRow::new("lost", 1);
     lost.push_error("results/lost: Permission denied", 4);
     let rows = [

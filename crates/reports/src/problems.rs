@@ -10,34 +10,34 @@ use std::collections::BTreeSet;
 
 use super::results::{CheckRow, ProofRow, ViolationRow};
 use super::style::one_line;
+use super::violations;
 use checks::{CheckMode, Verdict};
 use histories::history::hash::FastMap;
 use loads::{Replica, Shape};
 
 /// Kinds of findings that say that a node lacks something in the end.
 const LACKING: [&str; 5] = ["diverged", "lost-update", "wrong-tie-winner", "lost-acknowledged", "forgotten"];
-/// Kinds of findings whose bug also causes other findings.
-const ROOTS: [&str; 2] = ["relabelled", "impossible-quorum"];
 /// Maximum length of a key in a title, in characters.
 const KEY_WIDTH: usize = 24;
 
-pub type Finding<'r> = (&'r CheckRow, &'r ViolationRow);
+/// A violation with the check that found it.
+pub type Found<'r> = (&'r CheckRow, &'r ViolationRow);
 
 /// Findings that have the same origin.
 pub struct Problem<'r> {
     pub mode: CheckMode,
     /// The findings, most informative first.
-    pub found: Vec<Finding<'r>>,
+    pub found: Vec<Found<'r>>,
 }
 
 /// Groups everything that the checks of a run found, in the checks' order.
 pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
     let violated = checks.iter().filter(|check| check.verdict == Verdict::Invalid);
-    let mut kinds: Vec<Vec<Finding>> = Vec::new();
+    let mut kinds: Vec<Vec<Found>> = Vec::new();
     for check in violated {
         for violation in &check.violations {
             let same =
-                |kind: &&mut Vec<Finding>| kind[0].0.name == check.name && kind[0].1.kind == violation.kind;
+                |kind: &&mut Vec<Found>| kind[0].0.name == check.name && kind[0].1.kind == violation.kind;
             match kinds.iter_mut().find(same) {
                 Some(kind) => kind.push((check, violation)),
                 None => kinds.push(vec![(check, violation)]),
@@ -56,8 +56,8 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
     let mut problems: Vec<Problem> = Vec::new();
     for first in 0..kinds.len() {
         let members = (0..kinds.len()).filter(|kind| groups[*kind] == first);
-        let mut found: Vec<Finding> = members.flat_map(|kind| kinds[kind].iter().copied()).collect();
-        // A stable sort: first findings with a cause, then `ROOTS`, then those with the most frequent cause,
+        let mut found: Vec<Found> = members.flat_map(|kind| kinds[kind].iter().copied()).collect();
+        // A stable sort: first findings with a cause, then the most basic kinds, then those with the most frequent cause,
         // which points to a bug rather than a single event. Otherwise in the order of the checks.
         let mut explained: FastMap<String, usize> = FastMap::default();
         found
@@ -66,41 +66,43 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
         found.sort_by_cached_key(|(_, violation)| {
             let cause = &*violation.cause;
             let explained = explained[&without_numbers(cause)];
-            (
-                cause.is_empty(),
-                !ROOTS.contains(&&*violation.kind),
-                Reverse(explained),
-                violation.logged.is_none(),
-            )
+            (cause.is_empty(), rank(&violation.kind), Reverse(explained), violation.logged.is_none())
         });
         if let Some((check, _)) = found.first() {
             problems.push(Problem { mode: check.mode, found });
         }
     }
-    // Problems that make the run fail come first, and of these the ones from which others follow.
-    problems.sort_by_key(|problem| {
-        let is_root = problem.found.iter().any(|(_, violation)| ROOTS.contains(&&*violation.kind));
-        (!problem.mode.forbids_violations(), !problem.found[0].0.is_of_processes(), !is_root)
+    // Problems that make the run fail come first, and of these the ones from which others may follow.
+    problems.sort_by_cached_key(|problem| {
+        (
+            !problem.mode.forbids_violations(),
+            problem.found.iter().map(|(_, violation)| rank(&violation.kind)).min(),
+        )
     });
     problems
 }
 
+/// Lower for a kind of violation that is more basic, and so should be mended first.
+pub(crate) fn rank(kind: &str) -> usize {
+    checks::kinds::of(kind).map_or(usize::MAX, |kind| kind.rank)
+}
+
 /// A cause without times and values, which differ in each finding.
-fn without_numbers(cause: &str) -> String {
+pub fn without_numbers(cause: &str) -> String {
     cause.chars().filter(|letter| !letter.is_ascii_digit()).collect()
 }
 
-fn related(left: &[Finding], right: &[Finding]) -> bool {
+fn related(left: &[Found], right: &[Found]) -> bool {
     let modes = [left[0].0.mode, right[0].0.mode];
     let same_mode = modes[0] == modes[1] || modes.iter().all(|mode| mode.forbids_violations());
-    let shared = |few: &[Finding], many: &[Finding]| {
+    let shared = |few: &[Found], many: &[Found]| {
         let met = few.iter().filter(|one| many.iter().any(|other| same_event(one, other))).count();
         2 * met >= few.len()
     };
     same_mode && if left.len() <= right.len() { shared(left, right) } else { shared(right, left) }
 }
 
-fn same_event((check, left): &Finding, (_, right): &Finding) -> bool {
+fn same_event((check, left): &Found, (_, right): &Found) -> bool {
     let lacking = |violation: &ViolationRow| LACKING.contains(&&*violation.kind);
     // Under the key of a topic there are many messages, and an answer with the whole log is about all of them.
     let of_messages = check.is_of_messages();
@@ -126,7 +128,7 @@ pub fn described_by<'r>(
     check: &CheckRow,
     violation: &ViolationRow,
 ) -> Option<&'r str> {
-    let part = |(_, found): &Finding| std::ptr::eq(*found, violation);
+    let part = |(_, found): &Found| std::ptr::eq(*found, violation);
     let problem = problems.iter().find(|problem| problem.found.iter().any(part))?;
     Some(&*problem.found[0].0.name).filter(|name| *name != check.name)
 }
@@ -154,8 +156,13 @@ impl<'r> Problem<'r> {
         checks::list(&names)
     }
 
-    /// A title such as `diverged: k3` or `diverged: 28 keys`.
+    /// What went wrong: `The replicas disagree on 28 keys [diverged]`.
     pub fn title(&self) -> String {
+        violations::headline(self.first()).unwrap_or_else(|| self.title_of_older())
+    }
+
+    /// Results of earlier versions have no sentence, only keys to count: `diverged: k3` or `diverged: 28 keys`.
+    fn title_of_older(&self) -> String {
         let first = self.first();
         let keys: BTreeSet<&str> = self.found.iter().filter_map(|(_, found)| found.key.as_deref()).collect();
         let hidden = self.checks().iter().any(|check| check.violations_total > check.violations.len() as u64);
@@ -442,6 +449,9 @@ mod tests {
         // One finding per kind, and per set of operations.
         let kinds: Vec<&str> = required.chosen(3).iter().map(|found| &*found.kind).collect();
         assert_eq!(kinds, ["lamport", "diverged"]);
+        let finding = crate::finding::Finding::of(required);
+        let related: Vec<&str> = finding.related.iter().map(|found| &*found.kind).collect();
+        assert_eq!((&*finding.kind, &related[..]), ("lamport", &["diverged", "lost-update"][..]));
     }
 
     #[test]

@@ -5,10 +5,12 @@ use std::fmt::Write as _;
 
 use super::evidence::{describe_check, describe_fault, number};
 use super::figures;
+use super::finding::Finding;
+use super::finding_text;
 use super::isolation;
 use super::power;
 use super::problems::{self, Problem};
-use super::results::{CheckRow, ExitRow, FailureReason, FaultRow, LoadRow, Results};
+use super::results::{CheckRow, ExitRow, FailureReason, FaultRow, LoadRow, Results, ViolationRow};
 use super::screen::{self, ReportPart};
 use super::settled::settled;
 use super::shrunk;
@@ -34,7 +36,7 @@ const KEPT: f64 = 0.95;
 /// The last line is the command that repeats the run.
 pub fn render(results: &Results, style: &Style, verbose: bool) -> String {
     let problems = problems::group(&results.checks);
-    let key = problems.first().and_then(|problem| problem.first().key.as_deref());
+    let key = problems.first().and_then(|problem| violations::known_key(problem.first()));
     let around = |more: bool| {
         let mut parts = vec![head(results, style)];
         parts.extend(of_checks(results, &problems, style));
@@ -52,20 +54,14 @@ pub fn render_checks(results: &Results, style: &Style, verbose: bool) -> String 
     let problems = problems::group(&results.checks);
     let parts = |more: bool| {
         let mut parts = of_checks(results, &problems, style);
-        let hint = if more { "\nMore with --verbose.\n" } else { "" };
-        parts.push(ReportPart::fixed(hint.to_owned()));
+        parts.push(ReportPart::fixed(if more { format!("\n{}", screen::MORE) } else { String::new() }));
         parts
     };
     fitted(parts, verbose)
 }
 
-/// The argument of `parts` tells whether to mention that there is more.
 fn fitted(parts: impl Fn(bool) -> Vec<ReportPart>, verbose: bool) -> String {
-    let room = (!verbose).then_some(screen::LINES);
-    match screen::fit(&parts(false), room) {
-        (text, false) => text,
-        (_, true) => screen::fit(&parts(true), room).0,
-    }
+    screen::fitted(parts, (!verbose).then_some(screen::LINES))
 }
 
 fn part<const N: usize>(rank: u8, forms: [String; N]) -> ReportPart {
@@ -84,18 +80,40 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
     ];
     for (at, problem) in problems.iter().take(SHOWN_PROBLEMS).enumerate() {
         let rank = if at == 0 { 1 } else { 3 };
-        parts.push(ReportPart { forms: violations::of_problem(problem, style), rank });
+        parts.push(ReportPart { forms: forms(problem, style), rank });
+        parts.push(part(6, [further_cases(problem, style), String::new()]));
     }
     let others = problems.get(SHOWN_PROBLEMS..).unwrap_or_default();
     if !others.is_empty() {
-        let whole =
-            others.iter().filter_map(|problem| violations::of_problem(problem, style).into_iter().next());
+        let whole = others
+            .iter()
+            .map(|problem| forms(problem, style).swap_remove(0) + &further_cases(problem, style));
         let named: Vec<String> = others.iter().map(Problem::title).collect();
-        let named =
-            one_line(&style.text(&format!("and {} more: {}", others.len(), named.join("; "))), style.width);
-        parts.push(part(5, [whole.collect(), format!("{named}\n")]));
+        let named = style.line(&format!("and {} more: {}", others.len(), named.join("; ")), "");
+        parts.push(part(5, [whole.collect(), named]));
     }
     parts
+}
+
+fn forms(problem: &Problem, style: &Style) -> Vec<String> {
+    finding_text::forms(&Finding::of(problem), &finding_text::Context::default(), style)
+}
+
+/// The proof of each related kind, and the names of the other cases.
+fn further_cases(problem: &Problem, style: &Style) -> String {
+    let (finding, mut whole) = (Finding::of(problem), String::new());
+    let chosen = problem.chosen(usize::MAX);
+    for other in finding.related.iter().filter(|other| chosen.iter().any(|chosen| chosen.kind == other.kind))
+    {
+        whole.push_str(&finding_text::related(other, style));
+    }
+    let is_shown = |violation: &&ViolationRow| chosen.iter().any(|chosen| std::ptr::eq(*chosen, *violation));
+    let all = problem.found.iter().map(|(_, violation)| *violation);
+    let others: Vec<&ViolationRow> = all.filter(|violation| !is_shown(violation)).collect();
+    if !others.is_empty() {
+        let _ = writeln!(whole, "{}", style.wrap(&violations::name_others(&others), 2));
+    }
+    whole
 }
 
 fn section(style: &Style, name: &str) -> String {
@@ -523,26 +541,24 @@ fn verdict(results: &Results, style: &Style, most: usize) -> String {
 fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> String {
     let mut out = String::new();
     if let Some(folder) = &results.folder {
-        let word = |text: &str| style.text(&shell_words::quote(text));
-        let what = match (more, key) {
-            (true, Some(_)) => {
-                "The whole report, and who sent what to whom (pictures: report.html there):".to_owned()
-            }
-            (true, None) => "This is the short report; all of it:".to_owned(),
-            (false, Some(_)) => "Which node sent what to whom:".to_owned(),
-            (false, None) => format!("All files of the run are in {}", style.text(folder)),
-        };
-        let _ = writeln!(out, "{what}");
-        // Not wrapped either.
+        let quoted = shell_words::quote(folder);
         if more {
-            let _ = writeln!(out, "  harness report {} --verbose", word(folder));
+            out.push_str(
+                &style.advice("To see the whole report", &format!("harness report {quoted} --verbose")),
+            );
         }
         if let Some(key) = key {
-            let _ = writeln!(out, "  harness trace {} {}", word(folder), word(key));
+            let trace = format!("harness trace {quoted} {}", shell_words::quote(key));
+            out.push_str(&style.advice("To see which node sent what to whom", &trace));
+        }
+        if results.checks.iter().any(|check| !check.violations.is_empty()) {
+            out.push_str(&style.advice("To see the proof in pictures", &format!("{folder}/report.html")));
+        } else {
+            let _ = writeln!(out, "All files of the run are in {}", style.text(folder));
         }
     }
     if let Some(command) = shrunk::command(results) {
-        let _ = writeln!(out, "What it needs: {}", style.text(&command));
+        out.push_str(&style.advice(shrunk::purpose(results), &command));
     }
     if !results.rerun.is_empty() {
         // Not wrapped, so that it can be copied.

@@ -282,3 +282,19 @@ fn a_suspension_excuses_what_depends_on_time_and_nothing_else() {
         (3, 200, 4)
     );
 }
+
+#[test]
+fn a_value_with_one_changed_byte_is_traced_to_the_damaged_file_of_its_node() {
+    let told = |damaged: &str, shown: i64| {
+        let held = [("k", 1_000_000_000_000_000_007, "1A")];
+        let written = history("disk").write(0, "A", ("k", held[0].1), "1A", [100, 110]);
+        let build = written.harm("corrupt-file", damaged, [500, 600]).exit(damaged, 501, true);
+        let build = build.start(damaged, 600).ready(damaged, 610).ends(&held, &held, &[("k", shown, "1A")]);
+        let found = build.judged("convergence").violations;
+        found.into_iter().find(|violation| violation.kind == "phantom-value").unwrap().cause.to_string()
+    };
+    let cause =
+        "A file of C was damaged at 0.500 s, and C then served k=1000000000000000007 with one byte changed.";
+    assert_eq!(told("C", 1_000_000_004_000_000_007), cause);
+    assert_eq!([told("B", 1_000_000_004_000_000_007), told("C", 1_000_000_044_000_000_007)], ["", ""]);
+}

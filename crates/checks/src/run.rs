@@ -13,6 +13,9 @@ use histories::history::suspended::Suspension;
 use histories::history::{History, Phase};
 use loads::{Load, RunRecord};
 
+/// The workload of Maelstrom, and its operation, that has words of its own.
+pub(crate) const BROADCAST: &str = "broadcast";
+
 /// A view of a [`RunRecord`], and what several checks need to know of it. That is computed when first needed, once for all of them.
 pub struct Run<'h> {
     pub history: &'h History,
@@ -81,7 +84,7 @@ impl<'h> Run<'h> {
 
     /// Whether its set is that of Maelstrom's `broadcast`, whose nodes have messages, and know of no set, key or addition.
     pub fn is_of_broadcasts(&self) -> bool {
-        self.maelstrom == Some("broadcast")
+        self.maelstrom == Some(BROADCAST)
     }
 
     /// How long the harness stood still in all.

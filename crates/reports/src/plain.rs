@@ -87,7 +87,8 @@ pub fn ladder(ladder: &Levels, calls: &Calls, model: Option<Model>, style: &Styl
 }
 
 /// Draws the violations found by one check.
-fn violations(Judged { check, options, result }: &Judged, calls: &Calls, style: &Style) -> String {
+fn violations(judged: &Judged, calls: &Calls, style: &Style) -> String {
+    let Judged { check, options, result } = judged;
     if result.violations.is_empty() {
         return String::new();
     }
@@ -108,6 +109,7 @@ fn violations(Judged { check, options, result }: &Judged, calls: &Calls, style: 
     for (at, proof) in shown.iter().enumerate() {
         let title = format!("#{} {}", at + 1, title(proof));
         let _ = writeln!(out, "\n{}", style.paint(Paint::of(Verdict::Invalid), &style.wrap(&title, 2)));
+        let _ = writeln!(out, "{}", style.wrap(&format!("{}.", judged.headline(proof.kind, calls)), 0));
         let _ = writeln!(out, "{}", style.wrap(&sentence(&shorten::text(&proof.story)), 0));
         out.push_str(&drawn(calls, options, proof, style));
         let _ = writeln!(out, "{}", style.wrap(&size(proof), 2));

@@ -269,7 +269,7 @@ fn data_that_had_arrived_was_not_lost_with_its_sender() {
     let lost = build(true).judge("lww").violations;
     let of_b = lost.iter().filter(|violation| violation.nodes == ["B"]);
     of_b.for_each(|violation| {
-        assert_eq!(&*violation.cause, "B had it at 0.296 s and lost it again, without a restart.")
+        assert_eq!(&*violation.cause, "B had k=1 at 0.296 s and lost it again, without a restart.")
     });
 }
 

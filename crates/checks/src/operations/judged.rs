@@ -1,7 +1,9 @@
 //! What the checks of operations found.
 
 use crate::plain::CheckOptions;
+use crate::run::BROADCAST;
 use crate::{Check, CheckResult, Verdict};
+use histories::history::calls::Calls;
 
 /// A check with its parameters and its result.
 #[derive(Clone)]
@@ -9,6 +11,14 @@ pub struct Judged {
     pub check: &'static Check,
     pub options: CheckOptions,
     pub result: CheckResult,
+}
+
+impl Judged {
+    /// What went wrong in all its violations of one kind.
+    pub fn headline(&self, kind: &str, calls: &Calls) -> String {
+        let of_maelstrom = calls.functions.iter().map(|name| &**name).find(|name| *name == BROADCAST);
+        self.result.headline(kind, &of_maelstrom.into_iter().chain([self.check.name]).collect::<Vec<_>>())
+    }
 }
 
 /// One level of the strength ladder.

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use super::html::{AT_ONCE, drawn_of, figure, shown};
 use super::run_files::RunFiles;
 use super::{cycle, diagram};
+use crate::finding::Finding;
 use crate::problems::Problem;
 use crate::results::{Results, ViolationRow};
 use crate::violations;
@@ -19,14 +20,11 @@ pub(super) fn section(
     files: &RunFiles<'_>,
     before: usize,
 ) -> String {
-    let first = problem.first();
-    // Results of earlier versions have no headline.
-    let headline = if first.headline.is_empty() { problem.title() } else { first.headline.clone() };
+    let whole = Finding::of(problem);
     let mut out = format!(
-        "<section id=\"problem-{place}\"><h2>{}{}</h2>\n{}<p class=\"faint\">Seen by {}.</p>\n",
-        shown(&headline),
-        violations::note(problem.mode),
-        rule(first),
+        "<section id=\"problem-{place}\"><h2>{}</h2>\n{}<p class=\"faint\">Seen by {}.</p>\n",
+        shown(&whole.title),
+        rule(&whole),
         shown(&problem.seen_by())
     );
     let drawn = drawn_of(problem);
@@ -40,15 +38,18 @@ pub(super) fn section(
         }
         // What all violations of a kind have in common is said once.
         let is_new = drawn[..at].iter().all(|(_, earlier)| earlier.kind != violation.kind);
+        let (before_it, after_it) = match whole.related.iter().find(|other| other.kind == violation.kind) {
+            _ if !is_new => Default::default(),
+            Some(other) => (format!("<p>{}</p>\n{}", shown(&other.title), rule(other)), next(other)),
+            None => (String::new(), next(&whole)),
+        };
         let _ = writeln!(
             out,
-            "<details class=\"violation\" data-violation=\"{}\"{}><summary>{}</summary>\n{}{}{}</details>",
+            "<details class=\"violation\" data-violation=\"{}\"{}><summary>{}</summary>\n{before_it}{}{after_it}</details>",
             before + at,
             if at == 0 { " open" } else { "" },
             shown(&violations::title(violation)),
-            if is_new && violation.kind != first.kind { rule(violation) } else { String::new() },
             cause_and_proof(results, violation, files),
-            if is_new { next(violation) } else { String::new() },
         );
     }
     if drawn.len() > AT_ONCE {
@@ -111,21 +112,21 @@ fn cause_and_proof(results: &Results, violation: &ViolationRow, files: &RunFiles
     out
 }
 
-/// The rule that violations of this kind break.
-fn rule(violation: &ViolationRow) -> String {
-    let rule = checks::kinds::of(&violation.kind).map(|kind| with_code(kind.rule));
-    rule.map(|rule| format!("<p class=\"rule\"><b>Rule:</b> {rule}</p>\n")).unwrap_or_default()
+fn rule(finding: &Finding) -> String {
+    paragraph("rule", "Rule", &finding.rule)
 }
 
 /// The workload's hint, and where to read more.
-fn next(violation: &ViolationRow) -> String {
-    let explain = checks::kinds::of(&violation.kind)
-        .map(|kind| format!("`harness explain {}` has an example and the usual causes.", kind.name));
-    let advice: Vec<String> = violation.hint.iter().chain(&explain).map(|text| with_code(text)).collect();
-    if advice.is_empty() {
-        String::new()
-    } else {
-        format!("<p class=\"next\"><b>Next:</b> {}</p>\n", advice.join(" "))
+fn next(finding: &Finding) -> String {
+    let explain =
+        finding.explain().map(|command| format!("`{command}` has an example and the usual causes."));
+    paragraph("next", "Next", format!("{} {}", finding.hint, explain.unwrap_or_default()).trim())
+}
+
+fn paragraph(class: &str, name: &str, text: &str) -> String {
+    match text {
+        "" => String::new(),
+        text => format!("<p class=\"{class}\"><b>{name}:</b> {}</p>\n", with_code(text)),
     }
 }
 

@@ -43,7 +43,7 @@ pub(super) fn section(results: &Results) -> String {
         let [median, longest] = ["p50", "max"].map(|name| shown(&scalar(&latency[name])));
         let _ = write!(
             out,
-            " The time until a value was in every read had a median of {median} ms, and a maximum of {longest} ms."
+            " For the values that were not lost, the time until they were in every read had a median of {median} ms, and a maximum of {longest} ms."
         );
     }
     out + "</p></section>\n"

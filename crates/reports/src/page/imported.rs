@@ -121,13 +121,14 @@ fn operation(calls: &Calls, call: &Call) -> Op {
     }
 }
 
-/// Adds the operations to draw, and as `diagram` the proof in text.
+/// Adds the headline, the operations to draw, and as `diagram` the proof in text.
 fn add_proof(
     row: &mut ViolationRow,
     violation: &Violation,
     judged: &Judged,
     (history, calls): (&History, &Calls),
 ) {
+    row.headline = judged.headline(violation.kind, calls);
     let Some(details) = &violation.details else { return };
     let ops = histories::sorted(violation.ops.iter().chain(&details.context));
     // The contradiction is at the end.

@@ -81,7 +81,8 @@ pub fn messages_picture(results: &Results, files: &RunFiles<'_>, window: Range<D
             (next_ms * 1e3).floor()
         ));
     }
-    notes.push("Rows are in order, not to scale. Requests are drawn as clients saw them; the harness's own are left out.".into());
+    notes.push("Rows are in order, not to scale. Requests are drawn as clients saw them; the harness's own are left out. Of a message in which no \
+         written value was recognised, only the length is known.".into());
     notes.extend(files.messages.gaps(results, files.history));
     let load = files.load.unwrap_or(loads::LOADS[0]);
     let nodes: Vec<&str> = results.nodes.iter().map(|node| node.id.as_str()).collect();
@@ -125,12 +126,13 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], load: &Load) -> Row {
                 Some(came_ms) if came_ms - ms >= LATE_MS => format!(" (arrived at {})", seconds(came_ms)),
                 Some(_) => String::new(),
             };
-            let what = match writes {
+            // The texts of a long message are the parts around each of its values.
+            let mut texts: Vec<&str> = writes.iter().map(|sent| &*sent.message).collect();
+            texts.dedup();
+            let what = match texts[..] {
                 [] => counted(message.bytes, "byte"),
-                [only] => only.message.clone(),
-                [first, rest @ ..] => {
-                    format!("{}, with {}", first.message, counted(rest.len(), "more value"))
-                }
+                [only] => only.to_owned(),
+                [first, ..] => format!("{first} and more, with {} written values in all", writes.len()),
             };
             let class = if message.received_ms.is_some() { "message" } else { "message lost" };
             let name = |node: usize| nodes.get(node).unwrap_or(&"?");
@@ -149,8 +151,8 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], load: &Load) -> Row {
             let node = op.node.as_deref();
             let output = match load.spec(&op.f).output {
                 Shape::Nothing => String::new(),
-                _ if op.input().is_nil() => short(format!(" {}", (load.describe)(op, &[]))),
-                _ => short(format!(" {}", op.output())),
+                _ if op.input().is_nil() => short(format!(": {}", (load.describe)(op, &[]).plain())),
+                _ => short(format!(": {}", op.output())),
             };
             let text = format!("{} → p{}: {} ok{output}", node.unwrap_or("?"), op.process, op.f);
             (text, "message v0", at_once(column(node).map(|from| (from, CLIENTS))))

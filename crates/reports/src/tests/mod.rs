@@ -5,6 +5,7 @@ mod links;
 mod looks;
 mod pages;
 mod rules;
+mod several;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -160,8 +161,7 @@ fn result(verdict: Verdict, evidence: Json, violations: Vec<Violation>) -> Check
         evidence: object(evidence),
         violations_total: violations.len() as u64,
         violations,
-        excused: 0,
-        stats: Map::new(),
+        ..CheckResult::unknown("")
     }
 }
 

@@ -31,7 +31,7 @@ const RIGHT: f64 = 24.0;
 /// and if the nodes' final values are shown there.
 const RIGHT_WITH_VALUES: f64 = 200.0;
 /// The most characters in a row of these values, which are bold.
-const HELD_LETTERS: usize = 22;
+const HELD_LETTERS: usize = 19;
 /// Height of a row of text.
 const TEXT_ROW: f64 = 14.0;
 /// Height of a fault's label.
@@ -96,8 +96,8 @@ fn wide(results: &Results, violation: &ViolationRow, story: &Story) -> String {
         let lost = (x1 + 14.0, y2 + 9.0_f64.copysign(y1 - y2));
         let end = message.received_ms.map_or(lost, |ms| (axis.at(ms), y2));
         // Next to the sender's line, where no operation has its label.
-        let x = (x1 + 8.0).min(WIDTH - room(&message.label) - 50.0).max(left);
-        arrow(message, [(x1, y1), end, (x, if y2 > y1 { y1 + 13.0 } else { y1 - 6.0 })], story, &mut out);
+        let label = (x1 + 8.0, if y2 > y1 { y1 + 13.0 } else { y1 - 6.0 });
+        arrow(message, [(x1, y1), end, label], WIDTH, story, &mut out);
     }
     for (op, label) in story.ops.iter().zip(&labels) {
         bar(&axis, op, label, &lanes, story, &mut out);

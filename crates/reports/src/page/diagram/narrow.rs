@@ -97,7 +97,7 @@ pub(super) fn draw(results: &Results, violation: &ViolationRow, story: &Story) -
         let (from, to) = ((x(&message.from), axis.at(message.sent_ms)), x(&message.to));
         let lost = (to + 9.0_f64.copysign(from.0 - to), from.1 + 5.0);
         let end = message.received_ms.map_or(lost, |ms| (to, axis.at(ms)));
-        arrow(message, [from, end, (from.0.min(end.0) + 8.0, from.1 - 3.0)], story, &mut out);
+        arrow(message, [from, end, (from.0.min(end.0) + 8.0, from.1 - 3.0)], WIDTH, story, &mut out);
     }
     for (at, label) in labels.iter().enumerate() {
         let below = labels[at + 1..].iter().filter(|later| later.ms == label.ms).count();

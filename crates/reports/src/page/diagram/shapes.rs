@@ -16,11 +16,13 @@ use loads::Effect;
 pub(super) const HEAD: f64 = 8.0;
 /// Minimum width of a bar, so that short operations are visible.
 pub(super) const THINNEST: f64 = 5.0;
-/// Average width of a character at a font size of 12 units.
-pub(super) const LETTER: f64 = 6.7;
+/// Width of a character at a font size of 12 units. It is above the average, as labels have many digits.
+pub(super) const LETTER: f64 = 7.3;
 
-/// Maximum length of a value or a name, in characters: nearly a whole line. The proof below the diagram has longer ones.
-pub(super) const LONGEST: usize = 100;
+/// Maximum length of a value or a name, in characters: two whole lines. The history has longer ones.
+pub(super) const LONGEST: usize = 200;
+/// The same for the value on an arrow, which has one line. Values differ in their first word, and the label of their write is whole.
+const CARRIED: usize = 24;
 
 /// The width that a text needs.
 pub(super) fn room(text: &str) -> f64 {
@@ -53,10 +55,11 @@ pub(super) fn holds(held: &HeldRow) -> String {
     if held.answered { format!("holds {}", value(&held.value)) } else { "did not answer".to_owned() }
 }
 
-/// Draws a message between the first two points; the third is for its label.
+/// Draws a message between the first two points; the third is for its label. Texts stay within `width`.
 pub(super) fn arrow(
     message: &Arrow,
     [(x1, y1), (x2, y2), (x, y)]: [(f64, f64); 3],
+    width: f64,
     story: &Story,
     out: &mut String,
 ) {
@@ -79,15 +82,23 @@ pub(super) fn arrow(
     );
     if story.is_named(message) {
         let refused = if message.is_refused { " refused" } else { "" };
-        let label = escape(&clean(&one_line(&format!("{}{refused}", message.label), LONGEST)));
+        let label = format!("{}{refused}", one_line(&clean(&message.label), CARRIED));
+        let (x, label) = (x.min(width - room(&label)), escape(&label));
         let _ = write!(out, "<text class=\"carried\" x=\"{x:.1}\" y=\"{y:.1}\">{label}</text>");
     }
     if message.received_ms.is_some() {
         out.push_str(&arrowhead((x1, y1), (x2, y2)));
     } else {
-        let whom = if story.is_first_lost(message) { format!(" for {}", shown(to)) } else { String::new() };
-        let _ =
-            write!(out, "<text class=\"cross\" x=\"{:.1}\" y=\"{:.1}\">✕{whom}</text>", x2 - 4.0, y2 + 3.5);
+        let whom = if story.is_first_lost(message) { format!("for {}", shown(to)) } else { String::new() };
+        let (anchor, x, text) = match x2 + room(&whom) + LETTER < width {
+            true => ("start", x2 - 4.0, format!("✕ {whom}")),
+            false => ("end", x2 + 4.0, format!("{whom} ✕")),
+        };
+        let _ = write!(
+            out,
+            "<text class=\"cross\" text-anchor=\"{anchor}\" x=\"{x:.1}\" y=\"{:.1}\">{text}</text>",
+            y2 + 3.5
+        );
     }
     out.push_str("</g>");
 }

@@ -68,6 +68,7 @@ function drawMessages() {
 
 function drawArrows(area, inside, y) {
   const { context } = area;
+  const starts = inside.map((message) => placeOf(area, messages.sent[message]));
   /** Where the last label ends, by its height. */
   const taken = new Map();
   for (const message of inside) {
@@ -93,10 +94,12 @@ function drawArrows(area, inside, y) {
       context.fill();
     }
     const [label, height] = [carriedBy(message), y1 + 8 * down];
-    if (label && x1 >= (taken.get(height) ?? area.left) && inside.length <= mostArrows(area) / 4) {
+    const end = x1 + context.measureText(label).width + 8;
+    // Only where it covers neither another label nor the next arrow.
+    if (label && x1 >= (taken.get(height) ?? area.left) && !starts.some((x) => x > x1 + 3 && x < end)) {
       context.textAlign = 'left';
       context.fillText(label, x1 + 4, height);
-      taken.set(height, x1 + context.measureText(label).width + 8);
+      taken.set(height, end);
     }
     arrows.push([message, x1, y1, x2, y2]);
   }

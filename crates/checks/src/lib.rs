@@ -45,7 +45,7 @@ pub use histories::check::{
     linearizability, models, objects, plain,
 };
 pub use judge::{Checked, judge};
-pub use run::Run;
+pub use run::{BROADCAST, Run};
 pub use service::unserved;
 pub use setup::Setup;
 pub use unchecked::weaker_level;

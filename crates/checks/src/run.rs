@@ -14,7 +14,7 @@ use histories::history::{History, Phase};
 use loads::{Load, RunRecord};
 
 /// The workload of Maelstrom, and its operation, that has words of its own.
-pub(crate) const BROADCAST: &str = "broadcast";
+pub const BROADCAST: &str = "broadcast";
 
 /// A view of a [`RunRecord`], and what several checks need to know of it. That is computed when first needed, once for all of them.
 pub struct Run<'h> {

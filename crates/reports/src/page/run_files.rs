@@ -28,6 +28,8 @@ pub struct RunFiles<'a> {
     pub history: Option<&'a History>,
     /// The kind of load of that history; `None`: the default one.
     pub load: Option<&'static Load>,
+    /// The workload of Maelstrom's that the nodes were asked in, if any.
+    pub maelstrom: Option<&'a str>,
     /// The nodes' logs, in the workload's order.
     pub logs: Vec<NodeLog>,
     /// The workload as it was run, in TOML.
@@ -49,6 +51,7 @@ impl<'a> RunFiles<'a> {
         RunFiles {
             history,
             load,
+            maelstrom: record.and_then(|record| record.observed.declared.maelstrom.as_deref()),
             logs: logs(folder, &nodes, &moments_ms(results)),
             workload: head(&folder.join("workload.toml")).ok(),
             messages: messages(&folder.join(MESSAGES_FILE_NAME), &nodes).unwrap_or_default(),

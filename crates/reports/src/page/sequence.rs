@@ -12,10 +12,10 @@ use super::picture::alone;
 use super::run_files::RunFiles;
 use crate::results::{FaultRow, Results};
 use crate::style::one_line;
-use checks::{counted, counted_as};
+use checks::{BROADCAST, counted, counted_as};
 use histories::history::sent::SentWrite;
 use histories::history::{Delivery, Op, Outcome};
-use loads::{Load, Shape};
+use loads::Shape;
 
 /// Maximum number of rows; a browser shows that many at once, and they take some 300 KB.
 const MAX_ROWS: usize = 1000;
@@ -84,10 +84,9 @@ pub fn messages_picture(results: &Results, files: &RunFiles<'_>, window: Range<D
     notes.push("Rows are in order, not to scale. Requests are drawn as clients saw them; the harness's own are left out. Of a message in which no \
          written value was recognised, only the length is known.".into());
     notes.extend(files.messages.gaps(results, files.history));
-    let load = files.load.unwrap_or(loads::LOADS[0]);
     let nodes: Vec<&str> = results.nodes.iter().map(|node| node.id.as_str()).collect();
     let rows: Vec<Row> =
-        events.iter().take(MAX_ROWS).map(|(ms, event)| row(*ms, event, &nodes, load)).collect();
+        events.iter().take(MAX_ROWS).map(|(ms, event)| row(*ms, event, &nodes, files)).collect();
     alone(&draw(&notes, &nodes, &rows, &results.faults))
 }
 
@@ -114,7 +113,12 @@ fn events<'a>(results: &'a Results, files: &RunFiles<'a>, window: &Range<f64>) -
     events
 }
 
-fn row(ms: f64, event: &Event<'_>, nodes: &[&str], load: &Load) -> Row {
+fn row(ms: f64, event: &Event<'_>, nodes: &[&str], files: &RunFiles<'_>) -> Row {
+    let load = files.load.unwrap_or(loads::LOADS[0]);
+    // The history has a broadcast as an addition to a set with a key, of which the nodes know nothing.
+    let is_of_broadcasts = files.maelstrom == Some(BROADCAST);
+    let asked =
+        |op: &Op| if is_of_broadcasts && load.spec(&op.f).mutates() { BROADCAST } else { &*op.f }.to_owned();
     let column = |node: Option<&str>| nodes.iter().position(|known| Some(*known) == node).map(|at| at + 1);
     let at_once = |ends: Option<(usize, usize)>| ends.map(|(from, to)| (from, to, Some(ms)));
     let short = |text: String| one_line(&text, VALUE_WIDTH);
@@ -142,7 +146,8 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], load: &Load) -> Row {
         Event::Request(op) => {
             let node = op.node.as_deref();
             let input = Some(op.input()).filter(|input| !input.is_nil()).map(ToString::to_string);
-            let words = [Some(&*op.f), op.key.as_deref(), input.as_deref()];
+            let words =
+                [Some(asked(op)), op.key.as_deref().filter(|_| !is_of_broadcasts).map(str::to_owned), input];
             let what = short(words.into_iter().flatten().collect::<Vec<_>>().join(" "));
             let text = format!("p{} → {}: {what}", op.process, node.unwrap_or("?"));
             (text, "message v0", at_once(column(node).map(|to| (CLIENTS, to))))
@@ -154,14 +159,14 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], load: &Load) -> Row {
                 _ if op.input().is_nil() => short(format!(": {}", (load.describe)(op, &[]).plain())),
                 _ => short(format!(": {}", op.output())),
             };
-            let text = format!("{} → p{}: {} ok{output}", node.unwrap_or("?"), op.process, op.f);
+            let text = format!("{} → p{}: {} ok{output}", node.unwrap_or("?"), op.process, asked(op));
             (text, "message v0", at_once(column(node).map(|from| (from, CLIENTS))))
         }
         // The history does not tell whether the node has answered, so there is no arrow.
         Event::Completion(op) => {
             let outcome = if op.outcome == Outcome::Fail { "failed" } else { "has an unknown outcome" };
             let error = op.error.as_ref().map(|error| short(format!(": {error}"))).unwrap_or_default();
-            (format!("p{}'s {} {outcome}{error}", op.process, op.f), "message", None)
+            (format!("p{}'s {} {outcome}{error}", op.process, asked(op)), "message", None)
         }
         Event::Delivery(delivery) => {
             let text = short(format!("{} delivers {}", delivery.node, delivery.entry.value));

@@ -108,7 +108,10 @@ fn report(args: &ReportArgs) -> Result<(), Refusal> {
         )
         .into()),
         Some((record, results)) => {
-            let results = completed(results, &record, &input);
+            let mut results = completed(results, &record, &input);
+            if options.asks_anew() {
+                results.rerun = typed();
+            }
             show_run(args, LoadedRun { results, folder, record: Some(record) })
         }
     }

@@ -5,9 +5,11 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
+use super::disputed::disputed;
 use crate::problems;
 use crate::results::{Results, ViolationRow};
-use histories::history::Phase;
+use histories::history::{History, Phase};
+use loads::Load;
 
 /// Maximum number of moments around which a log is shown.
 const MAX_MOMENTS: usize = 5;
@@ -25,22 +27,32 @@ pub struct NodeLog {
 }
 
 /// The moments to look at, most important first, in ms: those of each problem, and when nodes crashed.
-pub(super) fn moments_ms(results: &Results) -> Vec<f64> {
+pub(super) fn moments_ms(results: &Results, history: Option<&History>, load: Option<&Load>) -> Vec<f64> {
     let problems = problems::group(&results.checks);
-    let of_problems = problems.iter().flat_map(|problem| of_violation(results, problem.first()));
+    let of_problems = problems.iter().flat_map(|problem| {
+        let writes = history.zip(load).map(|(history, load)| disputed(history, load, problem.first()));
+        let writes_ms = writes.into_iter().flatten().map(|op| op.invoked_ns as f64 / 1e6);
+        of_violation(results, problem.first(), writes_ms)
+    });
     let exits = results.nodes.iter().flat_map(|node| &node.exits);
     let crashes = exits.filter(|exit| exit.is_crash()).map(|exit| exit.at_ms as f64);
     of_problems.chain(crashes).take(MAX_MOMENTS).collect()
 }
 
-/// The last operation of the proof and its first. The final reads only show what went wrong long before, so they count only if
-/// there is nothing else.
-fn of_violation(results: &Results, violation: &ViolationRow) -> Vec<f64> {
+/// The last and the first of the operations of the proof and the writes that it is about. The final reads only show what went wrong
+/// long before. If there is nothing else, the start of the last fault that may be related comes before them.
+fn of_violation(
+    results: &Results,
+    violation: &ViolationRow,
+    writes_ms: impl Iterator<Item = f64>,
+) -> Vec<f64> {
     let settle = results.phases.iter().find(|row| row.phase == Phase::Settle);
     let settle_ms = settle.map_or(f64::INFINITY, |row| row.began_ms as f64);
-    let all = || violation.proof.iter().map(|op| op.invoked_ms);
-    let last = all().filter(|ms| *ms < settle_ms).reduce(f64::max);
-    let mut moments: Vec<f64> = last.into_iter().chain(all().reduce(f64::min)).collect();
+    let all: Vec<f64> = violation.proof.iter().map(|op| op.invoked_ms).chain(writes_ms).collect();
+    let last = all.iter().copied().filter(|ms| *ms < settle_ms).reduce(f64::max);
+    let fault = violation.under.last().and_then(|at| results.faults.get(*at));
+    let last = last.or(fault.map(|fault| fault.began_ms as f64));
+    let mut moments: Vec<f64> = last.into_iter().chain(all.into_iter().reduce(f64::min)).collect();
     moments.dedup();
     moments
 }

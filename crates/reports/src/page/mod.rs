@@ -9,6 +9,7 @@ mod columns;
 mod curves;
 mod cycle;
 mod diagram;
+mod disputed;
 mod finding;
 mod goals;
 mod html;

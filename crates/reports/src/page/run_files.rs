@@ -52,7 +52,7 @@ impl<'a> RunFiles<'a> {
             history,
             load,
             maelstrom: record.and_then(|record| record.observed.declared.maelstrom.as_deref()),
-            logs: logs(folder, &nodes, &moments_ms(results)),
+            logs: logs(folder, &nodes, &moments_ms(results, history, load)),
             workload: head(&folder.join("workload.toml")).ok(),
             messages: messages(&folder.join(MESSAGES_FILE_NAME), &nodes).unwrap_or_default(),
             shrunk: head(&folder.join(shrunk::FILE_NAME))

@@ -147,6 +147,8 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
     if !files.messages.list().is_empty() {
         tables.insert("messages".into(), columns::embed_messages(&files.messages, history, &mut out));
     }
+    let moments_ms = moments_ms(results, files.history, files.load);
+    tables.insert("focus_us".into(), moments_ms.first().map(|ms| ms * 1e3).into());
     tables.insert("events".into(), files.is_imported().into());
     let _ = writeln!(
         out,
@@ -185,7 +187,6 @@ fn data(results: &Results, history: &History, mut tables: Map<String, Json>) -> 
         json!({"title": format!("{}: {title}", clean(&check.name)), "ops": violation.ops})
     });
     tables.insert("violations".into(), found.collect());
-    tables.insert("focus_us".into(), moments_ms(results).first().map(|ms| ms * 1e3).into());
     tables.insert("name".into(), clean(&results.workload).into());
     tables.insert("pictureStyle".into(), super::picture::STYLE.into());
     tables.insert("faults".into(), faults.into());

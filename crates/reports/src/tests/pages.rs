@@ -243,6 +243,23 @@ fn a_finding_reads_from_its_headline_to_its_hint() {
 }
 
 #[test]
+fn long_logs_are_shown_around_the_write_that_the_final_reads_disagree_on() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder.path().join("nodes")).unwrap();
+    let lines: String =
+        (0..30_000).map(|ms| format!("{:>10.3} out  a line\n", f64::from(ms) / 1e3)).collect();
+    std::fs::write(folder.path().join("nodes/B.log"), lines).unwrap();
+    let (mut results, record) = (diverged_runs(), history().into());
+    results.checks.truncate(1);
+    for violation in &mut results.checks[0].violations {
+        violation.proof.retain(|op| op.f == "snapshot");
+    }
+    let html = page::render(&results, &RunFiles::read(folder.path(), &results, Some(&record)));
+    assert!(html.contains(" 4.120 out") && html.contains("29.999 out") && !html.contains("20.000 out"));
+    assert!(html.contains("\"focus_us\":4120000.0"));
+}
+
+#[test]
 fn long_labels_of_a_diagram_are_whole() {
     let mut results = diverged_runs();
     let (long, node) = ("0123456789".repeat(8), "a-node-with-a-long-name");

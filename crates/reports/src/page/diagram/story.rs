@@ -2,16 +2,15 @@
 //! carried these from node to node.
 
 use crate::page::RunFiles;
+use crate::page::disputed::disputed;
 use crate::page::messages::{Message, Messages};
 use crate::proof::proof_row;
 use crate::results::{HeldRow, ProofRow, ViolationRow};
-use histories::history::sent::{SentWrite, word_of};
+use histories::history::sent::SentWrite;
 use histories::history::{History, Op, Value};
 
 /// Maximum number of operations drawn; the table next to the diagram has all.
 pub(in crate::page) const MAX_OPS: usize = 40;
-/// Maximum number of writes added to the operations of the proof.
-const MAX_WRITES: usize = 3;
 /// Maximum number of messages drawn.
 const MAX_ARROWS: usize = 24;
 
@@ -148,36 +147,6 @@ fn never_sent(files: &RunFiles<'_>, writes: &[&Op], held: &[HeldRow]) -> Vec<(St
         Some((node.to_owned(), write.value.plain()))
     };
     held.iter().filter_map(missing).collect()
-}
-
-/// The writes of the values that the proof shows or that nodes held in the end.
-fn disputed<'h>(history: &'h History, load: &loads::Load, violation: &ViolationRow) -> Vec<&'h Op> {
-    // A list is shown as a summary, which begins with its length.
-    let single = violation.proof.iter().filter(|op| load.spec(&op.f).output != loads::Shape::List);
-    let held = violation.now.iter().filter(|_| load.replica != loads::Replica::Answers);
-    let shown = single.map(|op| &op.value).chain(held.map(|held| &held.value));
-    let values: Vec<Value> = shown.map(Value::from_json).filter(|value| !value.is_nil()).collect();
-    // Long texts are shortened in proofs, but begin with the word that identifies them.
-    let words: Vec<String> =
-        values.iter().map(|value| word_of(value.plain().as_bytes()).to_owned()).collect();
-    let mut writes: Vec<(usize, &Op)> = Vec::new();
-    for op in history.ops.iter().filter(|op| load.spec(&op.f).writes()) {
-        let text = op.value.plain();
-        let place = words.iter().position(|word| word == word_of(text.as_bytes()));
-        let is_text = op.key.is_none() || !matches!(op.value, Value::Number(_));
-        let fits = is_text || op.key.as_deref() == violation.key.as_deref();
-        if let Some(place) = place.filter(|place| fits && !writes.iter().any(|(known, _)| known == place)) {
-            writes.push((place, op));
-        }
-    }
-    // A small number that was written again does not tell which of its writes a node has.
-    writes.retain(|(_, write)| {
-        let is_again = |op: &Op| op.index != write.index && op.f == write.f && op.value == write.value;
-        !matches!(write.value, Value::Number(_)) || !history.ops.iter().any(is_again)
-    });
-    writes.sort_by_key(|(place, _)| *place);
-    writes.truncate(MAX_WRITES);
-    writes.into_iter().map(|(_, op)| op).collect()
 }
 
 impl Arrow {

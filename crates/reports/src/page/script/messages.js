@@ -95,8 +95,8 @@ function drawArrows(area, inside, y) {
     }
     const [label, height] = [carriedBy(message), y1 + 8 * down];
     const end = x1 + context.measureText(label).width + 8;
-    // Only where it covers neither another label nor the next arrow.
-    if (label && x1 >= (taken.get(height) ?? area.left) && !starts.some((x) => x > x1 + 3 && x < end)) {
+    // Only where it covers neither another label nor the next arrow, and is not cut.
+    if (label && end <= area.right && x1 >= (taken.get(height) ?? area.left) && !starts.some((x) => x > x1 + 3 && x < end)) {
       context.textAlign = 'left';
       context.fillText(label, x1 + 4, height);
       taken.set(height, end);

@@ -8,9 +8,8 @@ use regex::Regex;
 
 use super::{files, report, root};
 
-/// Hyphenated names in the code of the checks that are no kinds: of operations, assumptions and models.
-const OTHERS: &str =
-    "^(list-committed|debug-topic-partitions|kebab-case|.*-keys|transaction-order|.*-register|kv-append)$";
+/// Hyphenated names in the code of the checks that are no kinds: of operations, modes, assumptions and models.
+const OTHERS: &str = "^(list-committed|debug-topic-partitions|kebab-case|expected-to-fail|.*-keys|transaction-order|.*-register|kv-append)$";
 
 #[test]
 fn every_kind_of_violation_has_an_entry_and_every_entry_a_check() {

@@ -37,7 +37,7 @@ pub use decoded::DecodedHistory;
 pub use downtime::downtime;
 pub use facts::ends::{End, excuses_end};
 pub use facts::failover::hides_nodes;
-pub use facts::routed::operations as routed_operations;
+pub use facts::routed::{BROADCAST, operations as routed_operations};
 pub use findings::diagram::{Diagram, DiagramEvent, space_time};
 pub use findings::text::{at, counted, counted_as, list};
 pub use histories::check::{

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::Setup;
 use crate::facts::finals::Finals;
+use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
 use histories::history::calls::Calls;
 use histories::history::machine::MachineEvidence;
@@ -12,9 +13,6 @@ use histories::history::routed::Goals;
 use histories::history::suspended::Suspension;
 use histories::history::{History, Phase};
 use loads::{Load, RunRecord};
-
-/// The workload of Maelstrom, and its operation, that has words of its own.
-pub(crate) const BROADCAST: &str = "broadcast";
 
 /// A view of a [`RunRecord`], and what several checks need to know of it. That is computed when first needed, once for all of them.
 pub struct Run<'h> {

@@ -46,7 +46,7 @@ fn in_words_of_broadcasts(row: &mut ViolationRow) {
     for op in &mut row.proof {
         op.key = None;
         if loads::spec(&op.f).mutates() {
-            "broadcast".clone_into(&mut op.f);
+            checks::BROADCAST.clone_into(&mut op.f);
         }
     }
     let values = row.proof.iter_mut().map(|op| &mut op.value);

@@ -1,7 +1,7 @@
 //! What the checks of operations found.
 
+use crate::facts::routed::BROADCAST;
 use crate::plain::CheckOptions;
-use crate::run::BROADCAST;
 use crate::{Check, CheckResult, Verdict};
 use histories::history::calls::Calls;
 

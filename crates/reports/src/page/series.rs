@@ -65,7 +65,7 @@ impl<'a> Frame<'a> {
             if fault.began_ns > to_ns || right <= LEFT {
                 continue;
             }
-            let name = clean(&one_line(&fault.label, 40));
+            let name = clean(&one_line(&fault.label, ((WIDTH - LEFT - RIGHT) / LETTER) as usize - 2));
             let width = name.chars().count() as f64 * LETTER + 8.0;
             let x = left.min(WIDTH - RIGHT - width).max(LEFT);
             let line = ends.iter().position(|end| *end <= x).unwrap_or(ends.len());

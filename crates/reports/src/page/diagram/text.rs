@@ -35,7 +35,8 @@ pub fn in_text(run: &Run, violation: &ViolationRow) -> Option<String> {
     let story = Story::new(violation, &files);
     // Of an answer that is not a single value, only a summary is known.
     let has_values = run.load.replica == Replica::Values;
-    let mut events: Vec<Event> = story.ops.iter().filter_map(|op| of_operation(op, has_values)).collect();
+    let mut events: Vec<Event> =
+        story.ops.iter().filter_map(|op| of_operation(run, op, has_values)).collect();
     // If one write is the whole proof, the violation is the time of its ack.
     if let [write] = &violation.proof[..]
         && let (Some(node), Some(returned_ms)) = (&write.node, write.returned_ms)
@@ -91,10 +92,10 @@ fn is_publication(op: &ProofRow) -> bool {
     spec(&op.f).sends() && spec(&op.f).is_answered
 }
 
-fn of_operation(op: &ProofRow, has_values: bool) -> Option<Event> {
+fn of_operation(run: &Run, op: &ProofRow, has_values: bool) -> Option<Event> {
     let kind = spec(&op.f);
     let (what, at_ms) = match kind.mutates() {
-        true if kind.is_answered => (kind.name, op.invoked_ms),
+        true if kind.is_answered || run.is_of_broadcasts() => (kind.name, op.invoked_ms),
         // Reads at all levels have one short name.
         false if kind.output == Shape::Value && op.outcome == "ok" && has_values => {
             (Level::Plain.name(), op.returned_ms?)

@@ -3,6 +3,7 @@
 mod check;
 mod client;
 mod convert;
+mod explain;
 mod grade;
 mod hunt;
 mod init;
@@ -51,7 +52,7 @@ enum Command {
     List(list::ListArgs),
     Init(init::InitArgs),
     /// Check recorded histories offline
-    Check(check::Args),
+    Check(check::CheckArgs),
     /// Write a history in another format: EDN for Jepsen, Knossos and Elle, or JSON lines
     Convert(convert::Args),
     Grade(grade::GradeArgs),
@@ -59,6 +60,7 @@ enum Command {
     Glomers(maelstrom::glomers::GlomersArgs),
     Report(report::ReportArgs),
     Serve(serve::ServeArgs),
+    Explain(explain::ExplainArgs),
     Shrink(shrink::ShrinkArgs),
     Hunt(hunt::HuntArgs),
     Trace(trace::TraceArgs),
@@ -123,6 +125,7 @@ fn perform(command: Command) -> ExitCode {
         Command::Glomers(args) => maelstrom::glomers::main(&args),
         Command::Report(args) => report::main(&args),
         Command::Serve(args) => serve::main(&args),
+        Command::Explain(args) => explain::main(&args),
         Command::Shrink(args) => shrink::main(&args),
         Command::Hunt(args) => hunt::main(&args),
         Command::Trace(args) => trace::main(&args),

@@ -16,13 +16,17 @@ mod excuses;
 mod facts;
 mod findings;
 mod judge;
+pub mod kinds;
 pub mod operations;
 pub mod power;
 mod run;
 mod seen;
 mod service;
+mod setup;
 pub mod start;
 mod unchecked;
+
+use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json};
 
@@ -33,7 +37,7 @@ pub use decoded::DecodedHistory;
 pub use downtime::downtime;
 pub use facts::ends::{End, excuses_end};
 pub use facts::failover::hides_nodes;
-pub use facts::routed::operations as routed_operations;
+pub use facts::routed::{BROADCAST, operations as routed_operations};
 pub use findings::diagram::{Diagram, DiagramEvent, space_time};
 pub use findings::text::{at, counted, counted_as, list};
 pub use histories::check::{
@@ -43,6 +47,7 @@ pub use histories::check::{
 pub use judge::{Checked, judge};
 pub use run::Run;
 pub use service::unserved;
+pub use setup::Setup;
 pub use unchecked::weaker_level;
 
 /// How a check's verdict affects the run.
@@ -133,6 +138,8 @@ pub struct CheckResult {
     pub violations: Vec<Violation>,
     /// Number of affected keys or messages; a violation about neither counts as one.
     pub violations_total: u64,
+    /// For each kind that the check counts, the number in its [headline](kinds::Headline), listed or not.
+    pub affected: BTreeMap<&'static str, u64>,
     /// Number of losses that the declared durability excuses.
     pub excused: u64,
     /// Statistics shown with any verdict: quantiles, rates.
@@ -148,9 +155,16 @@ impl CheckResult {
             evidence: Map::new(),
             violations: Vec::new(),
             violations_total: 0,
+            affected: BTreeMap::new(),
             excused: 0,
             stats: Map::new(),
         }
+    }
+
+    /// What went wrong in all its violations of one kind. `reporters`: as for [`kinds::Kind::headline`].
+    pub fn headline(&self, kind: &str, reporters: &[&str]) -> String {
+        let count = self.affected.get(kind).copied();
+        kinds::of(kind).map(|kind| kind.headline(reporters, count)).unwrap_or_default()
     }
 }
 

@@ -48,6 +48,9 @@ pub struct Results {
     /// The command that repeats the run with the same seed.
     #[serde(default)]
     pub rerun: String,
+    /// The command as it was typed, if its flags were translated to a workload, as those of `harness maelstrom` are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
     /// The results folder, as given by the user; `None` if nothing was written.
     #[serde(default)]
     pub folder: Option<String>,
@@ -218,6 +221,13 @@ impl CheckRow {
 pub struct ViolationRow {
     /// The kind, a stable name: `diverged`, `lost-update` …
     pub kind: String,
+    /// What went wrong in all violations of this kind in its check, with their count, as a sentence without a full stop. Empty in
+    /// the results of earlier versions.
+    #[serde(default)]
+    pub headline: String,
+    /// The workload's advice for this kind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
     /// The affected key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
@@ -249,14 +259,6 @@ pub struct ViolationRow {
     /// What each node held under the key at the end of the run.
     #[serde(default)]
     pub now: Vec<HeldRow>,
-}
-
-impl ViolationRow {
-    /// All known reasons: the cause, and the error in a log.
-    pub fn why(&self) -> String {
-        let known = [Some(&self.cause).filter(|cause| !cause.is_empty()), self.logged.as_ref()];
-        known.into_iter().flatten().map(String::as_str).collect::<Vec<_>>().join(" ")
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

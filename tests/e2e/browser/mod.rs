@@ -5,6 +5,7 @@ mod cdp;
 mod diagrams;
 mod lab;
 mod lab_process;
+mod reported;
 mod serve;
 
 use std::collections::BTreeMap;
@@ -120,8 +121,7 @@ fn results(history: &History, measured: &[&str], proof: &[usize]) -> Results {
             evidence: Map::new(),
             violations: vec![found],
             violations_total: 1,
-            excused: 0,
-            stats: Map::new(),
+            ..CheckResult::unknown("")
         };
         checks.push(("linearizability".into(), CheckMode::Required, result));
     }
@@ -191,11 +191,10 @@ fn the_page_shows_what_the_history_has() {
     let messages = Messages::read(rows.as_bytes(), &NODES).unwrap();
     let files = RunFiles {
         history: Some(&history),
-        load: None,
         logs,
         workload: Some("name = \"browser\"\n".into()),
         messages,
-        shrunk: None,
+        ..RunFiles::default()
     };
     let file = write("run", &results, &files);
     for (name, width, height, dark) in [

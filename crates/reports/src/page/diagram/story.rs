@@ -2,16 +2,15 @@
 //! carried these from node to node.
 
 use crate::page::RunFiles;
+use crate::page::disputed::disputed;
 use crate::page::messages::{Message, Messages};
 use crate::proof::proof_row;
 use crate::results::{HeldRow, ProofRow, ViolationRow};
-use histories::history::sent::{SentWrite, word_of};
+use histories::history::sent::SentWrite;
 use histories::history::{History, Op, Value};
 
 /// Maximum number of operations drawn; the table next to the diagram has all.
-const MAX_OPS: usize = 40;
-/// Maximum number of writes added to the operations of the proof.
-const MAX_WRITES: usize = 3;
+pub(in crate::page) const MAX_OPS: usize = 40;
 /// Maximum number of messages drawn.
 const MAX_ARROWS: usize = 24;
 
@@ -26,6 +25,10 @@ pub(super) struct Story {
     pub held: Vec<HeldRow>,
     /// Nodes and the value that they lack because no node sent it to them.
     pub never_sent: Vec<(String, String)>,
+    /// The key of the violation, which labels need not repeat.
+    pub key: Option<String>,
+    /// Whether its times are the numbers of events.
+    has_events: bool,
     /// The values that differ, each with its own colour.
     values: Vec<String>,
 }
@@ -47,7 +50,9 @@ pub(super) struct Arrow {
 impl Story {
     pub fn new(violation: &ViolationRow, files: &RunFiles<'_>) -> Self {
         let load = files.load.unwrap_or(loads::LOADS[0]);
-        let writes = files.history.map(|history| disputed(history, load, violation)).unwrap_or_default();
+        let writes =
+            files.history.filter(|_| !files.is_imported()).map(|history| disputed(history, load, violation));
+        let writes = writes.unwrap_or_default();
         // What the nodes held in the end is shown beside their lines.
         let is_shown = |op: &&ProofRow| writes.is_empty() || violation.now.is_empty() || op.f != "snapshot";
         let mut ops: Vec<ProofRow> = violation.proof.iter().filter(is_shown).take(MAX_OPS).cloned().collect();
@@ -98,7 +103,19 @@ impl Story {
         arrows.truncate(MAX_ARROWS);
         let held = violation.now.clone();
         let values = writes.iter().map(|write| write.value.plain()).collect();
-        Story { ops, arrows, never_sent: never_sent(files, &writes, &held), held, values }
+        let (key, has_events) = (violation.key.clone(), files.is_imported());
+        Story { ops, arrows, never_sent: never_sent(files, &writes, &held), held, key, has_events, values }
+    }
+
+    /// A time as the label of an axis, with so many digits of a second.
+    pub fn time(&self, ms: f64, digits: usize) -> String {
+        if self.has_events { format!("#{ms}") } else { format!("{:.digits$} s", ms / 1e3) }
+    }
+
+    /// Whether it is the first of the lost messages for its receiver. The others end at the same line.
+    pub fn is_first_lost(&self, arrow: &Arrow) -> bool {
+        let first = self.arrows.iter().find(|other| other.received_ms.is_none() && other.to == arrow.to);
+        first.is_some_and(|first| std::ptr::eq(first, arrow))
     }
 
     /// Whether an arrow is labelled with its value: the first one that carries it, as the others have the same colour, and
@@ -130,36 +147,6 @@ fn never_sent(files: &RunFiles<'_>, writes: &[&Op], held: &[HeldRow]) -> Vec<(St
         Some((node.to_owned(), write.value.plain()))
     };
     held.iter().filter_map(missing).collect()
-}
-
-/// The writes of the values that the proof shows or that nodes held in the end.
-fn disputed<'h>(history: &'h History, load: &loads::Load, violation: &ViolationRow) -> Vec<&'h Op> {
-    // A list is shown as a summary, which begins with its length.
-    let single = violation.proof.iter().filter(|op| load.spec(&op.f).output != loads::Shape::List);
-    let held = violation.now.iter().filter(|_| load.replica != loads::Replica::Answers);
-    let shown = single.map(|op| &op.value).chain(held.map(|held| &held.value));
-    let values: Vec<Value> = shown.map(Value::from_json).filter(|value| !value.is_nil()).collect();
-    // Long texts are shortened in proofs, but begin with the word that identifies them.
-    let words: Vec<String> =
-        values.iter().map(|value| word_of(value.plain().as_bytes()).to_owned()).collect();
-    let mut writes: Vec<(usize, &Op)> = Vec::new();
-    for op in history.ops.iter().filter(|op| load.spec(&op.f).writes()) {
-        let text = op.value.plain();
-        let place = words.iter().position(|word| word == word_of(text.as_bytes()));
-        let is_text = op.key.is_none() || !matches!(op.value, Value::Number(_));
-        let fits = is_text || op.key.as_deref() == violation.key.as_deref();
-        if let Some(place) = place.filter(|place| fits && !writes.iter().any(|(known, _)| known == place)) {
-            writes.push((place, op));
-        }
-    }
-    // A small number that was written again does not tell which of its writes a node has.
-    writes.retain(|(_, write)| {
-        let is_again = |op: &Op| op.index != write.index && op.f == write.f && op.value == write.value;
-        !matches!(write.value, Value::Number(_)) || !history.ops.iter().any(is_again)
-    });
-    writes.sort_by_key(|(place, _)| *place);
-    writes.truncate(MAX_WRITES);
-    writes.into_iter().map(|(_, op)| op).collect()
 }
 
 impl Arrow {

@@ -20,8 +20,7 @@ function drawAll() {
   if (overview.clientWidth <= ROW_NAMES + RIGHT) return;
   drawOverview();
   drawTimeline();
-  drawLatency();
-  drawRate();
+  charts.forEach((draw) => draw());
   const width = view.to - view.from;
   const of = shown.length === ops.n ? count(ops.n) : `${count(shown.length)} of ${count(ops.n)}`;
   const inside = firstFrom(view.to) - firstFrom(view.from);
@@ -269,10 +268,14 @@ function hover(event) {
   const found = event.pointerType === 'touch' ? null : under(event.offsetX, event.offsetY);
   tip.hidden = !found;
   if (!found) return;
-  tip.textContent = found.text ?? details(found.op).map(([name, text]) => name + ': ' + text).join('\n');
-  const room = timeline.clientWidth - tip.offsetWidth;
-  tip.style.left = Math.max(0, Math.min(room, event.offsetX + 12)) + 'px';
-  tip.style.top = timeline.offsetTop + event.offsetY + 16 + 'px';
+  placeTip(tip, event, found.text ?? details(found.op).map(([name, text]) => name + ': ' + text).join('\n'));
+}
+
+function placeTip(element, event, text) {
+  element.textContent = text;
+  const room = event.target.clientWidth - element.offsetWidth;
+  element.style.left = Math.max(0, Math.min(room, event.offsetX + 12)) + 'px';
+  element.style.top = event.target.offsetTop + event.offsetY + 16 + 'px';
 }
 
 /** On the overview a drag chooses the part that is shown, and a click moves it. */
@@ -309,6 +312,10 @@ function start() {
   for (const key of meta.keys.slice(0, 200)) keys.append(new Option(key, key));
   form.elements.proof.parentElement.hidden = !meta.violations.length;
   document.querySelector('.of-proofs').hidden = !meta.violations.length;
+  if (meta.events) {
+    document.querySelectorAll('.of-runs').forEach((element) => (element.tagName === 'OPTION' ? element.remove() : (element.hidden = true)));
+    document.querySelector('[data-act="whole"]').textContent = 'whole history';
+  }
   document.getElementById('explore').hidden = false;
   document.getElementById('still').hidden = true;
   document.querySelectorAll('.scripted').forEach((element) => (element.hidden = false));
@@ -318,6 +325,7 @@ function start() {
   addSaving();
   readFilters();
   drawAll();
+  if (meta.focus_us !== null) scrollLogs(meta.focus_us);
   const restyle = () => {
     readColours();
     drawAll();

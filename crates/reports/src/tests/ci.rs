@@ -210,8 +210,8 @@ fn a_folder_in_a_printed_command_is_one_word() {
 fn a_run_as_markdown() {
     insta::assert_snapshot!(markdown::render(&diverged_runs()));
     insta::assert_snapshot!(github::annotations(&diverged_runs()), @r#"
-    ::error file=workloads/outage.toml,title=outage%3A convergence (seed 42)::diverged: k3: "kill B 3.0–7.0 s" was in force when A took it, and B never showed it. After the heal all replicas must hold the same value under k3, but A and C hold 118 and B holds 97.
-    ::error file=workloads/outage.toml,title=outage%3A lww (seed 42)::lost-update: Acknowledged write 1 is gone.
+    ::error file=workloads/outage.toml,title=outage%3A convergence (seed 42)::The replicas disagree on one or more keys [diverged]. Rule: Once writes and faults have ended, all replicas come to hold the same data. "kill B 3.0–7.0 s" was in force when A took it, and B never showed it. After the heal all replicas must hold the same value under k3, but A and C hold 118 and B holds 97.
+    ::error file=workloads/outage.toml,title=outage%3A lww (seed 42)::Acknowledged writes of one or more keys were lost, or gave way to older ones [lost-update]. Rule: An update is replaced only by a newer one: by a higher version or, among transactions, by one that has seen it. Acknowledged write 1 is gone.
     "#);
     let valid_run = Results::build(&Run::new(&history()), vec![valid("lww", json!({"writes": 9}))], facts());
     assert_eq!(github::annotations(&valid_run), "");

@@ -104,50 +104,50 @@ fn an_invalid_run() {
     4 operations: 3 ok, 0 fail, 1 info; 0.3 a second of 0.3 asked
     - 1 info at B: timeout after 1s
 
-    ┌──────────────────┬──────────┬──────────┬─────────────────────────────────────┐
-    │ check            ┆ mode     ┆ verdict  ┆ what it judged                      │
-    ╞══════════════════╪══════════╪══════════╪═════════════════════════════════════╡
-    │ convergence      ┆ required ┆ invalid  ┆ 1 wrong key; 8 keys on 3 replicas;  │
-    │                  ┆          ┆          ┆ 2 losses excused by the declared    │
-    │                  ┆          ┆          ┆ durability                          │
-    │ lww              ┆ required ┆ invalid  ┆ 44 violations; 1190 writes          │
-    │ read-your-writes ┆ required ┆ valid    ┆ 1201 reads, 8 sessions              │
-    │ staleness        ┆ reported ┆ 3% stale ┆ 588 reads, 17 of them stale         │
-    └──────────────────┴──────────┴──────────┴─────────────────────────────────────┘
+    ┌──────────────────┬──────────┬──────────┬─────────────────────────────┐
+    │ check            ┆ mode     ┆ verdict  ┆ what it judged              │
+    ╞══════════════════╪══════════╪══════════╪═════════════════════════════╡
+    │ convergence      ┆ required ┆ invalid  ┆ 1 wrong key; 8 keys on 3 …  │
+    │ lww              ┆ required ┆ invalid  ┆ 44 violations; 1190 writes  │
+    │ read-your-writes ┆ required ┆ valid    ┆ 1201 reads, 8 sessions      │
+    │ staleness        ┆ reported ┆ 3% stale ┆ 588 reads, 17 of them stale │
+    └──────────────────┴──────────┴──────────┴─────────────────────────────┘
 
     1 fault took effect: kill B 3.0–7.0 s
 
-    diverged: k3; seen by convergence
-    convergence promised: All replicas agree once the faults are over.
-    ┌───────┬──────────────────────────────────────────────────────────────────────┐
-    │ #1    ┆ diverged: k3                                                         │
-    ╞═══════╪══════════════════════════════════════════════════════════════════════╡
-    │ cause ┆ "kill B 3.0–7.0 s" was in force when A took it, and B never showed   │
-    │       ┆ it.                                                                  │
-    │ what  ┆ After the heal all replicas must hold the same value under k3, but A │
-    │       ┆ and C hold 118 and B holds 97.                                       │
-    │ node  ┆ B                                                                    │
-    │ under ┆ kill B 3.0–7.0 s                                                     │
-    │ proof ┆ p1 A  write k3=118     ok  4.120–4.121 s    ts 41 of A               │
-    │       ┆ p7 B  snapshot k3=97   ok  13.500–13.501 s  ts 40 of B               │
-    │       ┆ p8 C  snapshot k3=118  ok  13.500–13.501 s  ts 41 of A               │
-    │       ┆ A ──────────── write 118 ─ holds 118 ─                               │
-    │       ┆ B ─ write 97 ─ down ────── holds 97 ──                               │
-    │       ┆ C ──────────────────────── holds 118 ─                               │
-    │ now   ┆ A, C: 118 (ts 41 of A)                                               │
-    │       ┆ B: 97 (ts 40 of B)                                                   │
-    └───────┴──────────────────────────────────────────────────────────────────────┘
-
-    lost-update; seen by lww
-    Acknowledged write 1 is gone.
+    The replicas disagree on one or more keys [diverged]
+      found: by convergence
+       rule: Once writes and faults have ended, all replicas come to hold the same
+             data.
+      cause: "kill B 3.0–7.0 s" was in force when A took it, and B never showed it.
+      proof: After the heal all replicas must hold the same value under k3, but A
+             and C hold 118 and B holds 97.
+             p1 A  write k3=118     ok  4.120–4.121 s    ts 41 of A
+             p7 B  snapshot k3=97   ok  13.500–13.501 s  ts 40 of B
+             p8 C  snapshot k3=118  ok  13.500–13.501 s  ts 41 of A
+             A ──────────── write 118 ─ holds 118 ─
+             B ─ write 97 ─ down ────── holds 97 ──
+             C ──────────────────────── holds 118 ─
+       node: B
+     faults: kill B 3.0–7.0 s
+     at end: A, C: 118 (ts 41 of A)
+             B: 97 (ts 40 of B)
+       next: harness explain diverged
+    Acknowledged writes of one or more keys were lost, or gave … [lost-update]
+    and 6 more: lost-update
 
     INVALID guarantees were violated:
-    - diverged: k3; seen by convergence
-    - lost-update; seen by lww
-    The whole report, and who sent what to whom (pictures: report.html there):
+    - The replicas disagree on one or more keys [diverged]
+    - Acknowledged writes of one or more keys were lost, or gave way to older ones
+      [lost-update]
+    To see the whole report:
       harness report results/outage/2026-01-31T10-15-00Z-seed42 --verbose
+    To see which node sent what to whom:
       harness trace results/outage/2026-01-31T10-15-00Z-seed42 k3
-    What it needs: harness shrink results/outage/2026-01-31T10-15-00Z-seed42
+    To see the proof in pictures:
+      results/outage/2026-01-31T10-15-00Z-seed42/report.html
+    To find which faults cause this:
+      harness shrink results/outage/2026-01-31T10-15-00Z-seed42
     Run it again with the same seed:
       harness run workloads/outage.toml --seed 42
     "#);
@@ -203,11 +203,12 @@ fn colours_do_not_change_the_text() {
         visible.lines().filter(|line| interesting.iter().any(|word| line.contains(word))).collect();
     insta::assert_snapshot!(lines.join("\n"), @r"
     ESC[1moutage · seed 42 · 3 nodes (A B C) · 14.3 sESC[0m
-    │ convergence      ┆ required ┆ ESC[31;1minvalidESC[0m  ┆ 1 wrong key; 8 keys on 3 replicas;  │
-    │ staleness        ┆ reported ┆ 3% stale ┆ 588 reads, 17 of them stale         │
-    convergence promised: All replicas agree once the faults are over.
-    │ ESC[2m#1ESC[0m    ┆ ESC[31;1mdiverged: k3ESC[0m                                                         │
+    │ convergence      ┆ required ┆ ESC[31;1minvalidESC[0m  ┆ 1 wrong key; 8 keys on 3 …  │
+    │ staleness        ┆ reported ┆ 3% stale ┆ 588 reads, 17 of them stale │
+    ESC[31;1mThe replicas disagree on one or more keys [diverged]ESC[0m
+      ESC[2mfound:ESC[0m by convergence
     ESC[31;1mINVALIDESC[0m guarantees were violated:
+    - The replicas disagree on one or more keys [diverged]
     ");
 }
 

@@ -71,7 +71,7 @@ fn part<const N: usize>(rank: u8, forms: [String; N]) -> ReportPart {
 fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<ReportPart> {
     let mut parts = vec![
         part(
-            2,
+            3,
             [checks(results, style), checks_one_line_each(results, style), checks_sentence(results, style)],
         ),
         part(1, [usize::MAX, 1].map(|most| downtime(results, style, most))),
@@ -79,15 +79,14 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
         part(4, [faults(results, style), faults_in_a_line(results, style)]),
     ];
     for (at, problem) in problems.iter().take(SHOWN_PROBLEMS).enumerate() {
-        let rank = if at == 0 { 1 } else { 3 };
+        let rank = if at == 0 { 1 } else { 2 };
         parts.push(ReportPart { forms: forms(problem, style), rank });
-        parts.push(part(6, [further_cases(problem, style), String::new()]));
+        parts.push(part(6, [related(problem, style), String::new()]));
     }
     let others = problems.get(SHOWN_PROBLEMS..).unwrap_or_default();
     if !others.is_empty() {
-        let whole = others
-            .iter()
-            .map(|problem| forms(problem, style).swap_remove(0) + &further_cases(problem, style));
+        let whole =
+            others.iter().map(|problem| forms(problem, style).swap_remove(0) + &related(problem, style));
         let named: Vec<String> = others.iter().map(Problem::title).collect();
         let named = style.line(&format!("and {} more: {}", others.len(), named.join("; ")), "");
         parts.push(part(5, [whole.collect(), named]));
@@ -95,25 +94,29 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
     parts
 }
 
+/// The forms of a problem. The longest also names the cases that are not written out.
 fn forms(problem: &Problem, style: &Style) -> Vec<String> {
-    finding_text::forms(&Finding::of(problem), &finding_text::Context::default(), style)
-}
-
-/// The proof of each related kind, and the names of the other cases.
-fn further_cases(problem: &Problem, style: &Style) -> String {
-    let (finding, mut whole) = (Finding::of(problem), String::new());
+    let mut forms = finding_text::forms(&Finding::of(problem), &finding_text::Context::default(), style);
     let chosen = problem.chosen(usize::MAX);
-    for other in finding.related.iter().filter(|other| chosen.iter().any(|chosen| chosen.kind == other.kind))
-    {
-        whole.push_str(&finding_text::related(other, style));
-    }
     let is_shown = |violation: &&ViolationRow| chosen.iter().any(|chosen| std::ptr::eq(*chosen, *violation));
     let all = problem.found.iter().map(|(_, violation)| *violation);
     let others: Vec<&ViolationRow> = all.filter(|violation| !is_shown(violation)).collect();
     if !others.is_empty() {
-        let _ = writeln!(whole, "{}", style.wrap(&violations::name_others(&others), 2));
+        forms.insert(0, format!("{}{}\n", forms[0], style.wrap(&violations::name_others(&others), 2)));
     }
-    whole
+    forms
+}
+
+/// The other kinds of a problem that have proofs of their own.
+fn related(problem: &Problem, style: &Style) -> String {
+    let chosen = problem.chosen(usize::MAX);
+    let is_chosen = |other: &&Finding| chosen.iter().any(|chosen| chosen.kind == other.kind);
+    Finding::of(problem)
+        .related
+        .iter()
+        .filter(is_chosen)
+        .map(|other| finding_text::related(other, style))
+        .collect()
 }
 
 fn section(style: &Style, name: &str) -> String {

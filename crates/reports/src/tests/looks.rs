@@ -104,14 +104,7 @@ fn an_invalid_run() {
     4 operations: 3 ok, 0 fail, 1 info; 0.3 a second of 0.3 asked
     - 1 info at B: timeout after 1s
 
-    ┌──────────────────┬──────────┬──────────┬─────────────────────────────┐
-    │ check            ┆ mode     ┆ verdict  ┆ what it judged              │
-    ╞══════════════════╪══════════╪══════════╪═════════════════════════════╡
-    │ convergence      ┆ required ┆ invalid  ┆ 1 wrong key; 8 keys on 3 …  │
-    │ lww              ┆ required ┆ invalid  ┆ 44 violations; 1190 writes  │
-    │ read-your-writes ┆ required ┆ valid    ┆ 1201 reads, 8 sessions      │
-    │ staleness        ┆ reported ┆ 3% stale ┆ 588 reads, 17 of them stale │
-    └──────────────────┴──────────┴──────────┴─────────────────────────────┘
+    invalid: convergence, lww; valid: read-your-writes; staleness: 3% stale
 
     1 fault took effect: kill B 3.0–7.0 s
 
@@ -133,8 +126,14 @@ fn an_invalid_run() {
      at end: A, C: 118 (ts 41 of A)
              B: 97 (ts 40 of B)
        next: harness explain diverged
-    Acknowledged writes of one or more keys were lost, or gave … [lost-update]
-    and 6 more: lost-update
+
+    Acknowledged writes of one or more keys were lost, or gave way to older ones
+      [lost-update]
+      found: by lww
+       rule: An update is replaced only by a newer one: by a higher version or,
+             among transactions, by one that has seen it.
+      proof: Acknowledged write 1 is gone.
+       next: harness explain lost-update
 
     INVALID guarantees were violated:
     - The replicas disagree on one or more keys [diverged]
@@ -203,10 +202,9 @@ fn colours_do_not_change_the_text() {
         visible.lines().filter(|line| interesting.iter().any(|word| line.contains(word))).collect();
     insta::assert_snapshot!(lines.join("\n"), @r"
     ESC[1moutage · seed 42 · 3 nodes (A B C) · 14.3 sESC[0m
-    │ convergence      ┆ required ┆ ESC[31;1minvalidESC[0m  ┆ 1 wrong key; 8 keys on 3 …  │
-    │ staleness        ┆ reported ┆ 3% stale ┆ 588 reads, 17 of them stale │
     ESC[31;1mThe replicas disagree on one or more keys [diverged]ESC[0m
       ESC[2mfound:ESC[0m by convergence
+      ESC[2mfound:ESC[0m by lww
     ESC[31;1mINVALIDESC[0m guarantees were violated:
     - The replicas disagree on one or more keys [diverged]
     ");

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::side_by_side::{Part, part};
+use super::part::{Part, part};
 use crate::cli::overrides::OverrideArgs;
 
 /// The default folder for results.

@@ -2,6 +2,7 @@
 
 mod args;
 mod output;
+mod part;
 mod series;
 mod side_by_side;
 

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use super::args::RunArgs;
 use super::output::print;
+use super::part::Part;
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_VALID};
 use crate::report::github;
 use crate::report::overview::{self, WorkloadRow};
@@ -25,33 +26,6 @@ use crate::runner::{self, Capacity, Stop, process};
 const LONGEST_SILENCE: Duration = Duration::from_secs(300);
 /// Lines for the notes that come before the first run.
 const EARLIER_LINES: usize = 2;
-
-/// The file that a child process runs, and the style of its output.
-#[derive(Clone, Copy, Debug)]
-pub struct Part {
-    /// The file's index on the command line.
-    pub file: usize,
-    style: Style,
-}
-
-/// `FILE WIDTH COLOUR ASCII`, numbers and 0 or 1.
-pub fn part(text: &str) -> Result<Part, String> {
-    let numbers: Vec<usize> = text.split(' ').filter_map(|word| word.parse().ok()).collect();
-    let [file, width, colour, ascii] = numbers[..] else { return Err("expected four numbers".to_owned()) };
-    Ok(Part { file, style: Style { width, colour: colour == 1, ascii: ascii == 1 } })
-}
-
-impl Part {
-    /// Uses the style of the parent process for all further output.
-    pub fn begin(self) {
-        self.style.assume();
-    }
-
-    fn word(self) -> String {
-        let Style { width, colour, ascii } = self.style;
-        format!("{} {width} {} {}", self.file, u8::from(colour), u8::from(ascii))
-    }
-}
 
 /// Separates a child's output from its row of the overview. Reports and JSON never contain this character.
 const BEFORE_ROW: char = '\0';

@@ -54,9 +54,10 @@ impl History {
     /// without a sound disk by the end of a process.
     pub fn may_have_lost_every_copy(&self, from_ns: u64, to_ns: u64) -> bool {
         let has_ended = |life: &Life| life.ended_ns.is_some_and(|ns| (from_ns..=to_ns).contains(&ns));
+        let is_volatile = !self.has_sound_disks();
         let emptied = self.lives.iter().filter(|(node, lives)| {
             self.wipes(node).any(|wipe| wipe.overlaps(from_ns, to_ns))
-                || !self.has_sound_disks() && lives.iter().any(has_ended)
+                || is_volatile && lives.iter().any(has_ended)
         });
         emptied.count() as u64 >= self.contract.write_quorum.unwrap_or(1).max(1)
     }

@@ -1,7 +1,5 @@
 //! What each fault does. Checks and reports ask for this, never for a fault's name, so that they know a new fault.
 
-use super::machine::Harm;
-
 /// What a fault does to nodes or to their messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Impact {
@@ -28,7 +26,7 @@ pub enum Impact {
 }
 
 /// What the fault with this name does. This is a part of the history format, since histories are read without the harness.
-pub(super) fn effects(name: &str) -> (Option<Impact>, Option<Harm>) {
+fn effects(name: &str) -> (Option<Impact>, Option<Harm>) {
     match name {
         "kill" | "stop" | "restart" => (Some(Impact::EndsProcess), None),
         "pause" => (Some(Impact::PausesProcess), None),
@@ -58,5 +56,33 @@ impl Impact {
     /// Whether it is on links rather than on processes.
     pub const fn is_on_links(self) -> bool {
         !matches!(self, Self::EndsProcess | Self::PausesProcess | Self::SlowsProcess)
+    }
+}
+
+/// What a fault does to a node's machine. It may have an [`Impact`] on the node's processes too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Harm {
+    /// What was not synced is lost.
+    LosesUnsynced,
+    /// A file is changed behind the node's back.
+    DamagesFiles,
+    /// Writes or syncs fail or are slow.
+    FailsDisk,
+    /// The clock is wrong.
+    MovesClock,
+    /// All that the node has stored is gone.
+    LosesFiles,
+}
+
+impl Harm {
+    /// The harm of the fault with this name; `None`: it does none to a machine.
+    pub fn of(name: &str) -> Option<Self> {
+        effects(name).1
+    }
+
+    /// Whether a node is right to refuse to run with the files that this leaves.
+    pub const fn may_be_refused(self) -> bool {
+        matches!(self, Self::DamagesFiles | Self::LosesFiles)
     }
 }

@@ -8,36 +8,10 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use super::impact::Harm;
+
 /// The `f` of such a line.
 pub const EVENT: &str = "machine";
-
-/// What a fault does to a node's machine. It may have an [`Impact`](super::Impact) on the node's processes too.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Harm {
-    /// What was not synced is lost.
-    LosesUnsynced,
-    /// A file is changed behind the node's back.
-    DamagesFiles,
-    /// Writes or syncs fail or are slow.
-    FailsDisk,
-    /// The clock is wrong.
-    MovesClock,
-    /// All that the node has stored is gone.
-    LosesFiles,
-}
-
-impl Harm {
-    /// The harm of the fault with this name; `None`: it does none to a machine.
-    pub fn of(name: &str) -> Option<Self> {
-        super::impact::effects(name).1
-    }
-
-    /// Whether a node is right to refuse to run with the files that this leaves.
-    pub const fn may_be_refused(self) -> bool {
-        matches!(self, Self::DamagesFiles | Self::LosesFiles)
-    }
-}
 
 /// What one fault did to the machine of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

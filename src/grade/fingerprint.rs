@@ -54,6 +54,27 @@ pub fn file(path: &Path) -> io::Result<String> {
     Ok(print.hex())
 }
 
+/// The fingerprint of a workload, without a `[hints]` at its end. Hints change no mark, and built-in workloads have gained
+/// theirs since gradings were stored.
+pub fn workload(path: &Path) -> io::Result<String> {
+    let text = match crate::document::built_in::instead_of(path) {
+        Some((_, text)) => Some(text.to_owned()),
+        None => io::read_to_string(tree::open(path)?).ok(),
+    };
+    let Some(before) = text.as_deref().and_then(before_hints) else { return file(path) };
+    let mut print = Fingerprint::default();
+    print.bytes(before.as_bytes());
+    Ok(print.hex())
+}
+
+/// `None` unless `[hints]` is the last table.
+fn before_hints(text: &str) -> Option<&str> {
+    let (before, hints) = text.rsplit_once("\n[hints]")?;
+    // It would not parse if it ended within a string.
+    before.parse::<toml::Table>().ok()?;
+    hints.parse::<toml::Table>().ok()?.values().all(toml::Value::is_str).then_some(before)
+}
+
 fn add_file(print: &mut Fingerprint, mut file: File) -> io::Result<()> {
     let mut buffer = vec![0; 64 << 10];
     loop {

@@ -1,7 +1,6 @@
 //! Decides whether a result is still valid, by a fingerprint of everything that affects a run.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use super::fingerprint::{self, Fingerprint};
 use super::record::UnitRecord;
@@ -39,15 +38,14 @@ impl Fingerprints {
 
 fn of_item(rubric: &Rubric, item: &RubricItem, version: &str) -> String {
     // Uses the files' contents, as their paths differ between machines.
-    let content = |path: &Path| fingerprint::file(path).unwrap_or_default();
     let mut parts = vec![
         version.to_owned(),
         of_rules(&rubric.submission),
         rubric.seed.to_string(),
         item.name.clone(),
-        content(&item.workload),
+        fingerprint::workload(&item.workload).unwrap_or_default(),
     ];
-    parts.extend(item.protocol.iter().map(|protocol| content(protocol)));
+    parts.extend(item.protocol.iter().map(|protocol| fingerprint::file(protocol).unwrap_or_default()));
     parts.extend(rubric.submission.limits.iter().map(|limit| format!("limit {limit}")));
     parts.extend(item.set.iter().map(|set| format!("set {set}")));
     parts.extend(item.vars.iter().map(|var| format!("var {var}")));
@@ -67,6 +65,8 @@ pub(super) fn of_rules(rules: &SubmissionRules) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
     use crate::grade::parse;
 
@@ -99,8 +99,14 @@ mod tests {
         assert_eq!(with("/node.py", "/main.py"), [false, false]);
         assert_eq!(with("seed = 7", "seed = 8"), [false, false]);
         let file = folder.path().join("again.toml");
-        let changed = std::fs::read_to_string(&file).unwrap() + "# a word\n";
-        std::fs::write(file, changed).unwrap();
-        assert_eq!(with("seed = 7", "seed = 7"), [true, false]);
+        let before = std::fs::read_to_string(&file).unwrap();
+        for (added, is_valid) in [
+            ("# a word\n", false),
+            ("\n[hints]   # for students\ndiverged = \"See rule 6.\"\n", true),
+            ("\n[hints]\ndiverged = \"See rule 6.\"\n[[fault]]\nat = \"1s\"\nrestart = \"A\"\n", false),
+        ] {
+            std::fs::write(&file, format!("{before}{added}")).unwrap();
+            assert_eq!(with("seed = 7", "seed = 7"), [true, is_valid], "{added}");
+        }
     }
 }

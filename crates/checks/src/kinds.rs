@@ -32,8 +32,8 @@ pub struct Headline {
     template: &'static str,
 }
 
-/// All kinds, by rank.
-pub static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| parse(include_str!("../../../docs/violations.md")));
+/// All kinds, by rank. The page is included through a link, as a published crate has only the files of its own folder.
+pub static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| parse(include_str!("../violations.md")));
 
 /// The kind with this name.
 pub fn of(kind: &str) -> Option<&'static Kind> {

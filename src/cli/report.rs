@@ -1,12 +1,10 @@
 //! `harness report RESULT`: prints the results of a finished run in other formats, and makes the page of any history.
 
-use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use serde_json::Value as Json;
 
 use super::check::input::{Input, history_file};
 use super::check::{self, FileResults, MAX_ERROR};
@@ -19,6 +17,7 @@ use crate::report::page::{self, Imported, RunFiles};
 use crate::report::results::{ReadError, Results, Versions};
 use crate::report::style::{Style, clean, one_line};
 use crate::report::{junit, markdown, table};
+use crate::run::folder::{self, HISTORY, RESULTS};
 
 /// Show a finished run as tables, Markdown, JUnit XML, an HTML page or pictures, or any history as a page
 #[derive(Args, Clone, Debug)]
@@ -121,11 +120,11 @@ fn report(args: &ReportArgs) -> Result<(), Refusal> {
 fn stored(path: &Path) -> Result<Option<LoadedRun>, String> {
     let has_ending = |ending: &str| path.extension().is_some_and(|found| found == ending);
     let file = match path.is_dir() {
-        true if path.join("results.json").is_file() => path.join("results.json"),
-        true => match history_file(path).map(|history| history.with_file_name("results.json")) {
+        true if path.join(RESULTS).is_file() => path.join(RESULTS),
+        true => match history_file(path).map(|history| history.with_file_name(RESULTS)) {
             Ok(beside) if beside.is_file() => beside,
             Ok(_) => return Ok(None),
-            Err(_) => path.join("results.json"),
+            Err(_) => path.join(RESULTS),
         },
         false if !path.is_file() || has_ending("jsonl") => return Ok(None),
         false if has_ending("toml") => {
@@ -140,7 +139,7 @@ fn stored(path: &Path) -> Result<Option<LoadedRun>, String> {
     let folder = file.parent().map(Path::to_owned).unwrap_or_default();
     match Results::read(&file) {
         Ok(results) => Ok(Some(LoadedRun { results, folder, record: None })),
-        Err(ReadError::Io { .. } | ReadError::Content { .. }) if !file.ends_with("results.json") => Ok(None),
+        Err(ReadError::Io { .. } | ReadError::Content { .. }) if !file.ends_with(RESULTS) => Ok(None),
         Err(error) => Err(error.to_string()),
     }
 }
@@ -156,7 +155,7 @@ fn show_run(args: &ReportArgs, LoadedRun { results, folder, mut record }: Loaded
     }
     if record.is_none() {
         // Without the history, a page only lacks its timeline.
-        match RunRecord::read(&folder.join("history.jsonl")) {
+        match RunRecord::read(&folder.join(HISTORY)) {
             Ok(read) => record = Some(read),
             Err(error) if args.messages => return Err(error.to_string().into()),
             Err(error) => eprintln!("warning: no timeline: {error}"),
@@ -194,13 +193,11 @@ fn show_history(
 /// Adds what the history of a run tells besides its checks, for runs that were killed and have no results.json.
 fn completed(mut results: Results, record: &RunRecord, input: &Input) -> Results {
     let name = input.name().display().to_string();
-    let mut line = String::new();
     // It has been read before. If that fails now, only the name and the seed are missing.
-    let _ = input.read().map(|text| BufReader::new(text).read_line(&mut line));
-    let first: Json = serde_json::from_str(&line).unwrap_or_default();
+    let (workload, seed) = input.read().map(folder::named).unwrap_or_default();
     let ends_ns = record.history.ops.iter().map(|op| op.returned_ns.unwrap_or(op.invoked_ns));
-    results.workload = first["value"]["workload"].as_str().unwrap_or(&name).to_owned();
-    results.seed = first["value"]["seed"].as_u64().unwrap_or(0);
+    results.workload = workload.unwrap_or_else(|| name.clone());
+    results.seed = seed.unwrap_or(0);
     results.duration_ms = ends_ns.max().unwrap_or(0) / 1_000_000;
     results.rerun = format!("harness check {}", shell_words::quote(&name));
     let missing = if results.failures.is_empty() { "and failures of the harness are" } else { "is" };

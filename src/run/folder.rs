@@ -1,7 +1,7 @@
 //! The run's folder: `results/<name>/<time>-seed<seed>/`, and `latest` beside it.
 
 use std::fs;
-use std::io;
+use std::io::{self, BufRead as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -123,6 +123,13 @@ pub fn began(folder: &Path) -> Option<SystemTime> {
     let (stamp, _) = folder.file_name()?.to_str()?.split_once("-seed")?;
     let (day, time) = stamp.split_once('T')?;
     humantime::parse_rfc3339(&format!("{day}T{}", time.replace('-', ":"))).ok()
+}
+
+/// The workload's name and the seed, as far as the first event of a history has them.
+pub fn named(history: impl io::Read) -> (Option<String>, Option<u64>) {
+    let line = io::BufReader::new(history).lines().next().and_then(Result::ok);
+    let event: serde_json::Value = line.and_then(|line| serde_json::from_str(&line).ok()).unwrap_or_default();
+    (event["value"]["workload"].as_str().map(str::to_owned), event["value"]["seed"].as_u64())
 }
 
 /// `-W2-R3`, without characters that are unusual in file names; `results.json` has the full values.

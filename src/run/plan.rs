@@ -156,13 +156,9 @@ impl ClusterPlan {
             probe: workload.client.probe,
             elect_within: cluster.elect_within,
             longer_ready_within: cluster.longer_ready_within(),
-            loses_power: plans(workload, Harm::LosesUnsynced),
+            loses_power: workload.does(Harm::LosesUnsynced),
         })
     }
-}
-
-fn plans(workload: &Workload, harm: Harm) -> bool {
-    workload.faults.iter().any(|fault| Harm::of(fault.f) == Some(harm))
 }
 
 /// The own directory of each node.
@@ -231,7 +227,7 @@ fn node(
         ports: all_ports(workload, facts.port),
         links,
         traced: Some(workload.traced).filter(|traced| *traced != Traced::default()),
-        may_be_wiped: plans(workload, Harm::LosesFiles),
+        may_be_wiped: workload.does(Harm::LosesFiles),
         has_disk: cluster.durability == Durability::Disk,
         forbid_in_log: cluster.forbid_in_log.clone(),
     })

@@ -80,7 +80,9 @@ pub(super) fn prepare(
 ) -> Result<Nodes, SetupError> {
     let (plan, mut hosts, mut specs) = (around.plan, Hosts::default(), Vec::new());
     for (place, node) in plan.nodes.iter().enumerate() {
-        wipe::refuse_if_unsafe(node).map_err(SetupError::harness)?;
+        if node.may_be_wiped {
+            wipe::refuse_if_unsafe(&node.process).map_err(SetupError::harness)?;
+        }
         fill_directory(node, around.options)?;
         let spec = around.confine(&node.process, &mut hosts).map_err(SetupError::Folder)?;
         specs.push(NodeSpec {

@@ -10,18 +10,16 @@ use std::path::{Path, PathBuf};
 
 use super::folder::Folder;
 use super::jail;
-use super::plan::{NodePlan, ProcessPlan};
+use super::plan::ProcessPlan;
 
 /// Must be called before the node's directory is filled.
 ///
 /// # Errors
 /// A wipe could delete what the run has not made for that node.
-pub(super) fn refuse_if_unsafe(node: &NodePlan) -> Result<(), String> {
-    let ProcessPlan { dir, confinement, .. } = &node.process;
+pub(super) fn refuse_if_unsafe(ProcessPlan { dir, confinement, .. }: &ProcessPlan) -> Result<(), String> {
     let common = confinement.shared.iter().chain(&confinement.common_cwd);
     let mut common = common.filter_map(|path| path.canonicalize().ok());
     let problem = match fs::read_dir(dir).map(|mut entries| entries.next().is_some()) {
-        _ if !node.may_be_wiped => return Ok(()),
         Err(error) => format!("cannot be read ({error})"),
         Ok(true) => "has files that this run did not make".to_owned(),
         Ok(false) if dir.canonicalize().is_ok_and(|dir| common.any(|path| path.starts_with(&dir))) => {

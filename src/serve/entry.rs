@@ -1,12 +1,11 @@
 //! A row of the index: what a run, a hunt or a grading has found.
 
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use serde::Deserialize;
-use serde_json::Value as Json;
 
 use super::head::Head;
 use super::layout::{Kind, has, has_file};
@@ -142,12 +141,11 @@ impl Entry {
     /// The first event of a history names the workload and the seed.
     fn read_first_event(&mut self, root: &Root) {
         let Ok(history) = self.open(root, HISTORY) else { return };
-        let line = BufReader::new(history.take(MOST_LINE_BYTES)).lines().next().and_then(Result::ok);
-        let event: Json = line.and_then(|line| serde_json::from_str(&line).ok()).unwrap_or_default();
-        if let Some(workload) = event["value"]["workload"].as_str() {
-            workload.clone_into(&mut self.name);
+        let (workload, seed) = folder::named(history.take(MOST_LINE_BYTES));
+        if let Some(workload) = workload {
+            self.name = workload;
         }
-        self.facts.extend(event["value"]["seed"].as_u64().map(|seed| format!("seed {seed}")));
+        self.facts.extend(seed.map(|seed| format!("seed {seed}")));
     }
 
     fn read_hunt(&mut self, root: &Root) -> Result<(), String> {

@@ -365,7 +365,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         warnings,
         resolved: String::new(),
     };
-    if workload.faults.iter().any(|fault| Harm::of(fault.f) == Some(Harm::LosesUnsynced)) {
+    if workload.does(Harm::LosesUnsynced) {
         workload.imply_recovery(CheckMode::Required);
     }
     workload.imply_checks_of_processes();

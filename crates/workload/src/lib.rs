@@ -20,7 +20,7 @@ use cluster::sandbox::Limits;
 use config::Problems;
 use config::units::show_duration;
 use histories::history::routed::Goals;
-use histories::history::{Durability, Tie};
+use histories::history::{Durability, Harm, Tie};
 use network::router::{Latency, Moment};
 
 mod bounded;
@@ -77,6 +77,11 @@ pub struct Axis {
 }
 
 impl Workload {
+    /// Whether one of its faults does this to a machine.
+    pub fn does(&self, harm: Harm) -> bool {
+        self.faults.iter().any(|fault| Harm::of(fault.f) == Some(harm))
+    }
+
     /// Every combination of the values of `[matrix]`, as pairs of variable and value. The last variable changes fastest.
     /// Without a matrix there is one empty combination.
     pub fn cells(&self) -> Vec<Vec<(String, String)>> {

@@ -83,10 +83,9 @@ pub fn render_node(
 
 /// Whether `cluster.copy` will put a file at `path` in the node's directory `dir`, which is still empty.
 fn is_copied(cluster: &ClusterSpec, dir: &Path, path: &Path) -> bool {
-    let dir = dir.canonicalize().ok();
-    let top = path.ancestors().find(|above| dir.is_some() && above.canonicalize().ok() == dir);
-    let inner = top.and_then(|top| path.strip_prefix(top).ok());
-    cluster.copy.as_ref().zip(inner).is_some_and(|(copy, inner)| copy.join(inner).exists())
+    let (Some(copy), Ok(dir)) = (&cluster.copy, dir.canonicalize()) else { return false };
+    let top = path.ancestors().find(|above| above.canonicalize().is_ok_and(|above| above == dir));
+    top.and_then(|top| path.strip_prefix(top).ok()).is_some_and(|inner| copy.join(inner).exists())
 }
 
 /// Whether a node's working directory will have a file of that name: copied, or created from a template.

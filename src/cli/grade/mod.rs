@@ -358,7 +358,7 @@ fn written(out: &Path, style: &Style) -> String {
     let [feedback, ..] = outputs::names::files_of("NAME");
     let files = [
         ("The points are in", Path::new("grades.csv")),
-        ("The page of the class is", Path::new("index.html")),
+        ("The page of the class is", Path::new(outputs::names::PAGE)),
         ("Each student's feedback is in", feedback.as_path()),
     ];
     files.map(|(what, file)| style.text(&format!("{what} {}\n", out.join(file).display()))).concat()

@@ -297,10 +297,11 @@ fn reads_that_never_find_anything_are_not_called_early() {
     let told = |build: Build| cause(&build, "read-your-writes", "read-your-writes");
     let late = build(false).read(0, "A", ("k0", None), "", [1200, 1210]);
     assert_eq!(told(late), "A answered each of its 7 reads as if there were no such key.");
-    let early = " 10 ms after A had acknowledged it, and showed it the next time that it was asked, at ";
+    let early = r"^A answered without k\d=\d 10 ms after A had acknowledged it, and showed it the next time that it was asked, at ";
+    let early = regex::Regex::new(early).unwrap();
     for build in [build(false), build(true)] {
         let told = told(build);
-        assert!(told.starts_with("A answered without k") && told.contains(early), "{told}");
+        assert!(early.is_match(&told), "{told}");
     }
 }
 

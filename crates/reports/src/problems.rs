@@ -282,6 +282,7 @@ mod tests {
             node: Some("A".to_owned()),
             f: "add".to_owned(),
             key: None,
+            sent_as: None,
             value: 1.into(),
             version: None,
             outcome: "ok".to_owned(),

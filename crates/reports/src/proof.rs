@@ -24,6 +24,7 @@ pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
         node: op.node.as_deref().map(str::to_owned),
         f: op.f.to_string(),
         key: op.key.as_deref().or(key.filter(|_| op.snapshot.is_some())).map(str::to_owned),
+        sent_as: None,
         value: shorten::value(value),
         version: version.map(histories::history::Version::to_json),
         outcome: outcome.to_owned(),
@@ -34,6 +35,16 @@ pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
 }
 
 impl ProofRow {
+    /// Its name as the node knows it.
+    pub(crate) fn name(&self) -> &str {
+        self.sent_as.as_deref().unwrap_or(&self.f)
+    }
+
+    /// Its key, if the node was told one.
+    pub(crate) fn known_key(&self) -> Option<&str> {
+        self.key.as_deref().filter(|_| self.sent_as.is_none())
+    }
+
     pub(crate) fn is_transaction(&self) -> bool {
         self.key.is_none() && loads::spec(&self.f).input == loads::Shape::Steps
     }
@@ -63,6 +74,7 @@ pub(crate) fn delivered_row(delivery: &Delivery) -> ProofRow {
         node: Some(delivery.node.to_string()),
         f: "deliver".to_owned(),
         key: delivery.key.as_deref().map(str::to_owned),
+        sent_as: None,
         value: shorten::value(delivery.entry.value.to_json()),
         version: None,
         outcome: "ok".to_owned(),

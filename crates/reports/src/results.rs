@@ -271,6 +271,9 @@ pub struct ProofRow {
     pub node: Option<String>,
     pub f: String,
     pub key: Option<String>,
+    /// The name under which the node was asked, if its protocol has other words than the history, and no keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sent_as: Option<String>,
     /// The value written or read; `null`: no such key. For a snapshot, the value of the violation's key.
     pub value: Json,
     /// `{"ts":9,"origin":"B"}`, if the answer contained a version.

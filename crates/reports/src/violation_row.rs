@@ -44,10 +44,7 @@ pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
 /// The history has a broadcast as an addition to a set with a key, but the nodes were asked to `broadcast` and `read` messages.
 fn in_words_of_broadcasts(row: &mut ViolationRow) {
     for op in &mut row.proof {
-        op.key = None;
-        if loads::spec(&op.f).mutates() {
-            checks::BROADCAST.clone_into(&mut op.f);
-        }
+        op.sent_as = Some(if loads::spec(&op.f).mutates() { checks::BROADCAST } else { &op.f }.to_owned());
     }
     let values = row.proof.iter_mut().map(|op| &mut op.value);
     for value in values.chain(row.now.iter_mut().map(|held| &mut held.value)) {

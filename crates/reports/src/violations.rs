@@ -54,7 +54,7 @@ pub(super) fn headline(violation: &ViolationRow) -> Option<String> {
 
 /// Its key, unless the proof has none: the history files broadcasts under a key of which the nodes know nothing.
 pub(super) fn known_key(violation: &ViolationRow) -> Option<&str> {
-    let is_keyless = |op: &ProofRow| op.key.is_none() && !op.is_transaction();
+    let is_keyless = |op: &ProofRow| op.known_key().is_none() && !op.is_transaction();
     let is_hidden = !violation.proof.is_empty() && violation.proof.iter().all(is_keyless);
     violation.key.as_deref().filter(|_| !is_hidden)
 }
@@ -106,12 +106,13 @@ pub fn proof(violation: &ViolationRow) -> String {
 fn parts(op: &ProofRow) -> [String; 5] {
     let node = op.node.as_deref().unwrap_or("?");
     let who = op.process.map_or_else(|| node.to_owned(), |process| format!("p{process} {node}"));
-    let key = op.key.as_deref().map(|key| one_line(key, KEY_WIDTH)).unwrap_or_default();
+    let key = op.known_key().map(|key| one_line(key, KEY_WIDTH)).unwrap_or_default();
     // An unanswered read has no value; `= nothing` would be wrong.
     let saw = loads::spec(&op.f).has_input() || op.outcome == "ok";
-    let sign = if op.key.is_some() { "=" } else { "" };
+    let sign = if op.known_key().is_some() { "=" } else { "" };
     let value = if saw { format!("{sign}{}", value(&op.value)) } else { String::new() };
-    let what = if op.is_transaction() { format!("T{}", op.op) } else { format!("{} {key}{value}", op.f) };
+    let what =
+        if op.is_transaction() { format!("T{}", op.op) } else { format!("{} {key}{value}", op.name()) };
     let tail = match (&op.version, &op.error) {
         (Some(json), _) => version(json),
         (None, Some(error)) => one_line(error, VALUE_WIDTH),

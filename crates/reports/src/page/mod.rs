@@ -340,10 +340,11 @@ fn about(results: &Results, files: &RunFiles<'_>) -> String {
     let isolation = results.isolation.as_ref().map(isolation::line);
     let isolation =
         isolation.map(|line| format!("<p class=\"faint\">{}</p>\n", shown(&line))).unwrap_or_default();
+    let purpose = format!("{}:", shrunk::purpose(results));
     let commands = [
         ("The command:", results.command.clone()),
         ("The same operations and faults:", Some(results.rerun.clone()).filter(|rerun| !rerun.is_empty())),
-        ("Find out what the violation needs:", shrunk::command(results).filter(|_| files.shrunk.is_none())),
+        (&purpose, shrunk::command(results).filter(|_| files.shrunk.is_none())),
     ];
     let command = |(what, command): (&str, Option<String>)| {
         Some(format!("<p>{what}</p>\n<pre tabindex=\"0\">{}</pre>\n", shown(&command?)))

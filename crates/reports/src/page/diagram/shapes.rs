@@ -126,6 +126,6 @@ pub(super) fn op_label(op: &ProofRow, story: &Story) -> String {
     };
     let stamp = op.version.as_ref().map(|found| format!(" · {}", version(found))).unwrap_or_default();
     let key =
-        op.key.as_ref().filter(|_| op.key != story.key).map(|key| format!(" {}:", one_line(key, LONGEST)));
-    format!("{}{}{shown}{stamp}", op.f, key.unwrap_or_default())
+        op.known_key().filter(|_| op.key != story.key).map(|key| format!(" {}:", one_line(key, LONGEST)));
+    format!("{}{}{shown}{stamp}", op.name(), key.unwrap_or_default())
 }

@@ -95,7 +95,8 @@ fn is_publication(op: &ProofRow) -> bool {
 fn of_operation(run: &Run, op: &ProofRow, has_values: bool) -> Option<Event> {
     let kind = spec(&op.f);
     let (what, at_ms) = match kind.mutates() {
-        true if kind.is_answered || run.is_of_broadcasts() => (kind.name, op.invoked_ms),
+        true if run.is_of_broadcasts() => (checks::BROADCAST, op.invoked_ms),
+        true if kind.is_answered => (kind.name, op.invoked_ms),
         // Reads at all levels have one short name.
         false if kind.output == Shape::Value && op.outcome == "ok" && has_values => {
             (Level::Plain.name(), op.returned_ms?)

@@ -286,8 +286,14 @@ fn a_suspension_excuses_what_depends_on_time_and_nothing_else() {
 impl Build {
     /// `node` is wiped for 100 ms from `at`.
     fn wipe(self, node: &str, at: u64) -> Self {
+        self.wipe_with(node, at, "{}")
+    }
+
+    fn wipe_with(self, node: &str, at: u64, evidence: &str) -> Self {
         let line = |edge: &str| {
-            format!(r#"{{"fault":{at},"edge":"{edge}","target":["{node}"],"took_effect":true}}"#)
+            format!(
+                r#"{{"fault":{at},"edge":"{edge}","target":["{node}"],"took_effect":true,"evidence":{evidence}}}"#
+            )
         };
         let down = self.event(at, "wipe", None, &line("begin")).exit(node, at + 1, true);
         down.event(at + 99, "wipe", None, &line("end")).start(node, at + 100).ready(node, at + 110)
@@ -319,6 +325,8 @@ fn only_a_wiped_node_may_refuse_to_run() {
         Verdict::Valid,
         "it had not refused"
     );
+    let without_files = written().wipe_with("A", 500, r#"{"idle":true}"#).exit("A", 5_000, false);
+    assert_ne!(without_files.judged("crashes").verdict, Verdict::Valid, "it has lost nothing");
 }
 
 #[test]

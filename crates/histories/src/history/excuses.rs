@@ -63,9 +63,10 @@ impl History {
     }
 
     /// Whether `node` was wiped before `at_ns`, and had served no client since. A member that has lost its promises is right to
-    /// wait for an operator.
+    /// wait for an operator. One that had no files cannot tell a wipe from a restart, and has no such right.
     pub fn refuses_after_wipe(&self, node: &str, at_ns: u64) -> bool {
-        self.wipes(node).filter(|wipe| wipe.began_ns < at_ns).last().is_some_and(|wipe| {
+        let was_felt = |wipe: &&Fault| wipe.began_ns < at_ns && wipe.evidence.idle != Some(true);
+        self.wipes(node).filter(was_felt).last().is_some_and(|wipe| {
             let since_ns = wipe.ended_ns.unwrap_or(u64::MAX);
             let since = &self.ops[self.ops.partition_point(|op| op.invoked_ns < since_ns)..];
             let mut meanwhile = since.iter().take_while(|op| op.invoked_ns < at_ns);

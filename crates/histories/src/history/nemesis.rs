@@ -193,6 +193,7 @@ pub struct Evidence {
     #[serde(skip_serializing_if = "Links::is_empty")]
     pub links: Links,
     /// Whether no data met a fault on links. Of a power loss: whether none of its nodes had written or synced under the load.
+    /// Of a wipe: whether none of them had a file to lose.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle: Option<bool>,
     /// Whether it found no target or write in time.

@@ -169,6 +169,9 @@ impl<W: World> Nemesis<W> {
                         *at_sync =
                             state.reached.clone().filter(|(first, _)| first == node).map(|(_, path)| path);
                     }
+                    if let Seen::Wipe { files, .. } = seen {
+                        *state.wiped.get_or_insert(0) += files;
+                    }
                     machines.record(&MachineEvidence { of_fault: scheduled.id, node: node.clone(), seen });
                 });
                 state.done.insert(node.clone(), recorded);
@@ -185,6 +188,9 @@ impl<W: World> Nemesis<W> {
         evidence: &mut Evidence,
         now: Duration,
     ) -> Option<String> {
+        if state.wiped == Some(0) {
+            evidence.idle = Some(true);
+        }
         let mut results = Vec::new();
         for demand in self.schedule[fault].demands.clone() {
             let unreached =

@@ -387,7 +387,8 @@ fn a_replica_that_answered_late_at_the_end_is_not_compared() {
 /// The protocol file has the wrong place for `value`.
 /// The result of one check on what could be decoded.
 fn as_decoded(history: &History, name: &str) -> CheckResult {
-    DecodedHistory::new(history).of(&Run::new(history)).judge(find(name).unwrap())
+    let run = Run::new(history);
+    DecodedHistory::new(&run).of(&run).judge(find(name).unwrap())
 }
 
 #[test]

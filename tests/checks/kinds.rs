@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use harness::check::kinds::{self, KINDS};
-use harness::check::{CheckMode, MAX_VIOLATIONS, Run, judge, names};
+use harness::check::{CheckMode, MAX_VIOLATIONS, Run, Verdict, judge, names};
 use harness::loads::RunRecord;
 use harness::report::build::RunFacts;
 use harness::report::results::{CheckRow, Results};
@@ -60,8 +60,11 @@ fn a_lost_broadcast_is_a_message_and_no_element_of_a_key() {
         lost.story,
         "A acknowledged the broadcast of message 8, yet B does not have it in its final read"
     );
-    let proof: Vec<_> = lost.proof.iter().map(|op| (op.f.as_str(), op.key.as_deref())).collect();
-    assert_eq!(proof, [("broadcast", None), ("read", None)]);
+    // Scripts read `f` and `key`, which are those of the history.
+    let proof: Vec<_> = lost.proof.iter().map(|op| (op.f.as_str(), op.key.is_some())).collect();
+    assert_eq!(proof, [("add", true), ("read", true)]);
+    let shown = harness::report::violations::proof(&lost);
+    assert!(shown.contains("broadcast 8 ") && !shown.contains("add") && !shown.contains('='), "{shown}");
     assert_eq!(lost.proof[1].value, "1 message: 7");
 }
 
@@ -83,6 +86,17 @@ fn advice_names_only_what_the_user_has() {
         let program = reason(r#""client_program":true,"#, check);
         assert!(program.contains("client program") && !program.contains("protocol file"), "{program}");
     }
+}
+
+#[test]
+fn values_that_nobody_wrote_are_laid_to_the_users_decoding_only_where_there_is_one() {
+    let written = history("memory").write(0, "A", ("k", 100_001), "", [10, 20]);
+    let read = |build: Build, at: u64| build.read(1, "A", ("k", Some(777)), "", [at * 30, at * 30 + 10]);
+    let build = (1..=12).fold(written, read);
+    let judged = |declared: &str| row(&build, declared, "linearizability");
+    assert!(judged("").reason.unwrap().contains("protocol file"));
+    assert!(judged(r#""client_program":true,"#).reason.unwrap().contains("does the client program answer"));
+    assert_eq!(judged(r#""maelstrom":"lin-kv","#).verdict, Verdict::Invalid);
 }
 
 #[test]

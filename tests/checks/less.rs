@@ -146,7 +146,8 @@ fn parse(text: &str) -> History {
 }
 
 fn verdicts(history: &History) -> BTreeMap<&'static str, (Verdict, String)> {
-    let (decoded, run) = (DecodedHistory::new(history), Run::new(history));
+    let run = Run::new(history);
+    let decoded = DecodedHistory::new(&run);
     let understood = decoded.of(&run);
     let judge = |check: &'static Check| {
         let result = understood.judge(check);

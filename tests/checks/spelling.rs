@@ -119,7 +119,8 @@ fn parse(text: &str) -> History {
 type Verdicts = BTreeMap<&'static str, (Verdict, BTreeSet<&'static str>)>;
 
 fn verdicts(history: &History) -> Verdicts {
-    let (decoded, run) = (DecodedHistory::new(history), Run::new(history));
+    let run = Run::new(history);
+    let decoded = DecodedHistory::new(&run);
     let understood = decoded.of(&run);
     let judged = of_stores().map(|check| {
         let result = understood.judge(check);

@@ -15,8 +15,8 @@ pub struct DecodedHistory {
 
 impl DecodedHistory {
     /// Linear.
-    pub fn new(history: &History) -> Self {
-        let rest = without_misread_values(history);
+    pub fn new(&Run { history, setup, .. }: &Run) -> Self {
+        let rest = without_misread_values(history, setup);
         let unversioned = rest.as_ref().map_or(history, |(_, rest)| rest).without_guesses();
         Self { rest, unversioned }
     }

@@ -69,7 +69,8 @@ fn after_damage(run: &Run, check: &Check, mut result: CheckResult) -> CheckResul
             break;
         }
         judged += count;
-        result = DecodedHistory::new(rest).of(&run.part(rest)).judge(check);
+        let part = run.part(rest);
+        result = DecodedHistory::new(&part).of(&part).judge(check);
     }
     first
 }

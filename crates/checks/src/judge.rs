@@ -25,7 +25,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
     let asked: Vec<(&str, CheckMode)> = asked.into_iter().collect();
     // This comes first, so that its tables are freed before the checks build theirs.
     let session_view = SessionView::new(history, asked.iter().filter_map(|(name, _)| crate::find(name)));
-    let decoded = DecodedHistory::new(history);
+    let decoded = DecodedHistory::new(run);
     let understood = decoded.of(run);
     let hides_nodes = failover::hides_nodes(history);
     let made = |(name, mode): (&str, CheckMode)| {

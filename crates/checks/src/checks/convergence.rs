@@ -138,11 +138,13 @@ pub static CONVERGENCE: Check = Check {
                 facts.node_name(first)
             ))
         } else if history.settled.is_some_and(|settled| settled.asks_others) {
-            Some(
-                "the nodes ask each other when they are read, so it was not seen what each of them holds; that needs \
-                 `[eventual-read]` or `[snapshot]` in the protocol file, which a node answers by itself"
-                    .into(),
-            )
+            Some(format!(
+                "the nodes ask each other when they are read, so it was not seen what each of them holds; {}",
+                facts.setup.file_or_program(
+                    "that needs `[eventual-read]` or `[snapshot]` in the protocol file, which a node answers by itself",
+                    "the client program has to ask for the node's own copy"
+                )
+            ))
         } else if replicas < 2 {
             Some(format!(
                 "{replicas} replicas showed their final state, and it takes two to differ: `nodes` in `[cluster]` has to name at least two"

@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::Setup;
 use crate::facts::phantom;
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::sent::{word_of, words};
@@ -145,9 +146,9 @@ pub fn logs(history: &History) -> Logs {
 /// Removes the kinds of reads and snapshots that could not be decoded, and tells why; `None` if all were. Defaults
 /// (`0`, `""`) are valid answers for a missing key, unless every read at every node says that the key is missing while
 /// snapshots show it.
-pub fn without_misread_values(history: &History) -> Option<(String, History)> {
-    if history.contract.nodes.is_empty() {
-        // Recorded by another tool, without a protocol file.
+pub fn without_misread_values(history: &History, setup: Setup) -> Option<(String, History)> {
+    if history.contract.nodes.is_empty() || matches!(setup, Setup::MaelstromFile | Setup::MaelstromFlags) {
+        // It was recorded by another tool, or in a fixed protocol, so nothing that the user wrote has decoded it.
         return None;
     }
     let swapped = history.ops.iter().filter(|op| *op.f == *CAS.name).filter_map(|op| CAS.written(&op.value));
@@ -187,18 +188,21 @@ pub fn without_misread_values(history: &History) -> Option<(String, History)> {
     };
     let Some((kind, values)) = strange.first_key_value() else {
         let kind = understood.contains("snapshot").then(|| never_there(history, &understood)).flatten()?;
+        let of_file = format!("do the nodes serve the path of `[{kind}]` in the protocol file?");
         let why = format!(
             "every `{kind}` was answered as if there were no such key, even at nodes that had acknowledged a write of it and show \
-             it in `snapshot`: do the nodes serve the path of `[{kind}]` in the protocol file?"
+             it in `snapshot`: {}",
+            setup.file_or_program(&of_file, "does the client program ask for the right key?")
         );
         return Some((with_advice(why), without(&|f| f == kind)));
     };
+    let of_file = format!("does `value` of `[{kind}]` in the protocol file say where the value is?");
     let why = format!(
-        "none of the {} values that `{kind}` showed had been written: one is `{}`, where `{}` had been written; does `value` of \
-         `[{kind}]` in the protocol file say where the value is?",
+        "none of the {} values that `{kind}` showed had been written: one is `{}`, where `{}` had been written; {}",
         values.len(),
         quoted(&values[0].plain()),
         quoted(&asked.plain()),
+        setup.file_or_program(&of_file, "does the client program answer with the value as it was written?"),
     );
     Some((with_advice(why), without(&|f| strange.contains_key(f))))
 }

@@ -5,16 +5,17 @@
 //! if the log stopped growing: then subscribers received nothing either.
 
 use super::facts::{Logs, Message, Topic};
+use crate::Setup;
 use histories::history::hash::FastSet;
 use histories::history::{Op, Value};
 
 /// Why `unseen` acknowledged messages could not be judged.
-pub fn reason(facts: &Logs, unseen: u64) -> Option<String> {
+pub fn reason(facts: &Logs, unseen: u64, setup: Setup) -> Option<String> {
     let most = facts.limit.filter(|_| unseen > 0)?;
     Some(format!(
         "the answers seem to be limited to {most} entries: no node showed more of a log, and {unseen} acknowledged messages are \
-         not in every node's last answer; have `[history]` in the protocol file ask for the whole log (if there is no such limit, these \
-         messages are lost)"
+         not in every node's last answer; have {} ask for the whole log (if there is no such limit, these messages are lost)",
+        setup.file_or_program("`[history]` in the protocol file", "the client program")
     ))
 }
 

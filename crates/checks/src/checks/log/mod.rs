@@ -89,7 +89,7 @@ pub static LOG: Check = Check {
             ("answers", facts.topics.iter().map(|topic| topic.answers.len() as u64).sum()),
             ("deliveries", deliveries as u64),
         ]);
-        let unfinished = history.unfinished().or_else(|| limit::reason(&facts, unseen));
+        let unfinished = history.unfinished().or_else(|| limit::reason(&facts, unseen, run.setup));
         // Losses show only in the final logs.
         let is_unseen = |topic: &Topic| {
             topic.finals.is_empty() && topic.messages.values().any(|message| message.acked().is_some())
@@ -99,10 +99,12 @@ pub static LOG: Check = Check {
             _ if facts.misread.is_some() => facts.misread.as_deref(),
             _ if facts.shared_offsets.is_some() => facts.shared_offsets.as_deref(),
             _ if unfinished.is_some() => unfinished.as_deref(),
-            _ => facts.topics.iter().any(is_unseen).then_some(
+            _ => facts.topics.iter().any(is_unseen).then_some(run.setup.file_or_program(
                 "no node told its log after the heal; that needs `[history]` in the protocol file, and a run that goes on until it ends by \
                  itself",
-            ),
+                "no node told its log after the heal; that needs a client program that answers `history`, and a run that goes on until it \
+                 ends by itself",
+            )),
         };
         let mut result = conclude(&facts, found, evidence, unknown);
         result.excused = excused;

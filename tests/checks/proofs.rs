@@ -285,11 +285,11 @@ fn the_lost_writes_of_a_register_are_counted() {
         proof("linearizability", &[&["0 write 1", "0 write 2", "0 cas [2 3]", "0 write 4"], end].concat())
             .story
     };
-    assert!(story(&["1 read 1"]).contains("3 acknowledged writes are lost"));
-    assert!(story(&["1 read nil"]).contains("4 acknowledged writes are lost"));
+    assert!(story(&["1 read 1"]).contains("3 acknowledged writes are missing"));
+    assert!(story(&["1 read nil"]).contains("4 acknowledged writes are missing"));
     for end in
         [&["1 read 1", "1 read 4"][..], &["<2 read 4", "1 read 1", ">2 read 4"], &["1 read 9"], &["1 read 3"]]
     {
-        assert!(!story(end).contains("lost"), "{end:?}");
+        assert!(!story(end).contains("are missing"), "{end:?}");
     }
 }

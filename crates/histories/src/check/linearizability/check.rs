@@ -30,7 +30,7 @@ pub static LINEARIZABILITY: PlainCheck = PlainCheck {
             && let lost @ 2.. = lost_writes(calls, model, &question.initial)
         {
             proof.story += &format!(
-                ". In all, {lost} acknowledged writes are lost: the last reads of their keys found older values"
+                ". In all, {lost} acknowledged writes are missing from the last reads of their keys, which found older values"
             );
         }
         Ok(result)

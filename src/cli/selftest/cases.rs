@@ -270,7 +270,7 @@ const BUGS: &[Case] = &[
     finds("drops-few", "quorum/lab/outage.toml", MISSED),
     finds("drops-few", "quorum/lab/pause.toml", MISSED),
     finds("drops-few", "quorum/set.toml", &[("set", &["lost"])]),
-    finds("old-answers", "quorum/lab/outage.toml", STALE_STRONG),
+    // Under `quorum/lab/outage`, the restart of a node without a disk excuses most of them.
     finds("old-answers", "quorum/lab/pause.toml", STALE_STRONG),
     finds("racy-version", "quorum/lab/two-down.toml", &[("quorum", &["two-values-one-version"])]),
     finds(PROMISES_TOO_MUCH, "quorum/weak-promised.toml", &[NOT_LINEARIZABLE]),

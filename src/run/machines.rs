@@ -138,7 +138,7 @@ impl NodeMachines {
             .restore()
             .map_err(|error| format!("the files of {node} could not be set back: {error}"))?;
         let mut damaged = self.damaged.lock().unwrap_or_else(PoisonError::into_inner);
-        if files == 0 && machine.has_disk && !damaged.contains(node) {
+        if bytes == 0 && machine.has_disk && !damaged.contains(node) {
             return Ok(None);
         }
         damaged.insert(node.to_owned());

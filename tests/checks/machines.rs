@@ -330,6 +330,16 @@ fn only_a_wiped_node_may_refuse_to_run() {
 }
 
 #[test]
+fn a_wiped_node_that_refuses_all_clients_is_no_replica() {
+    let held = [("k7", 412, "1A")];
+    let empty_at_b = |build: Build| build.ends(&held, &[], &held).judged("convergence").verdict;
+    let asked = |answer| written().wipe("B", 500).write_as(answer, 2, "B", ("k7", 412), "1A", [700, 710]);
+    assert_eq!(empty_at_b(asked("fail")), Verdict::Valid);
+    assert_eq!(empty_at_b(asked("ok")), Verdict::Invalid, "it serves clients");
+    assert_eq!(empty_at_b(written().wipe("B", 500)), Verdict::Invalid, "no client has asked it");
+}
+
+#[test]
 fn a_stale_read_after_a_wipe_is_excused_only_if_no_copy_need_be_left() {
     let stale = |copies: u64, wiped: &[(&str, u64)]| {
         let written =

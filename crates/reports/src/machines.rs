@@ -46,7 +46,11 @@ pub fn notes(history: &History) -> Vec<String> {
         );
     }
     if was_harmed(history, Harm::LosesFiles) {
-        notes.push("a wiped node may refuse to serve, and what only wiped nodes held may be lost");
+        let mut wipes = history.lives.keys().flat_map(|node| history.wipes(node));
+        notes.push(match wipes.all(|wipe| wipe.evidence.idle == Some(true)) {
+            true => "the wiped nodes had no files of their own, so a wipe was only a restart; data outside a node's directory may have stayed",
+            false => "a wiped node may refuse to serve, and what only wiped nodes held may be lost",
+        });
     }
     notes.into_iter().map(str::to_owned).collect()
 }

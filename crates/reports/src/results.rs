@@ -380,7 +380,7 @@ pub struct ExitRow {
     pub pid: u64,
     /// Whether the harness ended it.
     pub expected: bool,
-    /// Whether it ended by itself and was right to: its disk had failed, or one of its files was damaged.
+    /// Whether it ended by itself and was right to: its disk had failed, or its files were damaged or wiped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub excused: bool,
     /// The signal that killed it.

@@ -145,6 +145,8 @@ pub static CONVERGENCE: Check = Check {
                     "the client program has to ask for the node's own copy"
                 )
             ))
+        } else if replicas < 2 && history.contract.nodes.len() > 1 {
+            Some("fewer than two replicas could be read in the end, so there was nothing to compare; a fault has to leave two nodes their files".into())
         } else if replicas < 2 {
             Some(format!(
                 "{replicas} replicas showed their final state, and it takes two to differ: `nodes` in `[cluster]` has to name at least two"

@@ -51,11 +51,14 @@ impl End {
     }
 }
 
-/// Whether a process that ended by itself had met a failing disk or a damaged file.
+/// Whether a process that ended by itself had met a failing disk or a damaged file, or had lost all its files.
 pub fn excuses_end(run: &Run, node: &str, life: &Life) -> bool {
     let Some(ended_ns) = life.ended_ns.filter(|_| !life.expected && life.limit.is_none()) else {
         return false;
     };
+    if run.history.refuses_after_wipe(node, ended_ns) {
+        return true;
+    }
     run.machines.iter().filter(|evidence| evidence.node == node).any(|evidence| {
         let fault = run.history.faults.iter().find(|fault| fault.id == evidence.of_fault);
         fault.is_some_and(|fault| match evidence.seen {

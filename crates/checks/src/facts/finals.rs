@@ -6,14 +6,14 @@ use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::list;
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{Op, Outcome, Phase};
+use histories::history::{History, Op, Outcome, Phase};
 
 pub struct Finals<'h> {
     /// Start of the settle phase, ns.
     pub settle_ns: u64,
     /// Nodes whose final state is known, with the snapshot that showed it.
     pub nodes: Vec<(NodeId, &'h Op)>,
-    /// Nodes that never answered, or whose process had ended.
+    /// Nodes that never answered, whose process had ended, or that refuse to serve after a wipe.
     pub absent: Vec<NodeId>,
     /// Nodes with unknown final state: they were not asked, or did not answer at the end of the phase.
     pub silent: Vec<NodeId>,
@@ -56,6 +56,13 @@ impl<T: Copy> ByNodeAndKey<T> {
 /// Whether `node` ever returned a value when it was read.
 fn was_read(facts: &Facts, node: NodeId) -> bool {
     facts.observations.iter().any(|read| read.node == node && read.op.snapshot.is_none() && !read.is_nil())
+}
+
+/// Whether `node` was wiped and has refused clients ever since, also once it was ready. What it shows of itself is then no replica.
+fn turns_clients_away(history: &History, node: &str) -> bool {
+    let ready_ns = history.lives.get(node).and_then(|lives| lives.last()?.ready_ns).unwrap_or(u64::MAX);
+    let was_asked = |op: &Op| op.is_load() && op.node.as_deref() == Some(node) && op.invoked_ns >= ready_ns;
+    history.refuses_after_wipe(node, u64::MAX) && history.ops.iter().any(was_asked)
 }
 
 /// Whether a write was invoked or acknowledged in the settle phase.
@@ -174,6 +181,7 @@ impl<'h> Finals<'h> {
             let gone = history.lives.get(name).and_then(|lives| lives.last());
             let gone = gone.is_some_and(|life| life.ended_ns.is_some_and(|ended_ns| ended_ns < last_ns));
             match answered.get(name) {
+                Some(_) if turns_clients_away(history, name) => self.absent.push(node),
                 Some(op) if !gone => {
                     let later = refused.get(name).is_some_and(|invoked_ns| *invoked_ns > op.invoked_ns);
                     if later && op.end_ns() < deadline_ns {

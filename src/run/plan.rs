@@ -163,8 +163,13 @@ impl ClusterPlan {
 
 /// The own directory of each node.
 pub(super) fn directories(workload: &Workload, folder: &Folder) -> Vec<PathBuf> {
-    let parent = workload.cluster.dir.clone().unwrap_or_else(|| folder.nodes());
+    let parent = declared_parent(workload).unwrap_or_else(|| folder.nodes());
     workload.cluster.nodes.iter().map(|id| parent.join(id)).collect()
+}
+
+/// `cluster.dir`, made absolute, because nodes do not start in the harness's working directory.
+fn declared_parent(workload: &Workload) -> Option<PathBuf> {
+    workload.cluster.dir.as_ref().map(|dir| std::path::absolute(dir).unwrap_or_else(|_| dir.clone()))
 }
 
 /// The first port of a node, and its further ones. A node behind the router has none.
@@ -267,7 +272,7 @@ fn confinement(workload: &Workload, number: usize) -> Confinement {
         number,
         limits: cluster.limits,
         shared: cluster.shared.clone(),
-        outside: cluster.nodes.iter().filter_map(|id| Some(cluster.dir.as_ref()?.join(id))).collect(),
+        outside: cluster.nodes.iter().filter_map(|id| Some(declared_parent(workload)?.join(id))).collect(),
         source: workload.file.clone(),
         common_cwd: cluster.cwd.clone(),
     }

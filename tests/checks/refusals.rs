@@ -45,7 +45,7 @@ fn a_changed_outcome_is_explained() {
             .remarks
             .concat()
     };
-    assert!(remarks("leader").contains("count as `info`, not `fail` as in the history: 1."));
+    assert!(remarks("leader").contains("counts as unknown (`info`); this run has 1 of them"));
     assert_eq!(remarks("follower"), "");
 }
 

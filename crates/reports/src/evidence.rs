@@ -189,8 +189,11 @@ fn describe_links(links: &Links) -> Option<String> {
     };
     let Links::Counted(links) = links else { return Some(which) };
     let sums = COUNTERS.map(|(counter, words)| (links.values().map(counter).sum::<u64>(), words));
-    let counted =
-        sums.iter().filter(|(count, _)| *count > 0).map(|(count, words)| format!("{count} {words}"));
+    let counted = sums.iter().filter(|(count, _)| *count > 0).map(|(count, words)| match count {
+        // The nouns are regular, and no other word of these phrases ends in s.
+        1 => format!("1 {}", words.replace("s ", " ")),
+        _ => format!("{count} {words}"),
+    });
     let counted: Vec<String> = counted.collect();
     Some(if counted.is_empty() { which } else { format!("{which}: {}", counted.join(", ")) })
 }
@@ -236,7 +239,7 @@ mod tests {
                 "A, B ended by signal 9 (pids 12, 13)",
             ),
             (json!({"signalled": {"A": 12}, "links": ["A→B", "B→A"]}), "signal sent to A (pid 12); 2 links"),
-            (json!({"signalled": {}, "links": {"A→B": {"held_bytes": 1}}}), "A→B: 1 bytes held"),
+            (json!({"signalled": {}, "links": {"A→B": {"held_bytes": 1}}}), "A→B: 1 byte held"),
             (
                 json!({"links": {"A→B": {"delivered_bytes": 0, "held_bytes": 812, "held_connections": 2}}, "idle": false}),
                 "A→B: 812 bytes held, 2 connections held",

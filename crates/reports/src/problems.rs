@@ -363,6 +363,7 @@ mod tests {
     #[test]
     fn findings_about_other_messages_of_a_topic_are_other_problems() {
         let row = |op, f: &str| ProofRow {
+            sent_as: None,
             op,
             process: None,
             node: None,

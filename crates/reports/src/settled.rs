@@ -48,6 +48,9 @@ pub(super) fn settled(results: &Results) -> Option<String> {
         // Nodes that query each other can agree although their replicas differ.
         let agreed = match settle.end.is_some_and(|end| end.asks_others) {
             _ if settle.compared == Some(false) => "Nothing that was acknowledged was missing",
+            _ if results.checks.iter().any(|check| check.reads(Replica::Deliveries)) => {
+                "No delivery was outstanding"
+            }
             true => "All nodes answered the same",
             false => "The replicas agreed",
         };
@@ -94,9 +97,7 @@ pub(super) fn settled(results: &Results) -> Option<String> {
                         (_, None) => "The replicas never agreed",
                     };
                     match settle.after_ms {
-                        Some(_) => {
-                            format!("{what}, {} s after the heal (settle.after)", seconds(end.took_ms))
-                        }
+                        Some(_) => format!("{what}, {} s after the heal", seconds(end.took_ms)),
                         None => {
                             format!("{what}: no progress for {} s (settle.within)", seconds(end.unchanged_ms))
                         }

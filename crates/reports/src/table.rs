@@ -137,8 +137,8 @@ fn head(results: &Results, style: &Style) -> ReportPart {
     let asked =
         if load.asked_rate > 0.0 { format!(" of {} asked", number(load.asked_rate)) } else { String::new() };
     let line = format!(
-        "{} operations: {} ok, {} fail, {} info; {} a second{asked}",
-        load.ok + load.fail + load.info,
+        "{}: {} ok, {} fail, {} info; {} a second{asked}",
+        checks::counted(load.ok + load.fail + load.info, "operation"),
         load.ok,
         load.fail,
         load.info,

@@ -19,7 +19,7 @@ const STEPS_WIDTH: usize = 300;
 /// Maximum length of a key, in characters.
 const KEY_WIDTH: usize = 24;
 
-/// Such as `and 41 more: diverged of k1, k2, k7 …`.
+/// Such as `41 more examples: diverged of k1, k2, k7 …`. A key may have several, and a check lists only so many.
 pub(super) fn name_others(others: &[&ViolationRow]) -> String {
     let mut kinds: Vec<(&str, Vec<String>)> = Vec::new();
     for violation in others.iter().take(NAMED_PER_PROBLEM) {
@@ -34,7 +34,11 @@ pub(super) fn name_others(others: &[&ViolationRow]) -> String {
         keys => format!("{kind} of {}", keys.join(", ")),
     });
     let more = if others.len() > NAMED_PER_PROBLEM { " …" } else { "" };
-    format!("and {} more: {}{more}", others.len(), named.collect::<Vec<_>>().join("; "))
+    format!(
+        "{}: {}{more}",
+        checks::counted(others.len(), "more example"),
+        named.collect::<Vec<_>>().join("; ")
+    )
 }
 
 /// How the check's mode qualifies its violations.

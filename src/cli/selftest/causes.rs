@@ -74,8 +74,8 @@ const CAUSES: &[(&str, &str, &[&str])] = &[
         "timeout-fallback",
         &["while a node was silent", "though nothing had come from another node"],
     ),
-    ("broadcast", "not-fifo", &["in another order than it was given them"]),
-    ("broadcast", "not-causal", &["back for earlier ones of the same sender, but not"]),
+    ("broadcast", "not-fifo", &["on to other nodes out of order"]),
+    ("broadcast", "not-causal", &["wait for another sender's message"]),
 ];
 
 /// The texts for a bug; empty: none is expected.

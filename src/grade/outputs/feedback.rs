@@ -66,7 +66,7 @@ pub(super) fn describe_result(check: &CheckScore) -> String {
         None => word(check).to_owned(),
         Some(_) if check.failed == 0 && decided == 1 => "passed".to_owned(),
         Some(_) if check.failed == 0 => format!("passed all {decided} runs"),
-        Some(_) if check.never_ran() => "the program did not run".to_owned(),
+        Some(_) if check.never_ran() => "the program could not be tested".to_owned(),
         Some((_, low, high)) => {
             let percent = |share: f64| (share * 100.0).round();
             let bounds = format!("{}–{}% at 95% confidence", percent(low), percent(high));
@@ -77,7 +77,7 @@ pub(super) fn describe_result(check: &CheckScore) -> String {
         }
     };
     if check.not_run > 0 && !check.never_ran() {
-        let _ = write!(text, ", {} of them because the program did not run", check.not_run);
+        let _ = write!(text, ", {} of them because the program could not be tested", check.not_run);
     }
     if check.undecided > 0 {
         let _ = write!(text, ", {} not decided", check.undecided);

@@ -80,7 +80,7 @@ fn a_sender_that_swapped_its_messages() {
         }
         told(&chat, &passed, "not-fifo")
     };
-    let swapped = "A sent its messages in another order than it was given them, such as";
+    let swapped = "A passed its clients' messages on to other nodes out of order, such as";
     assert_eq!(pairs(&[[20, 10]]), format!("{swapped} b0 at 0.110 s, and the earlier a0 only at 0.120 s."));
     assert!(pairs(&[&[[10, 10]][..], &[[20, 10]; 5]].concat()).starts_with(&format!("{swapped} b1")));
     assert!(!pairs(&[[10, 10], [20, 10]]).contains(swapped), "both at once");
@@ -101,7 +101,7 @@ fn a_process_that_keeps_only_the_order_of_each_sender() {
     };
     assert_eq!(
         restored(5),
-        "C held 5 messages back for earlier ones of the same sender, but not y for that of another sender."
+        "C keeps each sender's order (it restored that 5 times), but did not make y wait for another sender's message."
     );
     assert_eq!(restored(4), "");
 }

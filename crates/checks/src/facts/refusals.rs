@@ -36,8 +36,8 @@ pub fn note(history: &mut History, load: &Load) {
     }
     if changed > 0 {
         history.remarks.push(format!(
-            "refused writes that count as `info`, not `fail` as in the history: {changed}. Their node had been the leader or had sent \
-             them to another node, so they may still take effect"
+            "a write that was refused may still take effect if its node had been the leader or had sent it on, so its outcome counts as \
+             unknown (`info`); this run has {changed} of them"
         ));
     }
 }

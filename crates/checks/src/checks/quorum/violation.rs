@@ -181,7 +181,7 @@ pub fn lost(facts: &Facts, LostWrite { write: id, snapshots, before }: &LostWrit
     Description {
         nodes: vec![facts.node_name(write.node).into()],
         story: format!(
-            "{}{}. In the end no replica {} it, or anything newer, {} among them, {}.",
+            "{}{}. In the end no replica {} that write or a later one (see {}), {}.",
             earlier.concat(),
             facts.describe_write(*id),
             facts.or_shows("has"),

@@ -153,7 +153,7 @@ pub fn sent_out_of_order(facts: &Broadcasts, first: MessageId, then: MessageId) 
     Cause::of(find(), |(node, (pair, sent_ns))| {
         let ([first, then], [first_at, then_at]) = (pair.map(|id| facts.name(id)), times(sent_ns));
         format!(
-            "{node} sent its messages in another order than it was given them, such as {then} at {then_at}, and the earlier {first} only at \
+            "{node} passed its clients' messages on to other nodes out of order, such as {then} at {then_at}, and the earlier {first} only at \
              {first_at}."
         )
     })
@@ -175,7 +175,7 @@ pub fn holds_back_by_sender(facts: &Broadcasts, process: ProcessId, [late, then]
         && silence(facts, [late, then], [process; 2]).is_none();
     Cause::when(holds, || {
         format!(
-            "{} held {restored} messages back for earlier ones of the same sender, but not {} for that of another sender.",
+            "{} keeps each sender's order (it restored that {restored} times), but did not make {} wait for another sender's message.",
             facts.sequences[process].node,
             facts.name(then)
         )

@@ -72,7 +72,8 @@ fn judge(calls: &Calls, _: &CheckOptions) -> Result<PlainResult, String> {
         if let Some(((value, id), times)) = worst {
             let ops: Vec<u32> = [id.first].into_iter().chain(id.second).collect();
             let whose = |index: u32| calls.calls[index as usize].process;
-            let often = if times > 2 { format!(", {times} times in all") } else { String::new() };
+            let often =
+                if times > 2 { format!("; it was issued {times} times in all") } else { String::new() };
             let story = format!(
                 "p{} was given the id {}, and so was p{}{often}",
                 whose(id.first),

@@ -206,7 +206,7 @@ function value(code) {
 
 /** A moment: 3.201 s, with as many digits as `width` µs (the part that is shown) asks for. */
 function moment(us, width = 1e6) {
-  if (meta.events) return 'event ' + count(Math.floor(us / EVENT));
+  if (meta.events) return 'event ' + count(Math.min(Math.floor(us / EVENT), Math.floor(meta.end_us / EVENT)));
   const digits = Math.min(6, Math.max(1, Math.ceil(Math.log10(1e7 / width)) + 1));
   return (us / 1e6).toFixed(digits) + ' s';
 }

@@ -15,6 +15,7 @@ use crate::client::Protocol;
 use crate::document;
 use crate::fault::schedule::MAX_SCHEDULED;
 use crate::grade::parse;
+use crate::history::Maintenance;
 use crate::report::style::clean;
 use crate::workload::{Cells, Overrides, PlainWorkload, Workload};
 
@@ -144,7 +145,15 @@ fn schedule(workload: &Workload) -> String {
     table.load_style(presets::NOTHING);
     table.set_header(["", "begins", "ends", "fault"]);
     for fault in &workload.faults {
-        let ends = fault.until.map_or_else(|| "at the heal".to_owned(), seconds);
+        let ends = match fault.until {
+            // An operator's work without `for` takes as long as the system needs.
+            Some(until)
+                if Maintenance::of(fault.f).is_some() && until - fault.at <= Duration::from_millis(1) =>
+            {
+                "when done".to_owned()
+            }
+            until => until.map_or_else(|| "at the heal".to_owned(), seconds),
+        };
         table.add_row([String::new(), seconds(fault.at), ends, fault.label.clone()]);
     }
     let lines: Vec<String> = table.lines().map(|line| line.trim_end().to_owned()).collect();

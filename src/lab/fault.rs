@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use crate::document::{self, Field, Sink, Val};
+use crate::fault::roster::Roster;
 use crate::fault::{ScheduledFault, schedule};
 
 /// The fault's start time in the decoded document.
@@ -37,18 +38,23 @@ pub(super) struct ManualFault {
 ///
 /// # Errors
 /// Validation errors.
-pub(super) fn decode(
-    body: &Json,
-    nodes: &[String],
-    at: Duration,
-    seed: u64,
-) -> Result<ScheduledFault, String> {
+pub(super) fn decode(body: &Json, nodes: &Roster, at: Duration, seed: u64) -> Result<ScheduledFault, String> {
     let mut table = toml::Table::try_from(body).map_err(|_| {
         "expected a fault as in a workload, such as {\"kill\": \"n2\"} or {\"partition\": [[\"n1\"], [\"n2\", \"n3\"]]}".to_owned()
     })?;
     if let Some(key) = ["at", "every"].into_iter().find(|key| table.contains_key(*key)) {
         return Err(format!("`{key}` is for workloads: this fault begins now"));
     }
+    // Whoever can reach the lab must not be able to run any program as its user.
+    if table
+        .get("run")
+        .and_then(toml::Value::as_table)
+        .is_some_and(|run| run.keys().any(|key| key != "name" && key != "node"))
+    {
+        return Err("the lab runs only the commands of [commands]: {\"run\": {\"name\": \"compact\", \"node\": \"n1\"}}".to_owned());
+    }
+    // People try faults out, also before they start the load. One that met nothing must not spoil all later verdicts.
+    table.insert("optional".into(), true.into());
     table.insert("at".into(), NOW.into());
     let document = toml::Table::from_iter([("fault".to_owned(), toml::Value::Array(vec![table.into()]))]);
     let text = toml::to_string(&document).map_err(|error| error.to_string())?;
@@ -69,8 +75,6 @@ pub(super) fn decode(
     let mut fault = faults.pop().ok_or("this names no fault")?;
     fault.until = fault.until.map(|until| at + until);
     fault.at = at;
-    // People try faults out, also before they start the load. One that met nothing must not spoil all later verdicts.
-    fault.drawn = true;
     Ok(fault)
 }
 
@@ -82,7 +86,7 @@ mod tests {
 
     fn decoded(body: Json) -> Result<ScheduledFault, String> {
         let nodes = ["n1", "n2", "n3"].map(str::to_owned);
-        decode(&body, &nodes, Duration::from_secs(7), 1)
+        decode(&body, &Roster::of(&nodes), Duration::from_secs(7), 1)
     }
 
     #[test]
@@ -114,7 +118,7 @@ mod tests {
         this [[fault]] names two faults: kill and pause; each fault in a [[fault]] of its own
         `at` is for workloads: this fault begins now
         `fault.delay.by` is "soon"; expected a duration such as "200ms" or "3s"
-        this [[fault]] names no fault; expected one of kill, stop, restart, pause, slow, partition, delay, jitter, throttle, reset, drop, duplicate, reorder, corrupt, power-loss, disk, corrupt-file, clock or wipe
+        this [[fault]] names no fault; expected one of kill, stop, restart, pause, slow, partition, delay, jitter, throttle, reset, drop, duplicate, reorder, corrupt, power-loss, disk, corrupt-file, clock, wipe, join, leave, upgrade or run
         expected a fault as in a workload, such as {"kill": "n2"} or {"partition": [["n1"], ["n2", "n3"]]}
         "#);
     }

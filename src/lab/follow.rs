@@ -41,10 +41,10 @@ fn describe(event: &RunEvent, session: &Session) -> Option<(&'static str, String
         RunEvent::NodeExited { node, expected: true, how } => ("node", format!("{node} ended: {how}")),
         RunEvent::NodeExited { node, how, .. } => ("bad", format!("{node} ended by itself: {how}")),
         RunEvent::FaultBegan { label, .. } => ("fault", label.clone()),
-        RunEvent::FaultEnded { id, took_effect } => {
+        RunEvent::FaultEnded { id, took_effect, is_work } => {
             let label = session.faults().into_iter().find(|fault| fault.id == *id)?.label;
             match took_effect {
-                true => ("lifted", format!("lifted: {label}")),
+                true => ("lifted", format!("{}: {label}", if *is_work { "over" } else { "lifted" })),
                 false => ("bad", format!("{label} did not take effect")),
             }
         }

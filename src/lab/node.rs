@@ -96,7 +96,7 @@ pub(super) async fn start_all(lab: &Lab) -> Result<Json, Refusal> {
             tokio::time::sleep(POLL).await;
         }
         return Ok(
-            json!({"status": "ok", "started": lab.workload().cluster.nodes, "already_running": [], "errors": []}),
+            json!({"status": "ok", "started": lab.workload().roster.replicas(), "already_running": [], "errors": []}),
         );
     };
     let (mut started, mut running, mut errors) = (Vec::new(), Vec::new(), Vec::new());

@@ -9,6 +9,7 @@ use super::session::Session;
 use crate::document::units::show_duration;
 use crate::fault::target::minority;
 use crate::fault::{ScheduledFault, kinds};
+use crate::history::Maintenance;
 use crate::workload::{PlainWorkload, ScheduledRequest, Workload};
 
 /// How long the load runs before the first fault or request, and after the last one.
@@ -35,7 +36,7 @@ pub(super) fn workload(workload: &Workload, session: &Session, all: bool) -> Str
         plain.set_load("duration", show_duration(whole_ms(last - origin + MARGIN)));
         plain.set_load("rate", session.load().rate);
     }
-    plain.faults = faults.iter().map(|fault| scheduled(fault, origin, &workload.cluster.nodes)).collect();
+    plain.faults = faults.iter().map(|fault| scheduled(fault, origin, &workload.roster)).collect();
     let moved =
         |typed: &ScheduledRequest| ScheduledRequest { at: whole_ms(typed.at - origin), ..typed.clone() };
     plain.requests = requests.iter().map(|typed| moved(&typed.scheduled)).collect();
@@ -54,7 +55,9 @@ fn scheduled(fault: &ManualFault, origin: Duration, nodes: &[String]) -> Schedul
     let at = whole_ms(fault.at - origin);
     let until = ended.map(|ended| at + whole_ms(ended - fault.at));
     let label = fault.label.clone();
-    let mut saved = ScheduledFault { at, until, label, drawn: false, ..fault.scheduled.clone() };
+    // A join or a leave that was refused here must not make the file invalid.
+    let drawn = Maintenance::of(fault.f).is_some_and(Maintenance::changes_members);
+    let mut saved = ScheduledFault { at, until, label, drawn, ..fault.scheduled.clone() };
     if let Some(leader) = &fault.leader {
         saved.written.value = with_role(&saved.written.value, leader, nodes);
     }

@@ -119,7 +119,7 @@ async fn nodes(State(lab): App) -> Answer {
         Ok((shared, session)) => session.describe_nodes(&shared),
         Err(_) => {
             let state = if lab.view.phase_name() == "starting" { "starting" } else { "down" };
-            lab.workload().cluster.nodes.iter().map(|id| json!({"id": id, "state": state})).collect()
+            lab.workload().roster.replicas().iter().map(|id| json!({"id": id, "state": state})).collect()
         }
     };
     Ok(Body(nodes.into()))

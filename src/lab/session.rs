@@ -12,6 +12,7 @@ use serde_json::{Value as Json, json};
 use super::fault::{self, ManualFault};
 use super::{Refusal, lock};
 use crate::fault::Traced;
+use crate::fault::roster::Roster;
 use crate::fault::world::Message;
 use crate::history::Impact;
 use crate::history::machine::Harm;
@@ -51,6 +52,7 @@ pub(super) struct Session {
     epoch: Instant,
     /// The start of the main phase, since the start of the run.
     began: Duration,
+    roster: Roster,
     seed: u64,
     traced: Traced,
     speed: Arc<LoadSpeed>,
@@ -85,7 +87,7 @@ pub(super) struct Load {
 
 impl Session {
     pub fn new(stage: &Stage<'_>) -> Self {
-        let nodes = stage.workload.cluster.nodes.clone();
+        let nodes = stage.workload.roster.replicas().to_vec();
         Self {
             folder: stage.folder.root().to_owned(),
             plan: Arc::clone(stage.plan),
@@ -94,6 +96,7 @@ impl Session {
             nemesis: Mutex::new(stage.nemesis.clone()),
             epoch: stage.epoch,
             began: stage.epoch - stage.shared.recorder.clock(),
+            roster: stage.workload.roster.clone(),
             seed: stage.workload.seed,
             traced: stage.workload.traced,
             speed: Arc::clone(stage.speed),
@@ -150,8 +153,10 @@ impl Session {
         if faults.len() >= MAX_FAULTS {
             return Err(Refusal::conflict(format!("a session can have {MAX_FAULTS} faults")));
         }
+        let mut roster = self.roster.clone();
+        roster.members.spare.clone_from(&shared.situations.changes().outside);
         let mut scheduled =
-            fault::decode(body, &self.nodes, self.elapsed(), self.seed).map_err(Refusal::invalid)?;
+            fault::decode(body, &roster, self.elapsed(), self.seed).map_err(Refusal::invalid)?;
         if scheduled.cuts_clients(&self.nodes) && self.shared()?.programs.is_none() {
             return Err(Refusal::invalid("the clients have links only with a client program".to_owned()));
         }
@@ -358,6 +363,7 @@ impl Session {
                 "host": host,
                 "port": shared.targets.port(place),
                 "state": self.state(shared, node),
+                "member": shared.targets.is_member(place),
                 "pid": shared.cluster.pid(node).filter(|_| shared.cluster.is_started(node)),
                 "role": role,
                 "term": term,

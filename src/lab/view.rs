@@ -9,6 +9,7 @@ use tokio::sync::broadcast;
 
 use super::session::Session;
 use super::{Tour, lock};
+use crate::history::{Harm, Maintenance};
 use crate::workload::Workload;
 
 /// Maximum samples kept: 10 minutes.
@@ -60,7 +61,11 @@ impl View {
             "about": workload.about,
             "file": workload.file.display().to_string(),
             "seed": workload.seed,
-            "nodes": workload.cluster.nodes,
+            "nodes": workload.roster.replicas(),
+            "members": workload.has(Maintenance::Leave) || workload.roster.members.leave.is_some() || !workload.roster.members.spare.is_empty(),
+            "wipes": workload.does(Harm::LosesFiles),
+            "versions": workload.roster.versions,
+            "commands": Vec::from_iter(workload.roster.commands.keys()),
             "kind": workload.load.kind.name,
             "clients": workload.load.clients,
             "rate": workload.load.rate,

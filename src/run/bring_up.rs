@@ -107,7 +107,7 @@ pub(super) struct StartedNodes {
 /// A node ends or does not answer in time, or a step fails.
 pub(super) fn bring_up(options: &Options, system: &System) -> Result<StartedNodes, SetupError> {
     let System { shared, events, .. } = system;
-    let ids = &shared.plan.ids;
+    let ids = &shared.plan.first_nodes();
     let mut order = StartOrder::new(shared);
     let mut nodes: Vec<Starting> = Vec::new();
     let mut notes = Vec::new();
@@ -213,11 +213,17 @@ fn start_again(
 }
 
 fn never_ready(shared: &RunContext, id: &str, why: &str) -> Failure {
-    let within = humantime::format_duration(shared.ready_within);
+    let plan = shared.plan.place_of(id).map(|place| &shared.plan.nodes[place]);
+    let within = humantime::format_duration(plan.map_or(shared.ready_within, |plan| plan.ready_within));
     let longer = &shared.plan.longer_ready_within;
-    let protocol = shared.targets.protocol().name();
+    let is_asked = shared.targets.place_of(id).is_some() && plan.is_none_or(|plan| plan.ready.is_none());
+    let by = if is_asked {
+        format!(", by the protocol {}", shared.targets.protocol().name())
+    } else {
+        String::new()
+    };
     let what = format!(
-        "node {id} did not become ready within {within}, by the protocol {protocol}: {why}; if it only starts slowly, \
+        "node {id} did not become ready within {within}{by}: {why}; if it only starts slowly, \
          increase the timeout: {longer}; otherwise run `harness try` to find out more"
     );
     Failure {

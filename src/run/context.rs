@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::commands::{Commands, Situations};
 use super::interrupt::Interrupt;
 use super::jail::Hosts;
 use super::machines::NodeMachines;
@@ -22,6 +23,7 @@ use crate::load::Targets;
 use crate::network::Network;
 use crate::report::progress::{Progress, RunEvent};
 use crate::traffic::{SearchScope, TrafficLog};
+use crate::workload::RenderedNode;
 
 /// The nodes that have answered since their last start: pid and whether it is ready.
 #[derive(Debug, Default)]
@@ -56,6 +58,11 @@ impl Readiness {
     /// Whether `node` still runs as process `pid` and has not answered.
     pub fn awaits(&self, node: &str, pid: u32) -> bool {
         self.lock().get(node) == Some(&(pid, false))
+    }
+
+    /// Whether `node` has answered since its last start.
+    pub fn is_ready(&self, node: &str) -> bool {
+        self.lock().get(node).is_some_and(|(_, ready)| *ready)
     }
 
     /// Nodes that were started and have not answered yet.
@@ -107,6 +114,10 @@ pub struct RunContext {
     /// What the nodes are made of.
     pub plan: ClusterPlan,
     pub cluster: Cluster,
+    /// The processes of the user's commands, if the workload may have any.
+    pub commands: Option<Commands>,
+    /// The members, and the version of each node.
+    pub situations: Situations,
     /// Their disks and clocks. A tracer holds files open, so it is dropped before these are unmounted.
     pub machines: NodeMachines,
     /// Private files of the nodes; dropped after their processes.
@@ -181,6 +192,9 @@ impl RunContext {
 
     /// Starts `node`, records that, and returns its pid.
     pub fn start(self: &Arc<Self>, node: &str) -> Result<u32, String> {
+        if let Some(RenderedNode { argv, env, .. }) = self.situations.render_anew(&self.plan, node)? {
+            self.cluster.invoke_as(node, argv, env).map_err(|error| error.to_string())?;
+        }
         // First the links, as the node may be contacted as soon as it runs.
         self.network.node_up(node).map_err(|error| error.to_string())?;
         self.targets.restarting(node);
@@ -192,6 +206,14 @@ impl RunContext {
         self.recorder.nemesis(Some(node), &Event::Start { pid: u64::from(pid) });
         self.progress.event(&RunEvent::NodeStarted { node: node.to_owned(), pid: u64::from(pid) });
         Ok(pid)
+    }
+
+    /// Lets a node that is down, and whose files were set back, start as on a new machine.
+    pub fn replace_machine(&self, node: &str) -> Result<(), String> {
+        let mounted = self.hosts.replace(node);
+        mounted
+            .map_err(|error| format!("the private files of {node} could not be mounted again: {error}"))?;
+        self.cluster.renew_boot_id(node).map_err(|error| error.to_string())
     }
 
     /// Records and displays the exit of a node's process.

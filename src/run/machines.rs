@@ -127,18 +127,24 @@ impl NodeMachines {
         Ok(seen)
     }
 
-    /// Sets back the files of a node that is down. `None`: it should have stored data, and has none that is its own.
-    pub fn wipe(&self, node: &str) -> Result<Option<Seen>, String> {
+    /// Sets back the files of a node that is down. Returns how many it had created or changed, and their length.
+    pub fn renew(&self, node: &str) -> Result<(u64, u64), String> {
         let machine = self.machines.get(node).ok_or_else(|| format!("there is no node {node}"))?;
-        let initial =
-            machine.initial.as_ref().ok_or("a node can be wiped only if the workload has a `wipe`")?;
+        let initial = machine
+            .initial
+            .as_ref()
+            .ok_or("a node can get new files only if the workload has a `wipe` or [members]")?;
         // As for `damage`.
         machine.tracer.iter().for_each(|tracer| tracer.checkpoint());
-        let (files, bytes) = initial
-            .restore()
-            .map_err(|error| format!("the files of {node} could not be set back: {error}"))?;
+        initial.restore().map_err(|error| format!("the files of {node} could not be set back: {error}"))
+    }
+
+    /// [`Self::renew`] as a fault. `None`: it should have stored data, and has none that is its own.
+    pub fn wipe(&self, node: &str) -> Result<Option<Seen>, String> {
+        let (files, bytes) = self.renew(node)?;
+        let has_disk = self.machines.get(node).is_some_and(|machine| machine.has_disk);
         let mut damaged = self.damaged.lock().unwrap_or_else(PoisonError::into_inner);
-        if bytes == 0 && machine.has_disk && !damaged.contains(node) {
+        if bytes == 0 && has_disk && !damaged.contains(node) {
             return Ok(None);
         }
         damaged.insert(node.to_owned());

@@ -2,6 +2,7 @@
 
 mod bring_up;
 pub mod bypass;
+mod commands;
 mod conclude;
 pub mod context;
 mod elect;
@@ -15,6 +16,7 @@ mod limits;
 mod machines;
 mod messages;
 mod node_data;
+mod operator;
 pub mod options;
 pub mod order;
 mod outages;

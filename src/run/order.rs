@@ -1,7 +1,8 @@
 //! The order in which nodes are started.
 //!
 //! Nodes start one at a time, each once the previous one listens: many programs register only once, at startup, with
-//! the peers that are up. The workload's declared leader starts first.
+//! the peers that are up. The workload's declared leader starts first, and a group not before those that it comes `after`
+//! are ready.
 //!
 //! A node that exits during startup may need a later one, so it is restarted once another node listens. Each such
 //! restart needs one more listening node than the last. If no other node is pending, but the node had connected to
@@ -56,7 +57,8 @@ pub enum RestartPolicy {
 impl<'a> StartOrder<'a> {
     /// Nothing is started yet.
     pub fn new(shared: &'a Arc<RunContext>) -> Self {
-        let mut due: Vec<usize> = (0..shared.plan.ids.len()).collect();
+        let mut due: Vec<usize> =
+            (0..shared.plan.ids.len()).filter(|place| !shared.plan.nodes[*place].is_spare).collect();
         due.sort_by_key(|place| shared.plan.leader != Some(*place));
         Self { shared, due: due.into(), starting: None, hurries: false, starts: BTreeMap::new() }
     }
@@ -74,7 +76,10 @@ impl<'a> StartOrder<'a> {
             // Opens the links to it at once. Fails only if there is no such node.
             let _ = self.shared.network.node_answered(node);
         }
-        let place = self.due.pop_front()?;
+        let may_start = |place: &usize| {
+            self.shared.plan.nodes[*place].after.iter().all(|node| self.shared.readiness.is_ready(node))
+        };
+        let place = self.due.remove(self.due.iter().position(may_start)?)?;
         let ids = &self.shared.plan.ids;
         let time_limit = CpuAwareTimeout::new(self.shared.ready_within / 4, self.shared, ids);
         self.starting = Some((&ids[place], time_limit));
@@ -119,7 +124,8 @@ impl<'a> StartOrder<'a> {
         }
         let is_coming = |(place, other): (usize, &String)| {
             let is_alive = || self.shared.cluster.state(other).is_some_and(NodeState::is_alive);
-            !listening.contains(other) && (self.due.contains(&place) || is_alive())
+            let waits_for_it = self.shared.plan.nodes[place].after.iter().any(|earlier| earlier == node);
+            !listening.contains(other) && (self.due.contains(&place) && !waits_for_it || is_alive())
         };
         if nodes.iter().enumerate().any(is_coming) {
             return RestartPolicy::Later;

@@ -11,10 +11,12 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task;
 
+use super::commands::Commands;
 use super::context::RunContext;
 use super::folder::Folder;
 use super::limits::LimitWatch;
 use super::messages::MessageLog;
+use super::operator::RealOperator;
 use super::options::Options;
 use super::outcome::Outcome;
 use super::stage::{self, Stage, WATCH_POLL};
@@ -119,8 +121,9 @@ impl<'a> Running<'a> {
         let (outbox, inbox) = mpsc::channel();
         let world =
             RealWorld { shared: Arc::clone(shared), nodes: shared.plan.ids.clone(), nemesis: outbox.clone() };
-        let nemesis =
-            Nemesis::new(world.clone(), workload.faults.clone(), nodes).with_machines(Box::new(world));
+        let nemesis = Nemesis::new(world.clone(), workload.faults.clone(), nodes)
+            .with_operator(Box::new(RealOperator::new(shared)), &workload.roster)
+            .with_machines(Box::new(world));
         let lost = Arc::new(Mutex::new(None));
         route(events, outbox.clone(), shared, Arc::clone(&lost))?;
         if let Err(error) = bypass::watch(shared, &shared.plan.ids) {
@@ -167,8 +170,13 @@ impl<'a> Running<'a> {
     pub fn main(&mut self, mut control: Option<Control<'_>>, outcome: &mut Outcome) {
         let stage = self.stage();
         let Stage { workload, shared, plan, epoch, runtime, .. } = stage;
-        let mut requests =
-            requests::start(&workload.requests, &shared.plan.ids, (&shared.targets, plan), epoch, runtime);
+        let mut requests = requests::start(
+            &workload.requests,
+            shared.plan.replicas(),
+            (&shared.targets, plan),
+            epoch,
+            runtime,
+        );
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
             if stage.is_cut_short() {
@@ -296,6 +304,9 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     }
     for trouble in shared.network.link_problems() {
         outcome.fail(trouble.to_string());
+    }
+    if let Some(Err(error)) = shared.commands.as_ref().map(Commands::shut_down) {
+        outcome.fail(error);
     }
     if let Err(error) = shared.cluster.shutdown() {
         outcome.fail(error.to_string());

@@ -11,10 +11,13 @@ use regex::Regex;
 
 use super::folder::Folder;
 use crate::cluster::UNBUFFERED;
+use crate::fault::roster::Roster;
 use crate::fault::{CLIENTS, Traced};
-use crate::history::{Durability, Harm};
+use crate::history::{Durability, Harm, Maintenance};
 use crate::sandbox::Limits;
-use crate::workload::{Action, NodeFacts, PeerFacts, Workload, render_node, render_setup};
+use crate::workload::{
+    Action, ClusterSpec, NodeFacts, PeerFacts, Workload, render_command, render_node, render_setup,
+};
 
 /// The address on which nodes listen that have no network of their own.
 pub(super) const SHARED_HOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
@@ -35,6 +38,10 @@ pub struct ClusterPlan {
     /// The ids of `nodes`.
     pub ids: Vec<String>,
     pub nodes: Vec<NodePlan>,
+    /// How many of them, from the first on, may get clients.
+    pub with_clients: usize,
+    /// What is needed to render a node's templates again, if that or a command of the user may be asked for.
+    pub later: Option<(Workload, Vec<NodeFacts>)>,
     pub setup: Vec<StepPlan>,
     pub program: Option<ProgramPlan>,
     /// As in [`Addresses::hosts`].
@@ -60,11 +67,18 @@ pub struct NodePlan {
     /// The addresses that it is given for its peers.
     pub links: Vec<SocketAddr>,
     pub traced: Option<Traced>,
-    /// Whether a fault may wipe it. All nodes count then, as a target may be drawn or be a role.
+    /// Whether a wipe or a join may set its files back. All nodes count then, as a target may be drawn or be a role.
     pub may_be_wiped: bool,
     /// Whether it is declared to store its data.
     pub has_disk: bool,
     pub forbid_in_log: Vec<Regex>,
+    /// Whether it is not started until it joins.
+    pub is_spare: bool,
+    /// The nodes that are ready before its first start.
+    pub after: Vec<String>,
+    /// A command that succeeds once it is ready.
+    pub ready: Option<Vec<String>>,
+    pub ready_within: Duration,
 }
 
 /// What nodes and client programs have in common.
@@ -123,16 +137,30 @@ pub struct ProgramPlan {
 }
 
 impl ClusterPlan {
+    /// The nodes that may get clients.
+    pub fn replicas(&self) -> &[String] {
+        &self.ids[..self.with_clients]
+    }
+
+    /// The nodes that are started before the load.
+    pub fn first_nodes(&self) -> Vec<String> {
+        self.nodes.iter().filter(|node| !node.is_spare).map(|node| node.process.id.clone()).collect()
+    }
+
+    pub fn place_of(&self, node: &str) -> Option<usize> {
+        self.ids.iter().position(|id| id == node)
+    }
+
     /// # Errors
     /// A link is missing, or a template fails with these addresses.
     pub fn resolve(workload: &Workload, folder: &Folder, addresses: &Addresses<'_>) -> Result<Self, String> {
-        let cluster = &workload.cluster;
+        let (cluster, roster) = (&workload.cluster, &workload.roster);
         let (mut nodes, mut all_facts) = (Vec::new(), Vec::new());
         for (place, dir) in directories(workload, folder).into_iter().enumerate() {
-            let (id, port) = (&cluster.nodes[place], addresses.ports[place]);
+            let (id, port) = (&roster[place], addresses.ports[place]);
             let host = addresses.hosts.iter().find(|(own, _)| own == id).map_or(SHARED_HOST, |own| own.1);
-            let (peers, links) = peers(workload, id, addresses)?;
-            let ports = further_ports(workload, port).collect();
+            let (peers, links) = peers(workload, id, roster, addresses)?;
+            let ports = workload.layout().spec_of(place).0.further_ports(port).collect();
             let facts = NodeFacts { host: host.to_string(), port, ports, dir, peers };
             nodes.push(node(workload, place, &facts, links)?);
             all_facts.push(facts);
@@ -147,7 +175,9 @@ impl ClusterPlan {
             setup.push(StepPlan { node: step.node, argv, label });
         }
         Ok(Self {
-            ids: cluster.nodes.clone(),
+            ids: roster.nodes.clone(),
+            with_clients: roster.with_clients,
+            later: needs_operator(workload).then(|| (workload.clone(), all_facts)),
             nodes,
             setup,
             program: program(workload, &folder.nodes().join(CLIENTS), addresses)?,
@@ -161,10 +191,21 @@ impl ClusterPlan {
     }
 }
 
+/// Whether a fault, also one that is begun in the lab, or a node may need commands or templates after the start.
+fn needs_operator(workload: &Workload) -> bool {
+    let Roster { members, versions, commands, .. } = &workload.roster;
+    workload.faults.iter().any(|fault| Maintenance::of(fault.f).is_some())
+        || !(members.spare.is_empty() && versions.is_empty() && commands.is_empty())
+        || members.join.is_some()
+        || members.leave.is_some()
+        || workload.needs.is_some()
+        || workload.layout().specs().any(|spec| spec.ready.is_some())
+}
+
 /// The own directory of each node.
 pub(super) fn directories(workload: &Workload, folder: &Folder) -> Vec<PathBuf> {
     let parent = declared_parent(workload).unwrap_or_else(|| folder.nodes());
-    workload.cluster.nodes.iter().map(|id| parent.join(id)).collect()
+    workload.roster.iter().map(|id| parent.join(id)).collect()
 }
 
 /// `cluster.dir`, made absolute, because nodes do not start in the harness's working directory.
@@ -172,32 +213,36 @@ fn declared_parent(workload: &Workload) -> Option<PathBuf> {
     workload.cluster.dir.as_ref().map(|dir| std::path::absolute(dir).unwrap_or_else(|_| dir.clone()))
 }
 
-/// The first port of a node, and its further ones. A node behind the router has none.
-pub(super) fn all_ports(workload: &Workload, first: u16) -> Vec<u16> {
-    let all = [first].into_iter().chain(further_ports(workload, first).map(|(_, port)| port));
-    all.filter(|_| workload.client.maelstrom.is_none()).collect()
+/// The first port of the node in `place`, and its further ones. A node behind the router has none.
+pub(super) fn all_ports(workload: &Workload, place: usize, first: u16) -> Vec<u16> {
+    let further = workload.layout().spec_of(place).0.further_ports(first).map(|(_, port)| port);
+    [first].into_iter().chain(further).filter(|_| workload.client.maelstrom.is_none()).collect()
 }
 
-fn further_ports(workload: &Workload, first: u16) -> impl Iterator<Item = (String, u16)> {
-    workload.cluster.ports.iter().map(move |(name, offset)| (name.clone(), first + offset))
-}
-
-/// The other nodes as `from` reaches them, and the addresses of all these links.
+/// The others of the first nodes `ids` as `from` reaches them, and the addresses of all these links.
 fn peers(
     workload: &Workload,
     from: &str,
+    ids: &[String],
     addresses: &Addresses<'_>,
 ) -> Result<(Vec<PeerFacts>, Vec<SocketAddr>), String> {
     let (mut peers, mut links) = (Vec::new(), Vec::new());
-    for (id, first) in workload.cluster.nodes.iter().zip(&addresses.ports).filter(|(id, _)| *id != from) {
+    for (place, (id, first)) in
+        ids.iter().zip(&addresses.ports).enumerate().filter(|(_, (id, _))| *id != from)
+    {
         let link = |port| match workload.client.maelstrom {
             Some(_) => Ok(SocketAddr::from((SHARED_HOST, 0))),
             None => (addresses.link)(from, id, port),
         };
-        for port in all_ports(workload, *first) {
+        for port in all_ports(workload, place, *first) {
             links.push(link(port)?);
         }
-        let ports = further_ports(workload, *first).map(|(name, port)| Ok((name, link(port)?.port())));
+        let ports = workload
+            .layout()
+            .spec_of(place)
+            .0
+            .further_ports(*first)
+            .map(|(name, port)| Ok((name, link(port)?.port())));
         let (ports, main) = (ports.collect::<Result<_, String>>()?, link(*first)?);
         peers.push(PeerFacts { id: id.clone(), host: main.ip().to_string(), port: main.port(), ports });
     }
@@ -210,31 +255,49 @@ fn node(
     facts: &NodeFacts,
     links: Vec<SocketAddr>,
 ) -> Result<NodePlan, String> {
-    let cluster = &workload.cluster;
+    let (layout, roster) = (workload.layout(), &workload.roster);
+    let cluster = layout.spec_of(place).0;
     let mut rendered = render_node(workload, place, facts).map_err(|error| error.to_string())?;
     if workload.client.maelstrom.is_some() {
         // As under Maelstrom: unbuffered, Python would hide a missing flush, and mix up the lines of its threads.
         rendered.env.entry(UNBUFFERED.to_owned()).or_default();
     }
     let process = ProcessPlan {
-        id: cluster.nodes[place].clone(),
+        id: roster[place].clone(),
         argv: rendered.argv,
         env: rendered.env,
         dir: facts.dir.clone(),
         files: rendered.files,
         cwd: cluster.cwd.as_ref().unwrap_or(&facts.dir).clone(),
         log_limit: cluster.log_limit,
-        confinement: confinement(workload, place),
+        confinement: confinement(workload, cluster, place),
     };
+    let ready = cluster
+        .ready
+        .as_ref()
+        .map(|ready| render_command(&layout, ready, (place, facts), &layout.first_situation()));
+    let may_rejoin = workload.has(Maintenance::Leave)
+        || roster.members.leave.is_some()
+        || !roster.members.spare.is_empty();
     Ok(NodePlan {
         process,
         copy: cluster.copy.clone(),
-        ports: all_ports(workload, facts.port),
+        ports: all_ports(workload, place, facts.port),
         links,
         traced: Some(workload.traced).filter(|traced| *traced != Traced::default()),
-        may_be_wiped: workload.does(Harm::LosesFiles),
-        has_disk: cluster.durability == Durability::Disk,
+        may_be_wiped: workload.does(Harm::LosesFiles) || may_rejoin,
+        has_disk: workload.cluster.durability == Durability::Disk && place < roster.with_clients,
         forbid_in_log: cluster.forbid_in_log.clone(),
+        is_spare: roster.members.spare.contains(&roster[place]),
+        after: cluster
+            .after
+            .iter()
+            .flat_map(|group| roster.group(group).unwrap_or_default())
+            .filter(|node| !roster.members.spare.contains(node))
+            .cloned()
+            .collect(),
+        ready: ready.transpose().map_err(|error| error.message)?,
+        ready_within: cluster.ready_within,
     })
 }
 
@@ -253,26 +316,25 @@ fn program(
         files: program.built_in.iter().map(|(name, text)| (name.clone(), (*text).to_owned())).collect(),
         cwd: dir.to_owned(),
         log_limit: cluster.log_limit,
-        confinement: confinement(workload, cluster.nodes.len()),
+        confinement: confinement(workload, cluster, workload.roster.len()),
     };
-    let probers = cluster.nodes.len() * (1 + usize::from(client.probe.is_some()));
+    let probers = workload.roster.with_clients * (1 + usize::from(client.probe.is_some()));
     Ok(Some(ProgramPlan {
         process,
         count: if program.shared { 1 } else { load.clients as usize + probers },
-        nodes: peers(workload, CLIENTS, addresses)?.0,
+        nodes: peers(workload, CLIENTS, workload.roster.replicas(), addresses)?.0,
         clients: load.clients,
         timeout: client.timeout,
         start_within: cluster.ready_within,
     }))
 }
 
-fn confinement(workload: &Workload, number: usize) -> Confinement {
-    let cluster = &workload.cluster;
+fn confinement(workload: &Workload, cluster: &ClusterSpec, number: usize) -> Confinement {
     Confinement {
         number,
         limits: cluster.limits,
-        shared: cluster.shared.clone(),
-        outside: cluster.nodes.iter().filter_map(|id| Some(declared_parent(workload)?.join(id))).collect(),
+        shared: workload.cluster.shared.clone(),
+        outside: workload.roster.iter().filter_map(|id| Some(declared_parent(workload)?.join(id))).collect(),
         source: workload.file.clone(),
         common_cwd: cluster.cwd.clone(),
     }

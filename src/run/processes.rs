@@ -2,9 +2,10 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::mpsc::Sender;
+use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use super::commands::{self, Commands};
 use super::folder::Folder;
 use super::jail::{Hosts, jail};
 use super::machines::{NodeMachines, note_on_reboots};
@@ -67,6 +68,7 @@ impl Surroundings<'_> {
 /// The nodes and the steps of the setup, ready to be started.
 pub(super) struct Nodes {
     pub cluster: Cluster,
+    pub commands: Option<Commands>,
     pub machines: NodeMachines,
     pub hosts: Hosts,
     /// Notes for the report.
@@ -105,6 +107,14 @@ pub(super) fn prepare(
         ..specs[step.node].clone()
     });
     let mut all: Vec<NodeSpec> = steps.collect();
+    let commands = plan.later.as_ref().map(|_| commands::specs(&specs, |name| around.log(name)));
+    // Nobody listens for their events: their ends are asked for.
+    let commands = commands
+        .map(|specs| {
+            let logs = specs.iter().map(|spec| spec.log_path.clone()).collect();
+            around.launch(specs, mpsc::channel().0).map(|cluster| Commands::new(cluster, logs))
+        })
+        .transpose()?;
     let machines =
         NodeMachines::prepare(&plan.nodes, &mut specs, around.folder).map_err(SetupError::harness)?;
     let mut shared: Vec<_> = plan.nodes.iter().map(|node| node.process.confinement.shared.clone()).collect();
@@ -116,7 +126,7 @@ pub(super) fn prepare(
     for node in plan.nodes.iter().filter(|node| !node.forbid_in_log.is_empty()) {
         forbid_in_log(node, &cluster, around.recorder);
     }
-    Ok(Nodes { cluster, machines, hosts, notes })
+    Ok(Nodes { cluster, commands, machines, hosts, notes })
 }
 
 /// The directory must exist.

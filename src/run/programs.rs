@@ -43,8 +43,11 @@ pub(super) fn prepare(
     let spec = |number| NodeSpec { id: name(number), log_path: around.log(&name(number)), ..common.clone() };
     // The end of a process shows in its pipes, so nobody listens for events.
     let cluster = around.launch((0..program.count).map(spec).collect(), mpsc::channel().0);
-    let links =
-        around.plan.ids.iter().map(|id| around.network.meter(CLIENTS, id).map_err(SetupError::harness));
+    let links = around
+        .plan
+        .replicas()
+        .iter()
+        .map(|id| around.network.meter(CLIENTS, id).map_err(SetupError::harness));
     let links = links.collect::<Result<_, _>>()?;
     let launcher = Arc::new(ClusterLauncher { cluster: cluster?, links, _hosts: hosts });
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use super::bring_up::{StartedNodes, bring_up};
+use super::commands::Situations;
 use super::context::{Readiness, RunContext};
 use super::folder::Folder;
 use super::limits::LimitWatch;
@@ -17,7 +18,7 @@ use super::processes::{self, Nodes, Surroundings};
 use super::routed::Routing;
 use super::suspended::SuspensionWatch;
 pub use super::system::{SetupError, System};
-use super::{elect, programs, starved};
+use super::{elect, operator, programs, starved};
 use crate::client::program::Programs;
 use crate::client::{Address, Console, NodeRoute, Protocol, Transport};
 use crate::cluster::files;
@@ -67,6 +68,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     };
     let attempt = |addressing| {
         let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
+        operator::check_needs(&system.shared, workload).map_err(SetupError::System)?;
         let StartedNodes { nodes, notes: brought_up } = match bring_up(options, &system) {
             Ok(up) => up,
             // If a node was stopped by a limit, that is why it did not become ready.
@@ -124,7 +126,7 @@ pub fn unstarted(workload: &Workload, options: &Options, folder: &Folder) -> Res
 
 /// How many private networks there are: one for each node, and one for a client program.
 fn networks(workload: &Workload) -> usize {
-    workload.cluster.nodes.len() + usize::from(workload.client.program.is_some())
+    workload.roster.len() + usize::from(workload.client.program.is_some())
 }
 
 /// What lets the harness create a network for each node, where that is commonly forbidden.
@@ -144,13 +146,16 @@ fn assemble(
     (addressing, machines): (Addressing, Option<Vec<Machine>>),
 ) -> Result<System, SetupError> {
     let suspensions = SuspensionWatch::start(Arc::clone(recorder)).map_err(SetupError::harness)?;
-    let ids = &workload.cluster.nodes;
+    let (ids, layout) = (&workload.roster.nodes, workload.layout());
     let count = u16::try_from(ids.len()).map_err(SetupError::harness)?;
     let offsets: Vec<u16> = workload.cluster.ports.iter().map(|(_, offset)| *offset).collect();
     let ports = match machines {
-        Some(_) => {
-            let first = workload.cluster.port.unwrap_or(ports::UNSHARED);
-            PortBlock::unshared((0..ids.len()).map(|place| workload.cluster.port_of(place, first)).collect())
+        Some(_) => PortBlock::unshared((0..ids.len()).map(|place| layout.own_port(place)).collect()),
+        None if !workload.groups.is_empty() || !workload.cluster.fixed_ports.is_empty() => {
+            let why = format!(
+                "groups, and ports that are numbers, need a network for each node, which is not supported here. {HOW_TO_ALLOW_NETWORKS}"
+            );
+            return Err(SetupError::harness(why));
         }
         None if workload.cluster.same_port || !workload.cluster.own_ports.is_empty() => {
             let why = format!(
@@ -168,15 +173,18 @@ fn assemble(
         .build()
         .map_err(SetupError::harness)?;
     let routed = workload.client.maelstrom.as_ref().map(|maelstrom| maelstrom.latency);
-    let endpoint = |(id, port): (&String, u16)| Endpoint { id: id.clone(), ports: all_ports(workload, port) };
-    let mut endpoints: Vec<_> = ids.iter().zip(ports.ports()).map(endpoint).collect();
+    let endpoint = |(place, port): (usize, u16)| Endpoint {
+        id: ids[place].clone(),
+        ports: all_ports(workload, place, port),
+    };
+    let mut endpoints: Vec<_> = ports.ports().enumerate().map(endpoint).collect();
     endpoints.extend(
         workload.client.program.iter().map(|_| Endpoint { id: CLIENTS.to_owned(), ports: Vec::new() }),
     );
     let network_options =
         network::Options { seed: workload.seed, machines, addressing, routed, ..network::Options::default() };
     let network = Network::start(&endpoints, &network_options).map_err(SetupError::harness)?;
-    let load = Plan::new(&workload.load, workload.seed, ids.len());
+    let load = Plan::new(&workload.load, workload.seed, workload.roster.with_clients);
     let load = Arc::new(load.with_status_probes(workload.client.probe.is_some()));
     // A command may name one by a relative path, which is made absolute only if it exists.
     directories(workload, folder).iter().try_for_each(std::fs::create_dir_all).map_err(SetupError::Folder)?;
@@ -198,10 +206,12 @@ fn assemble(
     let progress = Progress::new(options.progress, counters(targets.live()), main, recorder.clock());
     progress.event(&RunEvent::Phase(Phase::Setup));
     let (outbox, events) = mpsc::channel();
-    let Nodes { cluster, machines, hosts, notes } = processes::prepare(&around, &targets, outbox)?;
+    let Nodes { cluster, commands, machines, hosts, notes } = processes::prepare(&around, &targets, outbox)?;
     let shared = Arc::new(RunContext {
+        situations: Situations::of(&plan),
         plan,
         cluster,
+        commands,
         machines,
         hosts,
         programs,
@@ -250,8 +260,8 @@ fn check_open_files_limit(workload: &Workload) -> Result<(), SetupError> {
     const NODE: u64 = 16;
     /// The harness's own.
     const PROCESS: u64 = 64;
-    let spec = &workload.cluster;
-    let (nodes, ports) = (spec.nodes.len() as u64, 1 + spec.ports.len() as u64);
+    let most_ports = workload.layout().specs().map(|spec| spec.further_ports(0).count()).max();
+    let (nodes, ports) = (workload.roster.len() as u64, 1 + most_ports.unwrap_or(0) as u64);
     let has_sockets = u64::from(workload.client.maelstrom.is_none());
     let pairs = has_sockets * nodes * nodes.saturating_sub(1);
     let clients = has_sockets * u64::from(workload.load.clients) * nodes;
@@ -279,7 +289,7 @@ fn protocol(workload: &Workload) -> Result<Arc<Protocol>, SetupError> {
 
 fn record_contract(workload: &Workload, protocol: &Protocol, recorder: &Recorder) {
     let contract = Contract {
-        nodes: workload.cluster.nodes.clone(),
+        nodes: workload.roster.replicas().to_vec(),
         durability: workload.cluster.durability,
         tie: workload.cluster.tie,
         sessions: workload.load.sessions,
@@ -317,6 +327,7 @@ fn record_contract(workload: &Workload, protocol: &Protocol, recorder: &Recorder
     declared.maelstrom = workload.client.maelstrom.as_ref().map(|spec| spec.dialect.name().to_owned());
     declared.from_flags = workload.is_from_flags;
     declared.client_program = workload.client.program.is_some();
+    declared.shards = workload.shards();
     declared.hints.clone_from(&workload.hints);
     recorder.begin(&run, &declared);
 }
@@ -359,10 +370,13 @@ fn targets(
         };
         (id.clone(), way)
     };
-    let list: Vec<_> = plan.ids.iter().zip(ports.ports()).enumerate().map(way).collect();
+    let list: Vec<_> = plan.replicas().iter().zip(ports.ports()).enumerate().map(way).collect();
     let targets = Targets::new(protocol, Arc::clone(recorder), &list, client.timeout, client.max_in_flight);
     if client.maelstrom.as_ref().is_some_and(|maelstrom| maelstrom.dialect.has_one_object()) {
         targets.written().omit_keys();
+    }
+    for spare in plan.nodes.iter().filter(|node| node.is_spare) {
+        targets.set_member(&spare.process.id, false);
     }
     if let Some(place) = plan.leader {
         targets.leaders().fix(place);

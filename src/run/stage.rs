@@ -77,6 +77,9 @@ impl Stage<'_> {
         let _ = self.nemesis.send(Message::Heal(done));
         loop {
             match healed.recv_timeout(WATCH_POLL) {
+                Ok(()) if self.shared.situations.changes().is_stuck => {
+                    return Err("the `undo` of a `run` did not succeed, so that fault could not be lifted");
+                }
                 Ok(()) => return Ok(()),
                 Err(RecvTimeoutError::Disconnected) => {
                     return Err("the fault injector is gone: faults could not be lifted");
@@ -99,9 +102,11 @@ impl Stage<'_> {
         self.shared.phase(Phase::Heal);
         self.heal()?;
         let healed = Instant::now();
-        let Workload { cluster, .. } = self.workload;
-        let time_limit = CpuAwareTimeout::new(cluster.ready_within, shared, &cluster.nodes);
-        while !shared.readiness.waiting().is_empty() && !time_limit.is_over() {
+        let longest = shared.plan.nodes.iter().map(|node| node.ready_within).max().unwrap_or_default();
+        let time_limit = CpuAwareTimeout::new(longest, shared, &shared.plan.ids);
+        let is_awaited =
+            |node: &String| shared.targets.place_of(node).is_none_or(|place| shared.targets.is_member(place));
+        while shared.readiness.waiting().iter().any(is_awaited) && !time_limit.is_over() {
             if self.is_cut_short() {
                 return Ok(false);
             }

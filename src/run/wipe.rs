@@ -28,7 +28,7 @@ pub(super) fn refuse_if_unsafe(ProcessPlan { dir, confinement, .. }: &ProcessPla
         Ok(false) => return Ok(()),
     };
     Err(format!(
-        "`wipe` deletes what is in a node's directory, and {} {problem}; set `dir` in `[cluster]` to a new folder, or leave it out",
+        "`wipe` and `join` delete what is in a node's directory, and {} {problem}; set `dir` in `[cluster]` to a new folder, or leave it out",
         dir.display()
     ))
 }

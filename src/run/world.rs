@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use tracer::{Counts, Disk, Skew, Tracer};
 
+use super::commands::Purpose;
 pub use super::context::{Readiness, RunContext};
 use super::introduce::introduce;
 use super::time_limit::{CpuAwareTimeout, Idleness};
@@ -15,6 +16,7 @@ use crate::cluster::NodeState;
 use crate::fault::files::Damage;
 use crate::fault::world::{Exit, LeaderStatus, Machines, Message, NodeSignal, Standing, World};
 use crate::fault::{AtSync, CLIENTS, HowDown, Impairment};
+use crate::history::Maintenance;
 use crate::history::machine::{MachineEvidence, Seen};
 use crate::history::nemesis::{DatagramTotals, Edge, Event, FaultChange, LinkTotals};
 use crate::load::Prober;
@@ -26,15 +28,14 @@ impl RunContext {
     /// Polls `node` until it answers, its process ends or the time is up; records when it is ready.
     pub async fn await_ready(self: Arc<Self>, place: usize, node: String, pid: u32) -> Result<(), String> {
         let started = Instant::now();
-        let Some(mut prober) = Prober::new(&self.targets, self.clients, place) else {
-            return Err(format!("there is no node number {place}"));
-        };
+        let plan = self.plan.nodes.get(place).ok_or_else(|| format!("there is no node number {place}"))?;
+        let mut prober = Prober::new(&self.targets, self.clients, place).filter(|_| plan.ready.is_none());
         if let Some(routing) = &self.routing {
             introduce(&self, routing, place, pid).await;
         }
         let mut last = String::from("nothing came");
         let nodes = [node.clone()];
-        let time_limit = CpuAwareTimeout::new(self.ready_within, &self, &nodes);
+        let time_limit = CpuAwareTimeout::new(plan.ready_within, &self, &nodes);
         // A node on a console whose protocol has no readiness request is ready once its port is open, as earlier
         // messages of its peers would be lost. One that is idle, apart from timers, will not open a port.
         let until_open = CpuAwareTimeout::new(self.ready_within / 2, &self, &nodes);
@@ -48,19 +49,25 @@ impl RunContext {
             // It may never be idle. But if declared ready too early, it is blamed for missed messages.
             until_open.is_over() || idleness.lasts(&self, &nodes[0], self.ready_within)
         };
-        let may_lack_a_port = typed_at && prober.lacks_readiness();
+        let lacks_readiness = prober.as_ref().map_or(plan.ready.is_none(), Prober::lacks_readiness);
+        let may_lack_a_port = typed_at && lacks_readiness;
         while self.readiness.awaits(&node, pid) && (may_lack_a_port || !time_limit.is_over()) {
             if self.is_program_broken() {
                 break;
             }
-            let answer = match self.may_be_asked(&node) {
-                true => prober.ready().await,
-                false => Err("it, or another node, has opened no port".to_owned()),
+            let answer = match (&mut prober, &plan.ready) {
+                (Some(prober), _) if self.may_be_asked(&node) => prober.ready().await,
+                (Some(_), _) => Err("it, or another node, has opened no port".to_owned()),
+                (None, Some(command)) => {
+                    self.ask_whether_ready(&node, command, || {
+                        !self.readiness.awaits(&node, pid) || time_limit.is_over()
+                    })
+                    .await
+                }
+                (None, None) => Ok(()),
             };
             match answer {
-                Ok(()) if prober.lacks_readiness() && !is_open() => {
-                    last = String::from("it has opened no port")
-                }
+                Ok(()) if lacks_readiness && !is_open() => last = String::from("it has opened no port"),
                 // It has become a daemon: a child answers until the exit of the main process is processed.
                 Ok(()) if !self.cluster.state(&node).is_some_and(NodeState::is_alive) => {
                     last = String::from("its main process has ended");
@@ -91,14 +98,48 @@ impl RunContext {
         let Some(programs) = self.programs.as_ref().filter(|_| self.targets.protocol().has("ready")) else {
             return true;
         };
+        // Neither spares nor nodes that wait for this one will listen.
+        let is_awaited = |other: &str| {
+            let plan = self.plan.place_of(other).map(|place| &self.plan.nodes[place]);
+            plan.is_some_and(|plan| {
+                !plan.is_spare && (plan.after.is_empty() || self.cluster.is_started(other))
+            })
+        };
         self.is_listening(node)
-            && (programs.has_answered() || programs.nodes().all(|other| self.is_listening(other)))
+            && (programs.has_answered()
+                || programs.nodes().all(|other| self.is_listening(other) || !is_awaited(other)))
+    }
+
+    /// Runs the `ready` command of `node` once, unless the wait `is_over` before its end.
+    async fn ask_whether_ready(
+        &self,
+        node: &str,
+        command: &[String],
+        is_over: impl Fn() -> bool,
+    ) -> Result<(), String> {
+        let commands = self.commands.as_ref().ok_or("the workload has no commands")?;
+        commands.begin(node, Purpose::Readiness, command.to_vec(), Default::default())?;
+        loop {
+            match commands.outcome(node, Purpose::Readiness) {
+                Some(end) if end.code == Some(0) => return Ok(()),
+                Some(end) => {
+                    tokio::time::sleep(COMMAND_PAUSE).await;
+                    let last = end.output.last().map(|line| format!(" ({line})")).unwrap_or_default();
+                    return Err(format!("its `ready` command did not succeed{last}"));
+                }
+                None if is_over() => commands.abort(node, Purpose::Readiness),
+                None => {}
+            }
+            tokio::time::sleep(READY_POLL).await;
+        }
     }
 }
 
 /// How often a starting node is polled. More often would slow down small machines that start several interpreters at
 /// once.
 const READY_POLL: Duration = Duration::from_millis(10);
+/// The pause after a `ready` command that has failed. Starting a program costs far more than a request.
+const COMMAND_PAUSE: Duration = Duration::from_millis(200);
 
 /// The real cluster and network, in contrast to those simulated in tests.
 #[derive(Clone)]
@@ -200,6 +241,10 @@ impl World for RealWorld {
         }
     }
 
+    fn all_leading(&self) -> Vec<String> {
+        self.shared.targets.leaders().all_leading().iter().map(ToString::to_string).collect()
+    }
+
     fn writes_under_way(&self, node: &str) -> u64 {
         let place = self.nodes.iter().position(|id| id == node);
         place.map_or(0, |place| self.shared.targets.live().writing(place))
@@ -226,7 +271,11 @@ impl World for RealWorld {
             Edge::Begin => {
                 RunEvent::FaultBegan { id, label: change.label.clone(), target: change.target.clone() }
             }
-            Edge::End => RunEvent::FaultEnded { id, took_effect: change.took_effect.unwrap_or_default() },
+            Edge::End => RunEvent::FaultEnded {
+                id,
+                took_effect: change.took_effect.unwrap_or_default(),
+                is_work: Maintenance::of(f).is_some(),
+            },
         };
         self.shared.recorder.nemesis(None, &Event::Fault { f: f.to_owned(), value: Box::new(change) });
         self.shared.progress.event(&shown);
@@ -282,13 +331,8 @@ impl Machines for RealWorld {
     }
 
     fn wipe(&mut self, node: &str) -> Result<Option<Seen>, String> {
-        let RunContext { cluster, hosts, machines, .. } = &*self.shared;
-        let seen = machines.wipe(node)?;
-        hosts
-            .replace(node)
-            .map_err(|error| format!("the private files of {node} could not be mounted again: {error}"))?;
-        cluster.renew_boot_id(node).map_err(|error| error.to_string())?;
-        Ok(seen)
+        let seen = self.shared.machines.wipe(node)?;
+        self.shared.replace_machine(node).map(|()| seen)
     }
 
     fn set_disk(&mut self, node: &str, disk: Disk) {

@@ -329,6 +329,69 @@ fn only_a_wiped_node_may_refuse_to_run() {
     assert_ne!(without_files.judged("crashes").verdict, Verdict::Valid, "it has lost nothing");
 }
 
+impl Build {
+    /// A `join` or `leave` of `node` at `at`. `end`: the members of its last line besides those that name it.
+    fn change(self, f: &str, node: &str, at: u64, end: &str) -> Self {
+        let line =
+            |edge: &str, more: &str| format!(r#"{{"fault":{at},"edge":"{edge}","target":["{node}"]{more}}}"#);
+        self.event(at, f, None, &line("begin", "")).event(at + 20, f, None, &line("end", end))
+    }
+}
+
+const AGREED: &str = r#","took_effect":true"#;
+const FAILED: &str = r#","took_effect":false"#;
+const STOPPED: &str = r#","took_effect":true,"evidence":{"exits":{"A":{"signal":15}}}"#;
+
+#[test]
+fn only_a_leave_to_which_a_system_with_disks_has_agreed_must_keep_what_its_node_held() {
+    let lost = |durability, end| {
+        let left =
+            history(durability).write(1, "A", ("k7", 412), "1A", [310, 320]).change("leave", "A", 500, end);
+        ["durability", "lww"].map(|check| left.clone().agree(&[]).judged(check).verdict == Verdict::Invalid)
+    };
+    assert_eq!(lost("disk", AGREED), [true; 2]);
+    assert_eq!([lost("disk", FAILED), lost("disk", STOPPED), lost("memory", AGREED)], [[false; 2]; 3]);
+}
+
+#[test]
+fn a_node_that_serves_nobody_after_its_join_leaves_the_run_inconclusive() {
+    let unserved = |last: &'static str| {
+        let joined = written().change("leave", "C", 400, AGREED).change("join", "C", 500, AGREED);
+        let asked = |build: Build, at: u64| {
+            build.write_as(
+                if at == 11 { last } else { "fail" },
+                2,
+                "C",
+                ("k8", at as i64),
+                "",
+                [600 + 10 * at, 605 + 10 * at],
+            )
+        };
+        harness::check::unserved(&Run::new(&(0..12).fold(joined, asked).parse()))
+    };
+    assert!(unserved("fail")[0].starts_with("C served none of 12 operations"), "{:?}", unserved("fail"));
+    assert_eq!(unserved("ok"), [""; 0]);
+}
+
+#[test]
+fn only_the_final_members_have_to_agree_and_to_keep_running() {
+    let held = [("k7", 412, "1A")];
+    let empty_at_c = |build: Build| build.ends(&held, &held, &[]).judged("convergence").verdict;
+    let left = |end| written().change("leave", "C", 500, end);
+    assert_eq!([empty_at_c(left(AGREED)), empty_at_c(left(FAILED))], [Verdict::Valid; 2]);
+    assert_eq!(empty_at_c(left(AGREED).change("join", "C", 700, AGREED)), Verdict::Invalid);
+    assert_eq!(empty_at_c(left(AGREED).change("join", "C", 700, FAILED)), Verdict::Valid);
+    let ends = |build: Build, node| build.exit(node, 9_000, false).judged("crashes").verdict;
+    assert_eq!([ends(left(AGREED), "C"), ends(left(AGREED), "B")], [Verdict::Valid, Verdict::Invalid]);
+    assert_eq!(ends(left(AGREED).change("join", "C", 700, AGREED), "C"), Verdict::Invalid);
+    let mut joined =
+        history("disk").write(1, "A", ("k7", 412), "1A", [310, 320]).change("join", "C", 400, AGREED);
+    joined.events.retain(|(_, line)| !(line.contains("start") && line.contains("\"C\"")));
+    let replaced = joined.start("C", 410).change("leave", "A", 500, STOPPED);
+    assert_eq!(empty_at_c(replaced), Verdict::Invalid, "B has what A took, and C has to fetch it");
+    assert_eq!(left(AGREED).agree(&held).judged("quorum").verdict, Verdict::Unknown);
+}
+
 #[test]
 fn a_wiped_node_that_refuses_all_clients_is_no_replica() {
     let held = [("k7", 412, "1A")];

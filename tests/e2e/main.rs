@@ -12,6 +12,7 @@ mod attacks;
 mod browser;
 mod bundled;
 mod ci_log;
+mod clusters;
 #[path = "../common/mod.rs"]
 mod common;
 mod crash;

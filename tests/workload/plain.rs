@@ -7,6 +7,7 @@ use harness::document::built_in;
 use harness::fault::ScheduledFault;
 use harness::fault::kinds::FAULTS;
 use harness::fault::roles::Roles;
+use harness::history::Maintenance;
 use harness::workload::{Overrides, PlainWorkload, Workload};
 use proptest::prelude::*;
 
@@ -22,7 +23,8 @@ fn effects(fault: &ScheduledFault, nodes: &[String]) -> String {
     for leader in nodes {
         let followers = nodes.iter().filter(|node| *node != leader).cloned().collect();
         // The roles of a moment are known only in a run.
-        let effect = pending.resolve(label, Some(&Roles { leader: leader.clone(), followers }));
+        let effect =
+            pending.resolve(label, Some(&Roles { leading: Vec::new(), leader: leader.clone(), followers }));
         text += &format!("\n{:?}", effect.map(|effect| (effect.label, effect.target, effect.demands)));
     }
     // Where no node tells whether it leads, the leader is drawn.
@@ -48,7 +50,7 @@ fn moments_and_chains_are_written() {
 }
 
 /// Asserts that the plain form of `workload` means the same with another seed, and returns it.
-fn written(workload: &Workload) -> String {
+pub(super) fn written(workload: &Workload) -> String {
     let text = PlainWorkload::of(workload).to_string();
     let again = load(&text, workload.seed ^ 1);
     let nodes = &workload.cluster.nodes;
@@ -144,7 +146,8 @@ const TIMES: [&str; 4] = ["", "for = '500ms'\nevery = '4s'", "for = '1s'\nwhen =
 
 #[test]
 fn the_forms_have_every_kind_of_fault() {
-    for kind in FAULTS {
+    // Those of an operator need more of a workload, and are written back in `clusters.rs`.
+    for kind in FAULTS.iter().filter(|kind| Maintenance::of(kind.name).is_none()) {
         assert!(FORMS.iter().any(|form| form.starts_with(&format!("{} =", kind.name))), "{}", kind.name);
     }
 }
@@ -177,7 +180,7 @@ proptest! {
         nodes in 3_usize..7,
         target in prop::sample::select(TARGETS.to_vec()),
     ) {
-        let kinds: Vec<&str> = FAULTS.iter().map(|kind| kind.name).collect();
+        let kinds: Vec<&str> = FAULTS.iter().map(|kind| kind.name).filter(|name| Maintenance::of(name).is_none()).collect();
         let chaos = format!("[chaos]\nfaults = {kinds:?}\nevery = '500ms'\ntargets = {target}\n");
         let workload = load(&led(&with_nodes(nodes, &chaos)), seed);
         written(&workload);
@@ -198,7 +201,8 @@ fn the_times_of_a_long_run_are_exact() {
 fn a_fault_keeps_its_follower_when_it_is_moved_or_others_are_removed() {
     let chaos = "[chaos]\nfaults = ['delay']\nevery = '500ms'\ntargets = 'follower'\n";
     let workload = load(&led(&with_nodes(7, chaos)), 1);
-    let roles = Roles { leader: "n0".into(), followers: workload.cluster.nodes[1..].to_vec() };
+    let roles =
+        Roles { leading: Vec::new(), leader: "n0".into(), followers: workload.cluster.nodes[1..].to_vec() };
     let hit =
         |fault: &ScheduledFault| fault.pending.as_ref().unwrap().resolve("", Some(&roles)).unwrap().demands;
     for fault in &workload.faults {

@@ -67,6 +67,7 @@ fn names_of(demand: &Demand) -> Vec<&String> {
         | Demand::Unpowered { node, .. }
         | Demand::Damaged { node, .. }
         | Demand::Wiped { node }
+        | Demand::Maintained { node, .. }
         | Demand::Disk { node, .. }
         | Demand::Clock { node, .. } => vec![node],
         Demand::Link { from, to, .. } => vec![from, to],
@@ -150,7 +151,9 @@ proptest! {
     #[test]
     fn chaos_keeps_its_promises(seed in 0..=i64::MAX as u64, nodes in 3_usize..8, target in 0_usize..7, every_ms in 100_u64..2_000) {
         let target = ["\"one\"", "\"random\"", "\"minority\"", "\"n1\"", "[\"n0\", \"n2\"]", "[\"one\", \"leader\"]", "\"follower\""][target];
-        let kinds: Vec<&str> = harness::fault::kinds::FAULTS.iter().map(|kind| kind.name).collect();
+        // Those of an operator are drawn in `clusters.rs`.
+        let kinds = harness::fault::kinds::FAULTS.iter().map(|kind| kind.name);
+        let kinds: Vec<&str> = kinds.filter(|name| harness::history::Maintenance::of(name).is_none()).collect();
         let text = with_nodes(nodes, &format!(
             "[chaos]\nfaults = {kinds:?}\nevery = \"{every_ms}ms\"\ntargets = {target}\nfor = [\"100ms\", \"3s\"]\nquiet = \"1500ms\"\n"
         ));
@@ -243,7 +246,7 @@ fn aimed(fault: &str) -> (String, String) {
     let workload = Workload::parse(&text, Path::new("w.toml"), &overrides).unwrap();
     let fault = &workload.faults[0];
     let followers = ["n0", "n2", "n3", "n4"].map(String::from).to_vec();
-    let parts = Roles { leader: "n1".into(), followers };
+    let parts = Roles { leading: Vec::new(), leader: "n1".into(), followers };
     let pending = fault.pending.as_ref().unwrap();
     pending.resolve(&fault.label, None).expect_err("nobody is known to lead");
     let effect = pending.resolve(&fault.label, Some(&parts)).unwrap();
@@ -300,7 +303,7 @@ fn a_leader_cut_off_with_a_minority_leaves_a_majority() {
         let fault = "[[fault]]\nat = \"1s\"\npartition = { isolate = \"leader\", with = \"minority\" }\n";
         let workload = parse(&led(&with_nodes(nodes, fault))).unwrap();
         let [leader, followers @ ..] = workload.cluster.nodes.as_slice() else { panic!("no nodes") };
-        let parts = Roles { leader: leader.clone(), followers: followers.to_vec() };
+        let parts = Roles { leading: Vec::new(), leader: leader.clone(), followers: followers.to_vec() };
         let pending = workload.faults[0].pending.as_ref().unwrap();
         let effect = pending.resolve("isolate leader", Some(&parts)).unwrap();
         assert!(effect.target.contains(leader), "{effect:?}");

@@ -24,6 +24,9 @@ pub struct Check {
     pub must_see: &'static [Sight],
     /// Whether its violations are proofs however slow the machine was: it compares values and does not depend on time.
     pub timeless: bool,
+    /// Whether it reasons about majorities or about all paths between nodes, and so holds only if the nodes that get clients are
+    /// all nodes, and members throughout.
+    pub needs_fixed_members: bool,
     /// Whether it judges the run as a whole: the final states, or measurements. Reports then do not say in which part of the run
     /// it failed.
     pub of_whole_run: bool,
@@ -128,6 +131,7 @@ impl Check {
         needs: &[],
         must_see: Sight::ALL,
         timeless: false,
+        needs_fixed_members: false,
         of_whole_run: false,
         measures: Measures::Other,
         counted: &[],
@@ -186,6 +190,11 @@ impl Check {
     pub fn needs_nodes(&self) -> bool {
         let compares_nodes = loads::judged_by(self.name).any(|load| load.replica != Replica::Nothing);
         self.plain.is_none() && compares_nodes && !self.is_of_any_load() && !self.needs.contains(&Need::Roles)
+    }
+
+    /// Whether it expects of a node what was written at any other, which a shard need not have.
+    pub fn needs_whole_replicas(&self) -> bool {
+        self.needs_fixed_members || self.needs_nodes() && self.measures != Measures::Agreement
     }
 
     /// Whether it is only for loads whose nodes show what they hold in this way.

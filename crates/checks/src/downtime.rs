@@ -42,7 +42,8 @@ pub fn downtime(run: &Run, unserved: &[String]) -> Vec<String> {
                 .push(format!("No {noun} was ever acknowledged, of {} that clients sent.", writes.len()));
         }
     }
-    let restarted = history.lives.iter().filter(|(_, lives)| lives.len() > 1);
+    let restarted =
+        history.lives.iter().filter(|(node, lives)| lives.len() > 1 && history.is_final_member(node));
     sentences.extend(restarted.filter_map(|(node, lives)| never_ready(history, node, lives.last()?)));
     sentences
 }

@@ -35,7 +35,9 @@ fn after_suspension(run: &Run, check: &Check, result: CheckResult) -> CheckResul
 /// operations know nothing of nodes, and take that for a violation. What nobody wrote is proved without an earlier operation.
 fn after_damage(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult {
     let history = run.history;
-    let damages: Vec<&Fault> = history.faults.iter().filter(|fault| was_survived(history, fault)).collect();
+    let mut damages: Vec<&Fault> =
+        history.faults.iter().filter(|fault| was_survived(history, fault)).collect();
+    damages.extend(history.lives.keys().flat_map(|node| history.abandonments(node)));
     if damages.is_empty() || check.plain.is_none() && !check.needs.contains(&Need::FinalReads) {
         return result;
     }
@@ -43,7 +45,7 @@ fn after_damage(run: &Run, check: &Check, mut result: CheckResult) -> CheckResul
         let damage = damages.iter().rfind(|damage| explains(history, violation, damage))?;
         let (label, began) = (&damage.label, at(damage.began_ns));
         Some(match Harm::of(&damage.f) {
-            Some(Harm::LosesFiles) => format!(
+            Some(Harm::LosesFiles) | None => format!(
                 "what it found reaches across \"{label}\" at {began}, which may have taken the last copy of a write; it is judged if \
                  `write-quorum` in `[cluster]` promises more copies than nodes lose"
             ),
@@ -86,12 +88,12 @@ fn was_survived(history: &History, fault: &Fault) -> bool {
         && fault.target.iter().filter_map(|node| history.lives.get(node)).flatten().any(ran)
 }
 
-/// A wiped node knows that it has nothing, so a wipe explains a violation only if no copy need be left. The lost write may be
+/// A wiped node knows that it has nothing, so a wipe, like a leave, explains a violation only if no copy need be left. The lost write may be
 /// older than the whole proof.
 fn explains(history: &History, violation: &Violation, damage: &Fault) -> bool {
     let end_ns = ops(history, violation).map(Op::end_ns).max().unwrap_or(u64::MAX);
     spans(history, violation, damage)
-        && (Harm::of(&damage.f) != Some(Harm::LosesFiles) || history.may_have_lost_every_copy(0, end_ns))
+        && (Harm::of(&damage.f) == Some(Harm::DamagesFiles) || history.may_have_lost_every_copy(0, end_ns))
 }
 
 /// Whether one operation of the proof began before the damage was done, and another one ended after it.

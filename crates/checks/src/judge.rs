@@ -35,6 +35,14 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
             (Some(check), _) if hides_nodes && check.needs_nodes() => {
                 CheckResult::unknown(failover::WHY_UNKNOWN)
             }
+            (Some(check), _) if check.needs_fixed_members && !history.has_fixed_members() => {
+                CheckResult::unknown(
+                    "it cannot judge a cluster with spares, joins, leaves or nodes without clients",
+                )
+            }
+            (Some(check), _) if !run.shards.is_empty() && check.needs_whole_replicas() => {
+                CheckResult::unknown("it cannot judge a cluster of shards")
+            }
             // A single request may use an operation that is not in the mix.
             (Some(_), Some(op)) => {
                 CheckResult::unknown(format!("it cannot judge a history with `{}`", op.name))

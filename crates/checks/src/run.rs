@@ -29,6 +29,8 @@ pub struct Run<'h> {
     pub maelstrom: Option<&'h str>,
     /// The workload's advice, by kind of violation.
     pub hints: &'h BTreeMap<String, String>,
+    /// The nodes of each shard; empty: all nodes hold all data.
+    pub shards: &'h [Vec<String>],
     pub setup: Setup,
     facts: OnceCell<Facts<'h>>,
     finals: OnceCell<Result<Finals<'h>, String>>,
@@ -52,13 +54,23 @@ impl<'h> Run<'h> {
         let (machines, suspensions) = (&observed.machines[..], &observed.suspensions[..count]);
         let (maelstrom, hints) = (observed.declared.maelstrom.as_deref(), &observed.declared.hints);
         let (mismatches, setup) = (&observed.mismatches, Setup::of(&observed.declared));
-        Self { machines, suspensions, mismatches, maelstrom, hints, setup, ..Self::of(history, load, *goals) }
+        let shards = &observed.declared.shards;
+        Self {
+            machines,
+            suspensions,
+            mismatches,
+            maelstrom,
+            hints,
+            shards,
+            setup,
+            ..Self::of(history, load, *goals)
+        }
     }
 
     /// A part of this run's history, to be judged by itself.
     pub(crate) fn part<'p>(&'p self, history: &'p History) -> Run<'p> {
-        let Run { mismatches, maelstrom, setup, .. } = *self;
-        Run { mismatches, maelstrom, setup, ..Run::of(history, self.load, self.goals) }
+        let Run { mismatches, maelstrom, shards, setup, .. } = *self;
+        Run { mismatches, maelstrom, shards, setup, ..Run::of(history, self.load, self.goals) }
     }
 
     fn of(history: &'h History, load: &'static Load, goals: Goals) -> Self {
@@ -73,6 +85,7 @@ impl<'h> Run<'h> {
             mismatches: &NONE,
             maelstrom: None,
             hints: &NO_HINTS,
+            shards: &[],
             setup: Setup::default(),
             facts: OnceCell::new(),
             finals: OnceCell::new(),

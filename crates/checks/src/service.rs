@@ -22,7 +22,7 @@ use crate::facts::failover;
 use crate::facts::outages::{Outages, main_phase};
 use crate::findings::text::{at, list};
 use crate::{CheckMode, Run};
-use histories::history::{History, Op};
+use histories::history::{Fault, History, Maintenance, Op};
 use loads::Load;
 
 /// Minimum number of operations to judge a node.
@@ -48,7 +48,7 @@ pub fn unserved(run: &Run) -> Vec<String> {
         sentences.entry(f).or_insert(sentence);
     }
     if sentences.is_empty() {
-        return gave_up(history, run.load).into_iter().collect();
+        return gave_up(history, run.load).or_else(|| never_back(history, run.load)).into_iter().collect();
     }
     sentences.into_values().collect()
 }
@@ -61,8 +61,7 @@ fn gave_up(history: &History, kind: &Load) -> Option<String> {
     let (grace_ns, outages) = (elect_ns.max(RECOVERS_NS), Outages::of(history));
     let is_calm = |op: &&Op| {
         let (from_ns, to_ns) = (op.invoked_ns.saturating_sub(grace_ns), op.invoked_ns);
-        outages.most_during(from_ns, to_ns) == 0
-            && !history.faults.iter().any(|it| it.overlaps(from_ns, to_ns))
+        outages.most_during(from_ns, to_ns) == 0 && !is_disturbed(history, op, grace_ns)
     };
     let later = load().filter(|op| op.invoked_ns > served_ns && op.returned_ns.is_some());
     let refused: Vec<&Op> = later.filter(|op| !kind.spec(&op.f).may_fail).filter(is_calm).collect();
@@ -73,6 +72,46 @@ fn gave_up(history: &History, kind: &Load) -> Option<String> {
             "no operation succeeded after {}{error}, although all nodes ran and no fault was in force",
             at(served_ns)
         )
+    })
+}
+
+/// Says so if a node has served no client since its last join or upgrade, which was then never seen to work.
+fn never_back(history: &History, kind: &Load) -> Option<String> {
+    let starts_anew = |fault: &&Fault| {
+        fault.took_effect
+            && matches!(Maintenance::of(&fault.f), Some(Maintenance::Join | Maintenance::Upgrade))
+    };
+    let told = |node: &String| {
+        let fault = history
+            .faults
+            .iter()
+            .filter(starts_anew)
+            .rfind(|fault| fault.target.iter().any(|id| **id == **node))?;
+        let since = &history.ops[history.ops.partition_point(|op| Some(op.invoked_ns) <= fault.ended_ns)..];
+        let mut asked: Vec<&Op> =
+            since.iter().filter(|op| op.is_load() && op.node.as_deref() == Some(node)).collect();
+        if asked.iter().any(|op| op.is_ok()) || !history.is_final_member(node) || follows(history, node) {
+            return None;
+        }
+        asked.retain(|op| !kind.spec(&op.f).may_fail && !is_disturbed(history, op, 0));
+        (asked.len() >= MIN_OPERATIONS).then(|| {
+            let error = commonest_error(&asked).map(|error| format!(" ({error})")).unwrap_or_default();
+            format!(
+                "{node} served none of {} operations{error} after \"{}\", so that was not seen to work",
+                asked.len(),
+                fault.label
+            )
+        })
+    };
+    history.contract.nodes.iter().find_map(told)
+}
+
+/// Whether a fault was in force during `op`, or within `grace_ns` before it. A command of the user has no grace: it may be any
+/// trifle, and be repeated all the time.
+fn is_disturbed(history: &History, op: &Op, grace_ns: u64) -> bool {
+    history.faults.iter().any(|fault| {
+        let grace_ns = if Maintenance::of(&fault.f) == Some(Maintenance::Command) { 0 } else { grace_ns };
+        fault.overlaps(op.invoked_ns.saturating_sub(grace_ns), op.returned_ns.unwrap_or(op.invoked_ns))
     })
 }
 
@@ -114,7 +153,7 @@ fn mostly_refused<'h>(run: &Run<'h>) -> BTreeMap<&'h str, String> {
         let begins_ns = main.start.saturating_add(grace_ns);
         op.invoked_ns >= begins_ns
             && main.contains(&until_ns)
-            && !history.faults.iter().any(|fault| fault.overlaps(op.invoked_ns - grace_ns, until_ns))
+            && !is_disturbed(history, op, grace_ns)
             // The end of a process is recorded with a delay.
             && outages.most_during(op.invoked_ns - grace_ns, until_ns.saturating_add(GRACE_NS)) == 0
     };

@@ -122,7 +122,6 @@ impl Cluster {
     fn start_with(&self, node: &str, piped: Option<(OwnedFd, OwnedFd)>) -> Result<u32, ClusterError> {
         self.shared.check_open()?;
         let known = self.shared.node(node)?;
-        let spec = &known.spec;
         let deadline = Instant::now() + ANSWER_LIMIT;
         let mut life = known.wait_until(deadline, |life| !matches!(life.stage, Stage::Ending(_)));
         let before = match life.stage {
@@ -136,7 +135,7 @@ impl Cluster {
         let boot_id = life.boot_id.take();
         *life = Life { stage: Stage::Starting, pid: life.pid, number, boot_id, ..Life::default() };
         drop(life);
-        let command = shell_words::join(&spec.argv);
+        let command = shell_words::join(&known.invocation().0);
         known.log.begin_life();
         known.log.remark(&format!("starting: {command}"));
         let outcome = self.request_start(known, number, piped).and_then(|()| {
@@ -188,10 +187,11 @@ impl Cluster {
         let drain = Drain::start(&spec.id, Arc::clone(&node.log), out, err, heard).map_err(failed)?;
         node.lock().drain = Some(drain);
         let boot_id = node.lock().boot_id.clone();
+        let (argv, env) = node.invocation().clone();
         let start = Request::Start {
             node: spec.id.clone(),
-            argv: spec.argv.clone(),
-            env: environment(spec, &self.shared.mark, is_terminal),
+            argv,
+            env: environment(env, &spec.id, &self.shared.mark, is_terminal),
             cwd: spec.cwd.clone().into_os_string(),
             links: spec.links.clone(),
             jail: Box::new(Jail { boot_id, ..spec.jail.clone() }),
@@ -204,6 +204,22 @@ impl Cluster {
         let fds: Vec<_> = stdio.iter().chain(&entrance).map(OwnedFd::as_raw_fd).collect();
         let sent = self.shared.request(&start, &fds);
         sent.map_err(|_| self.shared.check_open().err().unwrap_or(ClusterError::WardenLost))
+    }
+
+    /// From its next start on, the node has this command, and these variables in place of those of the same names.
+    ///
+    /// # Errors
+    /// There is no such node.
+    pub fn invoke_as(
+        &self,
+        node: &str,
+        argv: Vec<String>,
+        env: BTreeMap<String, String>,
+    ) -> Result<(), ClusterError> {
+        let mut invocation = self.shared.node(node)?.invocation();
+        invocation.0 = argv;
+        invocation.1.extend(env);
+        Ok(())
     }
 
     /// From its next start on, a node with a /proc of its own reads another `boot_id` there.
@@ -455,7 +471,7 @@ impl Cluster {
         self.processes(node).iter().any(|process| sleepers::reads_input(process.pid))
     }
 
-    /// The words of the node's command.
+    /// The words of the node's first command.
     pub fn argv(&self, node: &str) -> &[String] {
         self.shared.nodes.get(node).map_or(&[], |node| &node.spec.argv)
     }
@@ -607,8 +623,12 @@ fn unique_mark(run_id: &str) -> String {
     format!("{name}.{}.{number}.{:x}", std::process::id(), now.as_nanos())
 }
 
-fn environment(spec: &NodeSpec, mark: &str, has_terminal: bool) -> Vec<(String, String)> {
-    let mut env = spec.env.clone();
+fn environment(
+    mut env: BTreeMap<String, String>,
+    node: &str,
+    mark: &str,
+    has_terminal: bool,
+) -> Vec<(String, String)> {
     // At a terminal Python writes whole lines. Unbuffered, it would write each argument of `print` by itself, and the lines
     // of several threads would run together. Empty means unset.
     if has_terminal {
@@ -617,7 +637,7 @@ fn environment(spec: &NodeSpec, mark: &str, has_terminal: bool) -> Vec<(String, 
         env.entry(UNBUFFERED.into()).or_insert_with(|| "1".into());
     }
     env.insert(RUN_VARIABLE.into(), mark.into());
-    env.insert(NODE_VARIABLE.into(), spec.id.clone());
+    env.insert(NODE_VARIABLE.into(), node.to_owned());
     env.into_iter().collect()
 }
 

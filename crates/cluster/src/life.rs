@@ -34,6 +34,8 @@ pub(crate) struct ClusterState {
 #[derive(Debug)]
 pub(crate) struct NodeProcess {
     pub(crate) spec: NodeSpec,
+    /// The command and the environment of its next start.
+    pub(crate) invocation: Mutex<(Vec<String>, BTreeMap<String, String>)>,
     pub(crate) log: Arc<Log>,
     life: Mutex<Life>,
     changed: Condvar,
@@ -73,7 +75,12 @@ pub(crate) enum Stage {
 
 impl NodeProcess {
     pub(crate) fn new(spec: NodeSpec, log: Log) -> Self {
-        Self { spec, log: Arc::new(log), life: Mutex::default(), changed: Condvar::new() }
+        let invocation = Mutex::new((spec.argv.clone(), spec.env.clone()));
+        Self { spec, invocation, log: Arc::new(log), life: Mutex::default(), changed: Condvar::new() }
+    }
+
+    pub(crate) fn invocation(&self) -> MutexGuard<'_, (Vec<String>, BTreeMap<String, String>)> {
+        self.invocation.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Life> {

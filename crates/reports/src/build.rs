@@ -56,6 +56,7 @@ impl Results {
         let load = load::row(history, &client_ops, &facts);
         let fsync_tested = machines::is_fsync_tested(history, &faults);
         let mut notes = machines::notes(history);
+        notes.extend(machines::versions(run).into_iter().chain(machines::members(history)));
         notes.extend(facts.notes.iter().cloned());
         if history.torn {
             notes.push("the last line of the history is incomplete and was ignored".to_owned());

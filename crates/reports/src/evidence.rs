@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use histories::history::Maintenance;
 use histories::history::nemesis::{Evidence, Exit, LinkTotals, Links};
 use serde_json::{Map, Value as Json};
 
@@ -106,7 +107,11 @@ fn counted(name: &str, count: u64) -> String {
 pub fn describe_fault(fault: &FaultRow) -> String {
     let mut phrases = Vec::from_iter(fault.untested.map(|why| format!("tested nothing: {}", why.words())));
     phrases.extend(fault.machines.iter().filter_map(machines::describe));
-    phrases.extend(Some(describe_evidence(&fault.evidence)).filter(|rest| !rest.is_empty()));
+    // Of a leave, `idle` says nothing of data.
+    let idle = fault.evidence.idle.filter(|_| Maintenance::of(&fault.f).is_none());
+    phrases.extend(
+        Some(describe_evidence(&Evidence { idle, ..fault.evidence.clone() })).filter(|rest| !rest.is_empty()),
+    );
     phrases.join("; ")
 }
 

@@ -1,9 +1,15 @@
-//! What reports say of power losses, disks, damaged files and clocks.
+//! What reports say of power losses, disks, damaged files and clocks, and of an operator's work.
+
+use std::sync::Arc;
 
 use super::results::FaultRow;
-use checks::{counted, counted_as};
+use super::style::{clean, one_line};
+use checks::{Run, counted, counted_as, list};
 use histories::history::machine::{LostBytes, MachineEvidence, Seen};
-use histories::history::{Durability, Fault, Harm, History, Impact};
+use histories::history::{Durability, Fault, Harm, History, Impact, Life};
+
+/// The most characters of a command's last line that are shown.
+const OUTPUT_WIDTH: usize = 120;
 
 /// The evidence of one fault, without the values in lost bytes: only causes need them, and they are many.
 pub fn of_fault(all: &[MachineEvidence], fault: u64) -> Vec<MachineEvidence> {
@@ -89,8 +95,53 @@ pub fn describe(MachineEvidence { node, seen, .. }: &MachineEvidence) -> Option<
         Seen::Wipe { files, bytes } => {
             format!("{node} lost {} with {}", counted(*files, "file"), counted(*bytes, "byte"))
         }
+        Seen::Command { command, is_request, attempts, code, output } => {
+            let how = match (is_request, code) {
+                (true, Some(0)) => format!("`{command}` succeeded"),
+                (true, Some(_)) => format!("`{command}` failed"),
+                (true, None) => format!("`{command}` had an unknown outcome"),
+                (false, Some(code)) => format!("exit code {code}"),
+                (false, None) => "no exit code".to_owned(),
+            };
+            let tries = if *attempts > 1 { format!(" at attempt {attempts}") } else { String::new() };
+            let last = output.last().map(|line| format!(": {}", one_line(&clean(line), OUTPUT_WIDTH)));
+            format!("{how} at {node}{tries}{}", last.unwrap_or_default())
+        }
         _ => return None,
     })
+}
+
+/// `versions: A ran initial, then v2 from 3.1 s; B ran initial`, if any node was upgraded.
+pub fn versions(run: &Run) -> Option<String> {
+    let switches = run.machines.iter().filter_map(|evidence| match &evidence.seen {
+        Seen::Version { version, at_ms } => Some((evidence.node.as_str(), version.as_str(), *at_ms)),
+        _ => None,
+    });
+    let switches: Vec<(&str, &str, u64)> = switches.collect();
+    let told = |(node, lives): (&Arc<str>, &Vec<Life>)| {
+        // A version runs from the next start of its node on.
+        let mut ran: Vec<(&str, u64)> = Vec::new();
+        for started_ms in lives.iter().map(|life| life.started_ns / 1_000_000) {
+            let last = switches.iter().rfind(|(own, _, at_ms)| *own == &**node && *at_ms <= started_ms);
+            ran.push((last.map_or("initial", |(_, version, _)| version), started_ms));
+        }
+        ran.dedup_by_key(|(version, _)| *version);
+        let later = ran
+            .iter()
+            .skip(1)
+            .map(|(version, ms)| format!(", then {version} from {:.1} s", *ms as f64 / 1e3));
+        Some(format!("{node} ran {}{}", ran.first()?.0, later.collect::<String>()))
+    };
+    let each: Vec<String> = run.history.lives.iter().filter_map(told).collect();
+    (!switches.is_empty()).then(|| format!("versions: {}", each.join("; ")))
+}
+
+/// Who the members were in the end, if not all nodes were.
+pub fn members(history: &History) -> Option<String> {
+    let nodes = &history.contract.nodes;
+    let members: Vec<&String> = nodes.iter().filter(|node| history.is_final_member(node)).collect();
+    (members.len() < nodes.len())
+        .then(|| format!("only {} had to answer and agree in the end, as members", list(&members)))
 }
 
 fn lost(files: &[LostBytes], names: &[String]) -> Option<String> {

@@ -545,6 +545,9 @@ pub struct Failure {
     /// Whether the disk of the results was full, which may have harmed the nodes and the history too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disk_full: bool,
+    /// The command that installs what the workload needs, if that is missing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub install: Option<String>,
     /// The last lines of that node's log.
     #[serde(default)]
     pub log: Vec<String>,

@@ -563,6 +563,9 @@ fn end(results: &Results, key: Option<&str>, style: &Style, more: bool) -> Strin
     if let Some(command) = shrunk::command(results) {
         out.push_str(&style.advice(shrunk::purpose(results), &command));
     }
+    for install in results.failures.iter().filter_map(|failure| failure.install.as_ref()) {
+        out.push_str(&style.advice("To install what is missing", install));
+    }
     if !results.rerun.is_empty() {
         // Not wrapped, so that it can be copied.
         let _ = writeln!(out, "Run it again with the same seed:\n  {}", style.text(&results.rerun));

@@ -3,7 +3,7 @@
 use checks::Run;
 use histories::history::machine::Seen;
 use histories::history::suspended::Suspension;
-use histories::history::{Durability, Fault, Harm, Impact, Op};
+use histories::history::{Durability, Fault, Harm, Impact, Maintenance, Op};
 
 use super::results::{FaultRow, Untested};
 
@@ -40,8 +40,8 @@ fn meets_load(ops: &[&Op], fault: &Fault) -> bool {
     if is_instant && fault.does(&[Impact::CutsLink, Impact::PausesProcess, Impact::DelaysMessages]) {
         return false;
     }
-    // The end of a process also tests what is left of all earlier operations.
-    let is_lasting = fault.does(&[Impact::EndsProcess]);
+    // The end of a process, or an operator's work, also tests what is left of all earlier operations.
+    let is_lasting = fault.does(&[Impact::EndsProcess]) || Maintenance::of(&fault.f).is_some();
     ops.iter()
         .any(|op| fault.overlaps(op.invoked_ns, op.returned_ns.filter(|_| !is_lasting).unwrap_or(u64::MAX)))
 }

@@ -5,7 +5,8 @@
 use super::results::{BypassRow, CheckRow, Failure, FaultRow, NodeRow, Results};
 use super::{problems, untested};
 use checks::{CheckMode, Verdict, list};
-use histories::history::{Harm, Impact};
+use histories::history::machine::Seen;
+use histories::history::{Harm, Impact, Maintenance};
 
 /// Exit code: all required checks are valid.
 pub const EXIT_VALID: u8 = 0;
@@ -209,17 +210,35 @@ fn unknown(check: &CheckRow) -> String {
 
 /// Whether the fault may affect links, and so is void if traffic bypasses these.
 pub(super) fn is_link_fault(fault: &FaultRow) -> bool {
-    Harm::of(&fault.f).is_none() && Impact::of(&fault.f).is_none_or(Impact::is_on_links)
+    Harm::of(&fault.f).is_none()
+        && Maintenance::of(&fault.f).is_none()
+        && Impact::of(&fault.f).is_none_or(Impact::is_on_links)
 }
 
+/// Whether the system gave the fault nothing to act on, or refused it.
 fn is_aimless(fault: &FaultRow) -> bool {
-    !fault.took_effect && fault.evidence.aimless == Some(true)
+    let is_refused = Maintenance::of(&fault.f).is_some() && fault.ended_ms.is_some();
+    !fault.took_effect && (fault.evidence.aimless == Some(true) || is_refused)
+}
+
+/// The command of a `run` fault.
+fn command_of(fault: &FaultRow) -> Option<&str> {
+    match &fault.machines.first().filter(|_| Maintenance::of(&fault.f) == Some(Maintenance::Command))?.seen {
+        Seen::Command { command, .. } => Some(command),
+        _ => None,
+    }
 }
 
 /// The faults that found no target. Those that `[chaos]` drew are not required one by one, as long as others took effect.
 fn aimless(faults: &[FaultRow]) -> Vec<String> {
     let none_took = faults.iter().all(|fault| !fault.took_effect);
-    let counted_on = |fault: &&FaultRow| none_took || fault.evidence.drawn != Some(true);
+    // A command may rightly fail under other faults, so once is enough.
+    let succeeded: Vec<&str> =
+        faults.iter().filter(|fault| fault.took_effect).filter_map(command_of).collect();
+    let counted_on = |fault: &&FaultRow| {
+        (none_took || fault.evidence.drawn != Some(true))
+            && command_of(fault).is_none_or(|command| !succeeded.contains(&command))
+    };
     faults.iter().filter(|fault| is_aimless(fault)).filter(counted_on).map(without_effect).collect()
 }
 

@@ -1,22 +1,20 @@
 //! Decodes and validates a workload file. Collects all errors.
 
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde_json::json;
 
-use super::render::{bases, check_command, example_facts, harness_word, render_with};
+use super::render::harness_word;
+use super::sections::nodes::Nodes;
 use super::sections::{client, cluster, load, maelstrom, program};
-use super::{ClusterSpec, Overrides, Workload, WorkloadErrors, resolved, sections, vars};
+use super::{Overrides, Workload, WorkloadErrors, resolved, sections, vars};
 use crate::fault::roles::Role;
 use crate::fault::when::When;
 use crate::fault::{chaos, schedule};
 use checks::{CHECKS, CheckMode, Need};
 use clients::load::{LoadSpec, Route};
-use config::{
-    self, Entry, Field, Key, Node, Origin, Problem, Section, Sink, Source, Table, Val, key, table_schema,
-};
+use config::{self, Key, Node, Origin, Problem, Section, Sink, Source, Table, Val, key, table_schema};
 use histories::history::Harm;
 
 /// The keys of the document.
@@ -44,6 +42,27 @@ pub(super) const KEYS: &[Key] = &[
     ),
     key("cluster", "the nodes, how they are started, and what the system promises", || {
         table_schema(cluster::KEYS, &["nodes", "command"])
+    }),
+    key(
+        "group",
+        "further nodes, with their own command; each table has `name`, and any key of `[cluster]` that concerns a node",
+        sections::group::schema,
+    ),
+    key("members", "spare nodes, and the commands for `join` and `leave`", || {
+        table_schema(sections::maintenance::MEMBERS, &[])
+    }),
+    key(
+        "versions",
+        "a table for each version that `upgrade` can go to, with the variables of `[vars]` that differ",
+        sections::maintenance::versions_schema,
+    ),
+    key(
+        "commands",
+        "a table for each command that `run` can name, and that `[chaos]`, hunts and the lab can use",
+        sections::maintenance::commands_schema,
+    ),
+    key("needs", "what must be installed; the run ends with exit code 4 if it is not", || {
+        table_schema(sections::needs::KEYS, &["check", "install"])
     }),
     key(
         "setup",
@@ -147,6 +166,7 @@ pub(super) fn decode_changed(
     if let Some(limits) = root.table_mut("cluster").and_then(|cluster| cluster.table_mut("limits")) {
         limits.fill(cluster::LIMITS);
     }
+    sections::group::fill(&mut root);
     decode(&source, &root, problems, path, overrides).map_err(|mut errors| {
         explain_fewer_nodes(&mut errors.list, &before, &now);
         errors
@@ -218,16 +238,10 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     let vars = vars::decode(top.field("vars").as_ref(), &harness_word());
 
     let cluster_section = section(&top, "cluster", cluster::KEYS, "nodes and command");
-    let nodes = cluster_section.as_ref().and_then(cluster::nodes);
-    let cluster = cluster_section.as_ref().and_then(|section| {
-        let spec = cluster::cluster(section, nodes.clone(), workload_dir, vars.as_ref())?;
-        check_templates(section, &spec, vars.as_ref()?, root, path);
-        Some(spec)
-    });
-    let setup = match top.field("setup").zip(cluster.as_ref()).zip(vars.as_ref()) {
-        Some(((field, cluster), vars)) => sections::setup::setup(&field, cluster, vars, path),
-        None => Some(Vec::new()),
-    };
+    let read = |section| sections::nodes::nodes((&top, root), section, vars.as_ref(), (path, workload_dir));
+    let Nodes { cluster, groups, roster, versions, needs, setup } =
+        cluster_section.as_ref().map(read).unwrap_or_default();
+    let nodes = roster.as_ref().map(|roster| roster.replicas().to_vec());
     let client_section = section(&top, "client", client::KEYS, "protocol = \"lab2\"");
     let client =
         client_section.as_ref().and_then(|section| client::client(section, vars.as_ref(), workload_dir));
@@ -258,7 +272,10 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         if cluster.leader.is_none() && needs_status(root, load) {
             client.probe.get_or_insert(default_probe(root));
         }
-        client.program.iter().for_each(|it| program::check(command, it, &cluster.nodes, load));
+        client
+            .program
+            .iter()
+            .for_each(|it| program::check(command, it, roster.as_deref().unwrap_or_default(), load));
         protocol = client.program_protocol(load);
     }
     let protocol = protocol.as_deref();
@@ -285,9 +302,9 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     let seed = overrides.seed.or(file_seed).unwrap_or_else(drawn_seed);
     let mut faults = Vec::new();
     let mut warnings = Vec::new();
-    let planned = top.field("fault").map(|field| schedule::decode(&field, nodes.as_deref(), duration));
-    let chaos = top.field("chaos").and_then(|field| chaos::decode(&field, nodes.as_deref(), duration));
-    if let (Some(nodes), Some(duration)) = (&nodes, duration) {
+    let planned = top.field("fault").map(|field| schedule::decode(&field, roster.as_ref(), duration));
+    let chaos = top.field("chaos").and_then(|field| chaos::decode(&field, roster.as_ref(), duration));
+    if let (Some(nodes), Some(duration)) = (&roster, duration) {
         faults = schedule::expand(&planned.unwrap_or_default(), nodes, duration, seed);
         // Before `[chaos]` is expanded, whose faults may overlap.
         warnings = schedule::overlaps(&faults);
@@ -295,7 +312,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
             chaos.expand(nodes, duration, seed, &mut faults);
         }
     }
-    if let (Some(field), Some(nodes), None) = (top.field("fault"), &nodes, &command)
+    if let (Some(field), Some(nodes), None) = (top.field("fault"), &roster, &command)
         && faults.iter().any(|fault| fault.cuts_clients(nodes))
     {
         field.fail(
@@ -327,7 +344,11 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
             if let (Some(load), true) = (&load, protocol.is_some_and(|protocol| protocol.fails_over())) {
                 program::refuse_checks_of_nodes(&section, load);
             }
-            let is_unsearched = cluster.as_ref().is_some_and(|cluster| cluster.forbid_in_log.is_empty());
+            let mut specs = cluster.iter().chain(groups.iter().map(|group| &group.spec));
+            let is_unsearched = specs.all(|spec| spec.forbid_in_log.is_empty());
+            roster
+                .iter()
+                .for_each(|roster| sections::nodes::refuse_checks(&section, (roster, &groups), &faults));
             let asked = section.field(checks::FORBIDDEN_LINES.name);
             if let Some(field) = asked.filter(|_| is_unsearched && sink.count() == 0) {
                 field
@@ -344,6 +365,9 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     {
         client.probe = Some(default_probe(root));
     }
+    if let Some((roster, protocol)) = roster.as_ref().zip(protocol) {
+        sections::nodes::refuse_protocol(&top, (roster, &faults), protocol);
+    }
     let mut workload = Workload {
         name: name?,
         about: about.to_owned(),
@@ -352,7 +376,11 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         is_from_flags: false,
         vars: vars?,
         cluster: cluster?,
-        setup: setup?,
+        groups,
+        roster: roster?,
+        versions,
+        needs,
+        setup,
         client: client?,
         load: load?,
         traced: crate::fault::traced(&faults),
@@ -404,7 +432,10 @@ fn awaits_election(root: &Table) -> bool {
 /// Whether a fault selects its targets by role.
 fn names_a_role(node: &Node) -> bool {
     match &node.val {
-        Val::Text(text) => Role::from_name(text).is_some_and(|role| role.moment().is_none()),
+        Val::Text(text) => {
+            text.starts_with("leader of ")
+                || Role::from_name(text).is_some_and(|role| role.moment().is_none())
+        }
         Val::List(items) => items.iter().any(names_a_role),
         Val::Table(table) => table.entries.iter().any(|entry| names_a_role(&entry.node)),
         _ => false,
@@ -449,70 +480,6 @@ fn name(top: &Section<'_>, path: &Path, sink: &Sink<'_>) -> Option<String> {
         });
     }
     stem.map(str::to_owned)
-}
-
-/// Renders the templates of every node with example values and checks that the program can be found.
-fn check_templates<'a>(
-    section: &Section<'a>,
-    cluster: &ClusterSpec,
-    vars: &BTreeMap<String, String>,
-    root: &'a Table,
-    path: &Path,
-) {
-    let bases: Vec<PathBuf> = bases(cluster, path);
-    for index in 0..cluster.nodes.len() {
-        let facts = example_facts(cluster, index);
-        let Some(command) = section.field("command") else { return };
-        match render_with(cluster, vars, index, &facts) {
-            Ok(node) => {
-                if let Err(error) = check_command(cluster, &node, &bases) {
-                    let culprit = variable_with(&command, vars, root, &error.word).unwrap_or(command);
-                    culprit.fail_to_run(error.word, error.message, error.hint);
-                    return;
-                }
-            }
-            Err(error) => {
-                let part = |table: &str| {
-                    let name = error.key.strip_prefix("cluster.")?.strip_prefix(table)?.strip_prefix('.')?;
-                    section.field(table).and_then(|field| entry_field(&field, name))
-                };
-                let field = part("env").or_else(|| part("files")).or(Some(command));
-                let Some(field) = field else { return };
-                let range = error.error.range.clone();
-                let at = range.map_or_else(|| field.node.at.clone(), |range| field.part(range));
-                field.sink.fail(
-                    &at,
-                    format!("`{}` {}", field.path, error.error.message),
-                    error.error.hint,
-                    None,
-                );
-                return;
-            }
-        }
-    }
-}
-
-fn entry_field<'a>(field: &Field<'a>, name: &str) -> Option<Field<'a>> {
-    let Node { val: Val::Table(table), .. } = field.node else { return None };
-    let Entry { node, .. } = table.get(name)?;
-    Some(Field { path: format!("{}.{name}", field.path), node, sink: field.sink })
-}
-
-/// The variable that contains `word` of the rendered command.
-fn variable_with<'a>(
-    command: &Field<'a>,
-    vars: &BTreeMap<String, String>,
-    root: &'a Table,
-    word: &str,
-) -> Option<Field<'a>> {
-    let Val::Text(text) = &command.node.val else { return None };
-    if text.contains(word) {
-        return None;
-    }
-    let used = super::template::variables(text).ok()?;
-    let name = used.iter().find(|name| vars.get(*name).is_some_and(|value| value.contains(word)))?;
-    let vars = Field { path: "vars".to_owned(), node: &root.get("vars")?.node, sink: command.sink };
-    entry_field(&vars, name)
 }
 
 /// A random seed, short enough to type.

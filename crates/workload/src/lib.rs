@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::fault::roster::Roster;
 use crate::fault::{ScheduledFault, Traced};
 pub use checks::CheckMode;
 use checks::counted;
@@ -20,7 +21,7 @@ use cluster::sandbox::Limits;
 use config::Problems;
 use config::units::show_duration;
 use histories::history::routed::Goals;
-use histories::history::{Durability, Harm, Tie};
+use histories::history::{Durability, Harm, Maintenance, Tie};
 use network::router::{Latency, Moment};
 
 mod bounded;
@@ -28,6 +29,7 @@ mod command;
 mod decode;
 pub mod fault;
 mod file;
+mod layout;
 mod plain;
 mod render;
 mod request;
@@ -39,8 +41,9 @@ pub mod title;
 mod vars;
 
 pub use command::{CommandError, OWN_FILE, find_command, resolve};
+pub use layout::{Layout, NodeFacts, PeerFacts, Situation};
 pub use plain::PlainWorkload;
-pub use render::{NodeFacts, PeerFacts, RenderError, RenderedNode, render_node, render_setup};
+pub use render::{RenderError, RenderedNode, render_command, render_node, render_node_in, render_setup};
 pub use sections::client::ELECTION_PROBE;
 pub use template::TemplateError;
 
@@ -82,6 +85,23 @@ impl Workload {
         self.faults.iter().any(|fault| Harm::of(fault.f) == Some(harm))
     }
 
+    /// Whether one of its faults is this work.
+    pub fn has(&self, work: Maintenance) -> bool {
+        self.faults.iter().any(|fault| Maintenance::of(fault.f) == Some(work))
+    }
+
+    /// The nodes of each shard. Those of `[cluster]` and of the other groups with clients are one too. Empty without shards.
+    pub fn shards(&self) -> Vec<Vec<String>> {
+        let mut shards: Vec<_> =
+            self.groups.iter().filter(|group| group.is_shard).map(|group| group.spec.nodes.clone()).collect();
+        if !shards.is_empty() {
+            let rest =
+                self.roster.replicas().iter().filter(|node| !shards.iter().any(|shard| shard.contains(node)));
+            shards.insert(0, rest.cloned().collect());
+        }
+        shards
+    }
+
     /// Every combination of the values of `[matrix]`, as pairs of variable and value. The last variable changes fastest.
     /// Without a matrix there is one empty combination.
     pub fn cells(&self) -> Vec<Vec<(String, String)>> {
@@ -108,7 +128,7 @@ impl Workload {
     /// Adds the checks of every run, and the one that `forbid-in-log` asks for, unless the file gives them a mode.
     fn imply_checks_of_processes(&mut self) {
         let always = checks::CHECKS.iter().filter(|check| check.is_of_every_run);
-        let searched = !self.cluster.forbid_in_log.is_empty();
+        let searched = self.layout().specs().any(|spec| !spec.forbid_in_log.is_empty());
         let of_logs = searched.then_some((checks::FORBIDDEN_LINES.name, CheckMode::Required));
         for (implied, mode) in always.map(|check| (check.name, CheckMode::Optional)).chain(of_logs) {
             if self.checks.iter().all(|(name, _)| name != implied) {
@@ -124,7 +144,7 @@ impl Workload {
         format!(
             "{}: {}, {}, {rate} for {}, {}, {}, seed {}",
             self.name,
-            counted(self.cluster.nodes.len(), "node"),
+            counted(self.roster.len(), "node"),
             counted(self.load.clients, "client"),
             show_duration(self.load.duration),
             counted(self.faults.len(), "fault"),
@@ -159,6 +179,14 @@ pub struct Workload {
     pub vars: BTreeMap<String, String>,
     /// `[cluster]`
     pub cluster: ClusterSpec,
+    /// `[[group]]`: first those with clients.
+    pub groups: Vec<Group>,
+    /// All nodes, and what else faults can name.
+    pub roster: Roster,
+    /// `[versions]`: the variables of each, rendered.
+    pub versions: BTreeMap<String, BTreeMap<String, String>>,
+    /// `[needs]`
+    pub needs: Option<Needs>,
     /// `[[setup]]`, in the file's order.
     pub setup: Vec<SetupStep>,
     /// `[client]`
@@ -183,6 +211,27 @@ pub struct Workload {
     pub warnings: Vec<String>,
     /// The file with overrides and defaults, as TOML: `workload.toml` in the results.
     pub resolved: String,
+}
+
+/// `[[group]]`
+#[derive(Clone, Debug)]
+pub struct Group {
+    pub name: String,
+    /// Its keys that concern a node. What the system promises is in [`Workload::cluster`] alone.
+    pub spec: ClusterSpec,
+    /// `clients`
+    pub has_clients: bool,
+    /// `shard`: its nodes hold other data than those of other groups.
+    pub is_shard: bool,
+}
+
+/// `[needs]`
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Needs {
+    /// A line for the shell that fails if something is not installed, rendered.
+    pub check: String,
+    /// The command that installs it, for the user.
+    pub install: String,
 }
 
 /// `[[request]]`
@@ -221,6 +270,12 @@ pub struct ClusterSpec {
     pub port: Option<u16>,
     /// `ports`: names of further ports and their offsets from the node's first port.
     pub ports: Vec<(String, u16)>,
+    /// `ports`: names of further ports that have the same number at every node.
+    pub fixed_ports: Vec<(String, u16)>,
+    /// `after`: the groups whose nodes are ready before these are first started.
+    pub after: Vec<String>,
+    /// `ready`: a command that succeeds when a node is ready, a template.
+    pub ready: Option<String>,
     /// `copy`: an absolute path of a folder that is copied to each node's directory.
     pub copy: Option<PathBuf>,
     /// `files`: created in each node's directory before it starts.
@@ -276,6 +331,13 @@ impl ClusterSpec {
     /// The flag that gives nodes and setup steps longer than `ready_within`: `--set cluster.ready-within=60s`.
     pub fn longer_ready_within(&self) -> String {
         format!("--set cluster.ready-within={}s", 2 * self.ready_within.as_secs().max(30))
+    }
+
+    /// The further ports of a node whose first one is `first`, with their names.
+    pub fn further_ports(&self, first: u16) -> impl Iterator<Item = (String, u16)> {
+        let relative =
+            self.ports.iter().map(move |(name, offset)| (name.clone(), first.saturating_add(*offset)));
+        relative.chain(self.fixed_ports.iter().cloned())
     }
 
     /// The port of the node in this place, if that of the first one is `first`.

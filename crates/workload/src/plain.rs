@@ -28,7 +28,7 @@ impl PlainWorkload {
         // It was written by `toml`.
         let mut settings: Table = workload.resolved.parse().unwrap_or_default();
         settings.retain(|key, _| !matches!(key, "chaos" | "fault" | "request"));
-        // The file may be run on another machine.
+        // The file may be run on another machine. Those of `[versions]` are written as they were typed.
         for (_, value) in settings.get_mut("vars").and_then(Value::as_table_mut).into_iter().flatten() {
             if let Some(arguments) =
                 value.as_str().and_then(|text| text.strip_prefix(&(harness_word() + " ")))
@@ -54,6 +54,7 @@ impl PlainWorkload {
     fn fault(&self, fault: &ScheduledFault) -> Vec<(&'static str, Value)> {
         let unsaid = kinds::find(fault.f).and_then(|kind| kind.absent_for);
         let lasting = match fault.until {
+            _ if kinds::find(fault.f).is_some_and(kinds::FaultKind::is_permanent) => None,
             Some(until) => Some(until.saturating_sub(fault.at)).filter(|lasting| Some(*lasting) != unsaid),
             // A kind that would end by itself must be told to last until the heal.
             None => unsaid.map(|_| self.duration().map_or(LONGEST, |load| load.saturating_sub(fault.at))),

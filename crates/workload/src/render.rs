@@ -8,32 +8,9 @@ use config::built_in::program_instead_of;
 use minijinja::Value;
 
 use super::command::{OWN_FILE, absolute_words, absolute_words_if, check_script, find_command};
+use super::layout::{Layout, NodeFacts, Situation};
 use super::template::{self, TemplateError};
 use super::{Action, ClusterSpec, NodeFile, SetupStep, Workload};
-
-/// The values that templates of a node can use.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodeFacts {
-    /// The address to listen on.
-    pub host: String,
-    /// The port to listen on.
-    pub port: u16,
-    /// Further ports by name, see [`ClusterSpec::ports`].
-    pub ports: BTreeMap<String, u16>,
-    /// Its own directory, absolute.
-    pub dir: PathBuf,
-    pub peers: Vec<PeerFacts>,
-}
-
-/// A peer of a node, with the addresses that this node must use.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PeerFacts {
-    pub id: String,
-    /// Its address.
-    pub host: String,
-    pub port: u16,
-    pub ports: BTreeMap<String, u16>,
-}
 
 /// The rendered templates of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,12 +49,26 @@ pub fn render_node(
     node_index: usize,
     facts: &NodeFacts,
 ) -> Result<RenderedNode, RenderError> {
-    let mut node = render_with(&workload.cluster, &workload.vars, node_index, facts)?;
-    let bases = bases(&workload.cluster, &workload.file);
+    render_node_in(workload, node_index, facts, &workload.layout().first_situation())
+}
+
+/// Like [`render_node`], for a later start.
+///
+/// # Errors
+/// As for [`render_node`].
+pub fn render_node_in(
+    workload: &Workload,
+    place: usize,
+    facts: &NodeFacts,
+    now: &Situation,
+) -> Result<RenderedNode, RenderError> {
+    let layout = workload.layout();
+    let (mut node, spec) = (render_with(&layout, place, facts, now)?, layout.spec_of(place).0);
+    let bases = bases(spec, &workload.file);
     let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
     let RenderedNode { argv, files, .. } = &mut node;
-    let will_exist = |path: &Path| path.exists() || is_copied(&workload.cluster, &facts.dir, path);
-    absolute_words_if(argv, &bases, |name| is_own(&workload.cluster, files, name), will_exist);
+    let will_exist = |path: &Path| path.exists() || is_copied(spec, &facts.dir, path);
+    absolute_words_if(argv, &bases, |name| is_own(spec, files, name), will_exist);
     Ok(node)
 }
 
@@ -117,21 +108,40 @@ pub fn render_setup(
     step: &SetupStep,
     facts: &NodeFacts,
 ) -> Result<Vec<String>, TemplateError> {
-    let mut argv = render_step(&workload.cluster, &workload.vars, step, facts)?;
-    let bases = bases(&workload.cluster, &workload.file);
+    let layout = workload.layout();
+    Ok(with_absolute_paths(render_step(&layout, step, facts)?, &layout, step.node))
+}
+
+/// Renders a command of the user that runs at the node in `place`.
+///
+/// # Errors
+/// As for [`render_setup`].
+pub fn render_command(
+    layout: &Layout<'_>,
+    command: &str,
+    (place, facts): (usize, &NodeFacts),
+    now: &Situation,
+) -> Result<Vec<String>, TemplateError> {
+    let argv = words(&template::render(command, &values(layout, place, facts, now))?)?;
+    Ok(with_absolute_paths(argv, layout, place))
+}
+
+fn with_absolute_paths(mut argv: Vec<String>, layout: &Layout<'_>, place: usize) -> Vec<String> {
+    let spec = layout.spec_of(place).0;
+    let bases = bases(spec, layout.file);
     let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
-    absolute_words(&mut argv, &bases, |name| is_own(&workload.cluster, &BTreeMap::new(), name));
-    Ok(argv)
+    let files = spec.files.iter().map(|file| (file.name.clone(), String::new())).collect();
+    absolute_words(&mut argv, &bases, |name| is_own(spec, &files, name));
+    argv
 }
 
 /// Like [`render_setup`], but does not make paths absolute.
 pub(super) fn render_step(
-    cluster: &ClusterSpec,
-    vars: &BTreeMap<String, String>,
+    layout: &Layout<'_>,
     step: &SetupStep,
     facts: &NodeFacts,
 ) -> Result<Vec<String>, TemplateError> {
-    let values = values(cluster, vars, step.node, facts);
+    let (cluster, values) = (layout.cluster, values(layout, step.node, facts, &layout.first_situation()));
     match &step.action {
         Action::Run(command) => words(&template::render(command, &values)?),
         Action::Request { method, path, body } => {
@@ -153,10 +163,7 @@ pub(super) fn render_program(
     vars: &BTreeMap<String, String>,
     bases: &[&Path],
 ) -> Result<Vec<String>, TemplateError> {
-    let mut values: BTreeMap<String, Value> =
-        vars.iter().map(|(name, value)| (name.clone(), Value::from(value.clone()))).collect();
-    values.insert("harness".to_owned(), Value::from(harness_word()));
-    let mut argv = words(&template::render(command, &values)?)?;
+    let mut argv = words(&render_with_vars(command, vars)?)?;
     let found = find_command(&argv[0], bases, std::env::var_os("PATH").as_deref());
     let is_built_in = |name: &str| bases.iter().any(|base| program_instead_of(&base.join(name)).is_some());
     found.and_then(|_| check_script(&argv, bases, is_built_in)).map_err(|error| TemplateError {
@@ -166,6 +173,14 @@ pub(super) fn render_program(
     })?;
     absolute_words(&mut argv, bases, |_| false);
     Ok(argv)
+}
+
+/// Renders a template that knows only `[vars]` and `harness`.
+pub(super) fn render_with_vars(text: &str, vars: &BTreeMap<String, String>) -> Result<String, TemplateError> {
+    let mut values: BTreeMap<String, Value> =
+        vars.iter().map(|(name, value)| (name.clone(), Value::from(value.clone()))).collect();
+    values.insert("harness".to_owned(), Value::from(harness_word()));
+    template::render(text, &values)
 }
 
 /// Splits a command line into words as a shell does; at least one.
@@ -186,39 +201,17 @@ fn words(text: &str) -> Result<Vec<String>, TemplateError> {
     Ok(argv)
 }
 
-/// Example values for validation.
-pub(super) fn example_facts(cluster: &ClusterSpec, node_index: usize) -> NodeFacts {
-    let port = |index: usize| cluster.port_of(index, cluster.port.unwrap_or(8000));
-    let ports = |index: usize| {
-        let at = |(name, offset): &(String, u16)| (name.clone(), port(index).saturating_add(*offset));
-        cluster.ports.iter().map(at).collect::<BTreeMap<_, _>>()
-    };
-    let peer = |(index, id): (usize, &String)| PeerFacts {
-        id: id.clone(),
-        host: "127.0.0.1".into(),
-        port: port(index),
-        ports: ports(index),
-    };
-    let others = cluster.nodes.iter().enumerate().filter(|(index, _)| *index != node_index);
-    NodeFacts {
-        host: "127.0.0.1".to_owned(),
-        port: port(node_index),
-        ports: ports(node_index),
-        dir: PathBuf::from("/tmp/nodes").join(&cluster.nodes[node_index]),
-        peers: others.map(peer).collect(),
-    }
-}
-
 /// Like [`render_node`], but does not make paths absolute.
 pub(super) fn render_with(
-    cluster: &ClusterSpec,
-    vars: &BTreeMap<String, String>,
-    node_index: usize,
+    layout: &Layout<'_>,
+    place: usize,
     facts: &NodeFacts,
+    now: &Situation,
 ) -> Result<RenderedNode, RenderError> {
+    let cluster = layout.spec_of(place).0;
     let fail = |key: &str, error| RenderError { key: key.to_owned(), error };
     let bad = |message: String, hint: &str| TemplateError { message, hint: hint.to_owned(), range: None };
-    let mut values = values(cluster, vars, node_index, facts);
+    let mut values = values(layout, place, facts, now);
     let text = template::render(&cluster.command, &values).map_err(|error| fail("cluster.command", error))?;
     let argv = words(&text).map_err(|error| fail("cluster.command", error))?;
     // Quoted only in the command, which is split into words.
@@ -282,47 +275,11 @@ fn harness_path() -> String {
     std::env::current_exe().map_or_else(|_| "harness".to_owned(), |path| path.display().to_string())
 }
 
-fn values(
-    cluster: &ClusterSpec,
-    vars: &BTreeMap<String, String>,
-    node_index: usize,
-    facts: &NodeFacts,
-) -> BTreeMap<String, Value> {
-    let described = |peer: &PeerFacts| {
-        Value::from(BTreeMap::from([
-            ("id", Value::from(peer.id.clone())),
-            ("host", Value::from(peer.host.clone())),
-            ("port", Value::from(peer.port)),
-            ("ports", Value::from(peer.ports.clone())),
-            ("url", Value::from(format!("http://{}:{}", peer.host, peer.port))),
-        ]))
-    };
-    let peers: Vec<Value> = facts.peers.iter().map(described).collect();
-    let joined = |before: &str| {
-        let each = facts.peers.iter().map(|peer| format!("{before}{}:{}", peer.host, peer.port));
-        Value::from(each.collect::<Vec<_>>().join(","))
-    };
-    let id = cluster.nodes.get(node_index).cloned().unwrap_or_default();
-    let itself =
-        PeerFacts { id: id.clone(), host: facts.host.clone(), port: facts.port, ports: facts.ports.clone() };
-    // Peers are in the nodes' order, with this one left out.
-    let mut all = peers.clone();
-    all.insert(node_index.min(all.len()), described(&itself));
+/// The variables of a command line.
+fn values(layout: &Layout<'_>, place: usize, facts: &NodeFacts, now: &Situation) -> BTreeMap<String, Value> {
+    let mut values = layout.values(place, facts, now);
     let dir = facts.dir.display().to_string();
-    let mut values: BTreeMap<String, Value> =
-        vars.iter().map(|(name, value)| (name.clone(), Value::from(value.clone()))).collect();
-    values.extend([
-        ("id".to_owned(), Value::from(id)),
-        ("index".to_owned(), Value::from(node_index)),
-        ("host".to_owned(), Value::from(facts.host.clone())),
-        ("port".to_owned(), Value::from(facts.port)),
-        ("ports".to_owned(), Value::from(facts.ports.clone())),
-        ("peers".to_owned(), Value::from(peers)),
-        ("peer_urls".to_owned(), joined("http://")),
-        ("peer_addresses".to_owned(), joined("")),
-        ("all".to_owned(), Value::from(all)),
-        ("dir".to_owned(), Value::from(shell_words::quote(&dir).into_owned())),
-        ("harness".to_owned(), Value::from(harness_word())),
-    ]);
+    values.insert("dir".to_owned(), Value::from(shell_words::quote(&dir).into_owned()));
+    values.insert("harness".to_owned(), Value::from(harness_word()));
     values
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use toml::{Table as Toml, Value};
 
-use super::Workload;
+use super::{ClusterSpec, Workload};
 use clients::client::Protocol;
 use config::Table;
 use config::units::show_duration;
@@ -22,6 +22,18 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
     document.insert("seed".to_owned(), integer(workload.seed));
     document.insert("vars".to_owned(), table(&workload.vars, |value| value.as_str().into()));
 
+    let of_groups = document.get_mut("group").and_then(Value::as_array_mut).into_iter().flatten();
+    for table in of_groups.filter_map(Value::as_table_mut) {
+        let name = table.get("name").and_then(Value::as_str);
+        let group = workload.groups.iter().find(|group| Some(group.name.as_str()) == name);
+        table.extend(
+            group
+                .into_iter()
+                .flat_map(|group| provisions(&group.spec))
+                .map(|(key, value)| (key.to_owned(), value)),
+        );
+    }
+
     let mut put = |name: &str, key: &str, value: Value| {
         let is_empty =
             value.as_table().is_some_and(Toml::is_empty) || value.as_array().is_some_and(Vec::is_empty);
@@ -29,16 +41,8 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
             table.insert(key.to_owned(), value);
         }
     };
-    let shown = |path: &Path| Value::from(path.display().to_string());
-    for (key, path) in [("copy", &cluster.copy), ("cwd", &cluster.cwd)] {
-        path.iter().for_each(|path| put("cluster", key, shown(path)));
-    }
+    provisions(cluster).into_iter().for_each(|(key, value)| put("cluster", key, value));
     put("cluster", "shared", cluster.shared.iter().map(|folder| shown(folder)).collect::<Vec<_>>().into());
-    put(
-        "cluster",
-        "files",
-        table(cluster.files.iter().map(|file| (&file.name, &file.template)), |text| text.as_str().into()),
-    );
     if Protocol::is_path(&client.protocol)
         && let Ok(path) = std::path::absolute(workload_dir.join(&client.protocol))
     {
@@ -58,6 +62,19 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
     // Cannot fail, as all types used are supported by TOML.
     toml::to_string_pretty(&document)
         .unwrap_or_else(|error| format!("# the workload cannot be written: {error}\n"))
+}
+
+/// The keys that name files or folders, as they can be read from anywhere.
+fn provisions(spec: &ClusterSpec) -> Vec<(&'static str, Value)> {
+    let files =
+        table(spec.files.iter().map(|file| (&file.name, &file.template)), |text| text.as_str().into());
+    let folders = [("copy", &spec.copy), ("cwd", &spec.cwd)].into_iter();
+    let folders = folders.filter_map(|(key, path)| Some((key, shown(path.as_ref()?))));
+    folders.chain((!spec.files.is_empty()).then_some(("files", files))).collect()
+}
+
+fn shown(path: &Path) -> Value {
+    path.display().to_string().into()
 }
 
 fn integer(value: impl Into<u64>) -> Value {

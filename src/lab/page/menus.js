@@ -44,6 +44,7 @@ menu.addEventListener('toggle', (event) => {
 
 function nodeActions(id) {
   const node = nodeNamed(id);
+  if (node?.member === false) return [['Join the cluster', 'j', () => begin({ join: id })]];
   if (!node || node.state === 'down') return [['Start', 's', () => act(id, 'start')]];
   const others = workload.nodes.filter((other) => other !== id);
   const halted = node.state === 'paused' || node.state === 'slow';
@@ -68,6 +69,7 @@ function openMachineMenu(id, x, y) {
       ['Syncs take 500 ms', 's', () => begin({ disk: { node: id, slow: '500ms' } })],
     ] : []),
     ['Flip a bit in a file', 'b', () => begin({ 'corrupt-file': id })],
+    ...(workload.wipes ? [['Wipe its files', 'w', () => begin({ wipe: id })]] : []),
     ...(clock ? [
       ['Clock jumps 1 h ahead', '+', () => begin({ clock: { node: id, jump: '+1h' } })],
       ['Clock jumps 1 h back', '-', () => begin({ clock: { node: id, jump: '-1h' } })],
@@ -77,11 +79,26 @@ function openMachineMenu(id, x, y) {
   ], x, y);
 }
 
+/** What the workload lets an operator do with a node. */
+function operatorActions(id) {
+  const versions = workload.versions.length ? [...workload.versions, 'initial'] : [];
+  const named = [
+    ...versions.map((to) => [`Restart as version ${to}`, () => begin({ upgrade: { node: id, to } })]),
+    ...workload.commands.map((name) => [`Run ${name}`, () => begin({ run: { node: id, name } })]),
+  ];
+  return [
+    ...(workload.members ? [['Leave the cluster', 'l', () => begin({ leave: id })]] : []),
+    ...named.map(([text, action], at) => [text, at < 9 ? String(at + 1) : '', action]),
+  ];
+}
+
 function openNodeMenu(id, x, y) {
   const links = workload.nodes.filter((other) => other !== id);
   const toLink = (other, at) => [`Link to ${other} …`, String(at + 1), () => openLinkMenu(id, other, x, y)];
   const machine = ['Power, disk and clock …', 'm', () => openMachineMenu(id, x, y)];
-  openMenu(id, [...nodeActions(id), machine, ...links.slice(0, 9).map(toLink)], x, y);
+  const work = nodeNamed(id)?.member === false ? [] : operatorActions(id);
+  const operator = work.length ? [['Members, versions and commands …', 'o', () => openMenu(`Operating ${id}`, work, x, y)]] : [];
+  openMenu(id, [...nodeActions(id), machine, ...operator, ...links.slice(0, 9).map(toLink)], x, y);
 }
 
 function pressedOnNode(event, id) {

@@ -98,7 +98,7 @@ const STATES = { up: '', down: 'down', starting: 'starting', paused: 'paused', s
 function drawNode(id) {
   const node = nodeNamed(id) ?? { id, state: phase === 'starting' ? 'starting' : 'down' };
   const { x, y } = layout.places.get(id);
-  const role = STATES[node.state] || [node.role, node.term === null || node.term === undefined ? '' : `term ${node.term}`].filter(Boolean).join(', ');
+  const role = (node.member === false && 'no member') || STATES[node.state] || [node.role, node.term === null || node.term === undefined ? '' : `term ${node.term}`].filter(Boolean).join(', ');
   const caption = [role, node.wrong_clock ? 'wrong clock' : ''].filter(Boolean).join(', ');
   const group = make('g', {
     class: `node ${node.state}${node.leads && node.state !== 'down' ? ' leads' : ''}`,

@@ -22,8 +22,9 @@ pub(super) async fn settle(
     finals: &[Invoke],
 ) -> Option<Settled> {
     let targets = &waiting.shared.targets;
-    let nodes = targets.separate_nodes();
-    let mut drainers: Vec<_> = (0..nodes).map(|place| Drainer::new(plan, targets, place)).collect();
+    let places = targets.members().into_iter().take(targets.separate_nodes());
+    let mut drainers: Vec<_> = places.map(|place| Drainer::new(plan, targets, place)).collect();
+    let nodes = drainers.len();
     waiting
         // Each attempt may take a value, so all are recorded.
         .until(POLL, async |_| {

@@ -30,7 +30,9 @@ pub async fn settle(
     subscribers: Option<&Subscribers>,
     cut_short: &impl Fn() -> bool,
 ) -> Option<Settled> {
-    let waiting = SettleWait { settle: workload.settle, nodes: &workload.cluster.nodes, shared, cut_short };
+    let members: Vec<String> =
+        shared.targets.members().into_iter().map(|place| shared.plan.ids[place].clone()).collect();
+    let waiting = SettleWait { settle: workload.settle, nodes: &members, shared, cut_short };
     match workload.load.kind.replica {
         Replica::Nothing => {
             let compares = workload.checks.iter().any(|(name, _)| check::needs(name, Need::SameReads));
@@ -49,6 +51,6 @@ pub async fn settle(
             logs::settle(&waiting, &plan.final_ops(&shared.targets.all_keys(plan.topics())), subscribers)
                 .await
         }
-        Replica::Values => values::settle(&waiting, &written_keys(shared, plan)).await,
+        Replica::Values => values::settle(&waiting, &written_keys(shared, plan), &workload.shards()).await,
     }
 }

@@ -27,10 +27,11 @@ pub fn written_keys(shared: &RunContext, plan: &Plan) -> Vec<Arc<str>> {
     keys
 }
 
-/// Reads every node's state until all agree.
+/// Reads every node's state until all agree, or all of each of the `shards`.
 pub(super) async fn settle(
     waiting: &SettleWait<'_, impl Fn() -> bool>,
     keys: &[Arc<str>],
+    shards: &[Vec<String>],
 ) -> Option<Settled> {
     let mut probers = waiting.probers();
     let mut asks_others = ask_others(waiting.shared, &mut probers, Prober::look).await;
@@ -52,16 +53,25 @@ pub(super) async fn settle(
             let held: Vec<_> = answers.iter().map(|answer| answer.snapshot.as_deref()).collect();
             let shown = shown_keys(&held, is_used);
             passed_on.held(&held, &shown, written);
+            let in_shard = |shard: &Vec<String>| {
+                let own = held.iter().zip(waiting.nodes).filter(|(_, node)| shard.contains(node));
+                differing(&own.map(|(held, _)| *held).collect::<Vec<_>>(), &shown)
+            };
             let look = Observation {
                 silent: held.iter().filter(|held| held.is_none()).count() as u64,
-                missing: differing(&held, &shown),
+                missing: if shards.is_empty() {
+                    differing(&held, &shown)
+                } else {
+                    shards.iter().map(in_shard).sum()
+                },
                 passed_on: passed_on.count,
             };
             last = answers;
             look
         })
         .await;
-    if settled.is_some() && show_a_part(&mut probers, keys, &last).await {
+    // A shard is meant to show only a part.
+    if settled.is_some() && shards.is_empty() && show_a_part(&mut probers, keys, &last).await {
         let held: Vec<_> = last.iter().map(|answer| answer.snapshot.as_deref()).collect();
         // Reads served by peers must not mask a node's missing keys.
         if !reads_ask_others || is_sharded(&held, &shown_keys(&held, is_used)) {

@@ -26,7 +26,7 @@ const LONGEST_RATE_PAUSE: Duration = Duration::from_secs(1);
 /// The most replicated writes that are remembered.
 const MAX_SEEN: usize = 1 << 20;
 
-/// The nodes to wait for, and how long.
+/// The members to wait for, and how long.
 pub(super) struct SettleWait<'a, C> {
     pub settle: Settle,
     pub nodes: &'a [String],
@@ -64,7 +64,7 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
             let is_recorded = asked >= record_from;
             let mut seen = look(is_recorded).await;
             // A node that refuses to run with a damaged file will never answer, so the others agree without it.
-            let refuses = |node: &&String| !self.shared.cluster.is_started(node);
+            let refuses = |node: &&String| self.nodes.contains(node) && !self.shared.cluster.is_started(node);
             let refusing = damaged.iter().filter(refuses).count();
             if refusing < self.nodes.len() {
                 seen.silent = seen.silent.saturating_sub(refusing as u64);
@@ -121,7 +121,7 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
     }
 
     pub fn probers(&self) -> Vec<Prober> {
-        let places = 0..self.nodes.len();
+        let places = self.shared.targets.members().into_iter();
         places.filter_map(|place| Prober::new(&self.shared.targets, self.shared.clients, place)).collect()
     }
 }

@@ -170,6 +170,7 @@ fn decoded(target: &str, scope: &Scope) -> Target {
     match (target, Role::from_name(target)) {
         _ if scope.nodes.iter().any(|node| node == target) => Target::Names(vec![target.to_owned()]),
         (_, Some(role)) => Target::Role(role),
+        _ if scope.nodes.group(target).is_some() => Target::InGroup(Box::new(Target::One), target.to_owned()),
         ("random", _) => Target::Random,
         ("minority", _) => Target::Minority,
         ("majority", _) => Target::Majority,

@@ -4,9 +4,10 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::scope::Scope;
+use crate::fault::kinds::{self, FaultKind};
 use crate::fault::target::minority;
 use crate::fault::when::When;
-use crate::history::Harm;
+use crate::history::{Harm, Maintenance};
 use crate::seed::Rng;
 
 /// The first fault leaves the load this time to write something.
@@ -68,10 +69,17 @@ impl Plan {
     /// When each step is due if none has to wait. Steps that would take a majority out of service are postponed or left out.
     /// As a step that waits delays all later ones, no more of them overlap in a run than here.
     pub fn times(&self, scope: &Scope) -> Vec<(u64, &Step)> {
-        let most = if scope.may_lose_majority { usize::MAX } else { minority(scope.nodes.len()) };
+        let most =
+            if scope.may_lose_majority { usize::MAX } else { minority(scope.nodes.first_members().len()) };
         // A node with damaged or lost files may never start again.
         let back_at = |(at, step): &(u64, &Step)| match Harm::of(&step.kind) {
             Some(harm) if harm.may_be_refused() => u64::MAX,
+            // Nor does one that is stopped because there is no command for a leave.
+            _ if Maintenance::of(&step.kind) == Some(Maintenance::Leave)
+                && scope.nodes.members.leave.is_none() =>
+            {
+                u64::MAX
+            }
             _ => at + step.lasts_ms + 1,
         };
         let mut times: Vec<(u64, &Step)> = Vec::new();
@@ -128,7 +136,8 @@ pub fn random(scope: &Scope, like: &Schedule, rng: &mut Rng) -> Schedule {
 
 /// A moment need not come, so each fault is optional.
 fn fault(at_ms: u64, lasts_ms: u64, kind: &str, value: Value) -> Table {
-    table([("at", time(at_ms)), ("for", time(lasts_ms)), (kind, value), ("optional", true.into())])
+    let lasting = (!kinds::find(kind).is_some_and(FaultKind::is_permanent)).then(|| ("for", time(lasts_ms)));
+    table([("at", time(at_ms)), (kind, value), ("optional", true.into())].into_iter().chain(lasting))
 }
 
 pub fn table<'a>(entries: impl IntoIterator<Item = (&'a str, Value)>) -> Table {

@@ -6,9 +6,10 @@ use toml::{Table, Value};
 
 use crate::document::units;
 use crate::fault::kinds::{self, FaultKind};
+use crate::fault::roster::Roster;
 use crate::fault::target::{WORDS, minority};
-use crate::fault::{Demand, ScheduledFault};
-use crate::history::{Harm, Impact};
+use crate::fault::{Demand, ScheduledFault, Work, chaos};
+use crate::history::{Harm, Impact, Maintenance};
 use crate::workload::Workload;
 
 /// For a workload without faults; the same as those of `[chaos]`.
@@ -19,7 +20,7 @@ const DEFAULT_LONGEST: Duration = Duration::from_secs(2);
 /// The limits of all schedules.
 #[derive(Clone, Debug)]
 pub struct Scope {
-    pub nodes: Vec<String>,
+    pub nodes: Roster,
     /// At least one.
     pub kinds: Vec<&'static FaultKind>,
     /// Names of nodes and words, as in `targets` of `[chaos]`; at least one.
@@ -42,12 +43,17 @@ impl Scope {
         // It was written by `toml`, with all defaults.
         let settings: Table = workload.resolved.parse().unwrap_or_default();
         let chaos = |key: &str| words(settings.get("chaos").and_then(|chaos| chaos.get(key)));
-        let nodes = workload.cluster.nodes.clone();
+        let nodes = workload.roster.clone();
+        let members = nodes.first_members().len();
 
         let mut names = chaos("faults");
         // A workload that asks for one wrong clock or damaged file does not promise to survive any other.
         let is_general = |name: &&str| Harm::of(name).is_none_or(|harm| harm == Harm::LosesUnsynced);
         names.extend(workload.faults.iter().map(|fault| fault.f).filter(is_general).map(str::to_owned));
+        let leaves = names.iter().any(|name| Maintenance::of(name) == Some(Maintenance::Leave));
+        names.retain(|name| {
+            kinds::find(name).is_some_and(|kind| chaos::lacking(kind, &nodes, leaves).is_none())
+        });
         if names.is_empty() {
             names.extend(DEFAULT_KINDS.map(str::to_owned));
         }
@@ -61,9 +67,11 @@ impl Scope {
             targets.push("one".to_owned());
             let takes_majority = |fault: &ScheduledFault| match nodes_out(&fault.demands) {
                 0 => false,
-                out => out > minority(nodes.len()) || fault.target == ["followers"],
+                // Its nodes have their turns one after the other.
+                _ if Maintenance::of(fault.f).is_some() => false,
+                out => out > minority(members) || fault.target == ["followers"],
             };
-            if minority(nodes.len()) == 0 || workload.faults.iter().any(takes_majority) {
+            if minority(members) == 0 || workload.faults.iter().any(takes_majority) {
                 targets.push("all".to_owned());
             }
         }
@@ -127,6 +135,7 @@ pub fn silences(kind: &str) -> bool {
 pub fn nodes_out(demands: &[Demand]) -> usize {
     let is_out = |demand: &&Demand| match demand {
         Demand::Down { .. } | Demand::Paused { .. } => true,
+        Demand::Maintained { work, .. } => matches!(work, Work::Leave | Work::Upgrade(_)),
         // A node may end when its disk fails.
         Demand::Disk { disk, .. } => disk.syncs_fail || disk.is_full,
         _ => false,

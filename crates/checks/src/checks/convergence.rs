@@ -91,7 +91,19 @@ pub static CONVERGENCE: Check = Check {
             Ok(finals) => finals,
             Err(reason) => return findings.conclude(facts, counts([]), Some(reason.to_owned())),
         };
-        let excused = compare_finals(facts, finals, &mut findings);
+        let is_in = |shard: &[String], node: NodeId| shard.iter().any(|id| id == facts.node_name(node));
+        let of_shard = |shard: &Vec<String>| {
+            finals.nodes.iter().map(|(node, _)| *node).filter(|node| is_in(shard, *node)).collect()
+        };
+        let mut alike: Vec<Vec<NodeId>> = run.shards.iter().map(of_shard).collect();
+        if alike.is_empty() {
+            alike.push(finals.nodes.iter().map(|(node, _)| *node).collect());
+        }
+        // To stop is better than to serve what a damaged file holds.
+        for node in finals.absent.iter().filter(|node| !history.may_stay_away(facts.node_name(**node))) {
+            findings.add(facts, ConvergenceViolation::NoAnswer(*node));
+        }
+        let excused = alike.iter().map(|nodes| compare_finals(facts, finals, nodes, &mut findings)).sum();
         let held = |key: &KeyId| finals.nodes.iter().any(|(node, _)| finals.held(*node, *key).is_some());
         let keys = facts.keys.all().filter(held).count() as u64;
         let replicas = finals.nodes.len() as u64;
@@ -145,6 +157,11 @@ pub static CONVERGENCE: Check = Check {
                     "the client program has to ask for the node's own copy"
                 )
             ))
+        } else if replicas >= 2 && alike.iter().all(|nodes| nodes.len() < 2) {
+            Some(
+                "no shard has two replicas that could be read in the end, so there was nothing to compare"
+                    .into(),
+            )
         } else if replicas < 2 && history.contract.nodes.len() > 1 {
             Some("fewer than two replicas could be read in the end, so there was nothing to compare; a fault has to leave two nodes their files".into())
         } else if replicas < 2 {
@@ -188,7 +205,13 @@ fn late(run: &Run) -> Option<LateAgreement> {
     let over_ns = history.phase_began_ns(Phase::Settle)? + allowed_ms * 1_000_000;
     let shown: Vec<&Op> =
         history.ops.iter().filter(|op| op.snapshot.is_some() && op.invoked_ns >= over_ns).collect();
-    let differs = |pair: &&[&Op]| pair[0].node != pair[1].node && pair[0].snapshot != pair[1].snapshot;
+    let shard_of =
+        |op: &Op| run.shards.iter().position(|shard| shard.iter().any(|id| op.node.as_deref() == Some(id)));
+    let differs = |pair: &&[&Op]| {
+        pair[0].node != pair[1].node
+            && shard_of(pair[0]) == shard_of(pair[1])
+            && pair[0].snapshot != pair[1].snapshot
+    };
     // Nodes that agreed between two snapshots may have been in time.
     let ops = shown.windows(2).find(differs).map(|pair| vec![pair[0].index, pair[1].index])?;
     let facts = run.facts();
@@ -216,17 +239,18 @@ fn undecided(facts: &Facts, finals: &Finals, key: KeyId) -> bool {
         || finals.deleted_late(facts, key)
 }
 
-/// Compares the final states. Returns the number of differences that the declared durability excuses.
-fn compare_finals(facts: &Facts, finals: &Finals, findings: &mut Findings<ConvergenceViolation>) -> u64 {
+/// Compares the final states of `nodes`. Returns the number of differences that the declared durability excuses.
+fn compare_finals(
+    facts: &Facts,
+    finals: &Finals,
+    nodes: &[NodeId],
+    findings: &mut Findings<ConvergenceViolation>,
+) -> u64 {
     let (shown, ties) = (facts.shown(), Ties::new(facts, finals));
     let mut excused = 0;
-    // To stop is better than to serve what a damaged file holds.
-    for node in finals.absent.iter().filter(|node| !facts.history.may_stay_away(facts.node_name(**node))) {
-        findings.add(facts, ConvergenceViolation::NoAnswer(*node));
-    }
     for key in facts.keys.all() {
         let mut groups: Vec<(Option<ObservationId>, Vec<NodeId>)> = Vec::new();
-        for (node, _) in &finals.nodes {
+        for node in nodes {
             let held = finals.held(*node, key);
             if let Some(id) = held
                 && let Some(phantom) = phantom::judge(facts, facts.observation(id))

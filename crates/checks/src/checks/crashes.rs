@@ -36,7 +36,7 @@ pub static CRASHES: Check = Check {
     counted: &[
         ("processes", "process", "processes"),
         ("stops", "stop under a fault", "stops under faults"),
-        ("excused_ends", "end excused by a fault of its disk", "ends excused by faults of disks"),
+        ("excused_ends", "end excused by a fault", "ends excused by faults"),
     ],
     check,
     ..Check::DEFAULT
@@ -182,7 +182,7 @@ impl Process<'_, '_> {
             return None;
         }
         let is_unpowered = lost_power_ns.is_some_and(|lost_ns| lost_ns < self.life.started_ns);
-        if self.has_bad_disk() || is_unpowered && history.contract.durability != Durability::Disk {
+        if self.is_excused() || is_unpowered && history.contract.durability != Durability::Disk {
             return Some(Finding::Excused);
         }
         let comes_back = || self.later.iter().any(|life| came_up(history, self.node, life));
@@ -209,7 +209,7 @@ impl Process<'_, '_> {
         })
     }
 
-    fn has_bad_disk(&self) -> bool {
+    fn is_excused(&self) -> bool {
         let excuses = |fault: &Fault| {
             let is_damaged =
                 fault.harms(self.node, Harm::DamagesFiles) && fault.began_ns < self.life.started_ns;
@@ -222,6 +222,8 @@ impl Process<'_, '_> {
         excuses_end(self.run, self.node, &unasked)
             || self.run.history.faults.iter().any(excuses)
             || self.run.history.refuses_after_wipe(self.node, self.ended_ns())
+            || self.run.history.may_be_outside(self.node, self.ended_ns())
+                && !matches!(End::of(self.life), Some(End::Fatal(_)))
     }
 
     /// How long the node, or else the harness that carries its messages, waited for a CPU shortly before the end, ns.
@@ -256,7 +258,9 @@ impl Process<'_, '_> {
     }
 
     fn peers(&self) -> impl Iterator<Item = &[Life]> {
-        let others = self.run.history.lives.iter().filter(|(node, _)| ***node != *self.node);
+        let history = self.run.history;
+        let is_peer = |node: &str| node != self.node && !history.may_be_outside(node, self.provoked_ns());
+        let others = history.lives.iter().filter(move |(node, _)| is_peer(node));
         others.map(|(_, lives)| lives.as_slice())
     }
 

@@ -128,7 +128,7 @@ pub static DURABILITY: Check = Check {
     ..Check::DEFAULT
 };
 
-/// Whether the node of an acknowledged write was restarted after the acknowledgement or, with a declared write quorum,
+/// Whether the node of an acknowledged write has left or was restarted after the acknowledgement or, with a declared write quorum,
 /// whether any fault was in force after it.
 fn exposed(facts: &Facts, id: WriteId) -> bool {
     let write = facts.write(id);
@@ -138,6 +138,7 @@ fn exposed(facts: &Facts, id: WriteId) -> bool {
         return true;
     }
     facts.life_from(write.node, write.acked_ns()) < facts.life_until(write.node, u64::MAX)
+        || facts.has_left[write.node as usize]
 }
 
 /// How many exposed writes the final states were compared with.
@@ -164,7 +165,9 @@ fn judge_finals(
     let writes = facts.writes_by_key();
     let shown = facts.shown();
     let kept = kept_until_a_crash(facts);
-    let quorum = facts.history.contract.write_quorum.map(|_| DeclaredQuorums::of(facts.history));
+    // Where members change, the replicas that acknowledged a write need not be among those that are read in the end.
+    let quorum = facts.history.contract.write_quorum.filter(|_| facts.history.has_fixed_members());
+    let quorum = quorum.map(|_| DeclaredQuorums::of(facts.history));
     for key in facts.keys.all().filter(|key| !finals.busy(*key) && !finals.nodes.is_empty()) {
         if let Some(declared) = quorum {
             for &id in finals.acked(key) {

@@ -26,6 +26,7 @@ impl<'h> Facts<'h> {
             foreign_keys: FastSet::default(),
             disk: history.durability() == Durability::Disk,
             unwiped: Vec::new(),
+            has_left: Vec::new(),
             deletes: Deletes::default(),
             per_key: None,
             smaller_wins: OnceLock::new(),
@@ -41,8 +42,10 @@ impl<'h> Facts<'h> {
         }
         facts.add_writes();
         let is_unwiped =
-            |node| history.has_sound_disks() && history.wipes(facts.nodes.name(node)).next().is_none();
+            |node| history.has_sound_disks() && !history.has_lost_its_files(facts.nodes.name(node));
         facts.unwiped = facts.nodes.all().map(is_unwiped).collect();
+        facts.has_left =
+            facts.nodes.all().map(|node| history.may_be_outside(facts.nodes.name(node), u64::MAX)).collect();
         facts.judge_origins();
         facts.stamp_writes_by_ack();
         facts.add_observations();

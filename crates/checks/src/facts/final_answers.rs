@@ -84,7 +84,9 @@ pub fn why_loss_is_unproven(
         let life = history.lives.get(node.as_str()).and_then(|lives| lives.last());
         life.is_none_or(|life| life.ready_ns.is_some() && life.ended_ns.is_none_or(|ns| ns > read.end_ns()))
     };
-    let may_have_it = |node: &&String| !runs(node) && !history.refuses_after_wipe(node, read.end_ns());
+    let may_have_it = |node: &&String| {
+        !runs(node) && history.is_final_member(node) && !history.refuses_after_wipe(node, read.end_ns())
+    };
     if let Some(node) = history.contract.nodes.iter().find(may_have_it) {
         return Some(format!(
             "something is missing in the end, but {node} did not run then, and may have it"
@@ -100,7 +102,8 @@ pub fn why_loss_is_unproven(
         return None;
     }
     Some(match history.has_sound_disks() {
-        true => "something is missing in the end that only wiped nodes may have had".to_owned(),
+        true => "something is missing in the end that only nodes which were wiped or have left may have had"
+            .to_owned(),
         false => format!(
             "something is missing in the end that only killed nodes may have had, which `durability = \"{}\"` allows",
             history.contract.durability

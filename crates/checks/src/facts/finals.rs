@@ -13,7 +13,7 @@ pub struct Finals<'h> {
     pub settle_ns: u64,
     /// Nodes whose final state is known, with the snapshot that showed it.
     pub nodes: Vec<(NodeId, &'h Op)>,
-    /// Nodes that never answered, whose process had ended, or that refuse to serve after a wipe.
+    /// Nodes that are no members, never answered, whose process had ended, or that refuse to serve after a wipe.
     pub absent: Vec<NodeId>,
     /// Nodes with unknown final state: they were not asked, or did not answer at the end of the phase.
     pub silent: Vec<NodeId>,
@@ -137,7 +137,8 @@ impl<'h> Finals<'h> {
     /// Why a loss in a quorum store is undetectable, if too few nodes were read: an unread node may have the write.
     pub fn too_few(&self, facts: &Facts) -> Option<String> {
         let contract = &facts.history.contract;
-        let (all, quorum) = (contract.nodes.len() as u64, contract.write_quorum?);
+        let members = contract.nodes.iter().filter(|node| facts.history.is_final_member(node));
+        let (all, quorum) = (members.count() as u64, contract.write_quorum?);
         let needed = (all + 1).saturating_sub(quorum).max(1);
         let shown = self.nodes.iter().map(|(node, _)| facts.node_name(*node)).collect::<Vec<_>>();
         (!shown.is_empty() && (shown.len() as u64) < needed).then(|| {
@@ -181,6 +182,7 @@ impl<'h> Finals<'h> {
             let gone = history.lives.get(name).and_then(|lives| lives.last());
             let gone = gone.is_some_and(|life| life.ended_ns.is_some_and(|ended_ns| ended_ns < last_ns));
             match answered.get(name) {
+                _ if !history.is_final_member(name) => self.absent.push(node),
                 Some(_) if turns_clients_away(history, name) => self.absent.push(node),
                 Some(op) if !gone => {
                     let later = refused.get(name).is_some_and(|invoked_ns| *invoked_ns > op.invoked_ns);
@@ -311,7 +313,7 @@ impl<'h> Finals<'h> {
     ///
     /// A node that acknowledges before it replicates has, for a moment, writes that only some peers received. If the
     /// declared durability lets it lose its state in a crash, it also loses track of the missing peers. A node that was
-    /// restarted itself has to fetch what it lacks, unless another node lacks it as well. With a write quorum W the
+    /// restarted itself, or has joined since, has to fetch what it lacks, unless another node lacks it as well. With a write quorum W the
     /// remaining holders can replicate it.
     pub fn may_be_unreplicated(&self, facts: &Facts, write: WriteId, node: NodeId) -> bool {
         let taken = facts.write(write);
@@ -327,11 +329,15 @@ impl<'h> Finals<'h> {
             }
             None => self.held(node, taken.key).is_none_or(|id| facts.observation(id).writer != Some(write)),
         };
-        let missed = |other: &(NodeId, &Op)| !ended(other.0) && lacks(other.0);
+        let is_new = |node: NodeId| {
+            let lives = facts.history.lives.get(facts.node_name(node));
+            lives.and_then(|lives| lives.first()).is_some_and(|life| life.started_ns > taken.op.invoked_ns)
+        };
+        let missed = |other: &(NodeId, &Op)| !ended(other.0) && !is_new(other.0) && lacks(other.0);
         let answers_first = facts.history.contract.write_quorum.is_none_or(|quorum| quorum < 2);
         !facts.has_disk(taken.node)
             && answers_first
-            && ended(taken.node)
+            && (ended(taken.node) || facts.history.abandonments(facts.node_name(taken.node)).next().is_some())
             && lacks(node)
             && self.nodes.iter().any(missed)
     }

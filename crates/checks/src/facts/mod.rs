@@ -170,6 +170,8 @@ pub struct Facts<'h> {
     pub disk: bool,
     /// By node, whether it was declared to have a disk, and has never lost it.
     pub unwiped: Vec<bool>,
+    /// By node: whether it may be outside the cluster in the end.
+    pub has_left: Vec<bool>,
     /// Deletes that may explain missing keys.
     pub deletes: Deletes,
     /// Whether versions count the writes of each key, so that versions of different keys are incomparable; `None` if

@@ -14,7 +14,7 @@ pub fn main_phase(history: &History) -> std::ops::Range<u64> {
 /// Number of nodes that were down or paused, over the whole run.
 ///
 /// A node is down from the end of its process until its next process answers, and paused while a `pause` fault is in
-/// force. Slow or partitioned nodes count as in service, because clients can reach them.
+/// force. Slow or partitioned nodes count as in service, because clients can reach them. One that has left is not missed.
 pub struct Outages {
     /// (time in ns, nodes out of service from then on), ascending; the first entry is at 0.
     steps: Vec<(u64, u64)>,
@@ -25,6 +25,7 @@ impl Outages {
         let mut edges: Vec<(u64, i64)> = Vec::new();
         for (node, lives) in &history.lives {
             let mut spans = down(lives);
+            spans.retain(|(ended_ns, _)| !history.may_be_outside(node, *ended_ns));
             let paused = history
                 .faults
                 .iter()

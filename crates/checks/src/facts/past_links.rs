@@ -24,6 +24,10 @@ pub fn note(history: &mut History) {
     if !is_cut || history.contract.shares || carries_tokens() {
         return;
     }
+    // A value may have come by way of a node that gets no clients.
+    if history.lives.keys().any(|node| !history.contract.nodes.iter().any(|own| **own == **node)) {
+        return;
+    }
     let found = find(history).into_iter();
     let (bypasses, proofs): (Vec<_>, Vec<_>) = found
         .map(|((from, to), (values, proof))| ((from.clone(), to.clone(), values.len() as u64), proof))

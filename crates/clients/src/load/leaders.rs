@@ -146,6 +146,22 @@ impl Leaders {
         });
     }
 
+    /// The node is no member, so it neither leads nor says whether nodes report their roles.
+    pub fn left(&self, place: usize) {
+        self.gone(place);
+        self.change(|state| state.lacks_role[place] = true);
+    }
+
+    /// The nodes whose last claim was to lead, the highest term first. Each shard has its own.
+    pub fn all_leading(&self) -> Vec<Arc<str>> {
+        let state = self.lock();
+        let claims =
+            state.claims.iter().zip(&self.nodes).filter_map(|(claim, node)| Some((claim.as_ref()?, node)));
+        let mut leading: Vec<_> = claims.filter(|(claim, _)| claim.leads).collect();
+        leading.sort_by_key(|(claim, _)| std::cmp::Reverse((claim.term, claim.at)));
+        leading.into_iter().map(|(_, node)| Arc::clone(node)).collect()
+    }
+
     fn change(&self, change: impl FnOnce(&mut KnownLeaders)) {
         let mut state = self.lock();
         change(&mut state);

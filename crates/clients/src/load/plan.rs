@@ -66,6 +66,11 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Whether session guarantees can be asked of its load.
+    pub(super) fn has_sessions(&self) -> bool {
+        self.spec.kind.replica == loads::Replica::Values
+    }
+
     /// The plan of `spec` for a cluster of `nodes` nodes.
     pub fn new(spec: &LoadSpec, seed: u64, nodes: usize) -> Self {
         Self {

@@ -67,6 +67,8 @@ pub(super) struct Session {
     token: Option<Arc<str>>,
     /// The pause before the next operation, if the connection of the last one was refused.
     back_off: Option<Duration>,
+    /// The node for which its last sticky operation was planned, and the member that got it.
+    home: Option<(usize, usize)>,
 }
 
 impl Session {
@@ -88,6 +90,7 @@ impl Session {
             clients: targets.list.iter().map(|_| None).collect(),
             token: None,
             back_off: None,
+            home: None,
         }
     }
 
@@ -145,10 +148,21 @@ impl Session {
     pub async fn perform(&mut self, planned: &Planned, paced: bool) -> Option<Answer> {
         let targets = Arc::clone(&self.targets);
         let Planned { op, key, value, .. } = planned;
+        let home = targets.member_for(planned.node);
         let first = match planned.route {
-            Route::Leader => targets.leaders.believed().unwrap_or(planned.node),
-            _ => planned.node,
+            Route::Leader => {
+                targets.leaders.believed().filter(|place| targets.is_member(*place)).unwrap_or(home)
+            }
+            _ => home,
         };
+        // What a session is promised by its node, no other node has promised it.
+        let was_moved = |(asked, got): (usize, usize)| asked == planned.node && got != home;
+        if planned.route == Route::Sticky
+            && self.plan.has_sessions()
+            && self.home.replace((planned.node, home)).is_some_and(was_moved)
+        {
+            self.begin_anew();
+        }
         let target = targets.list.get(first)?;
         let permit = tokio::select! {
             biased;
@@ -191,11 +205,16 @@ impl Session {
         targets.live.session(self.client, SessionState { node: place, outcome, ..state });
         if op.mutates() && answer.outcome == Outcome::Info || answer.is_session_lost {
             // The operation may still be in progress, or what the client held is gone, so it continues as another process.
-            self.process += self.plan.concurrency();
-            self.clients.iter_mut().for_each(|client| *client = None);
-            self.token = None;
+            self.begin_anew();
         }
         Some(answer)
+    }
+
+    /// Continues as another process, with new connections.
+    fn begin_anew(&mut self) {
+        self.process += self.plan.concurrency();
+        self.clients.iter_mut().for_each(|client| *client = None);
+        self.token = None;
     }
 
     /// Redirects an operation that the node at `place` refused, until it is performed, its timeout has expired, or
@@ -250,7 +269,7 @@ impl Session {
         if answer.outcome != Outcome::Fail {
             return None;
         }
-        let leaders = &self.targets.leaders;
+        let (leaders, home) = (&self.targets.leaders, self.targets.member_for(planned.node));
         match planned.route {
             Route::Leader => {
                 let named = answer.hints.iter().find_map(|hint| self.targets.place_of(hint));
@@ -260,13 +279,13 @@ impl Session {
                 // If nodes do not report their roles, the leader is found by trying one after the other.
                 let unknowable = leaders.are_unknowable();
                 let next = match (unknowable, answer.refused) {
-                    (true, _) => named.unwrap_or((place + 1) % self.targets.list.len()),
+                    (true, _) => named.unwrap_or_else(|| self.targets.member_after(place)),
                     // A leader fixed by the workload has no failover, and its replicas may lag.
                     (false, true) if leaders.leader() == Some(place) => return None,
-                    (false, true) => planned.node,
+                    (false, true) => home,
                     (false, false) => named?,
                 };
-                if next == place {
+                if next == place || !self.targets.is_member(next) {
                     return None;
                 }
                 if !answer.refused || unknowable {
@@ -274,9 +293,8 @@ impl Session {
                 }
                 (hops < MAX_HOPS).then_some(next)
             }
-            Route::Any if answer.refused => {
-                Some((place + 1) % self.targets.list.len()).filter(|next| *next != planned.node)
-            }
+            Route::Any if answer.refused => Some(self.targets.member_after(place))
+                .filter(|next| *next != home && hops < self.clients.len()),
             Route::Any | Route::Sticky | Route::Roaming => None,
         }
     }

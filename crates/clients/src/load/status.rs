@@ -24,7 +24,8 @@ impl StatusWatch {
         let mut watchers = JoinSet::new();
         for place in 0..targets.list.len() {
             if let Some(prober) = Prober::of_status(targets, clients, place) {
-                watchers.spawn_on(ask(prober, period, stopped.clone()), runtime);
+                watchers
+                    .spawn_on(ask(prober, (Arc::clone(targets), place), period, stopped.clone()), runtime);
             }
         }
         Self { stop, watchers }
@@ -37,7 +38,12 @@ impl StatusWatch {
     }
 }
 
-async fn ask(mut prober: Prober, period: Duration, mut stop: watch::Receiver<bool>) {
+async fn ask(
+    mut prober: Prober,
+    (targets, place): (Arc<Targets>, usize),
+    period: Duration,
+    mut stop: watch::Receiver<bool>,
+) {
     let mut ticks = tokio::time::interval(period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -46,6 +52,12 @@ async fn ask(mut prober: Prober, period: Duration, mut stop: watch::Receiver<boo
             _ = stop.wait_for(|stop| *stop) => return,
             _ = ticks.tick() => {}
         }
-        prober.status().await;
+        if targets.is_member(place) {
+            prober.status().await;
+        }
+        // It may have left while it was asked.
+        if !targets.is_member(place) {
+            targets.leaders().left(place);
+        }
     }
 }

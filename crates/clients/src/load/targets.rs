@@ -1,7 +1,7 @@
 //! The nodes, as seen by clients.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -39,6 +39,7 @@ pub(super) struct Target {
     pub id: Arc<str>,
     way: NodeRoute,
     permits: Option<Semaphore>,
+    is_member: AtomicBool,
 }
 
 impl Targets {
@@ -55,7 +56,13 @@ impl Targets {
         let live = Live::new(nodes.iter().map(|(id, _)| id.as_str()));
         let mut list = Vec::new();
         for (id, way) in nodes {
-            list.push(Target { id: id.as_str().into(), way: way.clone().into(), permits: permits() });
+            let is_member = AtomicBool::new(true);
+            list.push(Target {
+                id: id.as_str().into(),
+                way: way.clone().into(),
+                permits: permits(),
+                is_member,
+            });
         }
         let leaders = Leaders::new(list.iter().map(|target| &target.id), protocol.has("status"));
         Arc::new(Self {
@@ -100,6 +107,39 @@ impl Targets {
         let port: u16 = authority.rsplit_once(':')?.1.parse().ok()?;
         let at = |target: &Target| matches!(&target.way, NodeRoute::Net(address) if address.port() == port);
         self.list.iter().position(at)
+    }
+
+    /// Whether the node with index `place` is a member. Others get no operations and no probes.
+    pub fn is_member(&self, place: usize) -> bool {
+        self.list.get(place).is_some_and(|target| target.is_member.load(Ordering::Relaxed))
+    }
+
+    /// The indexes of the members.
+    pub fn members(&self) -> Vec<usize> {
+        (0..self.list.len()).filter(|place| self.is_member(*place)).collect()
+    }
+
+    pub fn set_member(&self, node: &str, is_member: bool) {
+        let Some(place) = self.place_of(node) else { return };
+        self.list[place].is_member.store(is_member, Ordering::Relaxed);
+        if !is_member {
+            self.leaders.left(place);
+        }
+    }
+
+    /// `place`, or the member that gets its operations while that node is none.
+    pub(super) fn member_for(&self, place: usize) -> usize {
+        if self.is_member(place) {
+            return place;
+        }
+        let members = self.members();
+        members.get(place % members.len().max(1)).copied().unwrap_or(place)
+    }
+
+    /// The member after the node with index `place`, in a circle.
+    pub(super) fn member_after(&self, place: usize) -> usize {
+        let mut others = (1..=self.list.len()).map(|step| (place + step) % self.list.len());
+        others.find(|other| self.is_member(*other)).unwrap_or(place)
     }
 
     /// `node` is about to be started, and may then listen on another of its addresses.

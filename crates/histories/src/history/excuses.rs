@@ -14,7 +14,7 @@ impl History {
     /// truncated log from one that a crash left incomplete. After a wipe the cluster as a whole does not keep it either.
     pub fn durability(&self) -> Durability {
         let declared = self.contract.durability;
-        if self.lives.keys().any(|node| self.was_damaged(node) || self.wipes(node).next().is_some()) {
+        if self.lives.keys().any(|node| self.was_damaged(node) || self.has_lost_its_files(node)) {
             return if declared == Durability::Disk { Durability::Replicated } else { declared };
         }
         // To end is the right answer to a failing disk, so the fault has killed such a node.
@@ -45,18 +45,23 @@ impl History {
         self.faults.iter().filter(move |fault| fault.harms(node, Harm::LosesFiles) && !fault.did_nothing())
     }
 
+    /// Whether the cluster has had to do without the files of `node`, which was wiped, stopped for good, or replaced.
+    pub fn has_lost_its_files(&self, node: &str) -> bool {
+        self.wipes(node).chain(self.abandonments(node)).next().is_some() || self.has_rejoined(node)
+    }
+
     /// Whether the declared disks keep what they hold, unless they are wiped.
     pub fn has_sound_disks(&self) -> bool {
         self.contract.durability == Durability::Disk && !self.lives.keys().any(|node| self.was_damaged(node))
     }
 
-    /// Whether as many nodes as an acknowledgement promises copies may have lost their data between two times: by a wipe, or
+    /// Whether as many nodes as an acknowledgement promises copies may have lost their data between two times: by a wipe or a leave, or
     /// without a sound disk by the end of a process.
     pub fn may_have_lost_every_copy(&self, from_ns: u64, to_ns: u64) -> bool {
         let has_ended = |life: &Life| life.ended_ns.is_some_and(|ns| (from_ns..=to_ns).contains(&ns));
         let is_volatile = !self.has_sound_disks();
         let emptied = self.lives.iter().filter(|(node, lives)| {
-            self.wipes(node).any(|wipe| wipe.overlaps(from_ns, to_ns))
+            self.wipes(node).chain(self.abandonments(node)).any(|loss| loss.overlaps(from_ns, to_ns))
                 || is_volatile && lives.iter().any(has_ended)
         });
         emptied.count() as u64 >= self.contract.write_quorum.unwrap_or(1).max(1)
@@ -74,9 +79,9 @@ impl History {
         })
     }
 
-    /// Whether `node` need not answer in the end, as it may refuse to run with damaged files or without any.
+    /// Whether `node` need not answer in the end, as it is no member, or may refuse to run with damaged files or without any.
     pub fn may_stay_away(&self, node: &str) -> bool {
-        self.was_damaged(node) || self.refuses_after_wipe(node, u64::MAX)
+        !self.is_final_member(node) || self.was_damaged(node) || self.refuses_after_wipe(node, u64::MAX)
     }
 
     /// The number of the node's process at `time_ns`: the last one started by then. If that one has ended, it is the next

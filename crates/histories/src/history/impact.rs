@@ -28,7 +28,7 @@ pub enum Impact {
 /// What the fault with this name does. This is a part of the history format, since histories are read without the harness.
 fn effects(name: &str) -> (Option<Impact>, Option<Harm>) {
     match name {
-        "kill" | "stop" | "restart" => (Some(Impact::EndsProcess), None),
+        "kill" | "stop" | "restart" | "upgrade" => (Some(Impact::EndsProcess), None),
         "pause" => (Some(Impact::PausesProcess), None),
         "slow" => (Some(Impact::SlowsProcess), None),
         "partition" => (Some(Impact::CutsLink), None),
@@ -84,5 +84,37 @@ impl Harm {
     /// Whether a node is right to refuse to run with the files that this leaves.
     pub const fn may_be_refused(self) -> bool {
         matches!(self, Self::DamagesFiles | Self::LosesFiles)
+    }
+}
+
+/// A fault that is an operator's work. It takes as long as the system needs, and the system may refuse it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Maintenance {
+    /// A node becomes a member.
+    Join,
+    /// A node ceases to be a member.
+    Leave,
+    /// Nodes are restarted as another version.
+    Upgrade,
+    /// A command of the user is run.
+    Command,
+}
+
+impl Maintenance {
+    /// The work of the fault with this name; `None`: it is another kind of fault.
+    pub fn of(name: &str) -> Option<Self> {
+        match name {
+            "join" => Some(Self::Join),
+            "leave" => Some(Self::Leave),
+            "upgrade" => Some(Self::Upgrade),
+            "run" => Some(Self::Command),
+            _ => None,
+        }
+    }
+
+    /// Whether it changes who is a member.
+    pub const fn changes_members(self) -> bool {
+        matches!(self, Self::Join | Self::Leave)
     }
 }

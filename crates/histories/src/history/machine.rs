@@ -23,7 +23,7 @@ pub struct MachineEvidence {
     pub seen: Seen,
 }
 
-/// The evidence for each [`Harm`].
+/// The evidence for each [`Harm`], and for an operator's work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -63,6 +63,27 @@ pub enum Seen {
         files: u64,
         /// Their length in all.
         bytes: u64,
+    },
+    /// A command that was run at the node for a `run`, a `join` or a `leave`.
+    Command {
+        /// As the workload has it.
+        command: String,
+        /// Whether it is a request to the client program, whose `ok` has the code 0, and whose `fail` has 1.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_request: bool,
+        /// How often it was tried, also at other nodes. The rest is of the last time.
+        attempts: u64,
+        /// `None`: it was ended by a signal or by its time limit, or did not start.
+        code: Option<i32>,
+        /// The last lines that it printed.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        output: Vec<String>,
+    },
+    /// The node was ended to be started as another version.
+    Version {
+        version: String,
+        /// When, since the run began.
+        at_ms: u64,
     },
     /// Evidence that only a newer version knows.
     #[serde(other)]

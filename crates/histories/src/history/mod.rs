@@ -13,6 +13,7 @@ mod impact;
 pub mod import;
 mod load_kinds;
 pub mod machine;
+mod members;
 pub mod model;
 pub mod nemesis;
 mod open;
@@ -30,7 +31,7 @@ mod syntax;
 pub mod transactions;
 
 pub use event::{Number, Value, Version};
-pub use impact::Impact;
+pub use impact::{Impact, Maintenance};
 pub use load_kinds::Keys;
 #[expect(deprecated, reason = "released items stay")]
 pub use load_kinds::{LoadKind, ReplicaState};

@@ -28,7 +28,7 @@ pub enum Event {
         /// How.
         #[serde(flatten)]
         exit: Exit,
-        /// Whether the harness ended it.
+        /// Whether the harness ended it, or had it leave the cluster.
         #[serde(default)]
         expected: bool,
         /// The last lines of its log, if the end was not expected.
@@ -119,6 +119,9 @@ pub struct Declared {
     /// Whether a client program performed the operations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub client_program: bool,
+    /// The nodes of each shard, which need to agree only with each other. Empty: all nodes hold all data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<Vec<String>>,
     /// The workload's advice, by kind of violation.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hints: BTreeMap<String, String>,
@@ -193,7 +196,7 @@ pub struct Evidence {
     #[serde(skip_serializing_if = "Links::is_empty")]
     pub links: Links,
     /// Whether no data met a fault on links. Of a power loss: whether none of its nodes had written or synced under the load.
-    /// Of a wipe: whether none of them had a file to lose.
+    /// Of a wipe: whether none of them had a file to lose. Of a leave: whether there was no command, and its node was down already.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle: Option<bool>,
     /// Whether it found no target or write in time.

@@ -39,6 +39,8 @@ pub enum RunEvent {
         id: u64,
         /// Whether there is evidence that it took effect.
         took_effect: bool,
+        /// Whether it is an operator's work, which is done rather than lifted.
+        is_work: bool,
     },
     /// The replicas do not agree yet.
     Unsettled(Unsettled),

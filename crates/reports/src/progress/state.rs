@@ -105,11 +105,11 @@ impl RunStatus {
                 self.faults.insert(*id, label.clone());
                 format!("fault: {label}")
             }
-            RunEvent::FaultEnded { id, took_effect } => {
+            RunEvent::FaultEnded { id, took_effect, is_work } => {
                 let label = self.faults.remove(id).unwrap_or_else(|| format!("fault {id}"));
                 self.lasting = !took_effect;
                 let effect = if *took_effect { "" } else { "; it did not take effect" };
-                format!("lifted: {label}{effect}")
+                format!("{}: {label}{effect}", if *is_work { "over" } else { "lifted" })
             }
             RunEvent::Warning(text) => {
                 self.lasting = true;
@@ -202,8 +202,16 @@ mod tests {
         lines.push(state.tick(s(8.9), [1000, 9, 1]));
         lines.push(state.tick(s(9.5), [1100, 9, 1]));
         lines.push(state.tick(s(10.5), [1200, 9, 1]));
-        lines.push(state.event(s(11.0), [1300, 9, 1], &RunEvent::FaultEnded { id: 0, took_effect: true }));
-        lines.push(state.event(s(11.0), [1300, 9, 1], &RunEvent::FaultEnded { id: 1, took_effect: false }));
+        lines.push(state.event(
+            s(11.0),
+            [1300, 9, 1],
+            &RunEvent::FaultEnded { id: 0, took_effect: true, is_work: false },
+        ));
+        lines.push(state.event(
+            s(11.0),
+            [1300, 9, 1],
+            &RunEvent::FaultEnded { id: 1, took_effect: false, is_work: false },
+        ));
         lines.push(state.event(s(12.5), [1600, 9, 1], &RunEvent::Phase(Phase::Heal)));
         lines.push(state.event(s(12.6), [1600, 9, 1], &RunEvent::Phase(Phase::Settle)));
         let timer = Some(s(11.3));

@@ -10,12 +10,13 @@ use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema, find};
 use super::occurrence::Occurrence;
 use super::pending::When;
 use super::roles::Role;
+use super::roster::Roster;
 use super::schedule::{MAX_SCHEDULED, number};
 use super::target::{self, Target, minority};
-use super::{Demand, ScheduledFault};
+use super::{Demand, ScheduledFault, Work, members};
 use config::units::show_duration;
 use config::{Field, Key, Val, key, list};
-use histories::history::Harm;
+use histories::history::{Harm, Maintenance};
 use histories::seed::Rng;
 
 /// A decoded `[chaos]` section.
@@ -68,7 +69,7 @@ fn lasting_schema() -> Json {
 }
 
 /// Decodes `[chaos]`. `load` is the duration of the load and `nodes` the nodes, if known.
-pub fn decode(field: &Field<'_>, nodes: Option<&[String]>, load: Option<Duration>) -> Option<Chaos> {
+pub fn decode(field: &Field<'_>, nodes: Option<&Roster>, load: Option<Duration>) -> Option<Chaos> {
     let section = field.section("[chaos]", KEYS)?;
     let long = Duration::from_secs(86_400);
     let kinds = decode_kinds(&section.field("faults")?);
@@ -107,11 +108,25 @@ pub fn decode(field: &Field<'_>, nodes: Option<&[String]>, load: Option<Duration
         return None;
     }
     for kind in &chaos.kinds {
+        let leaves = chaos.kinds.iter().any(|kind| Maintenance::of(kind.name) == Some(Maintenance::Leave));
+        if let Some(needed) = lacking(kind, nodes, leaves) {
+            section.fail(
+                format!("[chaos] cannot draw {}: it needs {needed}", kind.name),
+                "expected that, or other `faults`",
+                None,
+            );
+            return None;
+        }
         let problem = match (kind.is_on_links(), chaos.asked_for_a_majority()) {
             (true, _) if nodes.len() < 2 => "needs a link, and one node has none",
             // A wrong clock takes no node out of service.
             (false, false) if Harm::of(kind.name) == Some(Harm::MovesClock) => continue,
-            (false, false) if minority(nodes.len()) == 0 => "leaves no majority of so few nodes",
+            (false, false)
+                if matches!(Maintenance::of(kind.name), Some(Maintenance::Join | Maintenance::Command)) =>
+            {
+                continue;
+            }
+            (false, false) if minority(nodes.with_clients) == 0 => "leaves no majority of so few nodes",
             _ => continue,
         };
         section.fail(
@@ -122,6 +137,18 @@ pub fn decode(field: &Field<'_>, nodes: Option<&[String]>, load: Option<Duration
         return None;
     }
     Some(chaos)
+}
+
+/// What the workload lacks for a fault of `kind` to be drawn. `leaves`: whether nodes leave, and so can join again.
+pub fn lacking(kind: &FaultKind, roster: &Roster, leaves: bool) -> Option<&'static str> {
+    match Maintenance::of(kind.name)? {
+        Maintenance::Join if roster.members.spare.is_empty() && !leaves => {
+            Some("a `spare` in [members], or `leave`")
+        }
+        Maintenance::Upgrade if roster.versions.is_empty() => Some("a table such as [versions.v2]"),
+        Maintenance::Command if roster.commands.is_empty() => Some("a table such as [commands.compact]"),
+        _ => None,
+    }
 }
 
 fn decode_kinds(field: &Field<'_>) -> Option<Vec<&'static FaultKind>> {
@@ -147,7 +174,7 @@ fn decode_kinds(field: &Field<'_>) -> Option<Vec<&'static FaultKind>> {
 }
 
 /// Decodes `targets`. A list may also contain words; one of its elements is drawn for each fault.
-fn decode_targets(field: &Field<'_>, nodes: &[String]) -> Option<Vec<Target>> {
+fn decode_targets(field: &Field<'_>, nodes: &Roster) -> Option<Vec<Target>> {
     let is_word = |item: &Field<'_>| matches!(&item.node.val, Val::Text(text) if target::WORDS.contains(&text.as_str()));
     let items = match &field.node.val {
         Val::List(_) => field.items("nodes")?,
@@ -194,7 +221,7 @@ impl Chaos {
 
     /// Draws the faults for `seed` and adds them to `schedule`. Faults already in it count when checking for
     /// a majority.
-    pub fn expand(&self, nodes: &[String], load: Duration, seed: u64, schedule: &mut Vec<ScheduledFault>) {
+    pub fn expand(&self, nodes: &Roster, load: Duration, seed: u64, schedule: &mut Vec<ScheduledFault>) {
         let end = load.saturating_sub(self.quiet);
         let mut rng = Rng::new(seed, "chaos");
         let ns = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
@@ -214,11 +241,18 @@ impl Chaos {
                 rng.shuffle(&mut deck);
             }
             // One random stream per fault, so that the draws of one do not affect the next.
-            let mut draw = Draw::new(nodes, Rng::new(seed, &format!("chaos/{number}")));
+            let rng = Rng::new(seed, &format!("chaos/{number}"));
+            let mut draw = Draw { members: members::planned(nodes, schedule, at), ..Draw::new(nodes, rng) };
             let fits = |kind: &'static FaultKind| self.draw_one(kind, &mut draw, at, until, schedule);
-            if let Some((index, fault)) = first_that_fits(&deck, fits) {
-                deck.remove(index);
-                schedule.push(fault);
+            match first_that_fits(&deck, fits) {
+                Some((index, fault)) => {
+                    deck.remove(index);
+                    schedule.push(fault);
+                }
+                // A join or a leave may never fit again, and must not keep the other kinds waiting.
+                None => {
+                    deck.retain(|kind| !Maintenance::of(kind.name).is_some_and(Maintenance::changes_members))
+                }
             }
         }
         number(schedule);
@@ -244,7 +278,8 @@ impl Chaos {
             let occurrence =
                 Occurrence { kind, at, until: Some(until), when: When::Due, follows: false, drawn: true };
             let fault = occurrence.expand(&fault, draw);
-            if self.asked_for_a_majority() || leaves_a_majority(&fault, schedule, draw.nodes.len()) {
+            let is_safe = self.asked_for_a_majority() || leaves_a_majority(&fault, schedule, draw);
+            if is_safe && members::mistake(draw.roster, schedule, &fault).is_none() {
                 return Some(fault);
             }
         }
@@ -260,7 +295,12 @@ fn first_that_fits(
 }
 
 /// Whether a majority of nodes is neither down nor paused at any time during `fault`. Slow nodes count as up.
-fn leaves_a_majority(fault: &ScheduledFault, schedule: &[ScheduledFault], nodes: usize) -> bool {
+fn leaves_a_majority(fault: &ScheduledFault, schedule: &[ScheduledFault], draw: &Draw<'_>) -> bool {
+    // Without a command, the others are not told of a leave, and the node takes its copies with it.
+    let is_stopped = |fault: &ScheduledFault| {
+        draw.roster.members.leave.is_none() && Maintenance::of(fault.f) == Some(Maintenance::Leave)
+    };
+    let back_at = |fault: &ScheduledFault| back_at(fault).filter(|_| !is_stopped(fault));
     let mine = out_of_service(fault);
     if mine.is_empty() {
         return true;
@@ -281,7 +321,7 @@ fn leaves_a_majority(fault: &ScheduledFault, schedule: &[ScheduledFault], nodes:
                 out.extend(out_of_service(other));
             }
         }
-        out.len() <= minority(nodes)
+        out.len() <= minority(draw.members.len())
     })
 }
 
@@ -299,6 +339,9 @@ fn out_of_service(fault: &ScheduledFault) -> BTreeSet<(&str, Option<Duration>)> 
         .iter()
         .filter_map(|demand: &Demand| match demand {
             Demand::Down { node, .. } | Demand::Paused { node } => Some((node.as_str(), unknown)),
+            Demand::Maintained { node, work: Work::Leave | Work::Upgrade(_) } => {
+                Some((node.as_str(), unknown))
+            }
             // A node may end when its disk fails.
             Demand::Disk { node, disk } if disk.syncs_fail || disk.is_full => Some((node.as_str(), unknown)),
             _ => None,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use network::Impairment;
 use tracer::{Disk, Skew, Traced};
 
+use super::command::UserFault;
 use super::files::{Damage, FilePattern};
 
 /// The name of a client program's network, as one end of a link.
@@ -51,9 +52,29 @@ pub enum Demand {
     Disk { node: String, disk: Disk },
     /// The node's clock is wrong.
     Clock { node: String, skew: Skew },
+    /// An operator works on the node, once. The nodes of one fault have their turns in order.
+    Maintained { node: String, work: Work },
+}
+
+/// What an operator does with a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Work {
+    Join,
+    Leave,
+    /// Restarts it as this version.
+    Upgrade(String),
+    Run(UserFault),
 }
 
 impl Demand {
+    /// Whether it does nothing to a node that has not joined. Links, disks and clocks may be spoiled for a join that is to come.
+    pub(super) fn needs_a_process(&self) -> bool {
+        matches!(
+            self,
+            Demand::Down { .. } | Demand::Paused { .. } | Demand::Slow { .. } | Demand::Maintained { .. }
+        )
+    }
+
     /// What a tracer must follow to meet it.
     pub fn traced(&self) -> Traced {
         Traced {

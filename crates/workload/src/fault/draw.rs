@@ -1,6 +1,7 @@
 //! What the targets of a fault are drawn from.
 
 use super::roles::{ResolvedRole, Role, Roles};
+use super::roster::Roster;
 use histories::seed::Rng;
 
 /// Context for drawing targets. Each occurrence of a fault has its own random number stream.
@@ -8,6 +9,9 @@ use histories::seed::Rng;
 pub struct Draw<'a> {
     /// All nodes, in the workload's order.
     pub nodes: &'a [String],
+    pub roster: &'a Roster,
+    /// The members at that time. `one`, `minority`, `majority` and `random` are drawn among them.
+    pub members: Vec<String>,
     /// The random number stream.
     pub rng: Rng,
     /// The nodes' current roles; `None`: not known yet, so role names are used in place of nodes.
@@ -21,9 +25,18 @@ pub struct Draw<'a> {
 }
 
 impl<'a> Draw<'a> {
-    /// Draws from `rng` among `nodes`, with unknown roles.
-    pub fn new(nodes: &'a [String], rng: Rng) -> Self {
-        Draw { nodes, rng, roles: None, in_moment: &[], resolved: Vec::new(), unnamed_from: None }
+    /// Draws from `rng` among the first members, with unknown roles.
+    pub fn new(roster: &'a Roster, rng: Rng) -> Self {
+        Draw {
+            nodes: roster,
+            roster,
+            members: roster.first_members(),
+            rng,
+            roles: None,
+            in_moment: &[],
+            resolved: Vec::new(),
+            unnamed_from: None,
+        }
     }
 
     /// Draws a seed for what is chosen only when the fault is carried out.

@@ -2,6 +2,7 @@
 
 use super::kinds::{Draw, Effect, Fault, table};
 use super::roles::Role;
+use super::roster::Roster;
 use super::target::Target;
 use super::{Demand, Impairment};
 use config::{Field, Key, Section, Val, key};
@@ -29,7 +30,7 @@ impl Links {
     }
 
     /// Decodes `from` and `to` of a fault's table.
-    pub fn decode(section: &Section<'_>, nodes: &[String]) -> Option<Links> {
+    pub fn decode(section: &Section<'_>, nodes: &Roster) -> Option<Links> {
         let target = |key| match section.field(key) {
             Some(field) => Target::decode(&field, nodes),
             None => Some(Target::All),
@@ -59,7 +60,7 @@ impl Links {
     /// that value and what else is in the table.
     pub fn decode_fault<T>(
         field: &Field<'_>,
-        nodes: &[String],
+        nodes: &Roster,
         keys: &[Key],
         (main, example): (&str, &str),
         decode: impl FnOnce(&Field<'_>, Option<&Section<'_>>) -> Option<T>,
@@ -137,7 +138,7 @@ impl Fault for LinkFault {
 }
 
 /// Whether the cluster has links; reports an error if not.
-pub fn some_links(field: &Field<'_>, nodes: &[String]) -> bool {
+pub fn some_links(field: &Field<'_>, nodes: &Roster) -> bool {
     let some = nodes.len() >= 2;
     if !some {
         field.fail("needs a link, and one node has none", "expected a fault on the node");

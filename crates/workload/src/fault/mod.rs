@@ -6,16 +6,20 @@
 //! difference is applied. Overlapping faults therefore compose, and lifting a fault needs no undo.
 
 pub mod chaos;
+pub mod command;
 mod demand;
 pub mod draw;
+mod duration;
 pub mod files;
 pub mod fold;
 pub mod kinds;
 mod links;
+mod members;
 pub mod nemesis;
 mod occurrence;
 pub mod pending;
 pub mod roles;
+pub mod roster;
 pub mod schedule;
 mod shapes;
 pub mod target;
@@ -24,7 +28,7 @@ pub mod world;
 
 use std::time::Duration;
 
-pub use demand::{AtSync, CLIENTS, Demand, HowDown};
+pub use demand::{AtSync, CLIENTS, Demand, HowDown, Work};
 pub use network::Impairment;
 pub use tracer::Traced;
 

@@ -14,17 +14,21 @@ use histories::history::nemesis::{Edge, Evidence, FaultChange, Link, LinkTotals,
 
 use evidence::{DatagramEvidence, link_failure};
 use progress::{MachineFault, Stalled};
+use steps::Job;
 use watch::Watch;
 
 use super::fold::{Desired, NodeDesire, fold};
 use super::roles::RESOLVE_WITHIN;
-use super::world::{Exit, Machines, Message, NodeSignal, World};
+use super::roster::Roster;
+use super::world::{Exit, Machines, Message, NodeSignal, Operator, World};
 use super::{Demand, HowDown, Impairment, ScheduledFault};
 
 mod evidence;
 mod machines;
+mod maintenance;
 mod progress;
 mod resolving;
+mod steps;
 mod watch;
 
 /// How much longer than requested a pause may last, until a process is seen to have stopped.
@@ -59,6 +63,8 @@ enum Task {
     Escalate(usize, u32),
     /// Check whether a pause has taken effect.
     LookAgain(usize, u32),
+    /// Go on with the operator's work.
+    Work,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -79,6 +85,14 @@ struct NodeUnderFault {
     /// What its disk and its clock are set to.
     disk: tracer::Disk,
     skew: tracer::Skew,
+    /// It is a spare or has left, so that it is not started.
+    is_outside: bool,
+    /// It gets clients, and has a role.
+    is_member: bool,
+    /// It has been told to leave, and so is expected to end.
+    is_dismissed: bool,
+    /// The operator keeps it down.
+    is_held: bool,
     pid: u32,
 }
 
@@ -90,6 +104,8 @@ impl NodeUnderFault {
             // SIGKILL may follow SIGTERM; SIGTERM never follows another signal.
             (Some(HowDown::Kill), None | Some(HowDown::Stop)) => Some(NodeSignal::End(HowDown::Kill)),
             (Some(HowDown::Stop), None) => Some(NodeSignal::End(HowDown::Stop)),
+            // A process that is stopped gets its SIGTERM only when it is continued.
+            (_, Some(HowDown::Stop)) if self.paused && !desire.paused => Some(NodeSignal::Resume),
             (_, Some(_)) => None,
             (None, None) if desire.paused == self.paused => None,
             (None, None) => Some(if desire.paused { NodeSignal::Pause } else { NodeSignal::Resume }),
@@ -126,6 +142,11 @@ pub struct Nemesis<W> {
     world: W,
     /// `None`: faults on machines have no effect, and say so.
     machines: Option<Box<dyn Machines>>,
+    /// `None`: an operator's work has no effect, and says so.
+    operator: Option<Box<dyn Operator>>,
+    roster: Roster,
+    /// The operator's work that is under way or waits for its turn, in order.
+    jobs: Vec<Job>,
     /// By node, what its tracer had counted when the load began.
     counted_before: BTreeMap<String, tracer::Counts>,
     schedule: Vec<ScheduledFault>,
@@ -153,12 +174,16 @@ impl<W: World> Nemesis<W> {
         let up = |(name, pid): &(String, u32)| NodeUnderFault {
             name: name.clone(),
             alive: true,
+            is_member: true,
             pid: *pid,
             ..NodeUnderFault::default()
         };
         let mut nemesis = Self {
             world,
             machines: None,
+            operator: None,
+            roster: Roster::default(),
+            jobs: Vec::new(),
             counted_before: BTreeMap::new(),
             stalled: BTreeMap::new(),
             schedule: Vec::new(),
@@ -261,7 +286,9 @@ impl<W: World> Nemesis<W> {
     /// Whether all faults are lifted and each node is up or has failed to start. A node that is still ending
     /// does not count, as it can still answer.
     fn is_healed(&self) -> bool {
-        self.in_force.is_empty() && !self.nodes.iter().any(|node| node.starting || node.ending.is_some())
+        self.in_force.is_empty()
+            && self.jobs.is_empty()
+            && !self.nodes.iter().any(|node| node.starting || node.ending.is_some())
     }
 
     fn carry_out(&mut self, task: Task, now: Duration) {
@@ -272,12 +299,19 @@ impl<W: World> Nemesis<W> {
             Task::Turn(fault) => self.turn(fault, now),
             Task::Escalate(node, pid) => self.escalate(node, pid),
             Task::LookAgain(node, tries) => self.look_again(node, tries, now),
+            Task::Work => self.work(now),
         }
     }
 
     fn begin(&mut self, fault: usize, now: Duration) {
         self.following.remove(&fault);
         let Some(evidence) = self.resolve_fault(fault, now) else { return };
+        if is_maintenance(&self.schedule[fault]) {
+            return self.take_on(fault, evidence, now);
+        }
+        if let Some(why) = self.aims_outside(fault) {
+            return self.record_as_aimless(fault, why);
+        }
         match cuts_power(&self.schedule[fault]) {
             true => self.stall(fault, evidence, now),
             false => self.put_in_force(fault, evidence, MachineFault::default(), now),
@@ -289,10 +323,7 @@ impl<W: World> Nemesis<W> {
         if let Some(until) = scheduled.until.filter(|_| may_begin_late(scheduled)) {
             self.tasks.push(Reverse((now + until.saturating_sub(scheduled.at), Task::End(fault))));
         }
-        if self.following.contains(&(fault + 1)) {
-            let distance = self.schedule[fault + 1].at.saturating_sub(scheduled.at);
-            self.tasks.push(Reverse((now + distance, Task::Begin(fault + 1))));
-        }
+        self.let_follow(fault, now);
         let machines = self.count_from_now(fault, machines);
         let mut links_before = BTreeMap::new();
         for link in links_of(&self.schedule[fault]) {
@@ -314,7 +345,16 @@ impl<W: World> Nemesis<W> {
         }
     }
 
+    /// Makes the next fault due, if it follows this one, which begins `now`.
+    fn let_follow(&mut self, fault: usize, now: Duration) {
+        if self.following.contains(&(fault + 1)) {
+            let distance = self.schedule[fault + 1].at.saturating_sub(self.schedule[fault].at);
+            self.tasks.push(Reverse((now + distance, Task::Begin(fault + 1))));
+        }
+    }
+
     fn end(&mut self, fault: usize, now: Duration) {
+        self.jobs.iter_mut().filter(|job| job.fault == fault).for_each(|job| job.lifted_at = Some(now));
         if self.waiting.contains_key(&fault) {
             self.tasks.retain(|Reverse((_, task))| *task != Task::Begin(fault));
             return self.give_up(fault, now);
@@ -341,7 +381,9 @@ impl<W: World> Nemesis<W> {
             Demand::Unpowered { node, .. } | Demand::Damaged { node, .. } | Demand::Wiped { node } => {
                 !state.machines.is_done(node) && will_end(node)
             }
-            Demand::Link { .. } | Demand::Disk { .. } | Demand::Clock { .. } => false,
+            Demand::Link { .. } | Demand::Disk { .. } | Demand::Clock { .. } | Demand::Maintained { .. } => {
+                false
+            }
         };
         // A restart ends only when the process has ended. A pause must not end before a process was seen
         // stopped: on a slow machine it would otherwise have had no effect.
@@ -440,7 +482,7 @@ impl<W: World> Nemesis<W> {
             return;
         }
         let expected = self.nodes[at].ending.is_some();
-        self.world.exited(name, &exit, expected);
+        self.world.exited(name, &exit, expected || self.nodes[at].is_dismissed);
         let node = &mut self.nodes[at];
         let crashed = !expected && !std::mem::take(&mut node.disk_failed);
         (node.alive, node.paused, node.ending, node.crashed) = (false, false, None, crashed);
@@ -450,6 +492,7 @@ impl<W: World> Nemesis<W> {
                 state.evidence.exits.insert(name.to_owned(), how);
             }
         }
+        self.note_exit_in_jobs(name, how, expected);
         self.apply_demands(now);
     }
 
@@ -490,7 +533,8 @@ impl<W: World> Nemesis<W> {
                 );
             }
         }
-        self.tasks.retain(|Reverse((_, task))| matches!(task, Task::Escalate(..)));
+        self.tasks.retain(|Reverse((_, task))| matches!(task, Task::Escalate(..) | Task::Work));
+        self.hurry(now);
         for fault in self.in_force.keys().copied().collect::<Vec<_>>() {
             self.end(fault, now);
         }
@@ -514,6 +558,9 @@ impl<W: World> Nemesis<W> {
             });
             fold(demands)
         };
+        for node in self.nodes.iter().filter(|node| node.is_held) {
+            desired.nodes.entry(node.name.clone()).or_default().down.get_or_insert(HowDown::Stop);
+        }
         self.settle_machines(&mut desired);
         self.settle_links(&desired);
         let desire = |node: &NodeUnderFault| desired.nodes.get(&node.name).copied().unwrap_or_default();
@@ -530,7 +577,9 @@ impl<W: World> Nemesis<W> {
         }
         self.harm_files();
         for node in &mut self.nodes {
-            if desire(node).down.is_none() && !(node.alive || node.crashed || node.starting) {
+            if desire(node).down.is_none()
+                && !(node.alive || node.crashed || node.starting || node.is_outside)
+            {
                 (node.starting, node.disk_failed) = (true, false);
                 self.world.start(&node.name);
             }
@@ -616,7 +665,8 @@ impl<W: World> Nemesis<W> {
                 | Demand::Damaged { .. }
                 | Demand::Wiped { .. }
                 | Demand::Disk { .. }
-                | Demand::Clock { .. } => None,
+                | Demand::Clock { .. }
+                | Demand::Maintained { .. } => None,
             };
             failing = failing.or(failed);
         }
@@ -641,7 +691,11 @@ impl<W: World> Nemesis<W> {
 
 /// Whether the fault waits for something after its time. Its end is then scheduled when it begins.
 fn may_begin_late(fault: &ScheduledFault) -> bool {
-    fault.pending.is_some() || cuts_power(fault)
+    fault.pending.is_some() || cuts_power(fault) || is_maintenance(fault)
+}
+
+fn is_maintenance(fault: &ScheduledFault) -> bool {
+    fault.demands.iter().any(|demand| matches!(demand, Demand::Maintained { .. }))
 }
 
 fn cuts_power(fault: &ScheduledFault) -> bool {

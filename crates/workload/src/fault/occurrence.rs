@@ -28,7 +28,8 @@ impl Occurrence {
         let may_wait = self.when != When::Due || self.follows || !draw.resolved.is_empty();
         let pending = may_wait.then(|| Pending {
             fault: Arc::clone(fault),
-            nodes: draw.nodes.into(),
+            roster: Arc::new(draw.roster.clone()),
+            members: draw.members.clone(),
             rng,
             when: self.when,
             follows: self.follows,
@@ -40,7 +41,11 @@ impl Occurrence {
             target: effect.target,
             label,
             at: self.at,
-            until: self.until,
+            until: if self.kind.is_permanent() {
+                self.kind.absent_for.map(|moment| self.at + moment)
+            } else {
+                self.until
+            },
             demands: effect.demands,
             drawn: self.drawn,
             pending,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::draw::Draw;
 use super::kinds::{Effect, Fault};
 use super::roles::{NoSuchRole, ResolvedRole, Role, Roles};
+use super::roster::Roster;
 pub use super::when::When;
 use histories::seed::Rng;
 
@@ -16,7 +17,9 @@ use histories::seed::Rng;
 #[derive(Clone, Debug)]
 pub struct Pending {
     pub(super) fault: Arc<dyn Fault>,
-    pub(super) nodes: Arc<[String]>,
+    pub(super) roster: Arc<Roster>,
+    /// As in [`Draw::members`].
+    pub(super) members: Vec<String>,
     /// State before any draw.
     pub(super) rng: Rng,
     /// Condition, besides its time, for the fault to begin.
@@ -48,7 +51,12 @@ impl Pending {
         roles: Option<&Roles>,
         in_moment: &[(Role, String)],
     ) -> Result<Effect, NoSuchRole> {
-        let mut draw = Draw { roles, in_moment, ..Draw::new(&self.nodes, self.rng.clone()) };
+        let mut draw = Draw {
+            roles,
+            in_moment,
+            members: self.members.clone(),
+            ..Draw::new(&self.roster, self.rng.clone())
+        };
         let effect = self.fault.expand(&mut draw);
         if draw.has_unresolved_roles() {
             return Err(NoSuchRole);
@@ -73,6 +81,6 @@ impl Pending {
 
     /// All nodes, in the workload's order.
     pub fn nodes(&self) -> &[String] {
-        &self.nodes
+        &self.roster
     }
 }

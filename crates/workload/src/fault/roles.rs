@@ -54,6 +54,8 @@ pub struct Roles {
     pub leader: String,
     /// All other nodes that are up, in the workload's order.
     pub followers: Vec<String>,
+    /// All nodes that are up and say that they lead, the likeliest first. Each group may have one.
+    pub leading: Vec<String>,
 }
 
 /// The nodes that a role resolved to.

@@ -9,8 +9,9 @@ use serde_json::{Value as Json, json};
 use super::kinds::{Draw, FAULTS, Fault, FaultKind, duration_schema};
 use super::occurrence::Occurrence;
 use super::roles::Role;
+use super::roster::Roster;
 use super::when::When;
-use super::{Demand, ScheduledFault};
+use super::{Demand, ScheduledFault, Work, members};
 use config::units::show_duration;
 use config::{Field, Key, Section, key, list};
 use histories::history::Harm;
@@ -21,8 +22,10 @@ pub const MAX_SCHEDULED: usize = 10_000;
 
 /// A decoded `[[fault]]` table.
 #[derive(Debug)]
-pub struct PlannedFault {
+pub struct PlannedFault<'a> {
     kind: &'static FaultKind,
+    /// The key of its kind, for mistakes that show only in the whole schedule.
+    field: Field<'a>,
     fault: Arc<dyn Fault>,
     at: Duration,
     lasting: Option<Duration>,
@@ -86,7 +89,11 @@ pub fn schema() -> Json {
 
 /// Decodes `fault`, an array of tables. `load` is the duration of the load and `nodes` the nodes, if known:
 /// errors elsewhere do not hide errors here.
-pub fn decode(field: &Field<'_>, nodes: Option<&[String]>, load: Option<Duration>) -> Vec<PlannedFault> {
+pub fn decode<'a>(
+    field: &Field<'a>,
+    nodes: Option<&Roster>,
+    load: Option<Duration>,
+) -> Vec<PlannedFault<'a>> {
     let config::Val::List(_) = field.node.val else {
         let _: Option<()> = field.wrong_type("[[fault]]: a table in double brackets");
         return Vec::new();
@@ -96,12 +103,12 @@ pub fn decode(field: &Field<'_>, nodes: Option<&[String]>, load: Option<Duration
     items.iter().filter_map(|item| decode_one(item, &keys, nodes, load)).collect()
 }
 
-fn decode_one(
-    item: &Field<'_>,
+fn decode_one<'a>(
+    item: &Field<'a>,
     keys: &[Key],
-    nodes: Option<&[String]>,
+    nodes: Option<&Roster>,
     load: Option<Duration>,
-) -> Option<PlannedFault> {
+) -> Option<PlannedFault<'a>> {
     let section = item.section("[[fault]]", keys)?;
     let kind = named(&section, keys);
     if let Some((kind, _)) = &kind {
@@ -124,6 +131,9 @@ fn decode_one(
         Some(field) => field.duration(Duration::from_millis(1)..=LONGEST).map(Some),
         None => Some(kind.as_ref().and_then(|(kind, _)| kind.absent_for)),
     };
+    if let (Some((kind, field)), Some(fault), Some(nodes)) = (&kind, &fault, nodes) {
+        check_lasting(kind, &**fault, (field, section.field("for")), nodes);
+    }
     let every = match section.field("every") {
         // The duration of an unknown kind of fault is unknown too.
         Some(field) => every(&field, at, lasting.filter(|_| kind.is_some()), load).map(Some),
@@ -140,8 +150,10 @@ fn decode_one(
     let follows = section.field("follows").map_or(Some(false), |field| field.truth());
     let optional = section.field("optional").map_or(Some(false), |field| field.truth());
     let draws = section.field("draws").map_or(Some(None), |field| draws(&field, &section).map(Some));
+    let (kind, field) = kind?;
     Some(PlannedFault {
-        kind: kind?.0,
+        kind,
+        field,
         fault: fault?.into(),
         at: at?,
         lasting: lasting?,
@@ -153,8 +165,30 @@ fn decode_one(
     })
 }
 
+/// Reports a `for` beside a change that stays, and an `undo` without one.
+fn check_lasting(
+    kind: &FaultKind,
+    fault: &dyn Fault,
+    (field, lasting): (&Field<'_>, Option<Field<'_>>),
+    nodes: &Roster,
+) {
+    let has_undo = |demand: &Demand| matches!(demand, Demand::Maintained { work: Work::Run(fault), .. } if fault.undo.is_some());
+    match lasting {
+        Some(lasting) if kind.is_permanent() => {
+            lasting.fail(
+                format!("stands beside `{}`, which is never lifted", kind.name),
+                "expected a second [[fault]] that goes back",
+            );
+        }
+        None if fault.expand(&mut Draw::new(nodes, Rng::new(0, "undo"))).demands.iter().any(has_undo) => {
+            field.fail("has an `undo`, but no time for it", "expected a `for` beside it");
+        }
+        _ => {}
+    }
+}
+
 /// Whether the roles at which `fault` aims exist in the moment `when`; reports an error if not.
-fn has_its_roles(fault: &dyn Fault, when: When, field: &Field<'_>, nodes: &[String]) -> bool {
+fn has_its_roles(fault: &dyn Fault, when: When, field: &Field<'_>, nodes: &Roster) -> bool {
     let mut draw = Draw::new(nodes, Rng::new(0, "roles"));
     fault.expand(&mut draw);
     let mut needed =
@@ -287,28 +321,46 @@ pub fn overlaps(schedule: &[ScheduledFault]) -> Vec<String> {
 }
 
 /// Draws all targets and lays out all repetitions, sorted by start. Faults that would outlast the load are
-/// lifted by the heal.
-pub fn expand(planned: &[PlannedFault], nodes: &[String], load: Duration, seed: u64) -> Vec<ScheduledFault> {
-    let mut schedule = Vec::new();
+/// lifted by the heal. Reports joins and leaves that cannot be, unless they are optional.
+pub fn expand(
+    planned: &[PlannedFault<'_>],
+    nodes: &Roster,
+    load: Duration,
+    seed: u64,
+) -> Vec<ScheduledFault> {
+    let mut due = Vec::new();
     // Random streams are named after the fault's properties, not its position, so that adding one does not
     // affect the others.
     let mut alike: BTreeMap<(&str, Duration), u32> = BTreeMap::new();
     for plan in planned {
         let twin = alike.entry((plan.kind.name, plan.at)).or_default();
-        let mut at = plan.at;
-        let mut repeat = 0;
-        while at < load && schedule.len() < MAX_SCHEDULED {
-            let label = format!("fault/{}/{}/{twin}/{repeat}", plan.kind.name, plan.at.as_nanos());
-            let mut draw = Draw::new(nodes, plan.draws.map_or_else(|| Rng::new(seed, &label), Rng::resume));
-            let until = plan.lasting.map(|lasting| at + lasting).filter(|until| *until < load);
-            let PlannedFault { kind, when, follows, optional: drawn, .. } = *plan;
-            let occurrence = Occurrence { kind, at, until, when, follows, drawn };
-            schedule.push(occurrence.expand(&plan.fault, &mut draw));
-            let Some(every) = plan.every else { break };
-            at += every;
-            repeat += 1;
+        let times = std::iter::successors(Some(plan.at), |at| Some(*at + plan.every?));
+        for (repeat, at) in times.take_while(|at| *at < load).take(MAX_SCHEDULED - due.len()).enumerate() {
+            due.push((at, plan, format!("fault/{}/{}/{twin}/{repeat}", plan.kind.name, plan.at.as_nanos())));
         }
         *twin += 1;
+    }
+    // In order of time, as targets are drawn among those who are members by then.
+    due.sort_by_key(|(at, ..)| *at);
+    let (mut schedule, mut members, mut is_told) = (Vec::new(), nodes.first_members(), false);
+    for (at, plan, label) in due {
+        let rng = plan.draws.map_or_else(|| Rng::new(seed, &label), Rng::resume);
+        let mut draw = Draw { members: members.clone(), ..Draw::new(nodes, rng) };
+        let until = plan.lasting.map(|lasting| at + lasting).filter(|until| *until < load);
+        let PlannedFault { kind, when, follows, optional: drawn, .. } = *plan;
+        let fault = Occurrence { kind, at, until, when, follows, drawn }.expand(&plan.fault, &mut draw);
+        if let Some((title, expected)) = members::mistake(nodes, &schedule, &fault) {
+            if !drawn && !std::mem::replace(&mut is_told, true) {
+                plan.field.fail(title, expected);
+            }
+            schedule.push(fault);
+            continue;
+        }
+        let changes_members = members::changes(&fault).next().is_some();
+        schedule.push(fault);
+        if changes_members {
+            members = members::planned(nodes, &schedule, at);
+        }
     }
     number(&mut schedule);
     schedule

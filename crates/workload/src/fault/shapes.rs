@@ -63,13 +63,14 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::fault::roster::Roster;
     use histories::seed::Rng;
 
     #[test]
     fn a_ring_gives_each_node_a_different_majority() {
         for count in 3..10_usize {
             let nodes: Vec<String> = (0..count).map(|index| format!("n{index}")).collect();
-            let (_, cuts) = ring(&mut Draw::new(&nodes, Rng::new(7, "ring")));
+            let (_, cuts) = ring(&mut Draw::new(&Roster::of(&nodes), Rng::new(7, "ring")));
             let cuts: BTreeSet<_> = cuts.into_iter().collect();
             let heard = |to: &String| -> BTreeSet<String> {
                 nodes.iter().filter(|from| !cuts.contains(&((*from).clone(), to.clone()))).cloned().collect()
@@ -86,7 +87,7 @@ mod tests {
     #[test]
     fn links_in_a_ring_of_five_are_cut_in_both_directions() {
         let nodes: Vec<String> = ["A", "B", "C", "D", "E"].map(String::from).to_vec();
-        let (_, cuts) = ring(&mut Draw::new(&nodes, Rng::new(7, "ring")));
+        let (_, cuts) = ring(&mut Draw::new(&Roster::of(&nodes), Rng::new(7, "ring")));
         assert_eq!(cuts.len(), 10);
         assert!(cuts.iter().all(|(from, to)| cuts.contains(&(to.clone(), from.clone()))));
     }

@@ -1,6 +1,7 @@
 //! The interface between the nemesis and the system.
 
 use std::sync::mpsc::Sender;
+use std::time::Duration;
 
 use clients::traffic::Passage;
 use histories::history::nemesis::{self, FaultChange, LinkTotals};
@@ -8,6 +9,7 @@ use histories::history::nemesis::{self, FaultChange, LinkTotals};
 use histories::history::machine::{MachineEvidence, Seen};
 use tracer::{Counts, Disk, Skew};
 
+use super::command::Command;
 use super::files::Damage;
 use super::{AtSync, HowDown, Impairment, ScheduledFault};
 
@@ -55,6 +57,10 @@ pub trait World {
     fn link_totals(&self, from: &str, to: &str) -> LinkTotals;
     /// The leader according to the nodes' latest answers.
     fn leader(&self) -> LeaderStatus;
+    /// All nodes that say that they lead, the likeliest first.
+    fn all_leading(&self) -> Vec<String> {
+        Vec::new()
+    }
     /// Number of client writes in progress at `node`.
     fn writes_under_way(&self, node: &str) -> u64;
     /// Of each node, in the workload's order.
@@ -89,6 +95,39 @@ pub trait Machines: Send {
     /// The other ends of the node's links.
     fn neighbours(&self, node: &str) -> Vec<String>;
     fn record(&mut self, evidence: &MachineEvidence);
+}
+
+/// The nemesis's access to what an operator can do.
+pub trait Operator: Send {
+    /// Starts `command` at `node`, where no other is under way. `subject`: the variable and the node of a join or a leave.
+    fn begin(&mut self, node: &str, command: &Command, subject: Option<(&str, &str)>) -> Result<(), String>;
+    /// How the command at `node` has ended; `None`: it has not yet.
+    fn outcome(&mut self, node: &str) -> Option<CommandEnd>;
+    /// Kills the command at `node`.
+    fn abort(&mut self, node: &str);
+    /// Sends clients to `node`, or no longer.
+    fn set_clients(&mut self, node: &str, is_served: bool);
+    /// Adds `node` to the members that templates know, or removes it.
+    fn set_member(&mut self, node: &str, is_member: bool);
+    /// Gives a node that is down the files of one that joins.
+    fn renew(&mut self, node: &str) -> Result<(), String>;
+    /// From its next start on, `node` is this version. The error says why its files could not be changed.
+    fn set_version(&mut self, node: &str, version: &str, fault: u64) -> Result<(), String>;
+    /// Whether `node` has answered since its last start.
+    fn is_ready(&self, node: &str) -> bool;
+    /// How long that may take.
+    fn ready_within(&self, node: &str) -> Duration;
+    fn record(&mut self, evidence: &MachineEvidence);
+    /// An `undo` has not succeeded, so its fault may still be in force.
+    fn give_up_undoing(&mut self);
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CommandEnd {
+    /// `None`: a signal has ended it.
+    pub code: Option<i32>,
+    /// Its last lines.
+    pub output: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -18,7 +18,7 @@ use config::{Field, Key, Section, Val, key, list, table_schema};
 use histories::history::{Durability, Tie};
 
 /// The most nodes of a cluster: each ordered pair has a proxy.
-const MAX_NODES: usize = 64;
+pub(super) const MAX_NODES: usize = 64;
 /// The values of `keep-data`.
 const KEEP_DATA: [&str; 2] = ["always", "on-failure"];
 
@@ -40,7 +40,22 @@ pub(crate) const KEYS: &[Key] = &[
          (default 0: the harness chooses)",
         provision::port_schema,
     ),
-    key("ports", "further ports: names and offsets from the node's first port", provision::ports_schema),
+    key(
+        "ports",
+        "further ports by name: an offset from the node's first port, or `{ number = 2380 }`, which needs a network for each node",
+        provision::ports_schema,
+    ),
+    key(
+        "after",
+        "the groups whose nodes must be ready before these are first started",
+        || json!({ "type": "array", "items": { "type": "string" } }),
+    ),
+    key(
+        "ready",
+        "a command that succeeds once a node is ready: a template (default: the node answers its clients' protocol or, \
+         without clients, its port is open)",
+        text_schema,
+    ),
     key(
         "copy",
         "a folder that is copied to each node's directory, relative to the workload file",
@@ -277,7 +292,7 @@ pub(crate) fn cluster(
         field.fail(format!("is a list, which cannot be combined with {other}"), "expected one port");
     }
     let successive = if same_port || listed.is_some() { 1 } else { nodes.as_ref().map_or(1, Vec::len) };
-    let ports = provision::ports(section, successive);
+    let (ports, fixed_ports) = provision::ports(section, successive).unzip();
     let files = provision::files(section, workload_dir);
     let shared = provision::shared(section, workload_dir);
     let max_offset = ports.iter().flatten().map(|(_, offset)| u64::from(*offset)).max().unwrap_or(0);
@@ -303,6 +318,7 @@ pub(crate) fn cluster(
         }
         Some(text)
     };
+    let after = section.field("after").and_then(|field| field.items("groups"));
     let word = |name, words| section.field(name)?.word(words);
     let wait = |name| section.field(name)?.duration(Duration::from_millis(100)..=Duration::from_secs(600));
     let count = nodes.as_ref().map_or(MAX_NODES, Vec::len) as u64;
@@ -331,6 +347,9 @@ pub(crate) fn cluster(
         env: section.field("env").and_then(|field| env(&field)).unwrap_or_default(),
         port,
         ports: ports.unwrap_or_default(),
+        fixed_ports: fixed_ports.unwrap_or_default(),
+        after: after.iter().flatten().filter_map(|group| group.text().map(str::to_owned)).collect(),
+        ready: section.field("ready").and_then(|field| field.text().map(str::to_owned)),
         copy: provision::folder_at(section, "copy", workload_dir),
         files: files.unwrap_or_default(),
         dir: folder("dir").map(PathBuf::from),

@@ -13,14 +13,19 @@ use loads::{Replica, Values};
 
 pub(super) mod client;
 pub(super) mod cluster;
+pub(super) mod group;
 pub(super) mod hints;
 mod inputs;
 pub(super) mod load;
 pub(super) mod maelstrom;
+pub(super) mod maintenance;
 pub(super) mod matrix;
+pub(super) mod needs;
+pub(super) mod nodes;
 pub(super) mod program;
 mod provision;
 pub(super) mod setup;
+mod templates;
 
 pub(super) fn text_schema() -> Json {
     json!({ "type": "string" })

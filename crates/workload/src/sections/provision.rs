@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use crate::NodeFile;
 use config::built_in::program_instead_of;
-use config::{Field, Key, Section, Val, key};
+use config::{Field, Key, Section, Val, key, table_schema};
 
 /// The largest offset of a port from the node's first.
 const MAX_OFFSET: u64 = 50_000;
@@ -14,9 +14,19 @@ const MAX_OFFSET: u64 = 50_000;
 const MAX_TEMPLATE_BYTES: u64 = 64 << 10;
 
 pub(super) fn ports_schema() -> Json {
+    let offset = json!({ "type": "integer", "minimum": 1, "maximum": MAX_OFFSET });
     json!({ "type": "object", "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" },
-            "additionalProperties": { "type": "integer", "minimum": 1, "maximum": MAX_OFFSET } })
+            "additionalProperties": { "anyOf": [offset, table_schema(NUMBER, &["number"])] } })
 }
+
+const NUMBER: &[Key] = &[key(
+    "number",
+    "the port at every node",
+    || json!({ "type": "integer", "minimum": 1, "maximum": 65535 }),
+)];
+
+/// Further ports with their names.
+type Ports = Vec<(String, u16)>;
 
 pub(super) fn port_schema() -> Json {
     let port = |least: u16| json!({ "type": "integer", "minimum": least, "maximum": 65535 });
@@ -40,11 +50,11 @@ pub(super) fn files_schema() -> Json {
     json!({ "type": "object", "additionalProperties": { "anyOf": [{ "type": "string" }, file] } })
 }
 
-/// Reads `ports` for this number of nodes with successive first ports.
-pub(super) fn ports(section: &Section<'_>, nodes: usize) -> Option<Vec<(String, u16)>> {
-    let Some(field) = section.field("ports") else { return Some(Vec::new()) };
+/// Reads `ports` for this number of nodes with successive first ports: the offsets, and the numbers.
+pub(super) fn ports(section: &Section<'_>, nodes: usize) -> Option<(Ports, Ports)> {
+    let Some(field) = section.field("ports") else { return Some(Default::default()) };
     let entries = field.entries("a table of offsets: { rpc = 1000 }")?;
-    let mut ports: Vec<(String, u16)> = Vec::new();
+    let (mut ports, mut fixed) = (Ports::new(), Ports::new());
     let mut is_valid = true;
     for (entry, value) in entries {
         let name = entry.key.as_str();
@@ -54,6 +64,14 @@ pub(super) fn ports(section: &Section<'_>, nodes: usize) -> Option<Vec<(String, 
             let title = format!("`{name}` cannot name a port");
             field.sink.fail(&entry.key_at, title, "expected letters, digits and _", None);
             is_valid = false;
+            continue;
+        }
+        if let Val::Table(_) = value.node.val {
+            let number = value
+                .section(&value.path, NUMBER)
+                .and_then(|it| it.required("number", "number = 2380")?.whole(1..=65535));
+            fixed.extend(number.and_then(|number| Some((name.to_owned(), u16::try_from(number).ok()?))));
+            is_valid &= number.is_some();
             continue;
         }
         let Some(offset) = value.whole(1..=MAX_OFFSET).and_then(|offset| u16::try_from(offset).ok()) else {
@@ -72,7 +90,7 @@ pub(super) fn ports(section: &Section<'_>, nodes: usize) -> Option<Vec<(String, 
         }
         ports.push((name.to_owned(), offset));
     }
-    is_valid.then_some(ports)
+    is_valid.then_some((ports, fixed))
 }
 
 pub(super) fn files(section: &Section<'_>, workload_dir: &Path) -> Option<Vec<NodeFile>> {

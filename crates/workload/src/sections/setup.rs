@@ -1,13 +1,12 @@
 //! `[[setup]]`: steps performed once, when all nodes are ready and before the load starts.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value as Json, json};
 
 use super::text_schema;
-use crate::render::{bases, example_facts, render_step};
-use crate::{Action, ClusterSpec, SetupStep, command};
+use crate::render::{bases, render_step};
+use crate::{Action, Layout, SetupStep, command};
 use config::{Field, Key, Val, did_you_mean, key, list, table_schema};
 
 const KEYS: &[Key] = &[
@@ -24,30 +23,21 @@ pub(crate) fn schema() -> Json {
     json!({ "type": "array", "items": table })
 }
 
-/// Reads `setup`, an array of tables. Validates each step by rendering it with example values.
-pub(crate) fn setup(
-    field: &Field<'_>,
-    cluster: &ClusterSpec,
-    vars: &BTreeMap<String, String>,
-    path: &Path,
-) -> Option<Vec<SetupStep>> {
+/// Reads `setup`, an array of tables. Validates each step by rendering it with example values. `is_installed`: whether
+/// its program must be found now.
+pub(crate) fn setup(field: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<Vec<SetupStep>> {
     let Val::List(_) = field.node.val else {
         return field.wrong_type("[[setup]]: a table in double brackets");
     };
     let items = field.items("tables")?;
-    let steps: Vec<_> = items.iter().map(|item| step(item, cluster, vars, path)).collect();
+    let steps: Vec<_> = items.iter().map(|item| step(item, layout, is_installed)).collect();
     steps.into_iter().collect()
 }
 
-fn step(
-    item: &Field<'_>,
-    cluster: &ClusterSpec,
-    vars: &BTreeMap<String, String>,
-    path: &Path,
-) -> Option<SetupStep> {
+fn step(item: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<SetupStep> {
     let section = item.section("[[setup]]", KEYS)?;
     let node = match section.field("node") {
-        Some(field) => node(&field, &cluster.nodes)?,
+        Some(field) => node(&field, layout.roster)?,
         None => 0,
     };
     let body = match section.field("body") {
@@ -77,16 +67,18 @@ fn step(
         }
     };
     let step = SetupStep { node, action };
-    let argv = match render_step(cluster, vars, &step, &example_facts(cluster, node)) {
+    let argv = match render_step(layout, &step, &layout.example_facts(node)) {
         Ok(argv) => argv,
         Err(error) => {
             field.fail(error.message, error.hint);
             return None;
         }
     };
-    let bases: Vec<PathBuf> = bases(cluster, path);
+    let bases: Vec<PathBuf> = bases(layout.spec_of(node).0, layout.file);
     let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
-    if let Err(error) = command::find_command(&argv[0], &bases, std::env::var_os("PATH").as_deref()) {
+    if is_installed
+        && let Err(error) = command::find_command(&argv[0], &bases, std::env::var_os("PATH").as_deref())
+    {
         field.fail_to_run(error.word, error.message, error.hint);
         return None;
     }

@@ -82,6 +82,7 @@ pub static LEADER: Check = Check {
         ]);
         findings.conclude(facts, evidence, unknown)
     },
+    needs_fixed_members: true,
     ..Check::DEFAULT
 };
 

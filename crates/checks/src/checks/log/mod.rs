@@ -116,6 +116,7 @@ pub static LOG: Check = Check {
         }
         result
     },
+    needs_fixed_members: true,
     ..Check::DEFAULT
 };
 

@@ -120,5 +120,6 @@ pub static QUORUM: Check = Check {
         }
         findings.conclude(facts, evidence, unknown)
     },
+    needs_fixed_members: true,
     ..Check::DEFAULT
 };

@@ -67,6 +67,7 @@ pub static TOTAL_ORDER: Check = Check {
     name: "total-order",
     about: "Every process delivers the same messages, once, in one order that respects cause and effect.",
     check: |run| OrderLevel::Total.check(run.history),
+    needs_fixed_members: true,
     ..ORDER
 };
 
@@ -74,6 +75,7 @@ pub static SAME_ORDER: Check = Check {
     name: "same-order",
     about: "Every process delivers the same messages, once, in the same order.",
     check: |run| OrderLevel::Same.check(run.history),
+    needs_fixed_members: true,
     ..ORDER
 };
 
@@ -81,6 +83,7 @@ pub static CAUSAL_ORDER: Check = Check {
     name: "causal-order",
     about: "Every process delivers the same messages, once, each after those that its sender had seen.",
     check: |run| OrderLevel::Causal.check(run.history),
+    needs_fixed_members: true,
     ..ORDER
 };
 
@@ -88,6 +91,7 @@ pub static FIFO_ORDER: Check = Check {
     name: "fifo-order",
     about: "Every process delivers the same messages, once, those of each sender in its order.",
     check: |run| OrderLevel::Fifo.check(run.history),
+    needs_fixed_members: true,
     ..ORDER
 };
 

@@ -19,6 +19,7 @@ use super::words::{self, NodeAddress, Question};
 use crate::client::http::RequestError;
 use crate::client::protocol::Protocol;
 use crate::client::timer::show_timeout;
+use histories::history::Outcome;
 
 /// How a client program is run.
 #[derive(Clone, Debug)]
@@ -148,6 +149,22 @@ impl Programs {
     pub(super) fn has_lost(&self, process: u64) -> bool {
         let life = self.slots[self.number_of(process)].served().get(&process).map(Weak::upgrade);
         life.is_some_and(|life| life.is_none_or(|life| life.has_ended()))
+    }
+
+    /// Asks the program for `f` at the node with index `place`, as a `run` fault does. Returns the outcome and the error, if any.
+    pub async fn request(&self, place: usize, f: &str, timeout: Duration) -> (Outcome, Option<String>) {
+        let (process, node) =
+            (u64::from(self.settings.clients) + place as u64, &self.settings.nodes[place].id);
+        let question = Question { process, node, f, key: "", value: None, is_of_client: false };
+        let Ok(answer) = self.ask(&question, timeout, None).await else {
+            return (Outcome::Info, Some("the client program gave no answer".to_owned()));
+        };
+        let outcome = match answer["type"].as_str() {
+            Some("ok") => Outcome::Ok,
+            Some("fail") => Outcome::Fail,
+            _ => Outcome::Info,
+        };
+        (outcome, answer["error"].as_str().map(|error| error.chars().take(words::ERROR_CHARS).collect()))
     }
 
     /// Sends a request to its process, and returns the answer within `timeout`.

@@ -16,7 +16,7 @@ use network::wide;
 /// The most characters of a line that a message quotes.
 const QUOTED_CHARS: usize = 200;
 /// The most characters of an error that are recorded.
-const ERROR_CHARS: usize = 500;
+pub(super) const ERROR_CHARS: usize = 500;
 
 /// Where a client program reaches a node.
 #[derive(Clone, Debug, Serialize)]

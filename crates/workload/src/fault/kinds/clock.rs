@@ -1,5 +1,6 @@
 //! `clock`: the node's clock jumps, drifts, or flips between two times.
 
+use crate::fault::roster::Roster;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
@@ -55,7 +56,7 @@ struct WrongClock {
     skew: Skew,
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     if !matches!(field.node.val, Val::Table(_)) {
         return field.wrong_type(&format!("a table with `node` and {EXPECTED}"));
     }

@@ -1,5 +1,6 @@
 //! `corrupt-file`: kills the node, damages one of its files, and starts it again.
 
+use crate::fault::roster::Roster;
 use std::time::Duration;
 
 use serde_json::json;
@@ -52,7 +53,7 @@ struct CorruptFile {
     how: HowDamaged,
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     if !matches!(field.node.val, Val::Table(_)) {
         let target = Target::decode(field, nodes)?;
         return Some(Box::new(CorruptFile { target, path: None, how: HowDamaged::Flip(1) }));

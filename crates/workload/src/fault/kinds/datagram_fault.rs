@@ -1,5 +1,6 @@
 //! Common part of the faults that affect a share of the datagrams on some links.
 
+use crate::fault::roster::Roster;
 use serde_json::{Value as Json, json};
 
 use super::{Draw, Fault};
@@ -51,7 +52,7 @@ fn fault(links: Links, verb: &str, share: f64, impairment: Impairment) -> Box<dy
 /// Decodes `verb = 0.1` for all links, or `verb = { from = "A", to = "B", share = 0.1 }`.
 pub(super) fn decode(
     field: &Field<'_>,
-    nodes: &[String],
+    nodes: &Roster,
     verb: &str,
     impairment: fn(f64) -> Impairment,
 ) -> Option<Box<dyn Fault>> {
@@ -61,7 +62,7 @@ pub(super) fn decode(
 /// Like [`decode`], with additional `keys`, which `impairment` decodes. `impairment` receives `None` if there is only a share.
 pub(super) fn decode_with(
     field: &Field<'_>,
-    nodes: &[String],
+    nodes: &Roster,
     verb: &str,
     keys: &[Key],
     impairment: impl FnOnce(f64, Option<&Section<'_>>) -> Option<Impairment>,

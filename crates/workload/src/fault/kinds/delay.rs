@@ -1,5 +1,6 @@
 //! `delay`: adds latency to a link, preserving order, as a longer cable does.
 
+use crate::fault::roster::Roster;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
@@ -51,7 +52,7 @@ fn fault(links: Links, by: Duration, jitter: Duration) -> Box<dyn Fault> {
     })
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     let main = ("by", "by = \"200ms\"");
     let (links, (by, jitter)) = Links::decode_fault(field, nodes, KEYS, main, |field, section| {
         let by = field.duration(Duration::from_micros(1)..=LONGEST);

@@ -1,5 +1,6 @@
 //! `disk`: syncs fail or are slow, or there is no space.
 
+use crate::fault::roster::Roster;
 use std::time::Duration;
 
 use tracer::Disk;
@@ -42,7 +43,7 @@ struct BadDisk {
     disk: Disk,
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     if !matches!(field.node.val, Val::Table(_)) {
         return field.wrong_type(&format!("a table with `node` and {EXPECTED}"));
     }

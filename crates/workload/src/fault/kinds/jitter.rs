@@ -1,5 +1,6 @@
 //! `jitter`: adds random latency to a link, preserving order.
 
+use crate::fault::roster::Roster;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
@@ -36,7 +37,7 @@ fn fault(links: Links, by: Duration) -> Box<dyn Fault> {
     })
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     let main = ("by", "by = \"200ms\"");
     let range = Duration::from_micros(1)..=LONGEST;
     let (links, by) = Links::decode_fault(field, nodes, KEYS, main, |field, _| field.duration(range))?;

@@ -1,5 +1,6 @@
 //! What each kind of fault provides.
 
+use crate::fault::roster::Roster;
 use std::fmt::Debug;
 use std::time::Duration;
 
@@ -9,10 +10,10 @@ use crate::fault::draw::Draw;
 use crate::fault::target::Target;
 use crate::fault::{Demand, HowDown};
 use config::{Field, Section};
-use histories::history::Impact;
+use histories::history::{Impact, Maintenance};
 
-/// Decodes the value of a fault's key, given all node names.
-pub type Decode = fn(&Field<'_>, &[String]) -> Option<Box<dyn Fault>>;
+/// Decodes the value of a fault's key, given the nodes.
+pub type Decode = fn(&Field<'_>, &Roster) -> Option<Box<dyn Fault>>;
 
 #[derive(Debug)]
 pub struct FaultKind {
@@ -34,6 +35,11 @@ impl FaultKind {
     /// Whether it affects links rather than nodes.
     pub fn is_on_links(&self) -> bool {
         Impact::of(self.name).is_some_and(Impact::is_on_links)
+    }
+
+    /// Whether it makes a change that stays, and so has no `for`.
+    pub fn is_permanent(&self) -> bool {
+        Maintenance::of(self.name).is_some_and(|work| work != Maintenance::Command)
     }
 }
 
@@ -86,7 +92,7 @@ pub(super) fn optional<'a, T>(
 }
 
 /// Decodes the key `node`.
-pub(super) fn node(section: &Section<'_>, nodes: &[String]) -> Option<Target> {
+pub(super) fn node(section: &Section<'_>, nodes: &Roster) -> Option<Target> {
     Target::decode(&section.required("node", "node = \"A\"")?, nodes)
 }
 
@@ -101,14 +107,4 @@ pub(super) fn pattern_schema() -> Json {
 /// A table in the value of a fault.
 pub(in crate::fault) fn table(entries: impl IntoIterator<Item = (&'static str, toml::Value)>) -> toml::Value {
     toml::Value::Table(entries.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
-}
-
-/// JSON Schema of a duration.
-pub fn duration_schema() -> Json {
-    json!({
-        "type": "string",
-        "description": "a duration with its unit: \"200ms\", \"3s\", \"1m 30s\"",
-        "pattern": "^\\s*([0-9]+(\\.[0-9]+)?\\s*(nanos|nsec|ns|usec|us|µs|millis|msec|ms|seconds|second|secs|sec|s|\
-            minutes|minute|mins|min|m|hours|hour|hrs|hr|h|days|day|d)\\s*)+$"
-    })
 }

@@ -1,8 +1,10 @@
 //! All kinds of faults: their syntax and the demands they expand to. One file per fault; see [`FAULTS`].
 
 pub use super::draw::Draw;
+pub use super::duration::duration_schema;
 pub(super) use kind::table;
-pub use kind::{Decode, Effect, Fault, FaultKind, duration_schema};
+pub use kind::{Decode, Effect, Fault, FaultKind};
+pub(super) use membership::ANY_OUTSIDER;
 
 mod clock;
 mod corrupt;
@@ -15,6 +17,7 @@ mod duplicate;
 mod jitter;
 mod kill;
 mod kind;
+mod membership;
 mod node_fault;
 mod partition;
 mod pause;
@@ -22,9 +25,11 @@ mod power_loss;
 mod reorder;
 mod reset;
 mod restart;
+mod run;
 mod slow;
 mod stop;
 mod throttle;
+mod upgrade;
 mod wipe;
 
 /// All kinds of faults. To add one, add its file, a line here, and a row for its effects in `histories/src/history/impact.rs`.
@@ -48,6 +53,10 @@ pub static FAULTS: &[&FaultKind] = &[
     &corrupt_file::CORRUPT_FILE,
     &clock::CLOCK,
     &wipe::WIPE,
+    &membership::JOIN,
+    &membership::LEAVE,
+    &upgrade::UPGRADE,
+    &run::RUN,
 ];
 
 pub fn find(name: &str) -> Option<&'static FaultKind> {
@@ -59,15 +68,21 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use histories::history::{Harm, Impact};
+    use histories::history::{Harm, Impact, Maintenance};
 
     #[test]
     fn fault_kinds_have_unique_names_and_one_line_descriptions() {
         let names: BTreeSet<_> = FAULTS.iter().map(|kind| kind.name).collect();
         assert_eq!(names.len(), FAULTS.len(), "names are unique");
         for kind in FAULTS {
-            let is_known = Impact::of(kind.name).is_some() || Harm::of(kind.name).is_some();
-            assert!(is_known, "{}: `Impact::of` or `Harm::of` must say what it does", kind.name);
+            let is_known = Impact::of(kind.name).is_some()
+                || Harm::of(kind.name).is_some()
+                || Maintenance::of(kind.name).is_some();
+            assert!(
+                is_known,
+                "{}: `Impact::of`, `Harm::of` or `Maintenance::of` must say what it does",
+                kind.name
+            );
             assert!(kind.about.ends_with('.'), "{}: a sentence", kind.name);
             assert!(kind.about.len() <= 120, "{}: one line", kind.name);
             assert!(std::ptr::eq(find(kind.name).unwrap(), *kind));

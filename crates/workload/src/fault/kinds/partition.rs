@@ -1,5 +1,6 @@
 //! `partition`: cuts links; bytes on them are silently held until the heal.
 
+use crate::fault::roster::Roster;
 use serde_json::{Value as Json, json};
 
 use super::{Draw, Effect, Fault, FaultKind};
@@ -71,7 +72,7 @@ enum Partition {
     Ring,
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     if !some_links(field, nodes) {
         return None;
     }
@@ -116,7 +117,7 @@ impl Fault for AlsoFromClients {
     }
 }
 
-fn at_least_three(field: &Field<'_>, nodes: &[String], what: &str) -> Option<bool> {
+fn at_least_three(field: &Field<'_>, nodes: &Roster, what: &str) -> Option<bool> {
     let enough = nodes.len() >= 3;
     if !enough {
         field.fail(format!("is {what}, which needs at least 3 nodes"), "expected another partition");
@@ -124,7 +125,7 @@ fn at_least_three(field: &Field<'_>, nodes: &[String], what: &str) -> Option<boo
     enough.then_some(true)
 }
 
-fn groups(field: &Field<'_>, nodes: &[String]) -> Option<Vec<Vec<String>>> {
+fn groups(field: &Field<'_>, nodes: &Roster) -> Option<Vec<Vec<String>>> {
     let items = field.items("groups")?;
     if items.len() < 2 || items.iter().any(|item| !matches!(item.node.val, Val::List(_))) {
         field.fail(
@@ -155,7 +156,7 @@ fn groups(field: &Field<'_>, nodes: &[String]) -> Option<Vec<Vec<String>>> {
     fine.then_some(groups)
 }
 
-fn table(field: &Field<'_>, nodes: &[String]) -> Option<Partition> {
+fn table(field: &Field<'_>, nodes: &Roster) -> Option<Partition> {
     let section = field.section(&field.path, KEYS)?;
     let has = |key| section.field(key).is_some();
     let forms = [has("isolate"), has("from") || has("to"), has("bridge")];
@@ -274,10 +275,10 @@ impl Fault for Partition {
                 }
                 // Beside a role, only nodes that are up count. Otherwise the label has named the company in advance.
                 let roles = draw.roles.filter(|_| !draw.resolved.is_empty());
-                let up = roles.map_or(nodes, |roles| roles.followers.as_slice());
+                let up = roles.map_or(draw.members.as_slice(), |roles| roles.followers.as_slice());
                 let mut others: Vec<&String> = up.iter().filter(|node| !chosen.contains(*node)).collect();
                 draw.rng.shuffle(&mut others);
-                others.truncate(minority(count).saturating_sub(chosen.len()));
+                others.truncate(minority(draw.members.len()).saturating_sub(chosen.len()));
                 chosen.extend(others.into_iter().cloned());
                 let groups = split(nodes, &chosen);
                 let value = super::table([("isolate", groups[0].clone().into())]);

@@ -1,5 +1,6 @@
 //! `power-loss`: the node dies silently, and what it has not synced is gone.
 
+use crate::fault::roster::Roster;
 use serde_json::json;
 
 use super::kind::{node, optional, pattern_schema, truth_schema};
@@ -42,7 +43,7 @@ struct PowerLoss {
     at_sync: Option<AtSync>,
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     if !matches!(field.node.val, Val::Table(_)) {
         return Some(Box::new(PowerLoss {
             target: Target::decode(field, nodes)?,

@@ -1,5 +1,6 @@
 //! `reorder`: lets later datagrams overtake earlier ones, as in a network with several routes.
 
+use crate::fault::roster::Roster;
 use std::time::Duration;
 
 use serde_json::Value as Json;
@@ -37,7 +38,7 @@ fn schema() -> Json {
     datagram_fault::schema_of(KEYS)
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     datagram_fault::decode_with(field, nodes, "reorder", KEYS, |share, section| {
         let range = Duration::from_millis(1)..=Duration::from_secs(600);
         let within = match section.and_then(|section| section.field("within")) {

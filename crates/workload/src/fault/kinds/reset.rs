@@ -1,5 +1,6 @@
 //! `reset`: resets connections, as a firewall does that has lost its state.
 
+use crate::fault::roster::Roster;
 use serde_json::{Value as Json, json};
 
 use super::{Draw, Effect, Fault, FaultKind};
@@ -30,7 +31,7 @@ enum Reset {
     On(Links),
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     if !some_links(field, nodes) {
         return None;
     }

@@ -1,5 +1,6 @@
 //! `slow`: pauses a node periodically, as on an overloaded machine.
 
+use crate::fault::roster::Roster;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
@@ -44,7 +45,7 @@ struct Slow {
     period: Duration,
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     if !matches!(field.node.val, Val::Table(_)) {
         let target = Target::decode(field, nodes)?;
         return Some(Box::new(Slow { target, running: RUNNING, period: PERIOD }));

@@ -1,5 +1,6 @@
 //! `throttle`: limits the bytes per second on a link.
 
+use crate::fault::roster::Roster;
 use serde_json::{Value as Json, json};
 
 use super::{Fault, FaultKind};
@@ -39,7 +40,7 @@ fn fault(links: Links, rate: u64) -> Box<dyn Fault> {
     })
 }
 
-fn decode(field: &Field<'_>, nodes: &[String]) -> Option<Box<dyn Fault>> {
+fn decode(field: &Field<'_>, nodes: &Roster) -> Option<Box<dyn Fault>> {
     let main = ("rate", "rate = \"64KiB/s\"");
     let (links, rate) =
         Links::decode_fault(field, nodes, KEYS, main, |field, _| field.unit(rate, "64KiB/s"))?;

@@ -39,7 +39,10 @@ impl<W: World> Nemesis<W> {
         let mut effect = match pending.resolve_in_moment(&label, roles.as_ref().ok(), &sight.roles) {
             Ok(effect) => effect,
             Err(_) => {
-                let alone = |roles: Roles| format!("no node but the leader, {}, was up", roles.leader);
+                let alone = |roles: Roles| match roles.followers.is_empty() {
+                    true => format!("no node but the leader, {}, was up", roles.leader),
+                    false => "no node of that group said that it leads".to_owned(),
+                };
                 let why = roles.map_or_else(|why| why, alone);
                 let poll = if sight.seen.is_empty() { RESOLVE_POLL } else { MOMENT_POLL };
                 return self.wait(fault, (why, false), poll, now);
@@ -167,7 +170,7 @@ impl<W: World> Nemesis<W> {
     /// The nodes' current roles, or why they are unknown. A node that is down or stopped is not considered
     /// the leader, as its last statement may be outdated. If nodes do not report a leader, one is drawn.
     fn roles(&self, leading: LeaderStatus, pending: &Pending) -> Result<Roles, String> {
-        let up = |node: &NodeUnderFault| node.alive && node.ending.is_none();
+        let up = |node: &NodeUnderFault| node.alive && node.ending.is_none() && node.is_member;
         let leader = match leading {
             LeaderStatus::Node(leader) => leader,
             LeaderStatus::NoLeader => return Err("no node said that it leads".to_owned()),
@@ -188,6 +191,8 @@ impl<W: World> Nemesis<W> {
             Some(_) => {}
         }
         let others = self.nodes.iter().filter(|node| node.name != leader && up(node));
-        Ok(Roles { followers: others.map(|node| node.name.clone()).collect(), leader })
+        let mut leading = self.world.all_leading();
+        leading.retain(|name| self.node(name).is_some_and(|node| up(node) && !node.paused));
+        Ok(Roles { followers: others.map(|node| node.name.clone()).collect(), leader, leading })
     }
 }

@@ -498,7 +498,8 @@ fn a_duty_cycle_that_cannot_be_kept_does_not_delay_other_faults() {
 /// A fault of kind `f` aimed at the nodes with the role `role`.
 fn on(f: &'static str, role: Role, at_ms: u64, until_ms: u64, when: When) -> ScheduledFault {
     let nodes = ["A", "B", "C"].map(String::from);
-    let mut draw = Draw::new(&nodes, Rng::new(7, f));
+    let roster = Roster::of(&nodes);
+    let mut draw = Draw::new(&roster, Rng::new(7, f));
     let kind = find(f).unwrap();
     let fault = (kind.draw)(&mut draw, Target::Role(role)).into();
     let (at, until) = (Duration::from_millis(at_ms), Some(Duration::from_millis(until_ms)));
@@ -707,4 +708,16 @@ fn faults_can_be_added_and_ended_by_messages() {
     wait_for("start B");
     outbox.send(Message::Leave).unwrap();
     assert!(thread.join().unwrap().0.is_empty());
+}
+
+#[test]
+fn a_node_that_was_told_to_stop_during_a_pause_is_continued_when_the_pause_ends() {
+    let node = NodeUnderFault {
+        alive: true,
+        paused: true,
+        ending: Some(HowDown::Stop),
+        ..NodeUnderFault::default()
+    };
+    let desire = |paused| NodeDesire { down: Some(HowDown::Stop), paused, ..NodeDesire::default() };
+    assert_eq!([node.order(desire(true)), node.order(desire(false))], [None, Some(NodeSignal::Resume)]);
 }

@@ -1,0 +1,184 @@
+//! `[[group]]`: further nodes, which have their own command and files.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde_json::Value as Json;
+use serde_json::json;
+
+use super::{cluster, is_plain_name, plain_name_schema, truth_schema};
+use crate::fault::roster::{CLUSTER, Roster};
+use crate::fault::target::WORDS;
+use crate::{ClusterSpec, Group, Layout};
+use config::{Field, Key, Section, Table, Val, did_you_mean, key, list, table_schema};
+
+/// The keys of `[cluster]` that concern a node.
+const OF_NODES: [&str; 14] = [
+    "nodes",
+    "command",
+    "env",
+    "port",
+    "ports",
+    "same-port",
+    "copy",
+    "files",
+    "cwd",
+    "after",
+    "ready",
+    "ready-within",
+    "forbid-in-log",
+    "limits",
+];
+/// Those of them that a group takes from `[cluster]` unless it has its own.
+const INHERITED: [&str; 2] = ["ready-within", "limits"];
+
+const OWN_KEYS: &[Key] = &[
+    key("name", "its name as a target of faults, and in `groups` of templates", plain_name_schema),
+    key("clients", "whether its nodes get operations and are replicas (default true)", truth_schema),
+    key(
+        "shard",
+        "whether its nodes hold a part of the data, so that they need to agree only with each other (default false)",
+        truth_schema,
+    ),
+];
+
+fn keys() -> Vec<Key> {
+    let of_nodes = cluster::KEYS.iter().filter(|key| OF_NODES.contains(&key.name));
+    OWN_KEYS.iter().chain(of_nodes).cloned().collect()
+}
+
+pub(crate) fn schema() -> Json {
+    json!({ "type": "array", "items": table_schema(&keys(), &["name", "nodes", "command"]) })
+}
+
+/// Gives each group the defaults that it takes from `[cluster]`.
+pub(crate) fn fill(root: &mut Table) {
+    let of_cluster = root.table("cluster").into_iter().flat_map(|cluster| &cluster.entries);
+    let inherited: Vec<_> =
+        of_cluster.filter(|entry| INHERITED.contains(&entry.key.as_str())).cloned().collect();
+    let Some(Val::List(groups)) = root.get_mut("group").map(|node| &mut node.val) else { return };
+    for group in groups {
+        let Val::Table(group) = &mut group.val else { continue };
+        for entry in &inherited {
+            if group.get(&entry.key).is_none() {
+                group.entries.push(entry.clone());
+            }
+        }
+        group.table_mut("limits").into_iter().for_each(|limits| limits.fill(cluster::LIMITS));
+    }
+}
+
+/// Reads `group`, an array of tables, for a cluster with these `nodes`. Those with clients come first.
+pub(crate) fn groups<'a>(
+    field: &Field<'a>,
+    nodes: &[String],
+    workload_dir: &Path,
+    vars: Option<&BTreeMap<String, String>>,
+) -> Option<Vec<(Group, Section<'a>)>> {
+    let Val::List(_) = field.node.val else {
+        return field.wrong_type("[[group]]: a table in double brackets");
+    };
+    let (mut names, mut count) = (nodes.to_vec(), nodes.len());
+    let mut group = |item: &Field<'a>| {
+        let section = item.section("[[group]]", &keys())?;
+        let own = cluster::nodes(&section);
+        let spec = cluster::cluster(&section, own.clone(), workload_dir, vars);
+        let name = section.required("name", "name = \"dashboard\"")?;
+        let ids = section.field("nodes").filter(|_| own.is_some()).and_then(|field| field.items("node ids"));
+        // A group of one node may be called as that node is.
+        let is_of_its_node = own.as_deref().zip(name.text()).is_some_and(|(own, name)| own == [name]);
+        for named in [&name].into_iter().filter(|_| !is_of_its_node).chain(ids.iter().flatten()) {
+            let word = named.text()?;
+            if !is_plain_name(word)
+                || WORDS.contains(&word)
+                || word == CLUSTER
+                || names.iter().any(|taken| taken == word)
+            {
+                named.fail(
+                    format!("is {word:?}"),
+                    "expected a name that no node, group or word for targets has",
+                );
+                return None;
+            }
+            names.push(word.to_owned());
+        }
+        count += own?.len();
+        if count > cluster::MAX_NODES {
+            section.fail(
+                format!("this makes {count} nodes"),
+                format!("expected at most {} in all", cluster::MAX_NODES),
+                None,
+            );
+            return None;
+        }
+        let truth = |name, default| section.field(name).map_or(Some(default), |field| field.truth());
+        let (has_clients, is_shard) = (truth("clients", true)?, truth("shard", false)?);
+        if let Some(shard) = section.field("shard").filter(|_| is_shard && !has_clients) {
+            shard.fail("is for nodes that can be read", "expected clients = true");
+        }
+        Some((Group { name: name.text()?.to_owned(), spec: spec?, has_clients, is_shard }, section))
+    };
+    // Collected twice, so that the errors of all groups are reported.
+    let groups: Vec<_> = field.items("tables")?.iter().map(&mut group).collect();
+    let mut groups: Vec<_> = groups.into_iter().collect::<Option<_>>()?;
+    groups.sort_by_key(|(group, _)| !group.has_clients);
+    Some(groups)
+}
+
+/// The nodes of `[cluster]` and of `groups`.
+pub(crate) fn roster(nodes: &[String], groups: &[Group]) -> Roster {
+    let mut roster = Roster::of(nodes);
+    roster.groups.extend((!groups.is_empty()).then(|| (CLUSTER.to_owned(), nodes.to_vec())));
+    for Group { name, spec, has_clients, .. } in groups {
+        roster.nodes.extend_from_slice(&spec.nodes);
+        roster.with_clients += if *has_clients { spec.nodes.len() } else { 0 };
+        roster.groups.push((name.clone(), spec.nodes.clone()));
+    }
+    roster
+}
+
+/// Reports what is wrong with `after` and with the ports of `spec`, which `section` declares.
+pub(crate) fn check(section: &Section<'_>, spec: &ClusterSpec, layout: &Layout<'_>) {
+    let names: Vec<&str> = layout.roster.groups.iter().map(|(name, _)| name.as_str()).collect();
+    let after =
+        |name: &str| names.iter().zip(layout.specs()).find(|(own, _)| **own == name).map(|(_, spec)| spec);
+    for item in section.field("after").and_then(|field| field.items("groups")).unwrap_or_default() {
+        let Some(name) = item.text() else { continue };
+        let Some(first) = after(name) else {
+            let known = if names.is_empty() {
+                "expected a [[group]] of that name".to_owned()
+            } else {
+                format!("the groups are {}", list(&names, "and"))
+            };
+            item.fail(
+                format!("names a group that does not exist: {name:?}"),
+                did_you_mean(name, names.iter().copied(), &known),
+            );
+            continue;
+        };
+        let mut earlier = vec![first];
+        for _ in 0..names.len() {
+            let more: Vec<_> =
+                earlier.iter().flat_map(|spec| &spec.after).filter_map(|name| after(name)).collect();
+            earlier.extend(more);
+            earlier.sort_by_key(|spec| &spec.nodes);
+            earlier.dedup_by_key(|spec| &spec.nodes);
+        }
+        if earlier.iter().any(|other| other.nodes == spec.nodes) {
+            item.fail(format!("waits for {name}, which waits for these nodes"), "expected no circle");
+        }
+    }
+    let Some(field) = section.field("ports") else { return };
+    for place in (0..layout.roster.len()).filter(|place| spec.nodes.contains(&layout.roster[*place])) {
+        let first = layout.own_port(place);
+        let all: Vec<u16> = spec.further_ports(first).map(|(_, port)| port).chain([first]).collect();
+        if let Some((name, port)) =
+            spec.fixed_ports.iter().find(|(_, port)| all.iter().filter(|other| *other == port).count() > 1)
+        {
+            return field.fail(
+                format!("gives `{name}` the number {port}, which {} has twice then", layout.roster[place]),
+                "expected different ports",
+            );
+        }
+    }
+}

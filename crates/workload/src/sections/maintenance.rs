@@ -1,0 +1,131 @@
+//! `[members]`, `[versions]` and `[commands]`: what an operator can do to the cluster.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value as Json, json};
+
+use super::{is_plain_name, plain_name_schema, text_schema, truth_schema, whole_schema};
+use crate::fault::command::{self, Command, TIME_LIMIT, UserFault};
+use crate::fault::roster::{INITIAL, Members, Roster};
+use crate::fault::target::{self, Target};
+use crate::render::render_with_vars;
+use crate::vars::text_of;
+use config::{Entry, Field, Key, did_you_mean, key, table_schema};
+
+pub(crate) const MEMBERS: &[Key] = &[
+    key("spare", "the nodes that are not started until they join", Target::names_schema),
+    key(
+        "join",
+        "a command that makes `joining` a member: a template. It is run at one member after the other until it succeeds",
+        text_schema,
+    ),
+    key("leave", "the same for `leaving` (default: the node is stopped)", text_schema),
+    key(
+        "start-first",
+        "whether a joining node is started before `join` is run (default false)",
+        truth_schema,
+    ),
+    key("least", "the fewest members that a leave may leave (default: `write-quorum`, or 1)", || {
+        whole_schema(1, 64)
+    }),
+    TIME_LIMIT,
+];
+
+pub(crate) fn versions_schema() -> Json {
+    let variables =
+        json!({ "type": "object", "additionalProperties": { "type": ["string", "number", "boolean"] } });
+    json!({ "type": "object", "propertyNames": plain_name_schema(), "additionalProperties": variables })
+}
+
+pub(crate) fn commands_schema() -> Json {
+    json!({ "type": "object", "propertyNames": plain_name_schema(), "additionalProperties": table_schema(command::KEYS, &[]) })
+}
+
+/// Reads `[members]`. What is wrong in it is left out, so that the faults can be validated too.
+pub(crate) fn members(field: &Field<'_>, roster: &Roster) -> Members {
+    let Some(section) = field.section("[members]", MEMBERS) else { return Members::default() };
+    let spare = section.field("spare").and_then(|field| {
+        let spare = target::names(&field, roster)?;
+        if let Some(node) = spare.iter().find(|node| !roster.replicas().contains(node)) {
+            field.fail(
+                format!("names {node}, which gets no clients and so is never a member"),
+                "expected nodes of [cluster]",
+            );
+        } else if spare.len() == roster.with_clients {
+            field.fail("is every node", "expected at least one member");
+        } else {
+            return Some(spare);
+        }
+        None
+    });
+    let command = |name| Command::decode(&section, &section.field(name)?, false);
+    Members {
+        spare: spare.unwrap_or_default(),
+        join: command("join"),
+        leave: command("leave"),
+        starts_first: section.field("start-first").and_then(|field| field.truth()).unwrap_or_default(),
+        least: section
+            .field("least")
+            .and_then(|field| field.whole(1..=roster.with_clients as u64))
+            .unwrap_or(0) as usize,
+    }
+}
+
+/// The entries of a table of tables, whose keys are names.
+fn named<'a>(field: &Field<'a>, expected: &str) -> Vec<(&'a Entry, Field<'a>)> {
+    let mut entries = field.entries(expected).unwrap_or_default();
+    entries.retain(|(entry, _)| {
+        let is_right = is_plain_name(&entry.key) && entry.key != INITIAL;
+        if !is_right {
+            let expected = format!("expected letters, digits, -, _ and ., and not `{INITIAL}`");
+            field.sink.fail(
+                &entry.key_at,
+                format!("{:?} is no name for `{}`", entry.key, field.path),
+                expected,
+                None,
+            );
+        }
+        is_right
+    });
+    entries
+}
+
+/// Reads `[versions]`: for each version, the variables that differ from `vars`.
+pub(crate) fn versions(
+    field: &Field<'_>,
+    vars: &BTreeMap<String, String>,
+) -> BTreeMap<String, BTreeMap<String, String>> {
+    let variable = |(entry, value): (&Entry, Field<'_>)| {
+        if !vars.contains_key(&entry.key) {
+            let expected = did_you_mean(
+                &entry.key,
+                vars.keys().map(String::as_str),
+                "expected one that [vars] has, with its initial value",
+            );
+            value.sink.fail(
+                &entry.key_at,
+                format!("the workload has no variable `{}`", entry.key),
+                expected,
+                None,
+            );
+            return None;
+        }
+        let text = text_of(&entry.node.val).or_else(|| value.wrong_type("a string or a number"))?;
+        let rendered =
+            render_with_vars(&text, vars).map_err(|error| value.fail(error.message, error.hint)).ok()?;
+        Some((entry.key.clone(), rendered))
+    };
+    let version = |(entry, version): (&Entry, Field<'_>)| {
+        let variables = version.entries("a table of variables: [versions.v2]").unwrap_or_default();
+        (entry.key.clone(), variables.into_iter().filter_map(variable).collect())
+    };
+    named(field, "a table for each version: [versions.v2]").into_iter().map(version).collect()
+}
+
+/// Reads `[commands]`.
+pub(crate) fn commands(field: &Field<'_>) -> BTreeMap<String, UserFault> {
+    let command = |(entry, field): (&Entry, Field<'_>)| {
+        Some((entry.key.clone(), UserFault::decode(&field.section(&field.path, command::KEYS)?)?))
+    };
+    named(field, "a table for each command: [commands.compact]").into_iter().filter_map(command).collect()
+}

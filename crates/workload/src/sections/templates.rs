@@ -1,0 +1,146 @@
+//! Validates the templates of a workload by rendering them with example values, and looks for the programs that they name.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use crate::command::find_command;
+use crate::render::{bases, check_command, render_command, render_with};
+use crate::{ClusterSpec, Layout, Situation, TemplateError};
+use config::{Entry, Field, Node, Section, Table, Val};
+
+/// What the templates are rendered with.
+pub(crate) struct Trial<'a> {
+    pub layout: Layout<'a>,
+    pub root: &'a Table,
+    /// Whether programs must be found now. With `[needs]`, the run says what is missing and how to install it.
+    pub is_installed: bool,
+    pub has_client_program: bool,
+}
+
+impl<'a> Trial<'a> {
+    /// The nodes of `spec`, which `section` declares: at the start, after a join, and as each version.
+    pub fn nodes(&self, section: &Section<'a>, spec: &ClusterSpec) {
+        let (layout, first) = (&self.layout, self.layout.first_situation());
+        let as_version = |version: &String| Situation { version: version.clone(), ..first.clone() };
+        let mut situations = vec![first.clone()];
+        situations.extend(layout.versions.keys().map(as_version));
+        situations
+            .extend(self.root.get("members").map(|_| Situation { has_joined: true, ..Situation::default() }));
+        let places: Vec<usize> =
+            (0..layout.roster.len()).filter(|place| spec.nodes.contains(&layout.roster[*place])).collect();
+        let Some(command) = section.field("command") else { return };
+        for (now, place) in situations.iter().flat_map(|now| places.iter().map(move |place| (now, *place))) {
+            match render_with(layout, place, &layout.example_facts(place), now) {
+                Ok(node) => {
+                    if self.is_installed
+                        && let Err(error) = check_command(spec, &node, &bases(spec, layout.file))
+                    {
+                        let culprit = self.variable_with(&command, now, &error.word).unwrap_or(command);
+                        return culprit.fail_to_run(error.word, error.message, error.hint);
+                    }
+                }
+                Err(error) => {
+                    let part = |table: &str| {
+                        let name =
+                            error.key.strip_prefix("cluster.")?.strip_prefix(table)?.strip_prefix('.')?;
+                        section.field(table).and_then(|field| entry_field(&field, name))
+                    };
+                    return fail_in(&part("env").or_else(|| part("files")).unwrap_or(command), error.error);
+                }
+            }
+        }
+        section.field("ready").iter().for_each(|ready| self.command(ready, places[0], None));
+    }
+
+    /// The commands of `[members]`, of `[commands]` and of `run` faults.
+    pub fn commands(&self, top: &Section<'a>) {
+        let Some(first) = self.layout.roster.first() else { return };
+        for (key, variable) in [("join", "joining"), ("leave", "leaving")] {
+            let command = top.field("members").and_then(|members| entry_field(&members, key));
+            command
+                .iter()
+                .for_each(|command| self.command(command, 0, Some((variable.to_owned(), first.clone()))));
+        }
+        let is_table = |field: &Field<'_>| matches!(field.node.val, Val::Table(_));
+        let named = top.field("commands").filter(is_table).and_then(|field| field.entries("a table"));
+        let faults = top
+            .field("fault")
+            .filter(|field| matches!(field.node.val, Val::List(_)))
+            .and_then(|field| field.items("tables"));
+        let runs = faults.iter().flatten().filter_map(|fault| entry_field(fault, "run"));
+        for table in named.into_iter().flatten().map(|(_, field)| field).chain(runs) {
+            if let Some(request) = entry_field(&table, "request") {
+                if !self.has_client_program {
+                    request.fail(
+                        "goes to a client program, and there is none",
+                        "expected `command`, or a `command` in [client]",
+                    );
+                }
+                continue;
+            }
+            let commands = ["command", "undo"].into_iter().filter_map(|key| entry_field(&table, key));
+            let place = self.first_place(&table);
+            commands.for_each(|command| self.command(&command, place, None));
+        }
+    }
+
+    /// The place of a node at which the command of `table` may run.
+    fn first_place(&self, table: &Field<'_>) -> usize {
+        let roster = self.layout.roster;
+        let word = match entry_field(table, "node").map(|field| &field.node.val) {
+            Some(Val::List(items)) => items.first().map(|item| &item.val),
+            other => other,
+        };
+        let Some(Val::Text(word)) = word else { return 0 };
+        let name = word.rsplit(' ').next().unwrap_or_default();
+        let node = roster.group(name).and_then(<[String]>::first).map_or(name, String::as_str);
+        roster.iter().position(|id| id == node).unwrap_or(0)
+    }
+
+    fn command(&self, field: &Field<'_>, place: usize, subject: Option<(String, String)>) {
+        let (layout, Val::Text(text)) = (&self.layout, &field.node.val) else { return };
+        let now = Situation { subject, ..layout.first_situation() };
+        let argv = match render_command(layout, text, (place, &layout.example_facts(place)), &now) {
+            Ok(argv) => argv,
+            Err(error) => return fail_in(field, error),
+        };
+        let bases = bases(layout.spec_of(place).0, layout.file);
+        let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
+        if self.is_installed
+            && let Err(error) = find_command(&argv[0], &bases, std::env::var_os("PATH").as_deref())
+        {
+            field.fail_to_run(error.word, error.message, error.hint);
+        }
+    }
+
+    /// The variable that contains `word` of the rendered command.
+    fn variable_with(&self, command: &Field<'a>, now: &Situation, word: &str) -> Option<Field<'a>> {
+        let Val::Text(text) = &command.node.val else { return None };
+        if text.contains(word) {
+            return None;
+        }
+        let used = crate::template::variables(text).ok()?;
+        let has_it = |vars: &BTreeMap<String, String>| {
+            used.iter().find(|name| vars.get(*name).is_some_and(|value| value.contains(word)))
+        };
+        let table = |name: &str| {
+            Some(Field { path: name.to_owned(), node: &self.root.get(name)?.node, sink: command.sink })
+        };
+        match self.layout.versions.get(&now.version).and_then(has_it) {
+            Some(name) => entry_field(&entry_field(&table("versions")?, &now.version)?, name),
+            None => entry_field(&table("vars")?, has_it(self.layout.vars)?),
+        }
+    }
+}
+
+/// Reports `error` at its place in the template `field`.
+fn fail_in(field: &Field<'_>, error: TemplateError) {
+    let at = error.range.map_or_else(|| field.node.at.clone(), |range| field.part(range));
+    field.sink.fail(&at, format!("`{}` {}", field.path, error.message), error.hint, None);
+}
+
+fn entry_field<'a>(field: &Field<'a>, name: &str) -> Option<Field<'a>> {
+    let Node { val: Val::Table(table), .. } = field.node else { return None };
+    let Entry { node, .. } = table.get(name)?;
+    Some(Field { path: format!("{}.{name}", field.path), node, sink: field.sink })
+}

@@ -1,0 +1,173 @@
+//! The user's commands during a run, and what their templates and those of the nodes know by then.
+//!
+//! Each node has a process for the commands of faults and one for its readiness. They have its network and files, and are
+//! supervised in a [`Cluster`] of their own: their starts and ends are no events of the system under test.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use super::plan::ClusterPlan;
+use crate::cluster::{Cluster, Mark, NodeSpec};
+use crate::fault::world::CommandEnd;
+use crate::workload::{RenderedNode, Situation, render_command, render_node_in};
+
+/// How many of a command's last lines are its evidence.
+const OUTPUT_LINES: usize = 5;
+
+/// What a node's further process is for.
+#[derive(Clone, Copy, Debug)]
+pub enum Purpose {
+    Fault,
+    Readiness,
+}
+
+impl Purpose {
+    /// The name of the process, and of its log. No node's id has a plus.
+    fn name(self, node: &str) -> String {
+        match self {
+            Purpose::Fault => format!("{node}+commands"),
+            Purpose::Readiness => format!("{node}+ready"),
+        }
+    }
+}
+
+/// The further processes of `nodes`, which have no tracers yet. `log` gives the path of a log.
+pub(super) fn specs(nodes: &[NodeSpec], log: impl Fn(&str) -> PathBuf) -> Vec<NodeSpec> {
+    let spec = |node: &NodeSpec, purpose: Purpose| {
+        let id = purpose.name(&node.id);
+        NodeSpec { log_path: log(&id), id, console: None, ports: Vec::new(), ..node.clone() }
+    };
+    nodes
+        .iter()
+        .flat_map(|node| [Purpose::Fault, Purpose::Readiness].map(|purpose| spec(node, purpose)))
+        .collect()
+}
+
+#[derive(Debug)]
+pub struct Commands {
+    cluster: Cluster,
+    /// By process, the number of the first line of its log that is of the command under way.
+    first_lines: Mutex<BTreeMap<String, u64>>,
+    logs: Vec<PathBuf>,
+}
+
+impl Commands {
+    pub(super) fn new(cluster: Cluster, logs: Vec<PathBuf>) -> Self {
+        Self { cluster, first_lines: Mutex::default(), logs }
+    }
+
+    /// `env`: the variables that differ from those of the node's first start.
+    pub fn begin(
+        &self,
+        node: &str,
+        purpose: Purpose,
+        argv: Vec<String>,
+        env: BTreeMap<String, String>,
+    ) -> Result<(), String> {
+        let name = purpose.name(node);
+        let next = self.cluster.log_since(&name, 0).last().map_or(0, |line| line.number + 1);
+        self.first_lines.lock().unwrap_or_else(PoisonError::into_inner).insert(name.clone(), next);
+        let started = self.cluster.invoke_as(&name, argv, env).and_then(|()| self.cluster.start(&name));
+        started.map(drop).map_err(|error| error.to_string())
+    }
+
+    /// `None`: it has not ended yet.
+    pub fn outcome(&self, node: &str, purpose: Purpose) -> Option<CommandEnd> {
+        let name = purpose.name(node);
+        let status = self.cluster.wait_exit(&name, Instant::now())?;
+        let first = self.first_lines.lock().unwrap_or_else(PoisonError::into_inner).get(&name).copied();
+        let lines = self.cluster.log_since(&name, first.unwrap_or(0)).into_iter();
+        let mut output: Vec<String> = lines
+            .filter(|line| line.mark != Mark::Harness && !line.text.trim().is_empty())
+            .map(|line| line.text)
+            .collect();
+        output.drain(..output.len().saturating_sub(OUTPUT_LINES));
+        Some(CommandEnd { code: status.code, output })
+    }
+
+    pub fn abort(&self, node: &str, purpose: Purpose) {
+        // It may have ended meanwhile.
+        let _ = self.cluster.kill(&purpose.name(node));
+    }
+
+    /// Ends all commands, and removes the logs of the processes that have run none.
+    pub fn shut_down(&self) -> Result<(), String> {
+        let ended = self.cluster.shutdown().map_err(|error| error.to_string());
+        for log in self.logs.iter().filter(|log| log.metadata().is_ok_and(|log| log.len() == 0)) {
+            // An empty file that stays does no harm.
+            let _ = std::fs::remove_file(log);
+        }
+        ended
+    }
+}
+
+/// What has changed since the plan was made.
+#[derive(Debug, Default)]
+pub struct Situations(Mutex<Changes>);
+
+#[derive(Debug, Default)]
+pub struct Changes {
+    /// The nodes that are no members.
+    pub outside: Vec<String>,
+    /// The nodes that have come by a join.
+    pub joined: Vec<String>,
+    /// The nodes that were upgraded, with their versions.
+    pub versions: BTreeMap<String, String>,
+    /// Whether any of these differs from the plan.
+    pub are_new: bool,
+    /// Whether an `undo` has not succeeded.
+    pub is_stuck: bool,
+}
+
+impl Situations {
+    pub(super) fn of(plan: &ClusterPlan) -> Self {
+        let outside =
+            plan.nodes.iter().filter(|node| node.is_spare).map(|node| node.process.id.clone()).collect();
+        Self(Mutex::new(Changes { outside, ..Changes::default() }))
+    }
+
+    pub fn changes(&self) -> MutexGuard<'_, Changes> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn of_node(&self, node: &str) -> Situation {
+        let changes = self.changes();
+        Situation {
+            outside: changes.outside.clone(),
+            has_joined: changes.joined.iter().any(|joined| joined == node),
+            version: changes.versions.get(node).cloned().unwrap_or_default(),
+            subject: None,
+        }
+    }
+
+    /// The templates of `node` as of now; `None`: they are those of the plan.
+    pub fn render_anew(&self, plan: &ClusterPlan, node: &str) -> Result<Option<RenderedNode>, String> {
+        let are_new = self.changes().are_new;
+        let Some(((workload, facts), place)) =
+            plan.later.as_ref().filter(|_| are_new).zip(plan.place_of(node))
+        else {
+            return Ok(None);
+        };
+        render_node_in(workload, place, &facts[place], &self.of_node(node))
+            .map(Some)
+            .map_err(|error| error.to_string())
+    }
+
+    /// The words of `command` at `node`. `subject`: as in [`Situation`].
+    pub fn words(
+        &self,
+        plan: &ClusterPlan,
+        node: &str,
+        command: &str,
+        subject: Option<(&str, &str)>,
+    ) -> Result<Vec<String>, String> {
+        let ((workload, facts), place) =
+            plan.later.as_ref().zip(plan.place_of(node)).ok_or("the workload has no commands")?;
+        let subject = subject.map(|(variable, id)| (variable.to_owned(), id.to_owned()));
+        let now = Situation { subject, ..self.of_node(node) };
+        render_command(&workload.layout(), command, (place, &facts[place]), &now)
+            .map_err(|error| format!("the command {}", error.message))
+    }
+}

@@ -1,0 +1,166 @@
+//! An operator's work on the real cluster: commands, requests to the client program, members and versions.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::task::JoinHandle;
+
+use super::commands::Purpose;
+use super::context::RunContext;
+use super::provision;
+use crate::fault::command::Command;
+use crate::fault::world::{CommandEnd, Operator};
+use crate::history::Outcome;
+use crate::history::machine::{MachineEvidence, Seen};
+use crate::report::results::Failure;
+use crate::workload::{Needs, Workload};
+
+/// How long the check of `[needs]` may take, and how often it is looked at.
+const NEEDS_WITHIN: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(5);
+
+/// Runs the check of `[needs]` as a command of the first node, which has what the nodes will have.
+///
+/// # Errors
+/// Something is not installed.
+pub(super) fn check_needs(shared: &RunContext, workload: &Workload) -> Result<(), Failure> {
+    let Some((Needs { check, install }, commands)) = workload.needs.as_ref().zip(shared.commands.as_ref())
+    else {
+        return Ok(());
+    };
+    let (node, until) = (&shared.plan.ids[0], Instant::now() + NEEDS_WITHIN);
+    let failure = |what: String, log| Failure { what, log, ..Failure::default() };
+    let argv = ["sh", "-c", check].map(str::to_owned).into();
+    commands.begin(node, Purpose::Fault, argv, BTreeMap::new()).map_err(|why| failure(why, Vec::new()))?;
+    while !shared.interrupt.asked() {
+        match commands.outcome(node, Purpose::Fault) {
+            Some(CommandEnd { code: Some(0), .. }) => break,
+            Some(CommandEnd { output, .. }) => {
+                let what = format!("something that this workload needs is missing. To install it: {install}");
+                return Err(Failure { install: Some(install.clone()), ..failure(what, output) });
+            }
+            None if Instant::now() >= until => {
+                return Err(failure("the `check` of [needs] did not end".to_owned(), Vec::new()));
+            }
+            None => std::thread::sleep(POLL),
+        }
+    }
+    Ok(())
+}
+
+pub(super) struct RealOperator {
+    shared: Arc<RunContext>,
+    /// The requests to the client program that are under way, by node.
+    requests: BTreeMap<String, JoinHandle<(Outcome, Option<String>)>>,
+}
+
+impl RealOperator {
+    pub(super) fn new(shared: &Arc<RunContext>) -> Self {
+        Self { shared: Arc::clone(shared), requests: BTreeMap::new() }
+    }
+
+    /// Writes the `files` of a node that is down as its templates make them now, if they are `wanted` by name and text.
+    fn write_files(&self, node: &str, wanted: impl Fn(&String, &String) -> bool) -> Result<(), String> {
+        let RunContext { plan, situations, .. } = &*self.shared;
+        let Some((mut rendered, place)) = situations.render_anew(plan, node)?.zip(plan.place_of(node)) else {
+            return Ok(());
+        };
+        rendered.files.retain(|name, text| wanted(name, text));
+        provision::write(&plan.nodes[place].process.dir, &rendered.files).map_err(|error| error.to_string())
+    }
+}
+
+impl Operator for RealOperator {
+    fn begin(&mut self, node: &str, command: &Command, subject: Option<(&str, &str)>) -> Result<(), String> {
+        let RunContext { plan, commands, situations, programs, targets, runtime, .. } = &*self.shared;
+        if command.is_request {
+            let (programs, place) = programs
+                .clone()
+                .zip(targets.place_of(node))
+                .ok_or("the client program does not know this node")?;
+            let Command { text, within, .. } = command.clone();
+            self.requests.insert(
+                node.to_owned(),
+                runtime.spawn(async move { programs.request(place, &text, within).await }),
+            );
+            return Ok(());
+        }
+        let argv = situations.words(plan, node, &command.text, subject)?;
+        let env = situations.render_anew(plan, node)?.map(|now| now.env).unwrap_or_default();
+        commands.as_ref().ok_or("the workload has no commands")?.begin(node, Purpose::Fault, argv, env)
+    }
+
+    fn outcome(&mut self, node: &str) -> Option<CommandEnd> {
+        if !self.requests.contains_key(node) {
+            return self.shared.commands.as_ref()?.outcome(node, Purpose::Fault);
+        }
+        self.requests.get(node).filter(|request| request.is_finished())?;
+        let (outcome, error) =
+            self.shared.runtime.block_on(self.requests.remove(node)?).unwrap_or((Outcome::Info, None));
+        let code = match outcome {
+            Outcome::Ok => Some(0),
+            Outcome::Fail => Some(1),
+            Outcome::Info => None,
+        };
+        Some(CommandEnd { code, output: Vec::from_iter(error) })
+    }
+
+    fn abort(&mut self, node: &str) {
+        match self.requests.get(node) {
+            Some(request) => request.abort(),
+            None => self.shared.commands.iter().for_each(|commands| commands.abort(node, Purpose::Fault)),
+        }
+    }
+
+    fn set_clients(&mut self, node: &str, is_served: bool) {
+        self.shared.targets.set_member(node, is_served);
+    }
+
+    fn set_member(&mut self, node: &str, is_member: bool) {
+        let mut changes = self.shared.situations.changes();
+        changes.outside.retain(|other| other != node);
+        match is_member {
+            true => changes.joined.push(node.to_owned()),
+            false => changes.outside.push(node.to_owned()),
+        }
+        changes.are_new = true;
+    }
+
+    fn renew(&mut self, node: &str) -> Result<(), String> {
+        self.shared.machines.renew(node)?;
+        self.shared.replace_machine(node)?;
+        self.write_files(node, |_, _| true)
+    }
+
+    fn set_version(&mut self, node: &str, version: &str, fault: u64) -> Result<(), String> {
+        let RunContext { plan, situations, recorder, .. } = &*self.shared;
+        situations.changes().are_new = true;
+        let before = situations.render_anew(plan, node)?.map(|before| before.files).unwrap_or_default();
+        situations.changes().versions.insert(node.to_owned(), version.to_owned());
+        let seen = Seen::Version {
+            version: version.to_owned(),
+            at_ms: recorder.clock().elapsed().as_millis() as u64,
+        };
+        recorder.machine(&MachineEvidence { of_fault: fault, node: node.to_owned(), seen });
+        // The node may have changed the others itself.
+        self.write_files(node, |name, text| before.get(name) != Some(text))
+    }
+
+    fn is_ready(&self, node: &str) -> bool {
+        self.shared.readiness.is_ready(node)
+    }
+
+    fn ready_within(&self, node: &str) -> Duration {
+        let plan = &self.shared.plan;
+        plan.place_of(node).map_or(self.shared.ready_within, |place| plan.nodes[place].ready_within)
+    }
+
+    fn record(&mut self, evidence: &MachineEvidence) {
+        self.shared.recorder.machine(evidence);
+    }
+
+    fn give_up_undoing(&mut self) {
+        self.shared.situations.changes().is_stuck = true;
+    }
+}

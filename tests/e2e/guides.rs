@@ -18,7 +18,8 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// The programs that the workloads in these folders start.
 const SERVERS: [(&str, &str); 3] = [("etcd", "etcd"), ("redis", "redis-server"), ("postgresql", "psql")];
 /// The workloads in these folders are only validated: CI does not install their systems, which take long to start.
-const BY_HAND: [&str; 6] = ["galera/", "mariadb/", "mongodb/", "nats/", "rabbitmq/", "zookeeper/"];
+const BY_HAND: [&str; 7] =
+    ["galera/", "mariadb/", "mongodb/", "nats/", "patroni/", "rabbitmq/", "zookeeper/"];
 
 /// The reader's programs, in Python. `node(script, *arguments)` runs a script of `tests/nodes`.
 const PROGRAMS: [(&str, &str); 7] = [

@@ -34,13 +34,13 @@ fn shows(workload: &str, name: &str, kind: &str) {
     assert!(violations.iter().any(|found| found["kind"] == kind), "no {kind} in {results:#}");
 }
 
-/// With the variable `missing`, the first node does not start, and names the documented command that installs it.
+/// With the variable `missing`, the run ends before any node starts, and names the documented command that installs it.
 fn names_its_packages(workload: &str, missing: &str) {
     let results = run(workload, &["--var", missing]);
     assert_eq!((&results["exit_code"], &results["verdict"]), (&json!(4), &json!("unknown")), "{results:#}");
-    let log = results["failures"][0]["log"].as_array().unwrap();
-    let mut lines = log.iter().filter_map(Json::as_str).skip_while(|line| !line.ends_with("To install:"));
-    let command = lines.nth(1).unwrap_or_else(|| panic!("{results:#}"));
+    let install = results["failures"][0]["install"].as_str().unwrap_or_else(|| panic!("{results:#}"));
+    // A comment for the shell may follow the command.
+    let command = install.split('#').next().unwrap().trim_end();
     assert!(include_str!("../../docs/systems.md").contains(command), "{command}");
 }
 
@@ -55,6 +55,7 @@ cases! {
         postgresql_read_committed_loses_updates => shows("postgresql/read-committed", "repeatable-read", "lost-update"),
         redis_sentinel => passes("redis/sentinel"),
         redis_sentinel_discards_what_the_old_primary_took => is_caught("redis/sentinel", "wait=0", "set", "lost"),
+        redis_reshard => passes("redis/reshard"),
         etcd_cas => passes("etcd/cas"),
         etcd_may_read_what_is_old => is_caught("etcd/cas", "reads=serializable", "linearizability", "not-linearizable"),
         etcd_lock => passes("etcd/lock"),
@@ -65,6 +66,8 @@ cases! {
 cases! {
     #[ignore = "slow tier: needs the systems as docs/systems.md installs them, so `.ci/slow` leaves it out by default"]
     installed_by_hand {
+        patroni => passes("patroni/failover"),
+        patroni_discards_what_the_old_primary_took => is_caught("patroni/failover", "synchronous=false", "set", "lost"),
         mongodb => passes("mongodb/failover"),
         mongodb_rolls_back_what_one_member_had => is_caught("mongodb/failover", "w=1", "linearizability", "not-linearizable"),
         rabbitmq_queue => passes("rabbitmq/queue"),
@@ -90,6 +93,8 @@ cases! {
         redis => names_its_packages("redis/outage", "redis=absent"),
         redis_sentinel => names_its_packages("redis/sentinel", "python=absent"),
         postgresql => names_its_packages("postgresql/outage", "python=false"),
+        patroni => names_its_packages("patroni/failover", "python=false"),
+        etcd_members => names_its_packages("etcd/members", "next=absent"),
         mongodb => names_its_packages("mongodb/failover", "mongod=absent"),
         rabbitmq_queue => names_its_packages("rabbitmq/queue", "python=false"),
         rabbitmq_stream => names_its_packages("rabbitmq/outage", "python=false"),

@@ -1,4 +1,4 @@
-//! The workloads of docs/known-bugs.md whose systems CI installs: each finds its bug, and passes without it.
+//! Workloads of docs/known-bugs.md, most with systems that CI installs: each finds its bug, and passes without it.
 
 use std::path::Path;
 
@@ -38,6 +38,14 @@ cases! {
         redis_grants_a_lock_twice => finds("redis-server", "known/redis-lock", &[], ("lock", "two-holders")),
         redis_with_a_long_lease_does_not => passes("redis-server", "known/redis-lock", &["--var=lease=3600"]),
         a_fixed_etcd_syncs_first => passes("etcd", "known/etcd-early-ack", &["--var=etcd=etcd"]),
+    }
+}
+
+cases! {
+    #[ignore = "slow tier: needs PySyncObj as docs/known-bugs.md installs it, so `.ci/slow` leaves it out by default"]
+    installed_by_hand {
+        pysyncobj_loses_writes_to_a_snapshot => finds("/usr/bin/python3", "known/pysyncobj-snapshot", &[], ("set", "lost")),
+        pysyncobj_without_a_snapshot_keeps_them => passes("/usr/bin/python3", "known/pysyncobj-snapshot", &["--var=compact=5000"]),
     }
 }
 

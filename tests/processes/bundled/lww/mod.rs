@@ -100,8 +100,9 @@ fn what_is_not_understood_is_refused_with_a_reason() {
     assert_eq!(node.get_json("/nowhere").0, 404);
     assert_eq!(node.get_json("/put").0, 405);
     assert_eq!(node.post_json("/status", &json!({})).0, 405);
-    let (status, answer) =
-        node.post_text("/put", &format!("{{\"key\":\"k\",\"value\":\"{}\"}}", "x".repeat(9 << 20)));
+    // One byte too many: with more, the node would close the connection while the body is still being sent.
+    let body = |length: usize| format!("{{\"key\":\"k\",\"value\":\"{}\"}}", "x".repeat(length));
+    let (status, answer) = node.post_text("/put", &body((8 << 20) + 1 - body(0).len()));
     assert_eq!((status, answer.contains("\"ok\":false")), (413, true), "{answer}");
     assert_eq!(node.store(), json!({}), "nothing of it came in");
 }

@@ -165,7 +165,8 @@ fn what_is_not_understood_is_refused_with_a_reason() {
         assert_eq!(refused("GET", path, "").0, code, "{path}");
     }
     assert_eq!(refused("POST", "/internal/replicate", "[]").0, 400);
-    assert_eq!(refused("PUT", "/key/k", &format!("\"{}\"", "x".repeat(2 << 20))).0, 413);
+    // One byte too many: with more, the node would close the connection while the body is still being sent.
+    assert_eq!(refused("PUT", "/key/k", &format!("\"{}\"", "x".repeat((1 << 20) - 1))).0, 413);
     assert_eq!(store(&node), json!({"store": {}, "tombstones": {}}), "nothing of it came in");
     let deepest = &deep[1..deep.len() - 1];
     eventually("the deepest value is taken", || match ask(&node, "PUT", "/key/deep", deepest) {

@@ -4,18 +4,32 @@ use toml::Value;
 
 use super::plan::{Plan, Step, table};
 use super::scope::{Scope, nodes_out, silences};
-use crate::fault::kinds::Draw;
+use crate::fault::kinds::{Draw, FaultKind};
 use crate::fault::roles::Role;
 use crate::fault::target::Target;
 use crate::fault::when::When;
-use crate::history::{Harm, Impact};
+use crate::history::{Harm, Impact, Maintenance};
 use crate::seed::Rng;
 
 /// Most failures need three events or fewer (Yuan et al., "Simple Testing Can Prevent Most Critical Failures", 2014).
 pub const MAX_STEPS: usize = 5;
 
-/// A new plan of one to three faults.
+/// A new plan of one to three faults, and half of the time some work of an operator, if the workload has any.
 pub fn fresh(scope: &Scope, rng: &mut Rng) -> Plan {
+    let mut plan = disturbance(scope, rng);
+    let work: Vec<_> =
+        scope.kinds.iter().copied().filter(|kind| Maintenance::of(kind.name).is_some()).collect();
+    if !work.is_empty()
+        && rng.below(2) == 0
+        && let Some(kind) = rng.pick(&work).copied()
+    {
+        let step = step_of(kind, When::Due, target(When::Due, scope, rng), scope, rng);
+        plan.steps.insert(rng.below(plan.steps.len() as u64 + 1) as usize, step);
+    }
+    plan
+}
+
+fn disturbance(scope: &Scope, rng: &mut Rng) -> Plan {
     let may_unseat =
         scope.has_elections && scope.hits_any && scope.kinds.iter().any(|kind| silences(kind.name));
     if may_unseat && rng.below(4) > 0 {
@@ -131,7 +145,10 @@ fn step_at(when: When, target: String, scope: &Scope, rng: &mut Rng) -> Step {
         _ => 1,
     };
     let kinds: Vec<_> = scope.kinds.iter().map(|kind| (*kind, weight(kind.name))).collect();
-    let kind = weighted(rng, &kinds);
+    step_of(weighted(rng, &kinds), when, target, scope, rng)
+}
+
+fn step_of(kind: &FaultKind, when: When, target: String, scope: &Scope, rng: &mut Rng) -> Step {
     let mut draw = Draw::new(&scope.nodes, Rng::new(rng.bits(), "step"));
     let effect = (kind.draw)(&mut draw, decoded(&target, scope)).expand(&mut draw);
     let mut value = effect.value;

@@ -84,6 +84,12 @@ pub fn main(args: &TryArgs) -> ExitCode {
             }
         };
         let Some(workload) = workload else { return broken("the workload has no cell") };
+        if !workload.groups.is_empty() || !workload.roster.members.spare.is_empty() {
+            eprintln!(
+                "error: `harness try` knows only equal nodes that all run, and this workload has a [[group]] or a spare"
+            );
+            return ExitCode::from(EXIT_USAGE);
+        }
         let options = Options {
             results: results.path().to_owned(),
             progress: ProgressMode::choose(true),

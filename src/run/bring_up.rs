@@ -222,9 +222,11 @@ fn never_ready(shared: &RunContext, id: &str, why: &str) -> Failure {
     } else {
         String::new()
     };
+    let is_plain = shared.plan.first_nodes() == shared.plan.replicas();
+    let otherwise = if is_plain { "; otherwise run `harness try` to find out more" } else { "" };
     let what = format!(
         "node {id} did not become ready within {within}{by}: {why}; if it only starts slowly, \
-         increase the timeout: {longer}; otherwise run `harness try` to find out more"
+         increase the timeout: {longer}{otherwise}"
     );
     Failure {
         what,

@@ -121,7 +121,9 @@ pub fn unstarted(workload: &Workload, options: &Options, folder: &Folder) -> Res
     let machines = own.then(|| machine::build(networks(workload)).ok()).flatten();
     // Links on other ports never conflict with the addresses on which the nodes listen.
     let addressing = if machines.is_some() { Addressing::default() } else { Addressing::Ports };
-    assemble(workload, options, folder, &recorder, (addressing, machines))
+    let system = assemble(workload, options, folder, &recorder, (addressing, machines))?;
+    operator::check_needs(&system.shared, workload).map_err(SetupError::System)?;
+    Ok(system)
 }
 
 /// How many private networks there are: one for each node, and one for a client program.

@@ -29,7 +29,7 @@ pub(super) const ACTIONS: [(&str, &str); 6] = [
 /// # Errors
 /// Unknown node or action, invalid state, or timeout.
 pub(super) async fn act(session: &Session, node: &str, action: &str) -> Result<Json, Refusal> {
-    session.place(node)?;
+    let place = session.place(node)?;
     let Some((_, mut done)) = ACTIONS.into_iter().find(|(name, _)| *name == action) else {
         let names = ACTIONS.map(|(name, _)| name).join(", ");
         return Err(Refusal::unknown(format!("nodes cannot {action}: expected one of {names}")));
@@ -39,7 +39,11 @@ pub(super) async fn act(session: &Session, node: &str, action: &str) -> Result<J
     let runs = shared.cluster.is_started(node);
     let within = shared.ready_within;
     let pid = shared.cluster.pid(node).filter(|_| runs);
+    let is_member = shared.targets.is_member(place);
     drop(shared);
+    if !runs && !is_member {
+        return Err(Refusal::invalid(format!("node {node} is no member: the fault `join` starts it")));
+    }
     if !runs && !matches!(action, "start" | "restart") {
         return Err(Refusal::invalid(format!("node {node} is not running")));
     }
@@ -96,13 +100,17 @@ pub(super) async fn start_all(lab: &Lab) -> Result<Json, Refusal> {
             tokio::time::sleep(POLL).await;
         }
         return Ok(
-            json!({"status": "ok", "started": lab.workload().roster.replicas(), "already_running": [], "errors": []}),
+            json!({"status": "ok", "started": lab.workload().roster.first_members(), "already_running": [], "errors": []}),
         );
     };
     let (mut started, mut running, mut errors) = (Vec::new(), Vec::new(), Vec::new());
-    let all =
-        futures_util::future::join_all(session.nodes.iter().map(|node| act(&session, node, "start"))).await;
-    for (node, outcome) in session.nodes.iter().zip(all) {
+    let shared = session.shared()?;
+    let places = session.nodes.iter().enumerate();
+    let members: Vec<&String> =
+        places.filter(|(place, _)| shared.targets.is_member(*place)).map(|(_, node)| node).collect();
+    drop(shared);
+    let all = futures_util::future::join_all(members.iter().map(|node| act(&session, node, "start"))).await;
+    for (node, outcome) in members.into_iter().zip(all) {
         match outcome {
             Ok(done) if done["action"] == "started" => started.push(node),
             Ok(_) => running.push(node),

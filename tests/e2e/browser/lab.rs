@@ -542,3 +542,47 @@ cases! {
         pubsub => follow("pubsub"),
     }
 }
+
+#[test]
+#[ignore = "slow tier: needs Chromium and Python"]
+fn a_node_joins_is_upgraded_and_leaves_by_its_menu() {
+    let mut browser = Browser::start();
+    let lab = Lab::start(&[concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/members/chaos.toml")]);
+    browser.open_url(&lab.url, 1440, 900, false);
+    until(
+        &mut browser,
+        "phase === 'running' && state?.nodes.filter((node) => node.state === 'up').length === 3",
+    );
+
+    // Only a join starts a spare.
+    let post = |path: &str| format!("fetch('{path}', {{ method: 'POST' }}).then((answer) => answer.json())");
+    let all = browser.eval(&post("/cluster/start"));
+    assert_eq!((&all["already_running"], &all["errors"]), (&json!(["A", "B", "C"]), &json!([])), "{all}");
+    let alone = browser.eval(&post("/cluster/node/D/start"));
+    assert_eq!(alone["detail"], "node D is no member: the fault `join` starts it");
+
+    let pick = |browser: &mut Browser, keys: &[&str]| {
+        let place = place_of(browser, "D");
+        browser.mouse("mousePressed", place, 0);
+        browser.mouse("mouseReleased", place, 0);
+        for key in keys {
+            until(browser, "menu.matches(':popover-open')");
+            browser.press(key);
+        }
+    };
+    pick(&mut browser, &["j"]);
+    until(
+        &mut browser,
+        "nodeNamed('D').member && nodeNamed('D').state === 'up' && state.faults.length === 0",
+    );
+    let pid = browser.eval("nodeNamed('D').pid");
+    pick(&mut browser, &["o", "1"]);
+    until(
+        &mut browser,
+        &format!(
+            "nodeNamed('D').state === 'up' && nodeNamed('D').pid !== {pid} && state.faults.length === 0"
+        ),
+    );
+    pick(&mut browser, &["o", "l"]);
+    until(&mut browser, "nodeNamed('D').member === false");
+}

@@ -38,7 +38,7 @@ pub(super) fn check_needs(shared: &RunContext, workload: &Workload) -> Result<()
             Some(CommandEnd { code: Some(0), .. }) => break,
             Some(CommandEnd { output, .. }) => {
                 let what = format!("something that this workload needs is missing. To install it: {install}");
-                return Err(Failure { install: Some(install.clone()), ..failure(what, output) });
+                return Err(Failure { install: Some(install.as_str().into()), ..failure(what, output) });
             }
             None if Instant::now() >= until => {
                 return Err(failure("the `check` of [needs] did not end".to_owned(), Vec::new()));

@@ -547,7 +547,7 @@ pub struct Failure {
     pub disk_full: bool,
     /// The command that installs what the workload needs, if that is missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub install: Option<String>,
+    pub install: Option<Box<str>>,
     /// The last lines of that node's log.
     #[serde(default)]
     pub log: Vec<String>,

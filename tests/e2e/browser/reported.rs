@@ -33,7 +33,7 @@ fn a_history_of_another_tool_has_its_proof_on_a_timeline_of_events() {
         assert_eq!(browser.eval(diagrams::FLAWS), json!([]));
         browser.screenshot(&file.with_file_name(format!("imported-{width}.png")));
     }
-    assert!(status(&mut browser).starts_with("4 operations, 4 of them from event 0 to event 7"));
+    assert!(status(&mut browser).starts_with("4 operations, 4 of them from event 0 to event 6"));
     browser.eval("document.querySelector('.violation button').click()");
     let words = told(&mut browser);
     assert_eq!([&words["process"], &words["when"]], ["p3", "event 5, completed by event 6"]);

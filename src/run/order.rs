@@ -69,7 +69,11 @@ impl<'a> StartOrder<'a> {
         if let Some((node, time_limit)) = &self.starting {
             // It may need the others, or listen on other ports than the workload says.
             self.hurries |= time_limit.is_over();
-            let is_waited_for = !self.shared.is_listening(node) && self.shared.cluster.is_started(node);
+            // A node that is ready by a command need not listen at its first port.
+            let mut plans = self.shared.plan.nodes.iter();
+            let has_command = plans.any(|plan| plan.process.id == *node && plan.ready.is_some());
+            let is_up = self.shared.is_listening(node) || has_command && self.shared.readiness.is_ready(node);
+            let is_waited_for = !is_up && self.shared.cluster.is_started(node);
             if is_waited_for && !self.hurries {
                 return None;
             }

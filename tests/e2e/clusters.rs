@@ -96,7 +96,9 @@ fn a_group_without_clients_starts_in_its_turn_is_a_target_and_is_no_replica() {
     require("python3");
     let group = "[[group]]\nname = 'web'\nnodes = ['w']\nclients = false\nready = 'test -e up'\nports = { page = { number = 8080 } }\n\
                  command = \"sh -c 'sleep 0.5; touch up; exec python3 -m http.server {{ ports.page }}'\"";
-    let fetch = "run = { node = 'A', command = '{{ harness }} client --node http://{{ groups.web[0].host }}:8080 --retry 8 request GET /up' }";
+    // The page comes back only some time after the kill.
+    let fetch = "run = { node = 'A', within = '20s', command = \"sh -c 'until \
+                 {{ harness }} client --node http://{{ groups.web[0].host }}:8080 request GET /up; do sleep 0.2; done'\" }";
     let spec =
         Spec { cluster: "after = ['web']", ..spec("group", group, &["for = '50ms'\nkill = 'web'", fetch]) };
     let (lab, ended) = spec.run();
@@ -110,6 +112,8 @@ fn a_group_without_clients_starts_in_its_turn_is_a_target_and_is_no_replica() {
         history.lines().position(|line| line.contains(f) && line.contains(node)).unwrap()
     };
     assert!(first(r#""ready""#, r#""node":"w""#) < first(r#""start""#, r#""node":"A""#));
+    let setup_ms = results["phases"][1]["began_ms"].as_u64().unwrap();
+    assert!(setup_ms < 15_000, "the others waited a quarter of ready-within for a port that w never opens");
 }
 
 #[test]

@@ -24,6 +24,7 @@ macro_rules! eprintln {
 }
 
 pub mod attach;
+pub mod checkers;
 pub mod cli;
 pub mod grade;
 pub mod lab;

@@ -81,8 +81,8 @@ pub fn main(args: &ReportArgs) -> ExitCode {
 }
 
 fn report(args: &ReportArgs) -> Result<(), Refusal> {
-    let (options, more) = args.options.with_files_apart()?;
-    let [path] = &args.result.iter().chain(&more).collect::<Vec<_>>()[..] else {
+    let (options, files) = args.options.with_files_apart(args.result.as_slice())?;
+    let [path] = &files[..] else {
         return Err("expected one run or history: `harness report [OPTIONS] RESULT`".to_owned().into());
     };
     if !args.messages && args.from.or(args.to).is_some() {

@@ -1,7 +1,7 @@
 //! Parses a rubric, and reports all errors with their positions.
 
 use std::collections::BTreeMap;
-use std::path::{Component, Path};
+use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use super::rubric::{CheckPoints, Credit, DIR, Rubric, RubricItem, SubmissionRules};
@@ -9,6 +9,7 @@ use crate::document::units::{show_duration, size};
 use crate::document::{
     self, Field, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list,
 };
+use crate::history::checker::Checker;
 use crate::sandbox::Limits;
 use crate::workload::{Overrides, Workload, title};
 
@@ -230,6 +231,7 @@ fn item(
         repeats: u32::try_from(repeats).ok()?,
         timeout,
         protocol: protocol.filter(|file| file.is_file()),
+        checker_files: parsed.checkers.iter().flat_map(own_files).collect(),
         fixed_ports: parsed.cluster.port.is_some_and(|port| port != 0),
         set,
         vars,
@@ -237,6 +239,16 @@ fn item(
         credit: if credit == "share" { Credit::Share } else { Credit::AllOrNothing },
         visible,
     })
+}
+
+/// The files that a checker's command names. An interpreter is none of them, as it differs between machines.
+fn own_files(checker: &Checker) -> impl Iterator<Item = PathBuf> {
+    let is_own = |(place, file): &(usize, PathBuf)| {
+        file.is_absolute()
+            && file.is_file()
+            && (*place > 0 || checker.command.len() == 1 || file.starts_with(&checker.dir))
+    };
+    checker.command.iter().map(PathBuf::from).enumerate().filter(is_own).map(|(_, file)| file)
 }
 
 /// Settings for the limits that are neither among the rubric's nor the workload's `own`.

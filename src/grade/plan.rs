@@ -45,7 +45,12 @@ fn of_item(rubric: &Rubric, item: &RubricItem, version: &str) -> String {
         item.name.clone(),
         fingerprint::workload(&item.workload).unwrap_or_default(),
     ];
-    parts.extend(item.protocol.iter().map(|protocol| fingerprint::file(protocol).unwrap_or_default()));
+    parts.extend(
+        item.protocol
+            .iter()
+            .chain(&item.checker_files)
+            .map(|file| fingerprint::file(file).unwrap_or_default()),
+    );
     parts.extend(rubric.submission.limits.iter().map(|limit| format!("limit {limit}")));
     parts.extend(item.set.iter().map(|set| format!("set {set}")));
     parts.extend(item.vars.iter().map(|var| format!("var {var}")));

@@ -57,6 +57,8 @@ pub struct RubricItem {
     pub timeout: Duration,
     /// Whether its nodes use ports fixed by the workload, so that two runs cannot be concurrent.
     pub fixed_ports: bool,
+    /// The files that the commands of the workload's checkers and models name.
+    pub checker_files: Vec<PathBuf>,
     /// The protocol file of the workload, as an absolute path; `None`: a built-in protocol.
     pub protocol: Option<PathBuf>,
     /// Additional settings, as for `--set`.

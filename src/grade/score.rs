@@ -233,6 +233,7 @@ mod tests {
             workload: "outage.toml".into(),
             repeats,
             timeout: Duration::from_secs(60),
+            checker_files: Vec::new(),
             fixed_ports: false,
             protocol: None,
             set: Vec::new(),

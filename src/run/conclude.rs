@@ -8,6 +8,7 @@ use super::limits;
 use super::options::Options;
 use super::outcome::Outcome;
 use crate::check::{self, Checked, Need};
+use crate::checkers;
 use crate::history::History;
 use crate::load::LoadStats;
 use crate::loads::RunRecord;
@@ -51,7 +52,14 @@ pub(super) fn check(
     let asked = workload.checks.iter().filter(|(name, _)| promised(name));
     let asked = asked.map(|(name, mode)| (name.as_str(), *mode));
     let judged = check::Run::prepared(&mut record);
-    let checked = check::judge(asked, &judged);
+    let mut checked = check::judge(asked, &judged);
+    // The programs are those of the workload, not of the history, to which a node without isolation could write.
+    outcome.failures.extend(checkers::judge_run(
+        &workload.checkers,
+        &judged,
+        &mut checked,
+        Some(&folder.checkers()),
+    ));
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
             mode.forbids_violations() && result.verdict == check::Verdict::Invalid

@@ -111,6 +111,11 @@ impl Folder {
     pub fn nodes(&self) -> PathBuf {
         self.root.join("nodes")
     }
+
+    /// The logs of the user's checkers and models.
+    pub fn checkers(&self) -> PathBuf {
+        self.root().join("checkers")
+    }
 }
 
 /// `2026-01-31T10-15-00Z`: sorts by time, and is a valid file name on every system.
@@ -127,9 +132,21 @@ pub fn began(folder: &Path) -> Option<SystemTime> {
 
 /// The workload's name and the seed, as far as the first event of a history has them.
 pub fn named(history: impl io::Read) -> (Option<String>, Option<u64>) {
+    let run = first_event(history);
+    (run["workload"].as_str().map(str::to_owned), run["seed"].as_u64())
+}
+
+/// Whether the run of this history had a checker or a model of this name.
+pub fn has_checker(history: impl io::Read, name: &str) -> bool {
+    first_event(history)["checkers"]
+        .as_array()
+        .is_some_and(|all| all.iter().any(|checker| checker["name"] == name))
+}
+
+fn first_event(history: impl io::Read) -> serde_json::Value {
     let line = io::BufReader::new(history).lines().next().and_then(Result::ok);
     let event: serde_json::Value = line.and_then(|line| serde_json::from_str(&line).ok()).unwrap_or_default();
-    (event["value"]["workload"].as_str().map(str::to_owned), event["value"]["seed"].as_u64())
+    event["value"].clone()
 }
 
 /// `-W2-R3`, without characters that are unusual in file names; `results.json` has the full values.

@@ -70,14 +70,16 @@ fn relative(path: &Path, folder: &Path) -> PathBuf {
     start.into_iter().chain(up).chain(path.components().skip(shared)).collect()
 }
 
-/// Replaces the words of all commands for which `replace` has a path. It is also told whether they may be the client program's.
+/// Replaces the words of all commands for which `replace` has a path. It is also told whether they may be those of the client program
+/// or a checker, which do not run in a node's directory.
 pub fn map_commands(settings: &mut Table, replace: &dyn Fn(&str, bool) -> Option<PathBuf>) {
     let text = |table: &str, key: &str| {
         settings.get(table).and_then(|table| table.get(key)).map(Value::to_string).unwrap_or_default()
     };
     // The harness looks for files only in commands.
     let elsewhere = text("cluster", "env") + &text("cluster", "files");
-    let of_client = text("client", "command");
+    let of_client =
+        text("client", "command") + &settings.get("checkers").map(Value::to_string).unwrap_or_default();
     let map = |value: Option<&mut Value>, is_of_client: bool| {
         if let Some(Value::String(command)) = value {
             *command = map_words(command, &|name| replace(name, is_of_client));
@@ -88,6 +90,12 @@ pub fn map_commands(settings: &mut Table, replace: &dyn Fn(&str, bool) -> Option
             ("cluster" | "client", value) => map(value.get_mut("command"), table == "client"),
             ("setup", Value::Array(steps)) => {
                 steps.iter_mut().for_each(|step| map(step.get_mut("run"), false))
+            }
+            ("checkers", Value::Table(checkers)) => {
+                for (_, checker) in checkers.iter_mut() {
+                    map(checker.get_mut("command"), true);
+                    map(checker.get_mut("model"), true);
+                }
             }
             ("vars", Value::Table(vars)) => {
                 for (name, value) in vars.iter_mut().filter(|(name, _)| !uses(&elsewhere, name)) {

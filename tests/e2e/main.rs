@@ -11,6 +11,7 @@ mod as_root;
 mod attacks;
 mod browser;
 mod bundled;
+mod checkers;
 mod ci_log;
 mod clusters;
 #[path = "../common/mod.rs"]

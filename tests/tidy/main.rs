@@ -25,7 +25,8 @@ const MAY_IMPORT: [(&str, &[&str]); 7] = [
     ("crates/workload/src/fault/", &[]),
 ];
 /// Modules of the harness itself: each may import those before it.
-const ON_TOP: [&str; 9] = ["runner", "grade", "run", "search", "attach", "web", "lab", "serve", "cli"];
+const ON_TOP: [&str; 10] =
+    ["runner", "checkers", "grade", "run", "search", "attach", "web", "lab", "serve", "cli"];
 
 fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))

@@ -15,6 +15,16 @@ pub fn apply(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
     after_suspension(run, check, after_damage(run, check, result))
 }
 
+/// The same for a program of the user, which cannot be asked again about a part of the history.
+pub fn apply_to_own(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
+    let damages = damages(run.history);
+    after_suspension(
+        run,
+        check,
+        without(result, |violation| excuse_by_damage(run.history, &damages, violation)),
+    )
+}
+
 /// While the harness stands still so do all links and clients, but the nodes' clocks and all deadlines go on. A check that depends
 /// on time therefore proves nothing by what was under way then or was still to be seen.
 fn after_suspension(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
@@ -34,26 +44,11 @@ fn after_suspension(run: &Run, check: &Check, result: CheckResult) -> CheckResul
 /// A node cannot tell a damaged end of its log from a torn one, so it may go on without what it had acknowledged. Checks of
 /// operations know nothing of nodes, and take that for a violation. What nobody wrote is proved without an earlier operation.
 fn after_damage(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult {
-    let history = run.history;
-    let mut damages: Vec<&Fault> =
-        history.faults.iter().filter(|fault| was_survived(history, fault)).collect();
-    damages.extend(history.lives.keys().flat_map(|node| history.abandonments(node)));
+    let (history, damages) = (run.history, damages(run.history));
     if damages.is_empty() || check.plain.is_none() && !check.needs.contains(&Need::FinalReads) {
         return result;
     }
-    let excuse = |violation: &Violation| {
-        let damage = damages.iter().rfind(|damage| explains(history, violation, damage))?;
-        let (label, began) = (&damage.label, at(damage.began_ns));
-        Some(match Harm::of(&damage.f) {
-            Some(Harm::LosesFiles) | None => format!(
-                "what it found reaches across \"{label}\" at {began}, which may have taken the last copy of a write; it is judged if \
-                 `write-quorum` in `[cluster]` promises more copies than nodes lose"
-            ),
-            _ => format!(
-                "what it found reaches across \"{label}\" at {began}, after which a node may lack what it had; without that fault it is judged"
-            ),
-        })
-    };
+    let excuse = |violation: &Violation| excuse_by_damage(history, &damages, violation);
     let first = without(result.clone(), excuse);
     // A check may show only its first violation, which must not hide one of another key.
     let (mut rest, mut judged) = (None, 0);
@@ -75,6 +70,26 @@ fn after_damage(run: &Run, check: &Check, mut result: CheckResult) -> CheckResul
         result = DecodedHistory::new(&part).of(&part).judge(check);
     }
     first
+}
+
+/// The faults after which a node went on without data that it had.
+fn damages(history: &History) -> Vec<&Fault> {
+    let survived = history.faults.iter().filter(|fault| was_survived(history, fault));
+    survived.chain(history.lives.keys().flat_map(|node| history.abandonments(node))).collect()
+}
+
+fn excuse_by_damage(history: &History, damages: &[&Fault], violation: &Violation) -> Option<String> {
+    let damage = damages.iter().rfind(|damage| explains(history, violation, damage))?;
+    let (label, began) = (&damage.label, at(damage.began_ns));
+    Some(match Harm::of(&damage.f) {
+        Some(Harm::LosesFiles) | None => format!(
+            "what it found reaches across \"{label}\" at {began}, which may have taken the last copy of a write; it is judged if \
+             `write-quorum` in `[cluster]` promises more copies than nodes lose"
+        ),
+        _ => format!(
+            "what it found reaches across \"{label}\" at {began}, after which a node may lack what it had; without that fault it is judged"
+        ),
+    })
 }
 
 /// Whether `fault` damaged or wiped files of a node that then ran again. One that refuses to is no more than killed.

@@ -18,6 +18,7 @@ mod findings;
 mod judge;
 pub mod kinds;
 pub mod operations;
+pub mod own;
 pub mod power;
 mod run;
 mod seen;
@@ -164,6 +165,12 @@ impl CheckResult {
     /// What went wrong in all its violations of one kind. `reporters`: as for [`kinds::Kind::headline`].
     pub fn headline(&self, kind: &str, reporters: &[&str]) -> String {
         let count = self.affected.get(kind).copied();
+        // The kinds of a user's checker mean what that says, whatever they are called.
+        if let Some(name) = reporters.last().filter(|name| own::is_own(name)) {
+            let found =
+                count.map_or_else(|| "one or more violations".into(), |count| counted(count, "violation"));
+            return format!("`{name}` found {found}");
+        }
         kinds::of(kind).map(|kind| kind.headline(reporters, count)).unwrap_or_default()
     }
 }

@@ -8,6 +8,7 @@ use crate::facts::finals::Finals;
 use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
 use histories::history::calls::Calls;
+use histories::history::checker::Checker;
 use histories::history::machine::MachineEvidence;
 use histories::history::routed::Goals;
 use histories::history::suspended::Suspension;
@@ -29,6 +30,8 @@ pub struct Run<'h> {
     pub maelstrom: Option<&'h str>,
     /// The workload's advice, by kind of violation.
     pub hints: &'h BTreeMap<String, String>,
+    /// The user's own checks.
+    pub checkers: &'h [Checker],
     /// The nodes of each shard; empty: all nodes hold all data.
     pub shards: &'h [Vec<String>],
     pub setup: Setup,
@@ -56,6 +59,7 @@ impl<'h> Run<'h> {
         let (mismatches, setup) = (&observed.mismatches, Setup::of(&observed.declared));
         let shards = &observed.declared.shards;
         Self {
+            checkers: &observed.declared.checkers,
             machines,
             suspensions,
             mismatches,
@@ -80,6 +84,7 @@ impl<'h> Run<'h> {
             history,
             load,
             goals,
+            checkers: &[],
             machines: &[],
             suspensions: &[],
             mismatches: &NONE,

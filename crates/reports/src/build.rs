@@ -174,8 +174,9 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
         violation_row::row(run, violation, result.headline(violation.kind, &reporters))
     };
     let violations = result.violations.iter().map(row).collect();
+    let own = run.checkers.iter().find(|checker| checker.name == name).map(|checker| &*checker.about);
     CheckRow {
-        promise: checks::find(&name).map(|check| check.about.to_owned()).unwrap_or_default(),
+        promise: checks::find(&name).map(|check| check.about).or(own).unwrap_or_default().to_owned(),
         name,
         mode,
         verdict: result.verdict,

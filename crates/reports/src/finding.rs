@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::problems::{self, Problem};
 use super::results::{CheckRow, ViolationRow};
 use super::violations;
-use checks::{CheckMode, kinds};
+use checks::CheckMode;
+use checks::kinds::{self, Kind};
 
 /// Texts are empty where nothing is known. The journals of earlier gradings lack most fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +79,9 @@ impl Finding {
             title: violations::headline(violation).unwrap_or_else(|| violations::title(violation)),
             checks: vec![check.name.clone()],
             is_allowed: matches!(check.mode, CheckMode::Reported | CheckMode::ExpectedToFail),
-            rule: kinds::of(&violation.kind).map_or(&*check.promise, |kind| kind.rule).to_owned(),
+            rule: built_in(&violation.kind, Some(&check.name))
+                .map_or(&*check.promise, |kind| kind.rule)
+                .to_owned(),
             cause: violation.cause.clone(),
             logged: violation.logged.clone().unwrap_or_default(),
             story: violations::sentence(&violation.story),
@@ -118,12 +121,17 @@ impl Finding {
 
     /// The command that tells more about the kind, if there is more.
     pub fn explain(&self) -> Option<String> {
-        kinds::of(&self.kind).map(|_| format!("harness explain {}", self.kind))
+        built_in(&self.kind, self.checks.first()).map(|_| format!("harness explain {}", self.kind))
     }
 
     fn has_kind(&self, kind: &str) -> bool {
         self.kind == kind || self.related.iter().any(|other| other.kind == kind)
     }
+}
+
+/// What the manual says of a kind. That does not hold for a user's checker, which may use the same word for something else.
+fn built_in(kind: &str, check: Option<&String>) -> Option<&'static Kind> {
+    kinds::of(kind).filter(|_| !check.is_some_and(|check| checks::own::is_own(check)))
 }
 
 /// Each distinct finding of several runs once, the most basic first, with all the places where it was found.

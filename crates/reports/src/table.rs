@@ -10,7 +10,7 @@ use super::finding_text;
 use super::isolation;
 use super::power;
 use super::problems::{self, Problem};
-use super::results::{CheckRow, ExitRow, FailureReason, FaultRow, LoadRow, Results, ViolationRow};
+use super::results::{CheckRow, ExitRow, Failure, FailureReason, FaultRow, LoadRow, Results, ViolationRow};
 use super::screen::{self, ReportPart};
 use super::settled::settled;
 use super::shrunk;
@@ -464,16 +464,19 @@ fn not_understood(results: &Results, style: &Style, raw_lines: usize) -> String 
     out
 }
 
+/// A failure as a paragraph, with at most `log_lines` of its log.
+pub fn failure(failure: &Failure, style: &Style, log_lines: usize) -> String {
+    let what = style.paint(Paint::Bad, &style.wrap(&failure.what, 2));
+    format!("\n{what}\n{}", log(&failure.log, style, log_lines))
+}
+
 /// Failures with their logs, bypassed links, and notes.
 fn troubles(results: &Results, style: &Style, log_lines: usize) -> String {
     let mut out = String::new();
     let logged = results.failures.iter().filter(|failure| failure.node.is_some() || !failure.log.is_empty());
     // The others are mentioned with the verdict.
     let shown = if log_lines == SHOWN_LOG_LINES { usize::MAX } else { 1 };
-    for failure in logged.take(shown) {
-        let _ = writeln!(out, "\n{}", style.paint(Paint::Bad, &style.wrap(&failure.what, 2)));
-        out.push_str(&log(&failure.log, style, log_lines));
-    }
+    out.extend(logged.take(shown).map(|logged| failure(logged, style, log_lines)));
     let mut notes = Vec::new();
     for bypass in &results.bypasses {
         let line = format!(

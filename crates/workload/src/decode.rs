@@ -104,11 +104,17 @@ pub(super) const KEYS: &[Key] = &[
     )
     .or("{}"),
     key(
+        "checkers",
+        "a table for each check of your own, which is a program; it is `required` unless `[checks]` gives it another mode",
+        sections::checkers::schema,
+    ),
+    key(
         "checks",
         "the checks to run, each with its mode: `required`, `optional`, `reported` or `expected-to-fail`",
         || {
             let mut table = table_schema(&sections::CHECKS, &[]);
             table["minProperties"] = json!(1);
+            table["additionalProperties"] = json!({ "enum": CheckMode::NAMES });
             table
         },
     ),
@@ -120,7 +126,7 @@ pub(super) const KEYS: &[Key] = &[
 ];
 
 /// Keys that a document must have.
-pub(super) const REQUIRED: &[&str] = &["cluster", "client", "checks"];
+pub(super) const REQUIRED: &[&str] = &["cluster", "client"];
 
 pub(super) fn decode_changed(
     (source, mut root): (Source, Table),
@@ -339,8 +345,15 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         axes.retain(|axis| overrides.cell.iter().all(|(name, _)| *name != axis.name));
     }
     let settle = section(&top, "settle", sections::SETTLE, "").and_then(|section| sections::settle(&section));
-    let checks =
-        section(&top, "checks", &sections::CHECKS, "convergence = \"required\"").and_then(|section| {
+    let declared = top.field("checkers").zip(vars.as_ref());
+    let checkers = declared.map(|(field, vars)| sections::checkers::checkers(&field, vars, workload_dir));
+    // Also those with a mistake, which is told once.
+    let own = root.table("checkers").into_iter().flat_map(|table| &table.entries).map(|entry| &*entry.key);
+    let names: Vec<&str> = CHECKS.iter().map(|check| check.name).chain(own).collect();
+    let has_checkers = names.len() > CHECKS.len();
+    let checks = match top.field("checks") {
+        None if has_checkers => Some(Vec::new()),
+        _ => section(&top, "checks", &names, "convergence = \"required\"").and_then(|section| {
             if let (Some(load), true) = (&load, protocol.is_some_and(|protocol| protocol.fails_over())) {
                 program::refuse_checks_of_nodes(&section, load);
             }
@@ -355,8 +368,10 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
                     .fail("has nothing to search for", "expected forbid-in-log = [\"^panic:\"] in [cluster]");
             }
             sections::checks(&section, load.as_ref())
-        });
-    let hints = top.field("hints").map(|field| sections::hints::hints(&field)).unwrap_or_default();
+        }),
+    };
+    let hints =
+        top.field("hints").map(|field| sections::hints::hints(&field, has_checkers)).unwrap_or_default();
 
     if let (Some(client), Some(load), Some(protocol)) = (&mut client, &load, protocol)
         && client.probe.is_none()
@@ -388,6 +403,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         requests: requests?,
         settle: settle?,
         checks: checks?,
+        checkers: checkers.unwrap_or_default(),
         hints,
         matrix: matrix?,
         warnings,
@@ -396,7 +412,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     if workload.does(Harm::LosesUnsynced) {
         workload.imply_recovery(CheckMode::Required);
     }
-    workload.imply_checks_of_processes();
+    workload.imply_checks();
     if sink.count() == 0 {
         workload.resolved = resolved::resolved(&workload, root, workload_dir);
     }
@@ -443,7 +459,12 @@ fn names_a_role(node: &Node) -> bool {
 }
 
 /// The table `name`; its absence is a mistake. `example` is for the message.
-fn section<'a>(top: &Section<'a>, name: &str, keys: &'a [Key], example: &str) -> Option<Section<'a>> {
+fn section<'a>(
+    top: &Section<'a>,
+    name: &str,
+    keys: &[impl AsRef<str>],
+    example: &str,
+) -> Option<Section<'a>> {
     let title = format!("[{name}]");
     let Some(field) = top.field(name) else {
         top.sink().push(Problem {

@@ -20,6 +20,7 @@ use clients::load::{LoadSpec, SingleRequest};
 use cluster::sandbox::Limits;
 use config::Problems;
 use config::units::show_duration;
+use histories::history::checker::Checker;
 use histories::history::routed::Goals;
 use histories::history::{Durability, Harm, Maintenance, Tie};
 use network::router::{Latency, Moment};
@@ -125,12 +126,14 @@ impl Workload {
         }
     }
 
-    /// Adds the checks of every run, and the one that `forbid-in-log` asks for, unless the file gives them a mode.
-    fn imply_checks_of_processes(&mut self) {
+    /// Adds the user's checkers, the checks of every run, and the one that `forbid-in-log` asks for, unless the file gives them a mode.
+    fn imply_checks(&mut self) {
+        let own = self.checkers.iter().map(|checker| (&*checker.name, CheckMode::Required));
         let always = checks::CHECKS.iter().filter(|check| check.is_of_every_run);
         let searched = self.layout().specs().any(|spec| !spec.forbid_in_log.is_empty());
         let of_logs = searched.then_some((checks::FORBIDDEN_LINES.name, CheckMode::Required));
-        for (implied, mode) in always.map(|check| (check.name, CheckMode::Optional)).chain(of_logs) {
+        for (implied, mode) in own.chain(always.map(|check| (check.name, CheckMode::Optional))).chain(of_logs)
+        {
             if self.checks.iter().all(|(name, _)| name != implied) {
                 self.checks.push((implied.to_owned(), mode));
             }
@@ -203,6 +206,8 @@ pub struct Workload {
     pub settle: Settle,
     /// `[checks]`, in the file's order.
     pub checks: Vec<(String, CheckMode)>,
+    /// `[checkers]`
+    pub checkers: Vec<Checker>,
     /// `[hints]`, by kind of violation.
     pub hints: BTreeMap<String, String>,
     /// `[matrix]`, without the variables set by a flag or by [`Overrides::cell`].

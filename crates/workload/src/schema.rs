@@ -1,8 +1,10 @@
 //! The JSON Schema of a workload file, derived from the keys that decode it.
 
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use super::decode::{KEYS, REQUIRED};
+use checks::CHECKS;
+use checks::kinds::KINDS;
 use config::document_schema;
 
 /// The JSON Schema (draft 2020-12) of a workload file, for editors.
@@ -11,5 +13,13 @@ use config::document_schema;
 /// [`Workload::load`](super::Workload::load).
 pub fn schema() -> Json {
     let about = "One scenario: a cluster, its clients' load, the faults and the checks.";
-    document_schema("harness workload", about, KEYS, REQUIRED)
+    let mut schema = document_schema("harness workload", about, KEYS, REQUIRED);
+    // Checkers bring their own names and kinds of violation.
+    let only = |names: Vec<&str>| json!({ "propertyNames": { "enum": names } });
+    schema["if"] = json!({ "required": ["checkers"] });
+    schema["else"] = json!({ "required": ["checks"], "properties": {
+        "checks": only(CHECKS.iter().map(|check| check.name).collect()),
+        "hints": only(KINDS.iter().map(|kind| kind.name).collect()),
+    } });
+    schema
 }

@@ -2,13 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
+use super::input::Input;
+use super::own::OwnArgs;
 use crate::check;
 use crate::check::budget::Budget;
 use crate::check::isolation::{Assumption, Level};
 use crate::check::models::{Initial, Model};
 use crate::document::units;
 use crate::history::Durability;
+use crate::history::checker::Checker;
 use crate::history::import::{Format, Order};
+use crate::run::folder::has_checker;
 
 /// Arguments of `harness check`.
 #[derive(clap::Args, Clone, Debug)]
@@ -43,7 +47,7 @@ one. If a value is written or appended to a key twice, or with --model multi-reg
 where linearizability means strict serializability, and sequential means strong session serializability.
 
 Exit codes: 0 all required checks valid, 1 a violation, 2 bad usage or an unreadable history, 3 a required check is \
-unknown. With several files the worst result counts.")]
+unknown, 4 a checker or a model of your own made a mistake. With several files the worst result counts.")]
 pub struct CheckArgs {
     /// Histories: history.jsonl, a run's folder, another tool's file, or `-` for standard input
     #[arg(required_unless_present = "check", value_name = "FILE")]
@@ -77,6 +81,8 @@ pub struct Args {
     /// The initial state: 0, nil, x=0,y=0; of a bank, its total or its balances [default: the model's]
     #[arg(long, visible_alias = "total-amount", value_name = "I", allow_hyphen_values = true)]
     pub(super) initial: Option<Initial>,
+    #[command(flatten)]
+    pub(super) own: OwnArgs,
     /// The files' format, if it is not detected from the content: jsonl, jepsen-json, jepsen-edn, porcupine-log,
     /// porcupine-kv
     #[arg(long, value_name = "F")]
@@ -90,7 +96,7 @@ pub struct Args {
     /// Also show the strength ladder for histories recorded by harness
     #[arg(long)]
     pub(super) ladder: bool,
-    /// How long the checks of a file may search for an order before the verdict is "unknown"
+    /// How long the checks of a file may search for an order before the verdict is "unknown", and how long a checker may run
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = units::duration)]
     budget: std::time::Duration,
     /// How much memory the search may use
@@ -105,14 +111,27 @@ pub struct Args {
 }
 
 impl Args {
-    /// `--check` takes several names, and so also the files after them. This gives them back.
-    pub(in crate::cli) fn with_files_apart(&self) -> Result<(Args, Vec<PathBuf>), String> {
+    /// `--check` takes several names, and so also the files after them. This gives them back, after the files that were `named`.
+    pub(in crate::cli) fn with_files_apart(&self, named: &[PathBuf]) -> Result<(Args, Vec<PathBuf>), String> {
         let mut args = self.clone();
+        // A run may have checks of its own. A pipe cannot be looked into before its turn.
+        let words = self.check.iter().map(Path::new).chain(named.iter().map(PathBuf::as_path));
+        let runs = words.filter(|path| path.is_file() || path.is_dir());
+        let known = |name: &str| {
+            let has = |path| {
+                Input::open(path).is_ok_and(|run| run.read().is_ok_and(|text| has_checker(text, name)))
+            };
+            known(name).or_else(|error| if runs.clone().any(has) { Ok(()) } else { Err(error) })
+        };
         let is_file = |word: &String| {
-            known(word).is_err() && (word == "-" || word.contains(['/', '.']) || Path::new(word).exists())
+            (word == "-" || word.contains(['/', '.']) || Path::new(word).exists()) && known(word).is_err()
         };
         let first = args.check.first().cloned();
-        let files = args.check.extract_if(.., |word| is_file(word)).map(PathBuf::from).collect();
+        let files = named
+            .iter()
+            .cloned()
+            .chain(args.check.extract_if(.., |word| is_file(word)).map(PathBuf::from))
+            .collect();
         first.iter().chain(&args.check).try_for_each(|name| known(name))?;
         Ok((args, files))
     }
@@ -127,6 +146,8 @@ impl Args {
             || self.order.is_some()
             || self.durability.is_some()
             || self.eventual
+            || self.own.names_programs()
+            || self.own.run_checkers
             || self.ladder
     }
 
@@ -140,6 +161,17 @@ impl Args {
     /// Whether an option is given that only transactions have.
     pub(super) fn needs_transactions(&self) -> bool {
         !self.levels().is_empty() || !self.assume.is_empty()
+    }
+
+    /// The checkers and models of the command line.
+    pub(super) fn programs(&self) -> Result<Vec<Checker>, String> {
+        self.own.programs(self.budget)
+    }
+
+    /// A program that a run names gets at least the time of `--budget`.
+    pub(super) fn give_time(&self, checker: &mut Checker) {
+        checker.timeout_ms =
+            checker.timeout_ms.max(u64::try_from(self.budget.as_millis()).unwrap_or(u64::MAX));
     }
 
     pub(super) fn budget(&self) -> Budget {

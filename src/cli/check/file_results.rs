@@ -9,9 +9,10 @@ use crate::check::operations::{Judged, Rung};
 use crate::check::{CheckMode, CheckResult, Verdict};
 use crate::history::calls::Calls;
 use crate::loads::RunRecord;
-use crate::report::Results;
 use crate::report::page::Findings;
+use crate::report::results::Failure;
 use crate::report::style::{Paint, Style};
+use crate::report::{Results, table};
 
 /// The results for one file: as text, as JSON, and as data for a page.
 pub(in crate::cli) struct FileResults {
@@ -20,6 +21,8 @@ pub(in crate::cli) struct FileResults {
     pub(super) checks: Vec<Json>,
     /// Fields of the file's object in addition to `checks`.
     pub(super) more: Map<String, Json>,
+    /// The mistakes of the checkers and models that were run.
+    pub(super) mistakes: Vec<Failure>,
     /// The run, if it was judged as one.
     pub(in crate::cli) run: Option<(RunRecord, Results)>,
     /// What the checks of operations found.
@@ -35,6 +38,7 @@ impl Default for FileResults {
             text: String::new(),
             checks: Vec::new(),
             more: Map::new(),
+            mistakes: Vec::new(),
             run: None,
             found: Findings::default(),
             calls: None,
@@ -53,6 +57,11 @@ impl FileResults {
     pub(super) fn remark_apart(&mut self, line: String, style: &Style) {
         self.text.push('\n');
         self.remark(line, style);
+    }
+
+    /// Adds the mistakes to the text, each with the program's last lines.
+    pub(super) fn show_mistakes(&mut self, style: &Style) {
+        self.text.extend(self.mistakes.iter().map(|mistake| table::failure(mistake, style, usize::MAX)));
     }
 
     /// All that the terminal shows.

@@ -9,6 +9,7 @@ mod eventual;
 mod file_results;
 mod foreign;
 pub(super) mod input;
+mod own;
 mod recorded;
 mod transactions;
 
@@ -22,7 +23,7 @@ pub(super) use self::file_results::FileResults;
 use self::foreign::Foreign;
 use self::input::Input;
 use self::transactions::Isolation;
-use super::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
+use super::{EXIT_BROKEN, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::check::{self, OF_OPERATIONS, Verdict};
 use crate::history::calls::Calls;
 use crate::history::import::{self, Format};
@@ -34,8 +35,8 @@ pub(super) const MAX_ERROR: usize = 2000;
 
 /// Runs `harness check`.
 pub fn main(CheckArgs { files, options, json }: &CheckArgs) -> ExitCode {
-    let (args, files) = match options.with_files_apart() {
-        Ok((args, more)) => (args, [files.clone(), more].concat()),
+    let (args, files) = match options.with_files_apart(files) {
+        Ok(apart) => apart,
         Err(error) => {
             eprintln!("error: {error}");
             return EXIT_USAGE.into();
@@ -45,10 +46,11 @@ pub fn main(CheckArgs { files, options, json }: &CheckArgs) -> ExitCode {
         eprintln!("error: no history is named: expected `harness check [OPTIONS] FILE...`");
         return EXIT_USAGE.into();
     }
-    let (mut worst, mut unreadable) = (Verdict::Valid, false);
+    let (mut worst, mut is_broken, mut unreadable) = (Verdict::Valid, false, false);
     for file in &files {
         let judged = Input::open(file).and_then(|input| {
             let judged = judge(&args, &input)?;
+            is_broken |= !judged.mistakes.is_empty();
             Ok((judged.verdict, if *json { as_json(input.name(), judged) } else { judged.into_text() }))
         });
         let (verdict, text) = match judged {
@@ -62,7 +64,7 @@ pub fn main(CheckArgs { files, options, json }: &CheckArgs) -> ExitCode {
         worst = worst.max(verdict);
         super::run::print_exactly(&text);
     }
-    if unreadable { EXIT_USAGE.into() } else { exit_code(worst).into() }
+    if unreadable { EXIT_USAGE.into() } else { exit_code(worst, is_broken).into() }
 }
 
 /// Checks one file. A history of the harness is read whole only if a check needs more than its operations.
@@ -89,6 +91,7 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     if args.eventual {
         return eventual::judge(args, file, format, is_run && !modelled);
     }
+    let has_programs = args.own.names_programs();
     let (mut of_operations, mut of_history) = (Vec::new(), Vec::new());
     for name in &args.check {
         let judges_the_run = is_run && !modelled && check::find(name).is_some();
@@ -109,7 +112,8 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     }
     let may_be_transactions = of_operations.is_empty() && args.model.is_none();
     let mut no_isolation = None;
-    if of_history.is_empty() && (args.needs_transactions() || may_be_transactions && !is_run) {
+    if of_history.is_empty() && !has_programs && (args.needs_transactions() || may_be_transactions && !is_run)
+    {
         match transactions::judge(args, file, format)? {
             Isolation::Judged(judged) => return Ok(*judged),
             Isolation::Unsuitable(why) => no_isolation = Some(why),
@@ -123,7 +127,7 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
 
     let style = Style::stdout();
     let mut judged = FileResults::default();
-    if is_run && (args.check.is_empty() || !of_history.is_empty()) {
+    if is_run && (args.check.is_empty() || !of_history.is_empty() || has_programs) {
         recorded::on_history(args, file, &of_history, &mut judged, &style)?;
     }
     if !needs_operations {
@@ -146,16 +150,18 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
             judged.text.push('\n');
             foreign.model_line().into_iter().for_each(|line| judged.remark(line, &style));
         }
-        None => foreign.add_head(&mut judged, &style),
+        None => foreign.add_head(&mut judged, !has_programs || !of_operations.is_empty(), &style),
     }
     judged.more = foreign.facts();
     foreign.add_checks(&of_operations, &mut judged, &style)?;
-    if args.check.is_empty() && !is_run {
+    if has_programs && !is_run {
+        foreign.add_own(&args.programs()?, &mut judged, &style);
+    } else if args.check.is_empty() && !is_run {
         foreign.add_usual(&mut judged, &style)?;
     } else if args.ladder {
         foreign.add_ladder(&mut judged, &style)?;
     }
-    if !is_run {
+    if !is_run && !has_programs {
         foreign.add_start(&mut judged, &style);
         eventual::add_hint(&foreign, &mut judged, &style);
     }
@@ -171,11 +177,12 @@ pub(super) fn calls(args: &Args, file: &Input) -> Result<Calls, String> {
 }
 
 fn as_json(file: &Path, judged: FileResults) -> String {
-    let FileResults { verdict, checks, more, .. } = judged;
+    let FileResults { verdict, checks, mut more, mistakes, .. } = judged;
+    more.extend((!mistakes.is_empty()).then(|| ("failures".to_owned(), json!(mistakes))));
     let mut report = json!({
         "file": file.display().to_string(),
         "verdict": verdict,
-        "exit_code": exit_code(verdict),
+        "exit_code": exit_code(verdict, !mistakes.is_empty()),
         "checks": checks,
     });
     if let Some(report) = report.as_object_mut() {
@@ -185,10 +192,12 @@ fn as_json(file: &Path, judged: FileResults) -> String {
     defuse(&format!("{report}\n"), Escape::Json)
 }
 
-fn exit_code(verdict: Verdict) -> u8 {
+/// `is_broken`: a checker made a mistake.
+fn exit_code(verdict: Verdict, is_broken: bool) -> u8 {
     match verdict {
-        Verdict::Valid => EXIT_VALID,
         Verdict::Invalid => EXIT_INVALID,
+        _ if is_broken => EXIT_BROKEN,
+        Verdict::Valid => EXIT_VALID,
         Verdict::Unknown => EXIT_UNKNOWN,
     }
 }

@@ -6,14 +6,16 @@ use std::path::Path;
 use serde_json::Value as Json;
 
 use super::file_results::{FileResults, check_json};
-use super::{Args, Input};
+use super::{Args, Input, own};
 use crate::check::models::Model;
+use crate::check::own::is_own;
 use crate::check::plain::CheckOptions;
 use crate::check::{self, CHECKS, Check, CheckMode, CheckResult, Checked, Run};
+use crate::checkers;
 use crate::history::calls::Calls;
 use crate::history::{Durability, History, SentWrites};
 use crate::loads::RunRecord;
-use crate::report::results::CheckRow;
+use crate::report::results::{CheckRow, Failure};
 use crate::report::style::{Paint, Style};
 use crate::report::verdict::beside_checks;
 use crate::report::{Results, RunFacts, plain as shown, shorten, table};
@@ -37,11 +39,30 @@ pub(super) fn on_history(
     if let Some(durability) = args.durability.as_deref().and_then(Durability::from_name) {
         record.history.contract.durability = durability;
     }
+    let mut programs = args.programs()?;
+    let names = [names, &programs.iter().map(|program| program.name.clone()).collect::<Vec<_>>()].concat();
+    let declared = &mut record.observed.declared.checkers;
+    declared.retain(|checker| {
+        is_own(&checker.name) && programs.iter().all(|program| program.name != checker.name)
+    });
+    if args.own.run_checkers {
+        declared.iter_mut().for_each(|checker| args.give_time(checker));
+        programs.append(declared);
+    }
+    let unstarted = declared.clone();
+    declared.extend(programs.clone());
+
     let run = Run::prepared(&mut record);
-    let plan = plan(names, run.history);
-    let checked = check::judge(plan.iter().map(|(name, mode)| (name.as_str(), *mode)), &run);
+    let plan = plan(&names, run.history);
+    let mut checked = check::judge(plan.iter().map(|(name, mode)| (name.as_str(), *mode)), &run);
+    let (mut failures, rows) = beside(&file.recorded_as());
+    let mut notes = own::show_recorded(&unstarted, &rows, &mut checked);
+    // The mistakes that checkers made then count only as long as their results do.
+    failures.retain(|failure| !failure.checker || !notes.is_empty());
+    judged.mistakes = checkers::judge_run(&programs, &run, &mut checked, None);
+    failures.extend(judged.mistakes.clone());
     let pictures = pictures(&run, &checked, style);
-    let results = Results::build(&run, checked.clone(), beside(&file.recorded_as()));
+    let results = Results::build(&run, checked.clone(), RunFacts { failures, ..RunFacts::default() });
     // The results have the final verdicts, but their violations are prepared for display.
     let json = |(row, (_, _, found)): (&CheckRow, Checked)| {
         let result = CheckResult { verdict: row.verdict, reason: row.reason.clone(), ..found };
@@ -52,23 +73,27 @@ pub(super) fn on_history(
     let history = &record.history;
     judged.text = show_text(file.name(), history, &results, style, args.verbose) + &pictures;
     if history.sent.is_none() && history.contract.nodes.len() > 1 {
-        judged.text.push_str(&format!("\n{}\n", style.wrap(&format!("note: {WITHOUT_MESSAGES}"), 2)));
-        judged.more.insert("notes".into(), Json::from([WITHOUT_MESSAGES]));
+        notes.push(WITHOUT_MESSAGES.to_owned());
     }
-    for why in beside_checks(&results) {
+    for note in &notes {
+        judged.text.push_str(&format!("\n{}\n", style.wrap(&format!("note: {note}"), 2)));
+    }
+    judged.more.extend((!notes.is_empty()).then(|| ("notes".to_owned(), notes.into())));
+    judged.show_mistakes(style);
+    let is_shown = |why: &String| judged.mistakes.iter().any(|mistake| mistake.what == *why);
+    for why in beside_checks(&results).into_iter().filter(|why| !is_shown(why)) {
         judged.text.push_str(&format!("\n{}\n", style.wrap(&why, 2)));
     }
     judged.run = Some((record, results));
     Ok(())
 }
 
-/// The run's failures, from the results.json next to the history. They are not in the history, but count for the
-/// verdict.
-fn beside(history: &Path) -> RunFacts {
+/// The run's failures and the results of its checks, from the results.json next to the history. Failures are not in the history,
+/// but count for the verdict.
+fn beside(history: &Path) -> (Vec<Failure>, Vec<CheckRow>) {
     let results =
         history.ends_with("history.jsonl").then(|| Results::read(&history.with_file_name("results.json")));
-    let failures = results.and_then(Result::ok).map(|results| results.failures).unwrap_or_default();
-    RunFacts { failures, ..RunFacts::default() }
+    results.and_then(Result::ok).map(|results| (results.failures, results.checks)).unwrap_or_default()
 }
 
 fn plan(names: &[String], history: &History) -> Vec<(String, CheckMode)> {

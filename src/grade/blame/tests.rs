@@ -17,6 +17,7 @@ fn item() -> RubricItem {
         about: String::new(),
         workload: PathBuf::new(),
         repeats: 1,
+        checker_files: Vec::new(),
         fixed_ports: false,
         protocol: None,
         timeout: Duration::from_secs(90),

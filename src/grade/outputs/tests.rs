@@ -17,6 +17,7 @@ fn rubric() -> Rubric {
         workload: "/labs/outage.toml".into(),
         repeats: 2,
         timeout: Duration::from_secs(60),
+        checker_files: Vec::new(),
         fixed_ports: false,
         protocol: None,
         set: Vec::new(),

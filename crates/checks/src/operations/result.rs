@@ -51,7 +51,12 @@ pub(super) fn of_transactions(answer: PlainResult, history: &Transactions) -> Ch
     })
 }
 
-fn detailed(proof: PlainViolation, ops: Vec<u64>, told: Vec<String>, context: Vec<u64>) -> Violation {
+pub(crate) fn detailed(
+    proof: PlainViolation,
+    ops: Vec<u64>,
+    told: Vec<String>,
+    context: Vec<u64>,
+) -> Violation {
     let key = (!proof.key.is_nil()).then(|| match proof.key.to_json() {
         serde_json::Value::String(key) => key,
         other => other.to_string(),

@@ -4,6 +4,7 @@
 //! invocations and completions paired, and the processes, faults and phases of the run.
 
 pub mod calls;
+pub mod checker;
 mod contract;
 pub mod event;
 mod excuses;

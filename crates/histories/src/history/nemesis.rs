@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::checker::Checker;
 use super::contract::{Contract, Phase, Settled};
 use super::routed::Goals;
 
@@ -122,6 +123,9 @@ pub struct Declared {
     /// The nodes of each shard, which need to agree only with each other. Empty: all nodes hold all data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shards: Vec<Vec<String>>,
+    /// The user's own checks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checkers: Vec<Checker>,
     /// The workload's advice, by kind of violation.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hints: BTreeMap<String, String>,

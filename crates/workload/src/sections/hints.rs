@@ -11,17 +11,15 @@ use config::{Field, did_you_mean};
 const MAX_LENGTH: usize = 600;
 
 pub(crate) fn schema() -> Json {
-    let names: Vec<&str> = KINDS.iter().map(|kind| kind.name).collect();
-    json!({ "type": "object", "propertyNames": { "enum": names },
-        "additionalProperties": { "type": "string", "pattern": "\\S", "maxLength": MAX_LENGTH } })
+    json!({ "type": "object", "additionalProperties": { "type": "string", "pattern": "\\S", "maxLength": MAX_LENGTH } })
 }
 
-/// The hints by kind, without those that are mistakes.
-pub(crate) fn hints(table: &Field<'_>) -> BTreeMap<String, String> {
+/// The hints by kind, without those that are mistakes. With `has_checkers` any kind may occur.
+pub(crate) fn hints(table: &Field<'_>, has_checkers: bool) -> BTreeMap<String, String> {
     let mut hints = BTreeMap::new();
     for (entry, field) in table.entries("a table").unwrap_or_default() {
         let name = entry.key.as_str();
-        if kinds::of(name).is_none() {
+        if kinds::of(name).is_none() && !has_checkers {
             let label = match checks::find(name) {
                 Some(_) => format!("this is a check; `harness explain {name}` lists its kinds"),
                 None => did_you_mean(

@@ -1,0 +1,96 @@
+//! `[checkers]`: the user's own checks, which are programs.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::{Value as Json, json};
+
+use super::{is_plain_name, or_default, plain_name_schema, text_schema, truth_schema};
+use crate::fault::kinds::duration_schema;
+use crate::render::render_program;
+use config::{Entry, Field, Key, key, table_schema};
+use histories::history::checker::{Checker, Role};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+const KEYS: &[Key] = &[
+    key("command", "a checker: it reads all operations, and prints what it found", text_schema),
+    key(
+        "model",
+        "in place of `command`, a model against which the operations must be linearizable",
+        text_schema,
+    ),
+    key("by-key", "whether the model is that of one key, and each key is checked alone", truth_schema)
+        .or("true"),
+    key(
+        "about",
+        "the promise that it checks, in a sentence, which reports show with its violations",
+        text_schema,
+    ),
+    key("timeout", "how long a checker may run, and a model may take for one answer", duration_schema)
+        .or("60s"),
+];
+
+pub(crate) fn schema() -> Json {
+    let mut checker = table_schema(KEYS, &[]);
+    checker["oneOf"] = json!([{ "required": ["command"] }, { "required": ["model"] }]);
+    json!({ "type": "object", "propertyNames": plain_name_schema(), "additionalProperties": checker })
+}
+
+/// The checkers, without those that have mistakes.
+pub(crate) fn checkers(
+    table: &Field<'_>,
+    vars: &BTreeMap<String, String>,
+    workload_dir: &Path,
+) -> Vec<Checker> {
+    // In a grading this is the submission, which must have no part in judging itself.
+    let mut vars = vars.clone();
+    vars.remove("node");
+    let entries = table.entries("a table for each checker: [checkers.seats]").unwrap_or_default();
+    entries.iter().filter_map(|(entry, field)| checker(entry, field, &vars, workload_dir)).collect()
+}
+
+fn checker(
+    entry: &Entry,
+    field: &Field<'_>,
+    vars: &BTreeMap<String, String>,
+    workload_dir: &Path,
+) -> Option<Checker> {
+    let name = &entry.key;
+    let refuse =
+        |why: &str, expected| field.sink.fail(&entry.key_at, format!("{name:?} {why}"), expected, None);
+    if !is_plain_name(name) {
+        refuse("is no name for a checker", "expected letters, digits, -, _ and .");
+    } else if !checks::own::is_own(name) {
+        refuse("is the name of a built-in check", "expected another name for your checker");
+    }
+    let section = field.section(&format!("[checkers.{name}]"), KEYS)?;
+    let by_key = or_default(section.field("by-key"), true, |field| field.truth());
+    let (command, role) = match (section.field("command"), section.field("model")) {
+        (Some(_), Some(model)) => {
+            model.fail("does not go with `command`", "expected a table of its own for each program");
+            return None;
+        }
+        (None, Some(model)) => (model, Role::of_model(by_key?)),
+        _ => {
+            if let Some(field) = section.field("by-key") {
+                field.fail("is for a `model`", "a checker gets the operations on all keys");
+            }
+            (section.required("command", "command = \"python3 seats.py\", or a `model`")?, Role::Checker)
+        }
+    };
+    let timeout = or_default(section.field("timeout"), TIMEOUT, |field| {
+        field.duration(Duration::from_millis(100)..=Duration::from_secs(24 * 3600))
+    });
+    let about =
+        or_default(section.field("about"), role.promise(name), |field| field.text().map(str::to_owned));
+    // Not in the current directory, which may be that of a submission.
+    let words = render_program(command.text()?, vars, &[workload_dir]);
+    let mut checker = Checker::default();
+    checker.command = words.map_err(|error| command.fail(error.message, error.hint)).ok()?;
+    checker.dir = std::path::absolute(workload_dir).unwrap_or_else(|_| workload_dir.to_owned());
+    (checker.name, checker.about, checker.role) = (name.clone(), about?, role);
+    checker.timeout_ms = timeout?.as_millis() as u64;
+    Some(checker)
+}

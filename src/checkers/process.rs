@@ -1,0 +1,178 @@
+//! The process of a checker or a model. No wait for it is without a time limit, and none of its output without a limit of size.
+//!
+//! It is the user's own program, so it is not confined. It has a warden as nodes do, which ends it and its children even if the
+//! harness is killed.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, ErrorKind, PipeReader, PipeWriter, Read as _, Write};
+use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::path::Path;
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+
+use crate::cluster::{Cluster, ClusterError, EXIT_LOG_LINES, ExitStatus, Launch, NodeSpec, UNBUFFERED};
+use crate::document::units::show_duration;
+use crate::history::checker::Checker;
+use crate::sandbox::Jail;
+
+const ID: &str = "checker";
+const LOG_LIMIT_BYTES: u64 = 16 << 20;
+/// How long a process that was killed, or has closed its output, may take to end.
+const END_WITHIN: Duration = Duration::from_secs(2);
+
+pub(super) struct Process {
+    cluster: Cluster,
+    /// It does not block. `None` once it is closed.
+    input: Option<PipeWriter>,
+    /// `None` after its end.
+    output: Option<PipeReader>,
+    /// What it has printed and nobody has taken yet.
+    printed: Vec<u8>,
+    /// The most that may be.
+    limit: usize,
+    timeout: Duration,
+    deadline: Instant,
+}
+
+/// What a process has left.
+pub(super) struct Ended {
+    pub status: ExitStatus,
+    pub output: Vec<u8>,
+    pub has_read_all: bool,
+}
+
+impl Process {
+    /// # Errors
+    /// Here and below: what went wrong, as words that follow the program's name.
+    pub fn start(checker: &Checker, log: Option<&Path>) -> Result<Self, String> {
+        let spec = NodeSpec {
+            id: ID.to_owned(),
+            argv: checker.command.clone(),
+            // A missing flush in a model is not worth a timeout.
+            env: BTreeMap::from([(UNBUFFERED.to_owned(), "1".to_owned())]),
+            // A stored run may come from another machine.
+            cwd: if checker.dir.is_dir() {
+                checker.dir.clone()
+            } else {
+                std::env::current_dir().map_err(unstarted)?
+            },
+            log_path: log.unwrap_or(Path::new("/dev/null")).to_owned(),
+            log_limit_bytes: LOG_LIMIT_BYTES,
+            ports: Vec::new(),
+            links: Vec::new(),
+            jail: Jail::default(),
+            console: None,
+            tracer: None,
+        };
+        if spec.argv.is_empty() {
+            return Err(unstarted("its command is empty"));
+        }
+        let launch = Launch { run_id: ID.to_owned(), epoch: Instant::now(), program: None };
+        // Its end shows in its pipes, so nobody listens for events.
+        let cluster = Cluster::launch(launch, vec![spec], mpsc::channel().0).map_err(unstarted)?;
+        let (input, output) = cluster.start_piped(ID).map_err(|error| match error {
+            ClusterError::Start { command, error, .. } => unstarted(format!("`{command}`: {error}")),
+            other => unstarted(other),
+        })?;
+        fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(unstarted)?;
+        let timeout = Duration::from_millis(checker.timeout_ms.min(u32::MAX.into()));
+        let (input, output, deadline) = (Some(input), Some(output), Instant::now() + timeout);
+        Ok(Process { cluster, input, output, printed: Vec::new(), limit: 0, timeout, deadline })
+    }
+
+    /// Gives it all of its input, and waits for its end. It may print `limit` bytes.
+    pub fn filter(
+        &mut self,
+        write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+        limit: usize,
+    ) -> Result<Ended, String> {
+        self.limit = limit;
+        // A second reading end of its input shows afterwards whether it has left something there.
+        let spare = self
+            .input
+            .as_ref()
+            .and_then(|input| File::open(format!("/proc/self/fd/{}", input.as_raw_fd())).ok());
+        let is_written = match write(self) {
+            Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(error.to_string()),
+            written => written.is_ok(),
+        };
+        self.input = None;
+        while self.output.is_some() {
+            self.wait(false).map_err(|error| error.to_string())?;
+        }
+        let status = self.cluster.wait_exit(ID, self.deadline.max(Instant::now() + END_WITHIN));
+        let status = status.ok_or_else(|| self.too_slow())?;
+        let has_left_some = spare.is_some_and(|mut spare| spare.read(&mut [0]).is_ok_and(|count| count > 0));
+        Ok(Ended {
+            status,
+            output: std::mem::take(&mut self.printed),
+            has_read_all: is_written && !has_left_some,
+        })
+    }
+
+    /// Ends it, and returns the end of its standard error.
+    pub fn last_lines(&self) -> Vec<String> {
+        // It may have ended already.
+        let _ = self.cluster.kill(ID);
+        self.cluster.wait_exit(ID, Instant::now() + END_WITHIN);
+        self.cluster.log_tail(ID, EXIT_LOG_LINES)
+    }
+
+    /// Waits until it has printed something, which is kept, or if `to_write` until its input has room.
+    fn wait(&mut self, to_write: bool) -> io::Result<()> {
+        let Some(output) = &mut self.output else { return Err(ErrorKind::BrokenPipe.into()) };
+        let left = self.deadline.saturating_duration_since(Instant::now());
+        let input = self.input.as_ref().filter(|_| to_write);
+        let mut ends = vec![PollFd::new(output.as_fd(), PollFlags::POLLIN)];
+        ends.extend(input.map(|input| PollFd::new(input.as_fd(), PollFlags::POLLOUT)));
+        match poll(&mut ends, PollTimeout::try_from(left).unwrap_or(PollTimeout::MAX)) {
+            Err(nix::Error::EINTR) => return Ok(()),
+            polled => polled?,
+        };
+        if ends[0].any() == Some(true) {
+            let mut part = [0; 1 << 16];
+            match output.read(&mut part)? {
+                0 => self.output = None,
+                count => self.printed.extend_from_slice(&part[..count]),
+            }
+        }
+        match () {
+            () if self.printed.len() > self.limit => {
+                Err(io::Error::other(format!("printed more than {} MiB", self.limit >> 20)))
+            }
+            () if left.is_zero() => Err(io::Error::other(self.too_slow())),
+            () => Ok(()),
+        }
+    }
+
+    fn too_slow(&self) -> String {
+        format!(
+            "was not done within {}; its `timeout`, or `--budget` for a stored history, gives it more time",
+            show_duration(self.timeout)
+        )
+    }
+}
+
+/// Its output is read meanwhile, or both sides could wait for each other. Once that has ended, its input counts as closed.
+impl Write for Process {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        loop {
+            match self.input.as_mut().ok_or(ErrorKind::BrokenPipe)?.write(bytes) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => self.wait(true)?,
+                written => return written,
+            }
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn unstarted(why: impl std::fmt::Display) -> String {
+    format!("could not be started: {why}")
+}

@@ -1,0 +1,157 @@
+//! The user's own checkers. Those of the fast tier are shell scripts.
+
+use std::fs;
+
+use nix::sys::signal::Signal;
+
+use crate::support::{Ended, Lab, check};
+
+const WORKLOAD: &str = r#"
+name = "checkers"
+seed = 7
+
+[cluster]
+nodes        = ["A"]
+command      = "{{ harness }} node lww --id {{ id }} --port {{ port }}"
+ready-within = "60s"
+
+[client]
+protocol = "lab2"
+timeout  = "60s"
+
+[load]
+clients  = 2
+keys     = 1
+rate     = 100
+duration = "300ms"
+
+[checkers.mine]
+command = "sh mine.sh"
+about   = "Nobody writes twice."
+
+[hints]
+lost = "Write once."
+"#;
+
+/// Blames the first two writes, under the name of a built-in kind and with a story that must stay text. It leaves a file behind.
+const BLAMES: &str = r#"
+echo started >> starts
+echo thinking >&2
+set -- $(grep '"f":"write"' | sed 's/^{"index":\([0-9]*\).*/\1/')
+printf '%s' '{"judged":'$#',"violations":[{"kind":"lost","ops":['$1,$2'],"story":"<b>Twice</b>\u001b[2J\n::error::no"}]}'
+exit 1
+"#;
+
+/// A history of another tool: two writes, and a read of the first.
+const EDN: &str = "{:type :invoke, :f :write, :value 1, :process 0}\n{:type :ok, :f :write, :value 1, :process 0}\n\
+                   {:type :invoke, :f :write, :value 2, :process 0}\n{:type :ok, :f :write, :value 2, :process 0}\n\
+                   {:type :invoke, :f :read, :value nil, :process 1}\n{:type :ok, :f :read, :value 1, :process 1}\n";
+
+fn lab(script: &str) -> Lab {
+    let lab = Lab::new("checkers");
+    fs::write(lab.file(), WORKLOAD).unwrap();
+    fs::write(lab.dir.path().join("mine.sh"), script).unwrap();
+    fs::write(lab.dir.path().join("history.edn"), EDN).unwrap();
+    lab
+}
+
+fn command(lab: &Lab, words: &[&str]) -> Ended {
+    let mut command = lab.command();
+    command.args(words).current_dir(lab.dir.path());
+    let ended = lab.start_command(command).wait();
+    lab.nothing_left();
+    ended
+}
+
+#[test]
+fn the_findings_of_a_checker_are_violations_and_a_stored_run_shows_them_without_starting_it() {
+    let lab = lab(BLAMES);
+    let starts = || fs::read_to_string(lab.dir.path().join("starts")).unwrap().lines().count();
+    let ended = lab.run(&[]);
+    ended.expect_code(1);
+    for shown in
+        ["`mine` found 1 violation [lost]", "Nobody writes twice.", "Write once.", "<b>Twice</b>\\x1b[2J"]
+    {
+        assert!(ended.stdout.contains(shown), "{shown}: {}", ended.stdout);
+    }
+    assert!(
+        !ended.stdout.contains("harness explain") && !ended.stdout.contains("\n::error"),
+        "{}",
+        ended.stdout
+    );
+    let results = lab.last_results();
+    let violation = &check(&results, "mine")["violations"][0];
+    assert_eq!((&violation["proof"][1]["f"], &violation["nodes"][0]), (&"write".into(), &"A".into()));
+    let folder = lab.folder();
+    let file = |name: &str| fs::read_to_string(folder.join(name)).unwrap();
+    assert!(file("checkers/mine.log").contains("thinking"));
+    assert!(file("junit.xml").contains("&lt;b&gt;Twice") && !file("report.html").contains("<b>Twice"));
+
+    let (run, history) = (folder.to_str().unwrap(), lab.history());
+    for words in [&["check", run][..], &["check", "--check", "mine", run]] {
+        let shown = command(&lab, words);
+        assert!(shown.expect_code(1).stdout.contains("`mine` found 1 violation"), "{}", shown.stdout);
+    }
+    command(&lab, &["report", "--html", history.to_str().unwrap()]).expect_code(0);
+    fs::copy(&history, lab.dir.path().join("alone.jsonl")).unwrap();
+    let alone = command(&lab, &["check", "alone.jsonl"]);
+    assert!(alone.expect_code(3).stdout.contains("--run-checkers"), "{}", alone.stdout);
+    assert_eq!(starts(), 1);
+
+    command(&lab, &["check", "alone.jsonl", "--run-checkers"]).expect_code(1);
+    assert_eq!(starts(), 2);
+    fs::write(lab.dir.path().join("mine.sh"), r#"echo "{\"judged\":$(wc -l),\"violations\":[]}""#).unwrap();
+    command(&lab, &["check", run, "--run-checkers"]).expect_code(0);
+}
+
+#[test]
+fn a_checker_judges_the_history_of_another_tool() {
+    let lab = lab(BLAMES);
+    let ended = command(&lab, &["check", "history.edn", "--checker", "sh mine.sh"]);
+    assert!(ended.expect_code(1).stdout.contains("p0 write 2"), "{}", ended.stdout);
+    let page = command(&lab, &["report", "history.edn", "--checker", "sh mine.sh", "--html"]);
+    assert!(page.expect_code(0).stdout.contains("&lt;b&gt;Twice"));
+}
+
+#[test]
+fn a_checker_that_judges_nothing_or_does_not_read_is_unknown_and_its_mistakes_are_exit_code_4() {
+    let passes = r#"echo '{"judged":3,"violations":[]}'"#;
+    for (script, code, told) in [
+        (format!("cat > /dev/null; {passes}"), 0, "3 checked cases"),
+        (passes.to_owned(), 3, "before it had read all"),
+        (format!("cat > /dev/null; {}", passes.replace('3', "0")), 3, "nothing to judge"),
+        (format!("cat > /dev/null; {passes}; echo KeyError >&2; exit 1"), 4, "KeyError"),
+        ("kill -SEGV $$".to_owned(), 4, "SIGSEGV"),
+        ("cat".to_owned(), 4, "unknown field `index`"),
+        (
+            r#"echo '{"judged":1,"violations":[{"kind":"k","ops":[99],"story":""}]}'"#.to_owned(),
+            4,
+            "operation 99",
+        ),
+        ("yes".to_owned(), 4, "more than 16 MiB"),
+    ] {
+        let ended = command(&lab(&script), &["check", "history.edn", "--checker", "sh mine.sh", "--json"]);
+        let text =
+            ended.expect_code(code).json().to_string().replace("\"checked_cases\":3", "3 checked cases");
+        assert!(text.contains(told), "{script}: {text}");
+    }
+    let ended = command(&lab(""), &["check", "history.edn", "--checker", "no-such-program"]);
+    assert!(ended.expect_code(4).stdout.contains("could not be started"), "{}", ended.stdout);
+}
+
+#[test]
+fn a_checker_without_an_end_is_ended_with_its_children() {
+    let lab = lab("sleep 600 & touch began; sleep 600");
+    let ended = lab.run(&["--set", "checkers.mine.timeout=200ms"]);
+    assert!(ended.expect_code(4).stdout.contains("was not done within 200ms"), "{}", ended.stdout);
+    assert_eq!(lab.last_results()["failures"][0]["checker"], true);
+    lab.nothing_left();
+
+    let began = lab.dir.path().join("began");
+    fs::remove_file(&began).ok();
+    let mut running = lab.start(&[]);
+    running.until("the checker runs", || began.exists());
+    running.signal(Signal::SIGKILL);
+    running.wait();
+    lab.nothing_left();
+}

@@ -159,6 +159,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     }
     let mut theirs = vec![from.clone(), args.rubric.clone()];
     theirs.extend(rubric.items.iter().map(|item| item.workload.clone()));
+    theirs.extend(rubric.items.iter().flat_map(|item| item.checker_files.clone()));
     let protocols = rubric.items.iter().filter_map(|item| item.protocol.clone());
     let own: Vec<PathBuf> = theirs[1..].iter().cloned().chain(protocols).chain([out.to_owned()]).collect();
     if let (Ok(class), Ok(results)) = (from.canonicalize(), out.join(SUBMISSIONS).canonicalize())

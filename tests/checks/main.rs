@@ -40,6 +40,7 @@ mod linear_oracle;
 mod loads;
 mod losses;
 mod machines;
+mod models;
 mod objects;
 mod one_version;
 mod oracle;

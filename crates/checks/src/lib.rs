@@ -17,6 +17,7 @@ mod facts;
 mod findings;
 mod judge;
 pub mod kinds;
+pub mod modelled;
 pub mod operations;
 pub mod power;
 mod run;

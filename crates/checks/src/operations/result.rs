@@ -62,7 +62,10 @@ fn detailed(proof: PlainViolation, ops: Vec<u64>, told: Vec<String>, context: Ve
     Violation { key, details: Some(Box::new(details)), ..bare }
 }
 
-fn check_result(mut answer: PlainResult, tell: impl Fn(PlainViolation) -> Violation) -> CheckResult {
+pub(crate) fn check_result(
+    mut answer: PlainResult,
+    tell: impl Fn(PlainViolation) -> Violation,
+) -> CheckResult {
     let mut cycles = isolation::take_cycles(&mut answer);
     let counted = plain::take_affected(&mut answer).into_iter();
     let affected = counted.filter_map(|(kind, count)| Some((kinds::of(&kind)?.name, count))).collect();
@@ -105,7 +108,7 @@ fn violation(proof: &PlainViolation, ops: Vec<u64>) -> Violation {
     }
 }
 
-fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls, run: &Run) -> Violation {
+pub(crate) fn in_run(plain: &Registration, proof: &PlainViolation, calls: &Calls, run: &Run) -> Violation {
     let history = run.history;
     let ops = |indices: &[u32]| -> Vec<&Op> {
         positions(indices, calls).into_iter().filter_map(|index| history.op(index)).collect()
@@ -146,8 +149,10 @@ pub fn picture(calls: &Calls, options: &CheckOptions, violation: &Violation, wid
         let drawn = violation.diagram.as_ref().map(|diagram| diagram.text.clone());
         return drawn.or_else(|| linearizability::picture(calls, options, &details.proof, width));
     }
-    // The report of a run has drawn the cycle already.
-    if isolation::is_cycle(violation.kind) {
+    // The report of a run has drawn these already: a cycle, and a proof by a model that only its program knows.
+    if isolation::is_cycle(violation.kind)
+        || violation.kind == "not-linearizable" && violation.diagram.is_some()
+    {
         return None;
     }
     let call = |index: &u64| {

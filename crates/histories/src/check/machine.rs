@@ -48,28 +48,44 @@ pub(super) trait Machine {
     /// Whether operations of this kind are possible in every state and always result in the same one.
     fn overwrites(&self, kind: u32) -> bool;
     /// The needs of operations of this kind, as kinds: see [`Spec::needs`].
-    fn needs(&mut self, kind: u32) -> Rc<[u32]>;
+    fn needs(&mut self, _kind: u32) -> Rc<[u32]> {
+        Rc::default()
+    }
     /// Whether a need is impossible from this state on, until an operation restores it.
-    fn is_lost(&self, state: u32, need: u32) -> bool;
+    fn is_lost(&self, _state: u32, _need: u32) -> bool {
+        false
+    }
     /// Whether operations of this kind may restore a need.
-    fn may_restore(&mut self, kind: u32, need: u32) -> bool;
+    fn may_restore(&mut self, _kind: u32, _need: u32) -> bool {
+        true
+    }
     /// The state as text.
     fn show(&self, state: u32) -> String;
     fn bytes(&self) -> usize;
-    /// Whether steps are so slow that a search has to check its limits after each.
+    /// Whether each step copies so much that only few can be kept.
     fn has_large_states(&self) -> bool;
+    /// Whether the steps since the last call were so slow that a search has to check its limits now.
+    fn was_slow(&mut self) -> bool {
+        self.has_large_states()
+    }
+    /// Announces the items of a search, by invocation, to a machine that computes steps ahead of need.
+    fn expect(&mut self, _items: &[SearchOp]) {}
+    /// Tells such a machine the position that the search has reached.
+    fn move_to(&mut self, _now: u32) {}
     /// Removes all other states and renumbers these in place.
     fn keep_only(&mut self, live: &mut dyn Iterator<Item = &mut u32>);
     /// Merges states that none of these calls can distinguish.
     ///
     /// # Errors
     /// As [`Machine::item`].
-    fn learn(&mut self, calls: &Calls, order: &[u32]) -> Result<(), String>;
+    fn learn(&mut self, _calls: &Calls, _order: &[u32]) -> Result<(), String> {
+        Ok(())
+    }
     /// Converts a call to an item; `None` if it is irrelevant. If `relaxed`, its result and its
     /// [condition](Spec::unconditional) are ignored and its outcome is unknown.
     fn item(&mut self, calls: &Calls, call: u32, relaxed: bool) -> Result<Option<SearchOp>, String>;
     /// Removes operations of unknown outcome that no other operation could have observed.
-    fn prune(&self, items: &mut Vec<SearchOp>);
+    fn prune(&self, _items: &mut Vec<SearchOp>) {}
 }
 
 /// The machine of a built-in model.

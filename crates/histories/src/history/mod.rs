@@ -27,7 +27,7 @@ pub mod sent;
 pub mod spelling;
 pub mod starved;
 pub mod suspended;
-mod syntax;
+pub(crate) mod syntax;
 pub mod transactions;
 
 pub use event::{Number, Value, Version};

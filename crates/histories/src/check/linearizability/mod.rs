@@ -11,6 +11,8 @@ mod lookahead;
 mod lost;
 mod open;
 mod options;
+#[doc(hidden)]
+pub mod program;
 mod proof;
 mod prover;
 mod relax;
@@ -32,18 +34,13 @@ pub use timeline::{picture, timeline};
 
 use self::judgement::KeyVerdict;
 use self::options::{machine, register_functions};
-use self::search::SearchResult;
+use self::search::{FIRST_STEPS, STEP_GROWTH, SearchResult};
 use self::sweep::Limits;
 use self::zones::{RegisterFunctions, Scratch, Zones};
 use super::Verdict;
 use super::machine::{Machine, SearchOp};
 use crate::history::Value;
 use crate::history::calls::Calls;
-
-/// Search steps for each key in the first round, and the factor by which they grow each round. One key may take forever
-/// while another one quickly proves that the history is invalid.
-const FIRST_STEPS: u64 = 20_000;
-const STEP_GROWTH: u64 = 16;
 
 /// Judges a history.
 ///

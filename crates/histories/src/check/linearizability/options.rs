@@ -9,7 +9,14 @@ use crate::check::machine::{self, Interned, Machine};
 use crate::check::models::{Initial, Model, Register, Spec};
 use crate::history::calls::{Calls, ValueId};
 
-const PROOF_TIME: Duration = Duration::from_millis(2500);
+pub(super) const PROOF_TIME: Duration = Duration::from_millis(2500);
+/// Minimum time even if the budget is used up, because a proof that contains the whole history is useless.
+const MIN_PROOF_TIME: Duration = Duration::from_millis(200);
+
+/// The time for minimising a proof, of which `wanted` is asked for.
+pub(super) fn proof_time(wanted: Duration, budget: &Budget) -> Duration {
+    wanted.min(budget.left().max(MIN_PROOF_TIME))
+}
 
 /// What the history is judged by.
 #[derive(Clone)]

@@ -10,7 +10,7 @@
 //! the point where the search got stuck. [`prover`](super::prover) minimises it.
 
 use super::judgement::KeyVerdict;
-use super::options::register_functions;
+use super::options::{machine, proof_time, register_functions};
 use super::prover::Prover;
 use super::steps::{Step, steps};
 use super::sweep::DeadEnd;
@@ -22,7 +22,7 @@ use crate::history::calls::{Call, Calls, OPEN, ValueId};
 use crate::history::{Outcome, Value};
 
 /// Maximum length of a state in a sentence, characters.
-const MAX_STATE_CHARS: usize = 60;
+pub(super) const MAX_STATE_CHARS: usize = 60;
 
 /// Explains why a key is not linearizable. `order` contains its calls by invocation.
 pub(super) fn explain(
@@ -32,19 +32,27 @@ pub(super) fn explain(
     key: Value,
     verdict: &KeyVerdict,
 ) -> Result<Failure, String> {
-    let mut failure = match verdict {
+    let failure = match verdict {
         KeyVerdict::Conflict(conflict) => from_zones(calls, options, order, *conflict)?,
         KeyVerdict::Stuck(stuck) => {
             let stuck_at = stuck.until;
             let before: Vec<u32> =
                 order.iter().copied().filter(|call| calls.calls[*call as usize].invoke < stuck_at).collect();
             let (proof, minimal) = if options.prove {
-                Prover::new(calls, options, order)?.among(&before, stuck_at)
+                Prover::new(
+                    calls,
+                    &mut *machine(options)?,
+                    order,
+                    proof_time(options.proof_time, &options.budget),
+                )?
+                .among(&before, stuck_at)
             } else {
                 (before.clone(), false)
             };
             let last = match options.prove {
-                true => steps(calls, options, order, &proof).and_then(|mut steps| steps.pop()),
+                true => {
+                    steps(calls, &mut *machine(options)?, order, &proof).and_then(|mut steps| steps.pop())
+                }
                 false => None,
             };
             let context = stuck.open.iter().copied().chain([stuck.call]).collect();
@@ -54,7 +62,7 @@ pub(super) fn explain(
                     let late = late_delete(calls, options, order, &proof, &last).unwrap_or_default();
                     (story_from_proof(calls, &last) + &late, last.states)
                 }
-                None => story_from_history(calls, stuck, &proof),
+                None => story_from_history(calls, stuck, &proof, subject),
             };
             let is_cut_off = states.iter().any(|state| state.chars().count() > MAX_STATE_CHARS);
             let story =
@@ -65,13 +73,17 @@ pub(super) fn explain(
             return Err("there is nothing to explain".into());
         }
     };
-    failure.key = key;
+    Ok(arranged(calls, order, Failure { key, ..failure }))
+}
+
+/// Sorts the proof and completes its context.
+pub(super) fn arranged(calls: &Calls, order: &[u32], mut failure: Failure) -> Failure {
     failure.proof.sort_unstable_by_key(|call| calls.calls[*call as usize].invoke);
     failure.context.extend(sources(calls, order, &failure.proof));
     failure.context.retain(|call| !failure.proof.contains(call));
     failure.context.sort_unstable();
     failure.context.dedup();
-    Ok(failure)
+    failure
 }
 
 /// Describes the contradiction with the states shown in the diagram.
@@ -158,7 +170,12 @@ fn late_delete(
 /// Describes where the whole history got stuck, and the possible states there, if the proof is too large to compute its
 /// own states. If that operation is not part of the proof or was stuck only because of lookahead, or the states are not
 /// known, names the last completion of the proof instead.
-fn story_from_history(calls: &Calls, stuck: &DeadEnd, proof: &[u32]) -> (String, Vec<String>) {
+pub(super) fn story_from_history(
+    calls: &Calls,
+    stuck: &DeadEnd,
+    proof: &[u32],
+    subject: fn(&Calls, u32) -> String,
+) -> (String, Vec<String>) {
     let foreseen = stuck.until > calls.calls[stuck.call as usize].ret;
     if foreseen || stuck.states.is_empty() || !proof.contains(&stuck.call) {
         let ret = |call: &u32| Some(calls.calls[*call as usize].ret).filter(|ret| *ret != OPEN);
@@ -238,7 +255,13 @@ fn from_zones(
         |index: &u32| set.contains(index) || would_write(*index).is_some_and(|value| values.contains(&value));
     let concerned: Vec<u32> = order.iter().copied().filter(concerned).collect();
     let (proof, minimal) = match options.prove {
-        true => Prover::new(calls, options, &concerned)?.is_subset(&set),
+        true => Prover::new(
+            calls,
+            &mut *machine(options)?,
+            &concerned,
+            proof_time(options.proof_time, &options.budget),
+        )?
+        .is_subset(&set),
         false => (set, false),
     };
     let story = match conflict {

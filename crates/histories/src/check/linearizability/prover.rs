@@ -18,8 +18,6 @@ use std::cell::Cell;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
-use super::Options;
-use super::options::machine;
 use super::relax::{Candidate, relax};
 use super::search::{SearchResult, search};
 use super::sweep::Limits;
@@ -28,8 +26,6 @@ use crate::check::machine::{Machine, SearchOp};
 use crate::history::calls::{Calls, OPEN};
 
 const MEMORY_BYTES: usize = 512 << 20;
-/// Minimum time even if the budget is used up, because a proof that contains the whole history is useless.
-const MIN_TIME: Duration = Duration::from_millis(200);
 /// Sets of this size are minimised without the coarse steps.
 const SMALL_SET: usize = 256;
 const MAX_EFFECTS: usize = 64;
@@ -65,23 +61,27 @@ impl Operation {
 }
 
 /// Tests whether sets of operations are proofs.
-pub(super) struct Prover {
+pub(super) struct Prover<'m> {
     /// All relevant operations, by invocation.
     operations: Vec<Operation>,
-    machine: Box<dyn Machine>,
+    machine: &'m mut dyn Machine,
     items: Vec<SearchOp>,
     deadline: Instant,
     /// Time limit for one search.
     step_time: Duration,
 }
 
-impl Prover {
-    /// Creates a prover for these calls, which are in order of invocation.
+impl<'m> Prover<'m> {
+    /// Creates a prover for these calls, which are in order of invocation. It gives up after `time`.
     ///
     /// # Errors
     /// As [`judge`](super::judge).
-    pub(super) fn new(calls: &Calls, options: &Options, order: &[u32]) -> Result<Self, String> {
-        let mut machine = machine(options)?;
+    pub(super) fn new(
+        calls: &Calls,
+        machine: &'m mut dyn Machine,
+        order: &[u32],
+        time: Duration,
+    ) -> Result<Self, String> {
         machine.learn(calls, order)?;
         let mut operations = Vec::with_capacity(order.len());
         for call in order {
@@ -105,7 +105,6 @@ impl Prover {
                 effect,
             });
         }
-        let time = options.proof_time.min(options.budget.left().max(MIN_TIME));
         Ok(Prover {
             operations,
             machine,

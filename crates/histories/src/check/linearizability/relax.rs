@@ -350,7 +350,7 @@ impl<'a, const W: usize> RelaxSearch<'a, W> {
         }
         let mut at = 0;
         while at < self.step.configs.len() {
-            if at.is_multiple_of(256) || self.machine.has_large_states() {
+            if at.is_multiple_of(256) || self.machine.was_slow() {
                 let too_many = at > MAX_CONFIGURATIONS || self.origins.entries > MAX_ENTRIES;
                 if too_many || Instant::now() > self.deadline {
                     return None;

@@ -26,6 +26,11 @@ const FIRST_WIDTH: usize = 16;
 /// Work for the first attempts at an obstacle. It doubles whenever the retries have used it up.
 const FIRST_WORK: u64 = 20_000;
 
+/// Search steps for each key in the first round, and the factor by which they grow each round. One key may take forever
+/// while another one quickly proves that the history is invalid.
+pub(super) const FIRST_STEPS: u64 = 20_000;
+pub(super) const STEP_GROWTH: u64 = 16;
+
 #[derive(Clone, Debug)]
 pub(super) enum SearchResult {
     Legal,
@@ -37,6 +42,7 @@ pub(super) enum SearchResult {
 
 /// Searches for a legal order. `items` are in order of invocation.
 pub(super) fn search(machine: &mut dyn Machine, items: &[SearchOp], limits: &Limits) -> SearchResult {
+    machine.expect(items);
     let certain = (0..).zip(items).filter(|(_, item)| item.ret != OPEN);
     let mut by_completion: Vec<(u32, u32)> = certain.clone().map(|(at, item)| (item.ret, at)).collect();
     by_completion.sort_unstable();

@@ -11,8 +11,6 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, VecDeque};
 
-use super::Options;
-use super::options::machine;
 use crate::check::machine::{Machine, NONE, SearchOp};
 use crate::history::calls::{Calls, OPEN};
 use crate::history::hash::FastMap;
@@ -41,13 +39,17 @@ type Configurations = FastMap<(u32, u64), Vec<Vec<u16>>>;
 
 /// The completions of `proof` in order, up to the contradiction; `None` if a limit was exceeded. `order` contains all
 /// operations on the object, by invocation.
-pub(super) fn steps(calls: &Calls, options: &Options, order: &[u32], proof: &[u32]) -> Option<Vec<Step>> {
+pub(super) fn steps(
+    calls: &Calls,
+    machine: &mut dyn Machine,
+    order: &[u32],
+    proof: &[u32],
+) -> Option<Vec<Step>> {
     let mut proof = proof.to_vec();
     proof.sort_unstable();
     if proof.len() > MAX_CERTAIN {
         return None;
     }
-    let mut machine = machine(options).ok()?;
     let last = proof.iter().map(|call| calls.calls[*call as usize].ret).filter(|ret| *ret != OPEN).max()?;
     let mut items: Vec<SearchOp> = Vec::new();
     for index in order {
@@ -60,7 +62,8 @@ pub(super) fn steps(calls: &Calls, options: &Options, order: &[u32], proof: &[u3
     if items.iter().filter(|item| item.ret != OPEN).count() > MAX_CERTAIN {
         return None;
     }
-    let mut tracker = StateTracker::new(&mut *machine, &items);
+    machine.expect(&items);
+    let mut tracker = StateTracker::new(machine, &items);
     let mut events: Vec<(u32, usize)> = Vec::new();
     for (at, item) in items.iter().enumerate() {
         events.push((item.invoke, at));
@@ -131,6 +134,7 @@ impl<'a> StateTracker<'a> {
     }
 
     fn complete(&mut self, item: SearchOp) -> Option<Step> {
+        self.machine.move_to(item.ret);
         self.expand()?;
         let at = self.open.iter().position(|(_, _, call)| *call == item.call)?;
         let (bit, ..) = self.open.swap_remove(at);

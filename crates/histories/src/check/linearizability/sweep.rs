@@ -284,6 +284,7 @@ impl<'a, const W: usize> Sweep<'a, W> {
     fn invoke_until(&mut self, now: u32) {
         let frontier = &mut self.frontier;
         frontier.now = now;
+        self.machine.move_to(now);
         while let Some(item) = self.items.get(frontier.invoked).filter(|item| item.invoke < now) {
             if item.ret != OPEN {
                 let slot = frontier.open.insert(self.machine, *item);
@@ -529,7 +530,7 @@ impl<'a, const W: usize> Sweep<'a, W> {
         if work > self.max_work {
             return Err(Abort::OutOfWork);
         }
-        if work < self.next_check && !self.machine.has_large_states() {
+        if work < self.next_check && !self.machine.was_slow() {
             return Ok(());
         }
         self.next_check = work + WORK_PER_CHECK;

@@ -11,6 +11,7 @@
 use std::fmt::Write as _;
 
 use super::Options;
+use super::options::machine;
 use super::steps::{Step, steps};
 use crate::check::models::show_value;
 use crate::check::plain::{CheckOptions, PlainViolation};
@@ -33,26 +34,40 @@ pub fn picture(
     proof: &PlainViolation,
     width: usize,
 ) -> Option<String> {
-    let mut ops = proof.ops.clone();
-    ops.sort_unstable_by_key(|call| calls.calls[*call as usize].invoke);
-    ops.dedup();
     // Other checks allow orders that contradict real time, so these states would be wrong.
     let model = options.model.filter(|_| proof.kind == super::judgement::KIND);
     let after = model.and_then(|model| {
         let by_key = model.by_key();
-        let key = calls.calls.get(*ops.first()? as usize)?.key;
+        let key = calls.calls.get(*proof.ops.first()? as usize)?.key;
         let of_key = |index: &u32| !by_key || calls.calls[*index as usize].key == key;
         let order: Vec<u32> = (0..calls.calls.len() as u32).filter(of_key).collect();
-        steps(calls, &Options::new(model, options.initial.clone()), &order, &ops)
+        let mut machine = machine(&Options::new(model, options.initial.clone())).ok()?;
+        steps(calls, &mut *machine, &order, &crate::sorted(proof.ops.iter().copied()))
     });
-    let after = after.unwrap_or_default();
+    with_states(calls, proof, &after.unwrap_or_default(), width, &|index, limit| label(calls, index, limit))
+}
+
+/// Gives the label of a call, of at most so many characters.
+type Label<'a> = &'a dyn Fn(u32, usize) -> String;
+
+/// As [`picture`], with the states given.
+pub(super) fn with_states(
+    calls: &Calls,
+    proof: &PlainViolation,
+    after: &[Step],
+    width: usize,
+    label: Label,
+) -> Option<String> {
+    let mut ops = proof.ops.clone();
+    ops.sort_unstable_by_key(|call| calls.calls[*call as usize].invoke);
+    ops.dedup();
     let hidden = ops.len().saturating_sub(MAX_OPERATIONS);
     // Keep the end, where the contradiction is.
     ops.drain(..hidden);
     let room = MAX_OPERATIONS - ops.len();
     let context = proof.context.iter().filter(|call| !proof.ops.contains(call)).copied();
     let context: Vec<u32> = if hidden == 0 { context.take(room).collect() } else { Vec::new() };
-    let mut drawn = draw(calls, &ops, &context, &after, width)?;
+    let mut drawn = draw(calls, &ops, &context, after, width, label)?;
     if hidden > 0 {
         let _ = writeln!(drawn, "and {hidden} operations before these");
     }
@@ -65,10 +80,17 @@ pub fn timeline(calls: &Calls, indices: &[u32]) -> Option<String> {
     if indices.len() > MAX_OPERATIONS {
         return None;
     }
-    draw(calls, indices, &[], &[], usize::MAX)
+    draw(calls, indices, &[], &[], usize::MAX, &|index, limit| label(calls, index, limit))
 }
 
-fn draw(calls: &Calls, ops: &[u32], context: &[u32], after: &[Step], width: usize) -> Option<String> {
+fn draw(
+    calls: &Calls,
+    ops: &[u32],
+    context: &[u32],
+    after: &[Step],
+    width: usize,
+    label: Label,
+) -> Option<String> {
     if ops.is_empty() {
         return None;
     }
@@ -77,12 +99,12 @@ fn draw(calls: &Calls, ops: &[u32], context: &[u32], after: &[Step], width: usiz
     shown.sort_by_key(|(index, _)| calls.calls[*index as usize].invoke);
     shown.dedup_by_key(|(index, _)| *index);
     for limit in LABELS {
-        let picture = draw_columns(calls, &shown, after, limit);
+        let picture = draw_columns(calls, &shown, after, limit, label);
         if picture.lines().all(|line| line.chars().count() <= width) {
             return Some(picture);
         }
     }
-    Some(draw_lines(calls, &shown, after))
+    Some(draw_lines(calls, &shown, after, label))
 }
 
 /// The label of an operation, without process and key.
@@ -104,7 +126,7 @@ fn label(calls: &Calls, index: u32, limit: usize) -> String {
     if call.outcome == Outcome::Fail { format!("{said} failed") } else { said }
 }
 
-fn cut(text: &str, limit: usize) -> String {
+pub(super) fn cut(text: &str, limit: usize) -> String {
     let text: String = text.chars().map(|letter| if letter.is_control() { ' ' } else { letter }).collect();
     if text.chars().count() <= limit {
         return text;
@@ -128,8 +150,8 @@ fn state(step: &Step, limit: usize) -> String {
 }
 
 /// Processes as rows, time as columns.
-fn draw_columns(calls: &Calls, shown: &[(u32, bool)], after: &[Step], limit: usize) -> String {
-    let labels: Vec<String> = shown.iter().map(|(index, _)| label(calls, *index, limit)).collect();
+fn draw_columns(calls: &Calls, shown: &[(u32, bool)], after: &[Step], limit: usize, label: Label) -> String {
+    let labels: Vec<String> = shown.iter().map(|(index, _)| label(*index, limit)).collect();
     let mut events: Vec<(u32, usize, bool)> = Vec::new();
     for (at, (index, _)) in shown.iter().enumerate() {
         let call = &calls.calls[*index as usize];
@@ -189,7 +211,7 @@ fn draw_columns(calls: &Calls, shown: &[(u32, bool)], after: &[Step], limit: usi
 }
 
 /// One operation per line, by invocation, for diagrams that are too wide. Positions show which operations overlap.
-fn draw_lines(calls: &Calls, shown: &[(u32, bool)], after: &[Step]) -> String {
+fn draw_lines(calls: &Calls, shown: &[(u32, bool)], after: &[Step], label: Label) -> String {
     let mut lines: Vec<[String; 4]> = Vec::new();
     for (index, helps) in shown {
         let call = &calls.calls[*index as usize];
@@ -199,7 +221,7 @@ fn draw_lines(calls: &Calls, shown: &[(u32, bool)], after: &[Step]) -> String {
         lines.push([
             format!("p{}", call.process),
             format!("{}{mark}{until}", call.invoke),
-            label(calls, *index, 40),
+            label(*index, 40),
             held.unwrap_or_default(),
         ]);
     }

@@ -1,0 +1,204 @@
+//! Linearizability against a model that is a program (`docs/models.md`), for the other crates of `harness`.
+//!
+//! The search and the proofs are those of the built-in models. They get one of two machines for each object: a [`Table`] of
+//! all steps if it has few states, else one that is [`Asking`] as it goes. One thread does all, as there is one program.
+
+mod asking;
+mod audit;
+mod model;
+mod states;
+mod table;
+mod telling;
+
+use std::cell::Cell;
+use std::sync::atomic::AtomicBool;
+
+use serde_json::{Map, Value as Json};
+
+pub use self::model::Dialogue;
+
+use self::asking::Asking;
+use self::model::{Model, outcome};
+use self::table::Table;
+use self::telling::{Proof, tell};
+use super::judgement::KIND;
+use super::options::{PROOF_TIME, proof_time};
+use super::prover::Prover;
+use super::search::{FIRST_STEPS, STEP_GROWTH, SearchResult, search};
+use super::steps::steps;
+use super::sweep::{DeadEnd, Limits};
+use crate::check::budget::Budget;
+use crate::check::machine::{Machine, SearchOp};
+use crate::check::plain::{PlainResult, PlainViolation, with_affected};
+use crate::check::{Verdict, counts};
+use crate::history::Outcome;
+use crate::history::calls::{Calls, OPEN};
+
+/// The size of a table that is worth asking for in the first round, for each call and besides. It grows with the rounds.
+const CELLS_PER_CALL: usize = 16;
+const FIRST_CELLS: usize = 512;
+const MAX_CELLS: usize = 1 << 20;
+/// Search steps for each call in the first round, so that a long and easy history needs no second one.
+const STEPS_PER_CALL: u64 = 256;
+/// Number of objects with a legal order on which the model is audited, if it has refused something by then.
+const AUDITED: usize = 8;
+/// Number of kinds that an audit takes: of an object with a legal order, and before a violation is reported.
+const SMALL_AUDIT: usize = 32;
+const LARGE_AUDIT: usize = 512;
+
+/// Judges a history. A violation comes with its diagram, which cannot be drawn without the model.
+///
+/// # Errors
+/// A mistake of the model, as a sentence.
+pub fn judge(
+    calls: &Calls,
+    budget: &Budget,
+    dialogue: &mut dyn Dialogue,
+    by_key: bool,
+) -> Result<(PlainResult, Option<String>), String> {
+    let mut judge =
+        Judge { model: Model::greet(dialogue, calls, by_key)?, calls, budget, by_key, audited: 0 };
+    let (order, starts) = match by_key {
+        true => calls.by_key(),
+        false => ((0..calls.calls.len() as u32).collect(), vec![0, calls.calls.len() as u32]),
+    };
+    let parts = starts.windows(2).map(|range| &order[range[0] as usize..range[1] as usize]);
+    let mut left: Vec<&[u32]> = parts.filter(|part| !part.is_empty()).collect();
+    let completed = calls.calls.iter().filter(|call| outcome(calls, call) == Outcome::Ok).count() as u64;
+    let mut evidence = counts([("keys", left.len() as u64), ("operations", completed)]);
+    let (mut effort, mut reason, mut violation, mut total) = (1_u64, None, None, 0);
+    // Each round searches the undecided objects for longer, until one is not linearizable.
+    while !left.is_empty() && violation.is_none() {
+        for part in std::mem::take(&mut left) {
+            match judge.search(part, effort)? {
+                SearchResult::Legal => {}
+                SearchResult::Paused => left.push(part),
+                SearchResult::GivenUp(why) => {
+                    let key = &calls.keys[calls.calls[part[0] as usize].key as usize];
+                    reason.get_or_insert(if by_key && !key.is_nil() {
+                        format!("key {key}: {why}")
+                    } else {
+                        why
+                    });
+                }
+                SearchResult::Stuck(stuck) => {
+                    total += 1;
+                    if violation.is_none() {
+                        violation = Some(judge.prove(part, &stuck)?);
+                    }
+                }
+            }
+        }
+        effort = effort.saturating_mul(STEP_GROWTH);
+    }
+    evidence.extend((!left.is_empty()).then(|| ("keys_left".to_owned(), Json::from(left.len()))));
+    let (verdict, reason) = match reason {
+        _ if violation.is_some() => (Verdict::Invalid, None),
+        Some(why) => (Verdict::Unknown, Some(why)),
+        None if completed == 0 => {
+            (Verdict::Unknown, Some("no operation succeeded: nothing could have been found".into()))
+        }
+        None if !judge.model.has_refused => {
+            let why = "the model accepted each completed operation in each state that it was asked about: nothing could have been found";
+            (Verdict::Unknown, Some(why.into()))
+        }
+        None => (Verdict::Valid, None),
+    };
+    let (proof, diagram) = violation.unzip();
+    let stats = with_affected(Map::new(), [(KIND, total)]);
+    Ok((
+        PlainResult { verdict, reason, evidence, proofs: proof.into_iter().collect(), total, stats },
+        diagram.flatten(),
+    ))
+}
+
+struct Judge<'a> {
+    model: Model<'a>,
+    calls: &'a Calls,
+    budget: &'a Budget,
+    by_key: bool,
+    audited: usize,
+}
+
+impl Judge<'_> {
+    /// Searches for a legal order of one object's calls.
+    fn search(&mut self, order: &[u32], effort: u64) -> Result<SearchResult, String> {
+        let (calls, budget) = (self.calls, self.budget);
+        if budget.is_over() {
+            return Ok(SearchResult::GivenUp(format!("the time of {} was used up", budget.show())));
+        }
+        let kinds = self.model.kinds_of(order, false);
+        let cells = (FIRST_CELLS + CELLS_PER_CALL * order.len()).saturating_mul(effort as usize);
+        let steps = (FIRST_STEPS + STEPS_PER_CALL * order.len() as u64).saturating_mul(effort);
+        let (found, states) = self.with_machine(&kinds, cells, budget, order, |machine| {
+            let limits =
+                Limits { budget, steps, steps_taken: Cell::new(0), cancelled: &AtomicBool::new(false) };
+            let items = items(calls, machine, order)?;
+            Ok(search(machine, &items, &limits))
+        })?;
+        match &found {
+            SearchResult::Stuck(stuck) => {
+                let kinds = self.model.kinds_of(invoked_before(calls, order, stuck.until), false);
+                audit::ask_again(&mut self.model, &kinds, &states, LARGE_AUDIT);
+                audit::try_unknown_outcomes(&mut self.model, &kinds, &states);
+            }
+            SearchResult::Legal if self.audited < AUDITED || !self.model.has_refused => {
+                self.audited += 1;
+                audit::ask_again(&mut self.model, &kinds, &states, SMALL_AUDIT);
+            }
+            _ => {}
+        }
+        self.model.collect_garbage(std::iter::empty());
+        self.model.mistake.take().map_or(Ok(found), Err)
+    }
+
+    /// Minimises the proof of an object that has no legal order.
+    fn prove(&mut self, order: &[u32], stuck: &DeadEnd) -> Result<(PlainViolation, Option<String>), String> {
+        let calls = self.calls;
+        let before = invoked_before(calls, order, stuck.until);
+        // What was invoked while one of these was open may explain its result.
+        let ends = before.iter().map(|call| calls.calls[*call as usize].ret).filter(|ret| *ret != OPEN);
+        let order = invoked_before(calls, order, ends.max().unwrap_or(stuck.until));
+        let kinds = self.model.kinds_of(order, true);
+        let time = proof_time(PROOF_TIME, self.budget);
+        let budget = Budget::new(time, self.budget.memory_bytes);
+        let (proof, _) = self.with_machine(&kinds, MAX_CELLS, &budget, &[], |machine| {
+            let (ops, minimal) = Prover::new(calls, machine, order, time)?.among(before, stuck.until);
+            Ok(Proof { steps: steps(calls, machine, order, &ops), ops, minimal })
+        })?;
+        Ok(tell(calls, order, self.by_key, stuck, proof))
+    }
+
+    /// Does some work with the best machine for these kinds, which is prepared for a search of the calls `foreseen`. Also
+    /// returns the states that it has seen.
+    fn with_machine<T>(
+        &mut self,
+        kinds: &[u32],
+        cells: usize,
+        budget: &Budget,
+        foreseen: &[u32],
+        work: impl Fn(&mut dyn Machine) -> Result<T, String>,
+    ) -> Result<(T, Vec<u32>), String> {
+        let done = match Table::of(&mut self.model, kinds, cells.min(MAX_CELLS), budget) {
+            Some(mut table) => (work(&mut table)?, table.states),
+            None => loop {
+                let mut asking = Asking::new(&mut self.model, kinds, budget);
+                let items = items(self.calls, &mut asking, foreseen)?;
+                asking.foresee(&items, budget);
+                let done = work(&mut asking)?;
+                if !asking.was_misled() {
+                    break (done, asking.states);
+                }
+            },
+        };
+        self.model.mistake.take().map_or(Ok(done), Err)
+    }
+}
+
+fn items(calls: &Calls, machine: &mut dyn Machine, order: &[u32]) -> Result<Vec<SearchOp>, String> {
+    order.iter().filter_map(|call| machine.item(calls, *call, false).transpose()).collect()
+}
+
+fn invoked_before<'o>(calls: &Calls, order: &'o [u32], position: u32) -> &'o [u32] {
+    &order[..order.partition_point(|call| calls.calls[*call as usize].invoke < position)]
+}

@@ -5,7 +5,8 @@ mod process;
 use std::path::Path;
 
 use self::process::Process;
-use crate::check::own::{self, Answer, MAX_ANSWER_BYTES, Subject};
+use crate::check::modelled::{self, Dialogue, Mistake};
+use crate::check::own::{self, Answer, Subject};
 use crate::check::plain::CheckOptions;
 use crate::check::{CheckResult, Checked, Run};
 use crate::history::checker::{Checker, Role};
@@ -37,26 +38,32 @@ pub fn judge(
     options: &CheckOptions,
     log: Option<&Path>,
 ) -> (CheckResult, Option<Failure>) {
-    let judged = Process::start(checker, log).map_err(|why| (why, Vec::new())).and_then(|mut process| {
+    let noun = checker.role.noun();
+    let of_it = |why: String| format!("the {noun} {why}");
+    let started = Process::start(checker, log).map_err(|why| (of_it(why), Vec::new()));
+    let judged = started.and_then(|mut process| {
         let result = match checker.role {
-            Role::Checker => ask_checker(&mut process, subject),
+            Role::Checker => ask_checker(&mut process, subject).map_err(of_it),
             role => ask_model(&mut process, subject, options, role == Role::ModelOfKey),
         };
-        result.map_err(|why| (why, process.last_lines()))
+        result.map_err(|what| (what, process.last_lines()))
     });
-    let noun = checker.role.noun();
     match judged {
         Ok(result) => (result, None),
-        Err((why, log)) => {
-            let what = format!("the {noun} `{}` {why}", checker.name);
-            let result = CheckResult::unknown(format!("the {noun} made a mistake"));
-            (result, Some(Failure { what, log, checker: true, ..Failure::default() }))
+        Err((what, log)) => {
+            let failure = Failure {
+                what: format!("{}: {what}", checker.name),
+                log,
+                checker: true,
+                ..Failure::default()
+            };
+            (CheckResult::unknown(of_it("made a mistake".into())), Some(failure))
         }
     }
 }
 
 fn ask_checker(process: &mut Process, subject: Subject) -> Result<CheckResult, String> {
-    let ended = process.filter(|input| subject.write_lines(input), MAX_ANSWER_BYTES)?;
+    let ended = process.filter(|input| subject.write_lines(input))?;
     let answer = Answer::parse(&ended.output, subject);
     // Scripts often tell by exit code 1 that they have found something.
     let has_found = answer.as_ref().is_ok_and(Answer::has_violations);
@@ -71,10 +78,24 @@ fn ask_checker(process: &mut Process, subject: Subject) -> Result<CheckResult, S
 }
 
 fn ask_model(
-    _process: &mut Process,
-    _subject: Subject,
-    _options: &CheckOptions,
-    _by_key: bool,
+    process: &mut Process,
+    subject: Subject,
+    options: &CheckOptions,
+    by_key: bool,
 ) -> Result<CheckResult, String> {
-    Err("is a model".to_owned())
+    let result = match subject {
+        Subject::Run(run) => modelled::of_run(run, process, by_key),
+        Subject::Operations(calls) => modelled::of_operations(calls, options, process, by_key),
+    };
+    result.map_err(|Mistake(what)| what)
+}
+
+impl Dialogue for Process {
+    fn send(&mut self, line: &str) -> Result<(), String> {
+        self.write_line(line).map_err(|why| format!("the model {why}"))
+    }
+
+    fn receive(&mut self) -> Result<String, String> {
+        self.read_line().map_err(|why| format!("the model {why}"))
+    }
 }

@@ -20,6 +20,8 @@ use crate::history::checker::Checker;
 use crate::sandbox::Jail;
 
 const ID: &str = "checker";
+/// The most that a checker may print, and a model in one line.
+const MAX_PRINTED_BYTES: usize = 16 << 20;
 const LOG_LIMIT_BYTES: u64 = 16 << 20;
 /// How long a process that was killed, or has closed its output, may take to end.
 const END_WITHIN: Duration = Duration::from_secs(2);
@@ -32,8 +34,6 @@ pub(super) struct Process {
     output: Option<PipeReader>,
     /// What it has printed and nobody has taken yet.
     printed: Vec<u8>,
-    /// The most that may be.
-    limit: usize,
     timeout: Duration,
     deadline: Instant,
 }
@@ -81,16 +81,11 @@ impl Process {
         fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(unstarted)?;
         let timeout = Duration::from_millis(checker.timeout_ms.min(u32::MAX.into()));
         let (input, output, deadline) = (Some(input), Some(output), Instant::now() + timeout);
-        Ok(Process { cluster, input, output, printed: Vec::new(), limit: 0, timeout, deadline })
+        Ok(Process { cluster, input, output, printed: Vec::new(), timeout, deadline })
     }
 
-    /// Gives it all of its input, and waits for its end. It may print `limit` bytes.
-    pub fn filter(
-        &mut self,
-        write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
-        limit: usize,
-    ) -> Result<Ended, String> {
-        self.limit = limit;
+    /// Gives it all of its input, and waits for its end.
+    pub fn filter(&mut self, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> Result<Ended, String> {
         // A second reading end of its input shows afterwards whether it has left something there.
         let spare = self
             .input
@@ -112,6 +107,43 @@ impl Process {
             output: std::mem::take(&mut self.printed),
             has_read_all: is_written && !has_left_some,
         })
+    }
+
+    /// Sends a line, which it must take within its time limit.
+    pub fn write_line(&mut self, line: &str) -> Result<(), String> {
+        self.deadline = Instant::now() + self.timeout;
+        self.write_all(format!("{line}\n").as_bytes()).map_err(|error| self.broken_off(&error))
+    }
+
+    /// The next line that is not blank, which it must print within its time limit.
+    pub fn read_line(&mut self) -> Result<String, String> {
+        self.deadline = Instant::now() + self.timeout;
+        let mut searched = 0;
+        loop {
+            let Some(length) = self.printed[searched..].iter().position(|byte| *byte == b'\n') else {
+                searched = self.printed.len();
+                self.wait(false).map_err(|error| self.broken_off(&error))?;
+                continue;
+            };
+            let line = String::from_utf8_lossy(&self.printed[..searched + length]).into_owned();
+            self.printed.drain(..=std::mem::take(&mut searched) + length);
+            if !line.trim().is_empty() {
+                return Ok(line);
+            }
+            if Instant::now() > self.deadline {
+                return Err(self.too_slow());
+            }
+        }
+    }
+
+    fn broken_off(&self, error: &io::Error) -> String {
+        if error.kind() != ErrorKind::BrokenPipe {
+            return error.to_string();
+        }
+        match self.cluster.wait_exit(ID, Instant::now() + END_WITHIN) {
+            Some(status) => format!("ended before it had answered: {status}"),
+            None => "closed its standard input or output before it had answered".to_owned(),
+        }
     }
 
     /// Ends it, and returns the end of its standard error.
@@ -141,8 +173,8 @@ impl Process {
             }
         }
         match () {
-            () if self.printed.len() > self.limit => {
-                Err(io::Error::other(format!("printed more than {} MiB", self.limit >> 20)))
+            () if self.printed.len() > MAX_PRINTED_BYTES => {
+                Err(io::Error::other(format!("printed more than {} MiB", MAX_PRINTED_BYTES >> 20)))
             }
             () if left.is_zero() => Err(io::Error::other(self.too_slow())),
             () => Ok(()),
@@ -151,7 +183,7 @@ impl Process {
 
     fn too_slow(&self) -> String {
         format!(
-            "was not done within {}; its `timeout`, or `--budget` for a stored history, gives it more time",
+            "did not answer within {}; its `timeout`, or `--budget` for a stored history, gives it more time",
             show_duration(self.timeout)
         )
     }

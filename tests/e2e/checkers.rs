@@ -140,10 +140,26 @@ fn a_checker_that_judges_nothing_or_does_not_read_is_unknown_and_its_mistakes_ar
 }
 
 #[test]
+fn a_model_that_breaks_off_or_floods_or_is_silent_is_exit_code_4() {
+    let greets = r#"echo; echo '{"initial":null}'"#;
+    for (script, budget, told) in [
+        (format!("{greets}; read -r line; echo KeyError >&2; exit 1"), "60s", "| KeyError"),
+        (format!("{greets}; yes '[]'"), "60s", "0 answers"),
+        (format!("{greets}; cat /dev/zero"), "60s", "more than 16 MiB"),
+        ("sleep 600".to_owned(), "200ms", "did not answer within 200ms"),
+        ("yes ''".to_owned(), "200ms", "did not answer within 200ms"),
+    ] {
+        let words = ["check", "history.edn", "--model-command", "sh mine.sh", "--budget", budget];
+        let ended = command(&lab(&script), &words);
+        assert!(ended.expect_code(4).stdout.contains(told), "{script}: {}", ended.stdout);
+    }
+}
+
+#[test]
 fn a_checker_without_an_end_is_ended_with_its_children() {
     let lab = lab("sleep 600 & touch began; sleep 600");
     let ended = lab.run(&["--set", "checkers.mine.timeout=200ms"]);
-    assert!(ended.expect_code(4).stdout.contains("was not done within 200ms"), "{}", ended.stdout);
+    assert!(ended.expect_code(4).stdout.contains("did not answer within 200ms"), "{}", ended.stdout);
     assert_eq!(lab.last_results()["failures"][0]["checker"], true);
     lab.nothing_left();
 

@@ -121,7 +121,9 @@ fn tables(document: &Json) -> String {
         write!(sections, "\n### `{heading}`\n\n{}{rest}.{required}\n", first.to_uppercase()).unwrap();
         match name.as_str() {
             // tests/tidy/ requires a row for each check on that page.
-            "checks" => sections += "The keys are the names in [Checks](checks.md), and those of your own [checkers](custom.md). It is required unless there are such.\n",
+            "checks" => {
+                sections += "The keys are the names in [Checks](checks.md), and those of your own [checkers](custom.md). It is required unless there are such.\n"
+            }
             _ => write!(sections, "\n{HEAD}{}", rows(table, "")).unwrap(),
         }
     }

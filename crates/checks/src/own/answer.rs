@@ -4,8 +4,6 @@ use serde::Deserialize;
 
 use super::lines::Subject;
 
-/// The most that a checker may print.
-pub const MAX_ANSWER_BYTES: usize = 16 << 20;
 /// A kind becomes part of the names of files and folders.
 const MAX_KIND: usize = 64;
 /// Kinds are few by their nature: a hunt and a shrink look for the same one again.

@@ -9,7 +9,7 @@ mod result;
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
-pub use self::answer::{Answer, MAX_ANSWER_BYTES};
+pub use self::answer::Answer;
 pub use self::lines::Subject;
 use crate::{Check, CheckResult, Run, Sight, excuses, find, find_of_operations, seen};
 use histories::history::checker::{Checker, Role};

@@ -195,6 +195,15 @@ fn item(
     let repeats = section.field("repeats").map_or(Some(fallback.0), |field| field.whole(1..=MAX_REPEATS))?;
     let timeout = section.field("timeout").map_or(Some(fallback.1), |field| time_limit(&field))?;
     let mut set = section.field("set").map_or(Some(Vec::new()), |field| assignments(&field))?;
+    // Its files would be looked up in the current directory, which may be that of a submission.
+    let is_program =
+        |key: &&str| key.contains("checkers") && [".command", ".model"].iter().any(|end| key.contains(end));
+    if let Some(key) = set.iter().filter_map(|set| set.split('=').next()).find(is_program) {
+        section
+            .field("set")?
+            .fail(format!("changes `{key}`"), "expected the programs of checkers in the workload's own file");
+        return None;
+    }
     let vars = section.field("vars").map_or(Some(BTreeMap::new()), |field| texts(&field))?;
     let vars: Vec<String> = vars.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
     let credit =

@@ -4,6 +4,8 @@ use std::fs;
 
 use nix::sys::signal::Signal;
 
+use crate::grade::{CLASS, class_of, grade_by};
+use crate::jail::require_isolation;
 use crate::support::{Ended, Lab, check};
 
 const WORKLOAD: &str = r#"
@@ -170,4 +172,34 @@ fn a_checker_without_an_end_is_ended_with_its_children() {
     running.signal(Signal::SIGKILL);
     running.wait();
     lab.nothing_left();
+}
+
+#[test]
+#[ignore = "slow tier: needs user namespaces"]
+fn a_submission_neither_supplies_nor_changes_the_checker_of_a_rubric() {
+    require_isolation();
+    let passes = r#"echo "{\"judged\":$(wc -l),\"violations\":[]}""#;
+    let lab = class_of(&[("eve", "")]);
+    let path = |name: &str| lab.dir.path().join(name);
+    let edit = |name: &str, from: &str, to: &str| {
+        fs::write(path(name), fs::read_to_string(path(name)).unwrap().replace(from, to)).unwrap();
+    };
+    fs::write(path("mine.sh"), BLAMES).unwrap();
+    fs::write(path("class/eve/mine.sh"), passes).unwrap();
+    let node = format!("cp mine.sh {}; {}", path("mine.sh").display(), CLASS[0].1);
+    fs::write(path("class/eve/node.sh"), node).unwrap();
+    edit("short.toml", "[checks]", "[checkers.mine]\ncommand = \"sh mine.sh\"\n[checks]");
+    edit("rubric.toml", "convergence = 10, lww = 5", "mine = 15");
+    let graded = || {
+        let output = grade_by(&lab, "out", &[], |_| {});
+        fs::read_to_string(path("out/grades.csv")).unwrap() + &String::from_utf8_lossy(&output.stderr)
+    };
+    let first = graded();
+    assert!(first.contains("\neve,0,"), "{first}");
+    assert_eq!(fs::read_to_string(path("mine.sh")).unwrap(), BLAMES);
+    assert!(fs::read_to_string(path("out/submissions/eve/feedback.md")).unwrap().contains("Twice"));
+    // The grading does not resume from the results of another checker.
+    fs::write(path("mine.sh"), passes).unwrap();
+    let second = graded();
+    assert!(second.contains("\neve,15,"), "{second}");
 }

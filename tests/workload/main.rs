@@ -1,6 +1,7 @@
 //! Workload files: parsing, errors and agreement with the schema.
 
 mod built_in;
+mod checkers;
 mod clusters;
 mod editors;
 mod errors;

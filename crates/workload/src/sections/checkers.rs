@@ -85,11 +85,12 @@ fn checker(
     });
     let about =
         or_default(section.field("about"), role.promise(name), |field| field.text().map(str::to_owned));
-    // Not in the current directory, which may be that of a submission.
-    let words = render_program(command.text()?, vars, &[workload_dir]);
+    // A file's command does not fall back on the current directory, which may be that of a submission.
+    let dir = if command.node.at.flag.is_some() { Path::new(".") } else { workload_dir };
+    let words = render_program(command.text()?, vars, &[dir]);
     let mut checker = Checker::default();
     checker.command = words.map_err(|error| command.fail(error.message, error.hint)).ok()?;
-    checker.dir = std::path::absolute(workload_dir).unwrap_or_else(|_| workload_dir.to_owned());
+    checker.dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
     (checker.name, checker.about, checker.role) = (name.clone(), about?, role);
     checker.timeout_ms = timeout?.as_millis() as u64;
     Some(checker)

@@ -15,6 +15,7 @@ use crate::document::built_in::program_instead_of;
 use crate::document::{list, units};
 use crate::output::disk;
 use crate::output::file::{self, folder_of};
+use crate::report::assertions::quoted;
 use crate::report::progress::ProgressMode;
 use crate::report::results::{Results, json_text};
 use crate::report::style::{Paint, Style, clean};
@@ -164,11 +165,17 @@ fn chosen(results: &Results, name: Option<&str>) -> Result<ViolationKind, String
     }
     let word = |kind: &ViolationKind| format!("{}:{}", kind.check, kind.kind);
     let fits = |kind: &&ViolationKind| {
-        name.is_none_or(|name| [&kind.check, &kind.kind, &word(kind)].contains(&&name.replace(' ', "")))
+        let is_named = |name: &str| [&kind.check, &kind.kind, &word(kind)].contains(&&name.replace(' ', ""));
+        name.is_none_or(|name| is_named(name) || kind.assertion.as_deref() == Some(name))
     };
     let fitting: Vec<ViolationKind> = all.iter().filter(fits).cloned().collect();
     ViolationKind::likeliest(&fitting, results).ok_or_else(|| {
-        let words: Vec<String> = all.iter().map(word).collect();
+        let words: Vec<String> = all
+            .iter()
+            .map(|kind| {
+                kind.assertion.as_deref().map_or_else(|| word(kind), |message| clean(&quoted(message)))
+            })
+            .collect();
         format!("it has no violation `{}`; expected {}", name.unwrap_or_default(), list(&words, "or"))
     })
 }

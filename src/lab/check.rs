@@ -91,7 +91,8 @@ fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String),
     let asked = lab.workload().checks.iter().map(|(name, mode)| (name.as_str(), *mode));
     let asked: Vec<_> = asked.filter(|(name, _)| applies(name)).collect();
     let run = check::Run::prepared(&mut record);
-    let checked = check::judge(asked, &run);
+    let implied = check::assertions::implied(&run, asked.iter().map(|(name, _)| *name));
+    let checked = check::judge(asked.into_iter().chain(implied), &run);
     let results = Results::build(&run, checked, facts(lab, session, run.history));
     let page = page::render(&results, &RunFiles::read(&session.folder, &results, Some(&record)));
     Ok((results, page))

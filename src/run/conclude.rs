@@ -43,7 +43,10 @@ pub(super) fn check(
     // None applies to the answers of a client program that cannot be trusted, or to a run that a slip has ended.
     let is_trusted = !outcome.is_program_broken;
     let leaderless = outcome.leaderless.take().filter(|_| is_trusted);
+    // An assertion that has failed is a violation however far the run came.
+    let has_assertions = !record.observed.assertions.sightings.is_empty();
     let promised = |name: &str| match leaderless {
+        _ if has_assertions && name == check::ASSERTIONS.name => true,
         _ if !is_trusted => false,
         Some(_) => check::needs(name, Need::Roles),
         None => outcome.load.is_some(),
@@ -51,7 +54,8 @@ pub(super) fn check(
     let asked = workload.checks.iter().filter(|(name, _)| promised(name));
     let asked = asked.map(|(name, mode)| (name.as_str(), *mode));
     let judged = check::Run::prepared(&mut record);
-    let checked = check::judge(asked, &judged);
+    let implied = check::assertions::implied(&judged, asked.clone().map(|(name, _)| name));
+    let checked = check::judge(asked.chain(implied), &judged);
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
             mode.forbids_violations() && result.verdict == check::Verdict::Invalid

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::assertions::AssertionWatch;
 use super::commands::{Commands, Situations};
 use super::interrupt::Interrupt;
 use super::jail::Hosts;
@@ -113,6 +114,8 @@ impl Bypasses {
 pub struct RunContext {
     /// What the nodes are made of.
     pub plan: ClusterPlan,
+    /// Dropped before the processes are, as it must not record what they make of each other's ends.
+    pub assertions: AssertionWatch,
     pub cluster: Cluster,
     /// The processes of the user's commands, if the workload may have any.
     pub commands: Option<Commands>,
@@ -195,6 +198,7 @@ impl RunContext {
         if let Some(RenderedNode { argv, env, .. }) = self.situations.render_anew(&self.plan, node)? {
             self.cluster.invoke_as(node, argv, env).map_err(|error| error.to_string())?;
         }
+        self.assertions.before_start(node);
         // First the links, as the node may be contacted as soon as it runs.
         self.network.node_up(node).map_err(|error| error.to_string())?;
         self.targets.restarting(node);

@@ -36,7 +36,7 @@ pub fn jail(
         dir: &process.dir,
         cwd: &process.cwd,
         temporary: &machine(process, folder)?,
-        shared: &process.confinement.shared,
+        shared: &process.confinement.foreign_places(),
         hidden: &hidden,
         number: process.confinement.number,
         limits,
@@ -106,6 +106,7 @@ impl Hosts {
             folder: machine.clone(),
             ..HostConfig::default()
         };
+        let foreign = node.confinement.foreign_places();
         if jail.room.is_none() {
             let dir = node.dir.canonicalize()?;
             home.needed = near(node);
@@ -113,12 +114,12 @@ impl Hosts {
             home.hidden = hidden(node, folder)?;
             // Holds the user's desktop service sockets.
             home.hidden.push(format!("/run/user/{}", nix::unistd::geteuid()).into());
-            let real = [&dir].into_iter().chain(&node.confinement.shared);
+            let real = [&dir].into_iter().chain(&foreign);
             home.places.extend(real.map(|dir| (dir.clone(), dir.clone())));
             jail.own = vec![dir, machine.clone()];
         } else {
             home.reads_only = true;
-            let real = jail.own.iter().chain(&node.confinement.shared);
+            let real = jail.own.iter().chain(&foreign);
             home.places.extend(real.map(|dir| (dir.clone(), dir.clone())));
         }
         match inside.run(|| Host::make(&home)) {

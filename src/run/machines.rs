@@ -60,7 +60,7 @@ impl NodeMachines {
         let mut machines = BTreeMap::new();
         for (node, spec) in nodes.iter().zip(specs) {
             let (traced, confinement) = (node.traced, &node.process.confinement);
-            let start = |traced| Tracer::start(&spec.id, traced, confinement.shared.clone());
+            let start = |traced| Tracer::start(&spec.id, traced, confinement.foreign_places());
             let tracer = traced.map(start).transpose();
             let tracer = tracer
                 .map_err(|error| format!("the tracer of {} did not start: {error}", spec.id))?

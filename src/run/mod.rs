@@ -1,5 +1,6 @@
 //! One run, start to end: set up, main, heal, settle, shut down, check, report.
 
+mod assertions;
 mod bring_up;
 pub mod bypass;
 mod commands;

@@ -64,6 +64,7 @@ pub(super) fn set_up(
 fn give_up(system: System, outcome: &mut Outcome) {
     let System { shared, runtime, ports, watch, messages, waits, leaderless, .. } = system;
     outcome.leaderless = leaderless;
+    shared.assertions.end();
     waits.abort();
     end_watch(watch, &runtime);
     shut_down(shared, runtime, messages, outcome);
@@ -213,6 +214,7 @@ impl<'a> Running<'a> {
     /// Ends all tasks, threads and processes.
     pub fn shut_down(self, ending: Ending, outcome: &mut Outcome) {
         let System { shared, runtime, ports, watch, limits, messages, waits, .. } = self.system;
+        shared.assertions.end();
         if let Some(load) = &mut outcome.load {
             // Responses to the final reads may also have failed to parse.
             load.nodes = shared.targets.live().stats(self.run.0.load.rate, outcome.load_took).nodes;

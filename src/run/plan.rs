@@ -22,6 +22,9 @@ use crate::workload::{
 /// The address on which nodes listen that have no network of their own.
 pub(super) const SHARED_HOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
+/// Names the file to which Antithesis's SDKs write.
+pub(super) const ASSERTIONS_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+
 /// What the network has given the nodes. Templates need it, so the links exist before the plan.
 pub struct Addresses<'a> {
     /// The first port of each node.
@@ -104,12 +107,21 @@ pub struct Confinement {
     pub limits: Limits,
     /// Folders that all can write to.
     pub shared: Vec<PathBuf>,
+    /// The file for the assertions of a node; `None`: they are not read.
+    pub assertions: Option<PathBuf>,
     /// The directories of nodes outside the run's folder. It sees only its own.
     pub outside: Vec<PathBuf>,
     /// The workload's file, beside which may be files that it needs.
     pub source: PathBuf,
     /// The working directory of all nodes, if they have one.
     pub common_cwd: Option<PathBuf>,
+}
+
+impl Confinement {
+    /// What the process may write to but is not its own: no fault reaches it, and it does not count as its data.
+    pub fn foreign_places(&self) -> Vec<PathBuf> {
+        self.shared.iter().chain(&self.assertions).cloned().collect()
+    }
 }
 
 /// A step of `[[setup]]`.
@@ -162,7 +174,7 @@ impl ClusterPlan {
             let (peers, links) = peers(workload, id, roster, addresses)?;
             let ports = workload.layout().spec_of(place).0.further_ports(port).collect();
             let facts = NodeFacts { host: host.to_string(), port, ports, dir, peers };
-            nodes.push(node(workload, place, &facts, links)?);
+            nodes.push(node(workload, folder, place, &facts, links)?);
             all_facts.push(facts);
         }
         let mut setup = Vec::new();
@@ -251,6 +263,7 @@ fn peers(
 
 fn node(
     workload: &Workload,
+    folder: &Folder,
     place: usize,
     facts: &NodeFacts,
     links: Vec<SocketAddr>,
@@ -262,6 +275,8 @@ fn node(
         // As under Maelstrom: unbuffered, Python would hide a missing flush, and mix up the lines of its threads.
         rendered.env.entry(UNBUFFERED.to_owned()).or_default();
     }
+    let assertions = (!rendered.env.contains_key(ASSERTIONS_VARIABLE))
+        .then(|| folder.nodes().join(format!("{}.assertions.jsonl", roster[place])));
     let process = ProcessPlan {
         id: roster[place].clone(),
         argv: rendered.argv,
@@ -270,7 +285,7 @@ fn node(
         files: rendered.files,
         cwd: cluster.cwd.as_ref().unwrap_or(&facts.dir).clone(),
         log_limit: cluster.log_limit,
-        confinement: confinement(workload, cluster, place),
+        confinement: Confinement { assertions, ..confinement(workload, cluster, place) },
     };
     let ready = cluster
         .ready
@@ -334,6 +349,7 @@ fn confinement(workload: &Workload, cluster: &ClusterSpec, number: usize) -> Con
         number,
         limits: cluster.limits,
         shared: workload.cluster.shared.clone(),
+        assertions: None,
         outside: workload.roster.iter().filter_map(|id| Some(declared_parent(workload)?.join(id))).collect(),
         source: workload.file.clone(),
         common_cwd: cluster.cwd.clone(),

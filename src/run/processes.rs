@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use super::assertions::{AssertionWatch, note_on_unread};
 use super::commands::{self, Commands};
 use super::folder::Folder;
 use super::jail::{Hosts, jail};
@@ -67,6 +68,7 @@ impl Surroundings<'_> {
 
 /// The nodes and the steps of the setup, ready to be started.
 pub(super) struct Nodes {
+    pub assertions: AssertionWatch,
     pub cluster: Cluster,
     pub commands: Option<Commands>,
     pub machines: NodeMachines,
@@ -81,6 +83,7 @@ pub(super) fn prepare(
     events: Sender<NodeEvent>,
 ) -> Result<Nodes, SetupError> {
     let (plan, mut hosts, mut specs) = (around.plan, Hosts::default(), Vec::new());
+    let assertions = AssertionWatch::start(&plan.nodes, around.recorder).map_err(SetupError::Folder)?;
     for (place, node) in plan.nodes.iter().enumerate() {
         if node.may_be_wiped {
             wipe::refuse_if_unsafe(&node.process).map_err(SetupError::harness)?;
@@ -115,18 +118,22 @@ pub(super) fn prepare(
             around.launch(specs, mpsc::channel().0).map(|cluster| Commands::new(cluster, logs))
         })
         .transpose()?;
+    for (node, spec) in plan.nodes.iter().zip(&mut specs) {
+        assertions.announce(node, spec).map_err(SetupError::Folder)?;
+    }
     let machines =
         NodeMachines::prepare(&plan.nodes, &mut specs, around.folder).map_err(SetupError::harness)?;
     let mut shared: Vec<_> = plan.nodes.iter().map(|node| node.process.confinement.shared.clone()).collect();
     shared.dedup();
     let mut notes = hosts.notes(&shared.concat());
     notes.extend(note_on_reboots(plan, &specs));
+    notes.extend(note_on_unread(&plan.nodes));
     all.extend(specs);
     let cluster = around.launch(all, events)?;
     for node in plan.nodes.iter().filter(|node| !node.forbid_in_log.is_empty()) {
         forbid_in_log(node, &cluster, around.recorder);
     }
-    Ok(Nodes { cluster, commands, machines, hosts, notes })
+    Ok(Nodes { assertions, cluster, commands, machines, hosts, notes })
 }
 
 /// The directory must exist.

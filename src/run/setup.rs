@@ -104,6 +104,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         .shared
         .progress
         .event(&RunEvent::Warning(format!("{trouble}; retrying with links on other ports")));
+    system.shared.assertions.end();
     let gone = system.shared.cluster.shutdown();
     gone.map_err(SetupError::harness)?;
     system.shared.machines.clear().map_err(SetupError::Folder)?;
@@ -208,10 +209,12 @@ fn assemble(
     let progress = Progress::new(options.progress, counters(targets.live()), main, recorder.clock());
     progress.event(&RunEvent::Phase(Phase::Setup));
     let (outbox, events) = mpsc::channel();
-    let Nodes { cluster, commands, machines, hosts, notes } = processes::prepare(&around, &targets, outbox)?;
+    let Nodes { assertions, cluster, commands, machines, hosts, notes } =
+        processes::prepare(&around, &targets, outbox)?;
     let shared = Arc::new(RunContext {
         situations: Situations::of(&plan),
         plan,
+        assertions,
         cluster,
         commands,
         machines,

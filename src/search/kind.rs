@@ -6,13 +6,18 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::check::{self, Verdict};
+use crate::report::assertions::quoted;
 use crate::report::results::{Results, ViolationRow};
+use crate::report::style::clean;
 
 /// A check and one of its kinds of violation. Keys, nodes and times differ from run to run, and are no part of it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ViolationKind {
     pub check: String,
     pub kind: String,
+    /// Of a failed assertion, its message: two assertions are two bugs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assertion: Option<String>,
 }
 
 impl ViolationKind {
@@ -25,7 +30,8 @@ impl ViolationKind {
         failing.sort_by_key(|check| !check.is_of_processes());
         for check in failing {
             for violation in &check.violations {
-                let kind = ViolationKind { check: check.name.clone(), kind: violation.kind.clone() };
+                let (kind, assertion) = (violation.kind.clone(), violation.assertion.clone());
+                let kind = ViolationKind { check: check.name.clone(), kind, assertion };
                 if !all.contains(&kind) {
                     all.push(kind);
                 }
@@ -43,7 +49,9 @@ impl ViolationKind {
     /// The violations of this kind in a run.
     pub fn violations<'a>(&'a self, results: &'a Results) -> impl Iterator<Item = &'a ViolationRow> {
         let checks = results.checks.iter().filter(|check| check.name == self.check);
-        checks.flat_map(|check| &check.violations).filter(|violation| violation.kind == self.kind)
+        checks
+            .flat_map(|check| &check.violations)
+            .filter(|violation| violation.kind == self.kind && violation.assertion == self.assertion)
     }
 
     /// Whether it is a proof however slow the machine was.
@@ -54,6 +62,7 @@ impl ViolationKind {
 
 impl fmt::Display for ViolationKind {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}: {}", self.check, self.kind)
+        write!(out, "{}: {}", self.check, self.kind)?;
+        self.assertion.iter().try_for_each(|message| write!(out, " {}", clean(&quoted(message))))
     }
 }

@@ -30,6 +30,8 @@ pub struct Check {
     /// Whether it judges the run as a whole: the final states, or measurements. Reports then do not say in which part of the run
     /// it failed.
     pub of_whole_run: bool,
+    /// Whether the `key` of its violations is no key of the load, but the message of an assertion.
+    pub keys_are_assertions: bool,
     /// What the `stats` of its results are.
     pub measures: Measures,
     /// Words for those of its counts whose names do not say it: the name, one, several.
@@ -133,6 +135,7 @@ impl Check {
         timeless: false,
         needs_fixed_members: false,
         of_whole_run: false,
+        keys_are_assertions: false,
         measures: Measures::Other,
         counted: &[],
         notices: &[],

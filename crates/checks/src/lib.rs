@@ -32,6 +32,7 @@ use serde_json::{Map, Value as Json};
 
 pub use causes::{Cause, logged};
 pub use check::{Check, DetectedMistake, Measures, Need, Sight};
+pub use checks::assertions::{self, ASSERTIONS};
 pub use checks::{CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_of_operations, names, needs};
 pub use decoded::DecodedHistory;
 pub use downtime::downtime;

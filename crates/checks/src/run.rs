@@ -7,6 +7,7 @@ use crate::Setup;
 use crate::facts::finals::Finals;
 use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
+use histories::history::assertion::Assertions;
 use histories::history::calls::Calls;
 use histories::history::machine::MachineEvidence;
 use histories::history::routed::Goals;
@@ -21,6 +22,8 @@ pub struct Run<'h> {
     pub goals: Goals,
     /// What faults did to the nodes' machines.
     pub machines: &'h [MachineEvidence],
+    /// What nodes reported of the assertions inside them.
+    pub assertions: &'h Assertions,
     /// When the harness stood still, before the last answer was in.
     pub suspensions: &'h [Suspension],
     /// How a reply answers something else than was asked, by the index of the operation.
@@ -57,6 +60,7 @@ impl<'h> Run<'h> {
         let shards = &observed.declared.shards;
         Self {
             machines,
+            assertions: &observed.assertions,
             suspensions,
             mismatches,
             maelstrom,
@@ -74,6 +78,7 @@ impl<'h> Run<'h> {
     }
 
     fn of(history: &'h History, load: &'static Load, goals: Goals) -> Self {
+        static NO_ASSERTIONS: Assertions = Assertions { sightings: Vec::new(), gaps: Vec::new() };
         static NONE: BTreeMap<u64, String> = BTreeMap::new();
         static NO_HINTS: BTreeMap<String, String> = BTreeMap::new();
         Run {
@@ -81,6 +86,7 @@ impl<'h> Run<'h> {
             load,
             goals,
             machines: &[],
+            assertions: &NO_ASSERTIONS,
             suspensions: &[],
             mismatches: &NONE,
             maelstrom: None,

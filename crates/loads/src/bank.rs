@@ -51,6 +51,7 @@ pub static BANK: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "bank",
         "bank-total",
     ],

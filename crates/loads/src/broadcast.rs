@@ -28,6 +28,7 @@ pub static BROADCAST: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "total-order",
         "same-order",
         "causal-order",

@@ -32,6 +32,7 @@ pub static COUNTER: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "linearizability",
         "counter",
         "counter-visible",

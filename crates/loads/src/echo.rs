@@ -28,6 +28,7 @@ pub static ECHO: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "echo",
     ],
     describe,

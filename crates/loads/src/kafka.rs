@@ -56,6 +56,7 @@ pub static KAFKA: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "kafka",
         "listed-offsets",
         "committed-offsets",

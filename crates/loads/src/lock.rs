@@ -35,6 +35,7 @@ pub static LOCK: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "lock",
         "fencing",
     ],

@@ -30,6 +30,7 @@ pub static LOG: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "log",
     ],
     describe,

@@ -28,6 +28,7 @@ pub static QUEUE: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "linearizability",
         "queue",
         "at-least-once",

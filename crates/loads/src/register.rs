@@ -76,6 +76,7 @@ pub static REGISTER: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "linearizability",
         "sequential",
         "causal-convergence",
@@ -98,6 +99,7 @@ pub static REGISTER: Load = Load {
             "recovery",
             "crashes",
             "forbidden-lines",
+            "assertions",
         ],
     )],
     ..Load::DEFAULT

@@ -37,6 +37,7 @@ pub static SET: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "linearizability",
         "set",
         "set-visible",

@@ -52,6 +52,7 @@ pub static TXN: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "strict-serializable",
         "strong-session-serializable",
         "serializable",

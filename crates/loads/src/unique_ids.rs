@@ -29,6 +29,7 @@ pub static UNIQUE_IDS: Load = Load {
         "recovery",
         "crashes",
         "forbidden-lines",
+        "assertions",
         "unique-ids",
     ],
     ..Load::DEFAULT

@@ -7,7 +7,7 @@ use super::results::{
 };
 pub use super::run_facts::RunFacts;
 use super::verdict::Basis;
-use super::{load, machines, power, settled, untested, violation_row};
+use super::{assertions, load, machines, power, settled, untested, violation_row};
 use checks::{CheckMode, Checked, Run, Verdict, Violation, downtime, hides_nodes, unserved};
 use histories::history::{Fault, History, Life, Op, Phase};
 
@@ -80,6 +80,7 @@ impl Results {
                 .map(|spelling| spelling.taken.clone())
                 .unwrap_or_default(),
             checks,
+            assertions: assertions::rows(run),
             faults,
             nodes,
             load,
@@ -170,9 +171,9 @@ fn excuse_missing_anomaly(check: &mut CheckRow, but: &str) {
 
 fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
     let reporters: Vec<&str> = run.maelstrom.into_iter().chain([name.as_str()]).collect();
-    let row = |violation: &Violation| {
-        violation_row::row(run, violation, result.headline(violation.kind, &reporters))
-    };
+    let is_of_assertions = checks::find(&name).is_some_and(|check| check.keys_are_assertions);
+    let make = if is_of_assertions { violation_row::of_assertion } else { violation_row::row };
+    let row = |violation: &Violation| make(run, violation, result.headline(violation.kind, &reporters));
     let violations = result.violations.iter().map(row).collect();
     CheckRow {
         promise: checks::find(&name).map(|check| check.about.to_owned()).unwrap_or_default(),

@@ -9,6 +9,7 @@
 // `println!` panics if the reader has closed the pipe.
 #![cfg_attr(not(test), deny(clippy::print_stdout))]
 
+pub mod assertions;
 pub mod build;
 pub mod ci_log;
 pub mod finding;

@@ -36,8 +36,11 @@ pub fn group(checks: &[CheckRow]) -> Vec<Problem<'_>> {
     let mut kinds: Vec<Vec<Found>> = Vec::new();
     for check in violated {
         for violation in &check.violations {
-            let same =
-                |kind: &&mut Vec<Found>| kind[0].0.name == check.name && kind[0].1.kind == violation.kind;
+            let same = |kind: &&mut Vec<Found>| {
+                kind[0].0.name == check.name
+                    && kind[0].1.kind == violation.kind
+                    && kind[0].1.assertion == violation.assertion
+            };
             match kinds.iter_mut().find(same) {
                 Some(kind) => kind.push((check, violation)),
                 None => kinds.push(vec![(check, violation)]),
@@ -224,6 +227,7 @@ mod tests {
         ViolationRow {
             headline: String::new(),
             hint: None,
+            assertion: None,
             kind: kind.to_owned(),
             key: (!key.is_empty()).then(|| key.to_owned()),
             nodes: vec![node.to_owned()],

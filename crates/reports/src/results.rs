@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
+use super::assertions::AssertionRow;
 use super::ci_log::{Escape, defuse};
 use checks::isolation::Edge;
 use checks::{Check, CheckMode, Measures, Verdict};
@@ -74,6 +75,9 @@ pub struct Results {
     pub answer_versions: Vec<String>,
     /// The checks, in the workload's order.
     pub checks: Vec<CheckRow>,
+    /// The assertions inside the nodes; absent if they reported none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assertions: Vec<AssertionRow>,
     /// The faults, in order of their start.
     pub faults: Vec<FaultRow>,
     /// The nodes, in the workload's order.
@@ -231,6 +235,9 @@ pub struct ViolationRow {
     /// The affected key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    /// The message of the assertion that failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assertion: Option<String>,
     /// The affected nodes.
     pub nodes: Vec<String>,
     /// What was promised and what happened instead.

@@ -3,6 +3,7 @@
 
 use std::fmt::Write as _;
 
+use super::assertions;
 use super::evidence::{describe_check, describe_fault, number};
 use super::figures;
 use super::finding::Finding;
@@ -74,6 +75,7 @@ fn of_checks(results: &Results, problems: &[Problem], style: &Style) -> Vec<Repo
             3,
             [checks(results, style), checks_one_line_each(results, style), checks_sentence(results, style)],
         ),
+        part(5, [coverage(results, style), String::new()]),
         part(1, [usize::MAX, 1].map(|most| downtime(results, style, most))),
         part(9, [figures::section(results, style), String::new()]),
         part(4, [faults(results, style), faults_in_a_line(results, style)]),
@@ -268,6 +270,12 @@ fn checks_table(results: &Results, style: &Style, width: usize) -> String {
     };
     let table = style.table(&["check", "mode", "verdict", "what it judged"], &rows, verdict_paint);
     format!("\n{table}\n")
+}
+
+fn coverage(results: &Results, style: &Style) -> String {
+    assertions::sentence(&results.assertions)
+        .map(|sentence| style.wrap(&sentence, 2) + "\n")
+        .unwrap_or_default()
 }
 
 /// The first `most` sentences about what did not work for a long time.

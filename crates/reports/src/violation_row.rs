@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 
+use crate::assertions::quoted;
 use crate::page::in_text;
 use crate::proof::{delivered_row, held_now, proof_row};
 use crate::results::ViolationRow;
@@ -20,6 +21,7 @@ pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
         headline,
         hint: run.hints.get(violation.kind).cloned(),
         key: violation.key.clone(),
+        assertion: None,
         nodes: violation.nodes.clone(),
         story: violation.story.clone(),
         cause: violation.cause.to_string(),
@@ -39,6 +41,13 @@ pub fn row(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
         row.diagram = in_text(run, &row);
     }
     row
+}
+
+/// The same for a violation whose key is the message of an assertion. Each of these is a problem of its own, which its headline names.
+pub fn of_assertion(run: &Run, violation: &Violation, headline: String) -> ViolationRow {
+    let headline = format!("{headline}: {}", quoted(violation.key.as_deref().unwrap_or_default()));
+    let row = row(run, &Violation { key: None, ..violation.clone() }, headline);
+    ViolationRow { assertion: violation.key.clone(), ..row }
 }
 
 /// The history has a broadcast as an addition to a set with a key, but the nodes were asked to `broadcast` and `read` messages.

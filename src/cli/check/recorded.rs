@@ -38,7 +38,9 @@ pub(super) fn on_history(
         record.history.contract.durability = durability;
     }
     let run = Run::prepared(&mut record);
-    let plan = plan(names, run.history);
+    let mut plan = plan(names, run.history);
+    let implied = check::assertions::implied(&run, plan.iter().map(|(name, _)| name.as_str()));
+    plan.extend(implied.filter(|_| names.is_empty()).map(|(name, mode)| (name.to_owned(), mode)));
     let checked = check::judge(plan.iter().map(|(name, mode)| (name.as_str(), *mode)), &run);
     let pictures = pictures(&run, &checked, style);
     let results = Results::build(&run, checked.clone(), beside(&file.recorded_as()));

@@ -48,6 +48,11 @@ impl Outcome {
             Ok(results) => (tried.broken, tried.why) = (1, results.why.first().cloned()),
             Err(why) => (tried.broken, tried.why) = (1, Some(why.clone())),
         }
+        for row in trial.results.iter().flat_map(|results| &results.assertions) {
+            if let Some(is_covered) = row.is_covered() {
+                tried.assertions.insert(row.message.clone(), u64::from(is_covered));
+            }
+        }
         let record = trial.folder().and_then(|folder| RunRecord::read(&folder.join("history.jsonl")).ok());
         record.iter().for_each(|record| count_faults(workload, &record.history, &mut tried));
         Outcome { trial, kinds, states: record.as_ref().map(states::of).unwrap_or_default(), tried }
@@ -56,7 +61,7 @@ impl Outcome {
 
 /// Stands for a run that is invalid without a violation of a check, as when a node breaks Maelstrom's protocol.
 pub fn failure() -> ViolationKind {
-    ViolationKind { check: "run".to_owned(), kind: "failure".to_owned() }
+    ViolationKind { check: "run".to_owned(), kind: "failure".to_owned(), assertion: None }
 }
 
 /// The violations of a trial that count, or else its [`failure`].

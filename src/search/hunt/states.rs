@@ -1,6 +1,7 @@
 //! The states that a run passed through, as far as its history shows them.
 //!
-//! A state leaves out names, times and values, so that runs that differ only in these have the same states.
+//! A state leaves out names, times and values, so that runs that differ only in these have the same states. Each assertion that was
+//! true at some node is a state too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,7 +75,11 @@ pub fn of(record: &RunRecord) -> Vec<u64> {
             states.insert((anonymous(&nodes), outcome));
         }
     }
-    states.iter().map(|state| Rng::new(0, &format!("{state:?}")).bits()).collect()
+    let held = record.observed.assertions.sightings.iter().filter(|sighting| sighting.holds == Some(true));
+    let held: BTreeSet<&str> = held.map(|sighting| sighting.message.as_str()).collect();
+    let states = states.iter().map(|state| format!("{state:?}"));
+    let assertions = held.iter().map(|message| format!("assertion {message}"));
+    states.chain(assertions).map(|state| Rng::new(0, &state).bits()).collect()
 }
 
 fn answered<'a>(nodes: &mut BTreeMap<&str, NodeState<'a>>, op: &'a Op, is_acknowledgement: bool) {

@@ -6,8 +6,12 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::report::assertions::coverage;
 use crate::report::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 use crate::search::kind::ViolationKind;
+
+/// The most assertions that are counted: a program may put values into their messages.
+const MAX_ASSERTIONS: usize = 100_000;
 
 /// A distinct violation, and the smallest workload that was seen to cause it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -46,6 +50,9 @@ pub struct Tried {
     pub faults: BTreeMap<String, u64>,
     /// By moment: how many faults hit it, and how many were to.
     pub moments: BTreeMap<String, (u64, u64)>,
+    /// By the message of each assertion that is meant to be true at some time: the runs in which it was.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub assertions: BTreeMap<String, u64>,
     /// The time of the search.
     pub took_ms: u64,
 }
@@ -67,6 +74,11 @@ impl Tried {
         }
         for (kind, count) in &more.faults {
             *self.faults.entry(kind.clone()).or_default() += count;
+        }
+        for (message, count) in &more.assertions {
+            if self.assertions.len() < MAX_ASSERTIONS || self.assertions.contains_key(message) {
+                *self.assertions.entry(message.clone()).or_default() += count;
+            }
         }
         for (moment, (hit, asked)) in &more.moments {
             let counts = self.moments.entry(moment.clone()).or_default();
@@ -125,7 +137,8 @@ impl Summary {
         for Finding { kind, workload, .. } in &self.gone {
             lines.push(format!("{kind} was found earlier, but {} did not fail again\n", workload.display()));
         }
-        let Tried { valid, invalid, undecided, broken, why, checks, faults, moments, took_ms } = &self.tried;
+        let Tried { valid, invalid, undecided, broken, why, checks, faults, moments, assertions, took_ms } =
+            &self.tried;
         let mut runs =
             format!("{} in {} s: {valid} valid, {invalid} invalid", self.tried.runs(), took_ms / 1000);
         for (count, word) in [(undecided, "undecided"), (broken, "not carried out")] {
@@ -146,6 +159,8 @@ impl Summary {
         let moments: Vec<String> =
             moments.iter().map(|(moment, (hit, asked))| format!("{moment} {hit} of {asked}")).collect();
         lines.extend((!moments.is_empty()).then(|| format!("moments  {}", moments.join(", "))));
+        let covered = assertions.iter().map(|(message, runs)| (message.as_str(), *runs > 0));
+        lines.extend(coverage(covered).map(|sentence| format!("coverage {sentence}")));
         lines.push(format!("states   {}\n", self.states));
         lines.push(match (self.exit_code(), self.findings.len()) {
             (EXIT_INVALID, 1) => format!("{}: 1 kind of violation", self.workload),

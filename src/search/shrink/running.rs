@@ -170,8 +170,15 @@ fn judge(kind: &ViolationKind, results: &Results) -> Outcome {
     }
     let check = results.checks.iter().find(|check| check.name == kind.check);
     // A long list of other violations may have left it out.
-    let has_looked = check
-        .is_some_and(|check| check.verdict != Verdict::Unknown && check.violations.len() < MAX_VIOLATIONS);
+    let is_listed = check.is_none_or(|check| check.violations.len() < MAX_VIOLATIONS);
+    let has_looked = is_listed
+        && match kind.assertion {
+            // Without the fault the program may never get to any assertion, and so shows that the fault is needed.
+            Some(_) => {
+                check.is_none_or(|check| !check.evidence.contains_key(crate::check::assertions::UNREAD))
+            }
+            None => check.is_some_and(|check| check.verdict != Verdict::Unknown),
+        };
     let is_whole = results.verdict != Verdict::Unknown && results.failures.is_empty();
     if has_looked && is_whole { Outcome::Passed } else { Outcome::Unclear }
 }

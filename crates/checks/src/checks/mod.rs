@@ -1,6 +1,7 @@
 //! The registry of checks. Those that need nodes, versions or faults have a file or folder here, and a row in `OF_RUNS`. The
 //! plain ones come from their rows in [`plain::REGISTRY`].
 
+pub mod assertions;
 mod availability;
 mod convergence;
 mod crashes;
@@ -50,6 +51,7 @@ static OF_RUNS: &[&Check] = &[
     &recovery::RECOVERY,
     &crashes::CRASHES,
     &forbidden_lines::FORBIDDEN_LINES,
+    &assertions::ASSERTIONS,
     // For broadcasts and replicated logs.
     &total_order::TOTAL_ORDER,
     &total_order::SAME_ORDER,

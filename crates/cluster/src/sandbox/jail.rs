@@ -102,7 +102,7 @@ impl Host {
 /// What a node sees in its private namespaces. All paths are absolute and without symbolic links.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct NodeView {
-    /// Directories to which it may write, with the path at which it sees each.
+    /// Directories and files to which it may write, with the path at which it sees each.
     pub places: Vec<(PathBuf, PathBuf)>,
     /// Readable paths within hidden directories, with the path at which it sees each.
     pub shown: Vec<(PathBuf, PathBuf)>,

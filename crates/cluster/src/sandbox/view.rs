@@ -42,7 +42,7 @@ pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Resul
     };
     let mut trees = Vec::new();
     for (source, place) in &room.places {
-        trees.push((take(source)?, place.as_path()));
+        trees.push((take(source)?, place.as_path(), source.is_dir()));
     }
     let mut shown = Vec::new();
     for (source, place) in &room.shown {
@@ -62,14 +62,14 @@ pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Resul
     // Its own /tmp would cover what lies below, so it comes first.
     let others = || room.places.iter().chain(&room.shown).map(|(_, place)| place.as_path());
     let is_outer = |outer: &Path| others().any(|place| place != outer && place.starts_with(outer));
-    let (outer, inner): (Vec<_>, Vec<_>) = trees.iter().partition(|(_, place)| is_outer(place));
-    for (tree, place) in &outer {
+    let (outer, inner): (Vec<_>, Vec<_>) = trees.iter().partition(|(_, place, _)| is_outer(place));
+    for (tree, place, _) in &outer {
         mount_at(tree, place, true)?;
         others()
             .filter(|inside| inside.starts_with(place))
             .try_for_each(|inside| leads_there(place, inside))?;
     }
-    let is_covered = |path: &Path| outer.iter().any(|(_, outer)| path.starts_with(outer));
+    let is_covered = |path: &Path| outer.iter().any(|(_, outer, _)| path.starts_with(outer));
     for (tree, place, is_dir) in shown {
         // Paths that still exist are not hidden, unless the node saw them when it last ran.
         if is_covered(place) || fs::symlink_metadata(place).is_err() {
@@ -79,8 +79,8 @@ pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Resul
     // Shown directories can contain hidden ones.
     let is_below = |path: &&PathBuf| room.shown.iter().any(|(_, place)| path.starts_with(place));
     room.hidden.iter().filter(is_below).try_for_each(hide)?;
-    for (tree, place) in inner {
-        mount_at(tree, place, true)?;
+    for (tree, place, is_dir) in inner {
+        mount_at(tree, place, *is_dir)?;
     }
     if !limits.is_empty() {
         hide(&cgroup::ROOT.into())?;
@@ -94,7 +94,7 @@ pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Resul
     let sealed = Attributes { set: RDONLY, ..Attributes::default() };
     set(Path::new("/"), libc::AT_RECURSIVE, &sealed)
         .map_err(|error| log_error("cannot make everything read-only", error))?;
-    for (_, place) in &trees {
+    for (_, place, _) in &trees {
         let open = Attributes { set: NOSUID | NODEV, clear: RDONLY, ..Attributes::default() };
         set(place, 0, &open)
             .map_err(|error| log_error(&format!("cannot open {}", place.display()), error))?;

@@ -3,6 +3,8 @@
 //! On disk it has one JSON object per line (`history.jsonl`, see `docs/history-format.md`). In memory it is a [`History`], with
 //! invocations and completions paired, and the processes, faults and phases of the run.
 
+#[doc(hidden)]
+pub mod assertion;
 pub mod calls;
 mod contract;
 pub mod event;

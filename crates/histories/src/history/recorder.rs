@@ -19,6 +19,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
 
+use super::assertion;
 use super::machine::{self, MachineEvidence};
 use super::model::{Entry, Held};
 use super::nemesis::Event;
@@ -313,6 +314,21 @@ impl Recorder {
     /// Records a line that `node` must not print.
     pub fn forbidden(&self, node: &str, line: &ForbiddenLine) -> u64 {
         self.of_harness(Some(node), &serde_json::json!({ "f": FORBIDDEN, "value": line }))
+    }
+
+    /// Records what a node has reported of an assertion.
+    #[doc(hidden)]
+    pub fn assertion(&self, sighting: &assertion::Sighting) -> u64 {
+        self.of_harness(
+            Some(&sighting.node),
+            &serde_json::json!({ "f": assertion::EVENT, "value": sighting }),
+        )
+    }
+
+    /// Records that a node may have reported more of them.
+    #[doc(hidden)]
+    pub fn assertion_gap(&self, gap: &assertion::Gap) -> u64 {
+        self.of_harness(Some(&gap.node), &serde_json::json!({ "f": assertion::GAP_EVENT, "value": gap }))
     }
 
     /// Records that the harness has stood still until now.

@@ -4,6 +4,7 @@
 //! Everything written by nodes, workloads or users passes through [`clean`](super::style::clean), which makes control characters
 //! visible, and [`escape`]. The data for the script contains no `<`.
 
+mod assertions;
 mod axes;
 mod columns;
 mod curves;
@@ -165,7 +166,10 @@ fn judged(results: &Results, files: &RunFiles<'_>) -> String {
     let levels = files.ladder.unwrap_or_default();
     let is_level = |check: &&CheckRow| levels.iter().any(|level| level.first() == Some(&check.name));
     let others: Vec<&CheckRow> = results.checks.iter().filter(|check| !is_level(check)).collect();
-    ladder(levels) + &checks(results, &others) + &goals::section(results)
+    ladder(levels)
+        + &checks(results, &others)
+        + &goals::section(results)
+        + &assertions::section(&results.assertions)
 }
 
 fn ladder(levels: &[Vec<String>]) -> String {

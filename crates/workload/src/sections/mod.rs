@@ -114,7 +114,7 @@ pub(super) static CHECKS: LazyLock<Vec<Key>> = LazyLock::new(|| {
 });
 
 /// The checks that need not tell from a value which write it is of.
-const JUDGE_REPEATED_VALUES: [&str; 10] = [
+const JUDGE_REPEATED_VALUES: [&str; 11] = [
     "linearizability",
     "leader",
     "availability",
@@ -125,6 +125,7 @@ const JUDGE_REPEATED_VALUES: [&str; 10] = [
     "recovery",
     "crashes",
     "forbidden-lines",
+    "assertions",
 ];
 
 fn repeats_values(load: &LoadSpec) -> bool {

@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::line::{Names, RunLine};
 use super::problem::Problem;
+use crate::history::assertion::{self, Assertions, Gap, Sighting};
 use crate::history::machine::MachineEvidence;
 use crate::history::model::{Fault, History, Life, Logged, Starved};
 use crate::history::nemesis::{Declared, Edge, Event, Evidence, FaultChange};
@@ -83,6 +84,19 @@ pub(super) fn machine_evidence(line: &RunLine) -> Option<MachineEvidence> {
 pub(super) fn suspension(line: &RunLine) -> Option<Suspension> {
     let suspension = Suspension::deserialize(line.members.value.to_json()).ok()?;
     Some(Suspension { ended_ns: line.time, ..suspension })
+}
+
+/// An event of another form is taken for another tool's, and ignored.
+pub(super) fn add_assertion(all: &mut Assertions, names: &mut Names, line: &RunLine) -> Result<(), Problem> {
+    let Some(node) = line.name("node", line.members.node, names)? else { return Ok(()) };
+    let (node, value) = (node.to_string(), line.members.value.to_json());
+    if &*line.f == assertion::EVENT {
+        let sighting = Sighting::deserialize(value).ok();
+        all.sightings.extend(sighting.map(|sighting| Sighting { node, seen_ns: line.time, ..sighting }));
+    } else {
+        all.gaps.extend(Gap::deserialize(value).ok().map(|gap| Gap { node, ..gap }));
+    }
+    Ok(())
 }
 
 /// Members of another form are taken for another tool's, and ignored.

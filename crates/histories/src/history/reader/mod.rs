@@ -23,6 +23,7 @@ use std::path::Path;
 use self::line::{Names, Process, RunLine};
 use self::operations::Operations;
 pub use self::problem::{MAX_LINE, Problem, ReadError};
+use super::assertion::{self, Assertions};
 use super::machine::{self, MachineEvidence};
 use super::model::History;
 use super::nemesis::Declared;
@@ -57,6 +58,9 @@ pub struct Observed {
     pub suspensions: Vec<Suspension>,
     /// How a reply answers something else than was asked, by the index of the operation.
     pub mismatches: BTreeMap<u64, String>,
+    /// What nodes reported of the assertions inside them.
+    #[doc(hidden)]
+    pub assertions: Assertions,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -150,6 +154,9 @@ impl Reader {
             (Process::Nemesis, _) if &*line.f == suspended::EVENT => {
                 observed.suspensions.extend(harness::suspension(line));
                 Ok(())
+            }
+            (Process::Nemesis, _) if [assertion::EVENT, assertion::GAP_EVENT].contains(&&*line.f) => {
+                harness::add_assertion(&mut observed.assertions, names, line)
             }
             (Process::Nemesis, _) if &*line.f == "run" => {
                 observed.declared = harness::declared(line);

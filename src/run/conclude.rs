@@ -44,7 +44,7 @@ pub(super) fn check(
     let is_trusted = !outcome.is_program_broken;
     let leaderless = outcome.leaderless.take().filter(|_| is_trusted);
     // An assertion that has failed is a violation however far the run came.
-    let has_assertions = !record.observed.assertions.sightings.is_empty();
+    let has_assertions = record.observed.assertions.are_used();
     let promised = |name: &str| match leaderless {
         _ if has_assertions && name == check::ASSERTIONS.name => true,
         _ if !is_trusted => false,

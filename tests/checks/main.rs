@@ -1,5 +1,6 @@
 //! The reader and the checks: hand-written histories, a model cluster, a brute-force oracle.
 
+mod assertions;
 mod blame;
 mod broadcast;
 mod build;

@@ -8,6 +8,7 @@
 mod all_languages;
 mod archive;
 mod as_root;
+mod assertions;
 mod attacks;
 mod browser;
 mod bundled;

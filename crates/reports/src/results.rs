@@ -173,6 +173,11 @@ impl CheckRow {
         checks::find(&self.name).is_some_and(|check| check.must_see.is_empty())
     }
 
+    /// Whether it judges the assertions inside the nodes.
+    pub fn is_of_assertions(&self) -> bool {
+        checks::find(&self.name).is_some_and(|check| check.keys_are_assertions)
+    }
+
     /// See [`Check::is_of_every_run`].
     pub(super) fn is_of_every_run(&self) -> bool {
         checks::find(&self.name).is_some_and(|check| check.is_of_every_run)

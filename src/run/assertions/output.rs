@@ -121,7 +121,8 @@ impl Output {
         // A process that writes on after another has truncated the file leaves zeros before its line.
         let is_break = |byte: &u8| matches!(byte, b'\n' | 0);
         let mut taken = bytes.iter().rposition(is_break).map_or(0, |at| at + 1);
-        for line in bytes[..taken].split(is_break).filter(|line| !line.is_empty()) {
+        let is_hole = bytes == vec![0; bytes.len()];
+        for line in bytes[..if is_hole { 0 } else { taken }].split(is_break).filter(|line| !line.is_empty()) {
             let (sightings, is_understood) = line::parse(line);
             sightings.into_iter().for_each(|sighting| self.record(sighting, recorder));
             if !is_understood {

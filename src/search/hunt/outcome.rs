@@ -28,7 +28,7 @@ impl Outcome {
                 check.verdict == Verdict::Valid || kinds.iter().any(|kind| kind.check == check.name);
             tried.checks.insert(check.name.clone(), u64::from(is_decided));
             // A short run rarely decides all checks: that of elections needs a long time without faults.
-            has_looked |= is_decided && !check.is_of_processes();
+            has_looked |= is_decided && (!check.is_of_processes() || check.is_of_assertions());
         }
         has_looked &= trial
             .results

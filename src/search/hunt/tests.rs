@@ -36,6 +36,47 @@ fn plans(scope: &Scope, seeds: u64) -> Vec<Plan> {
 }
 
 #[test]
+fn an_assertion_is_a_new_state_when_it_is_first_true_at_any_node() {
+    let states = |seen: &[(&str, &str, bool)]| {
+        let line = |(index, (node, message, holds)): (usize, &(&str, &str, bool))| {
+            let value = serde_json::json!({"kind": "sometimes", "message": message, "holds": holds});
+            format!(
+                "{{\"index\":{index},\"time\":1,\"process\":\"nemesis\",\"type\":\"info\",\"f\":\"assertion\",\"node\":\"{node}\",\"value\":{value}}}\n"
+            )
+        };
+        let text: String = seen.iter().enumerate().map(line).collect();
+        states::of(&crate::loads::RunRecord::read_from(text.as_bytes(), "h".as_ref(), None).unwrap())
+    };
+    let mut corpus = Corpus::default();
+    let runs: [&[_]; 4] = [
+        &[("A", "x", false)],
+        &[("A", "x", true), ("B", "x", true)],
+        &[("C", "x", true), ("C", "y", false)],
+        &[("A", "y", true)],
+    ];
+    let known = runs.map(|seen| {
+        corpus.learn(None, &states(seen));
+        corpus.states()
+    });
+    assert_eq!(known, [0, 1, 1, 2]);
+}
+
+#[test]
+fn the_summary_names_the_assertions_that_no_run_made_true() {
+    let mut summary = Summary::default();
+    assert!(!summary.text().contains("coverage"));
+    for run in [[("x", 0), ("y", 0)], [("x", 1), ("y", 0)], [("x", 0), ("z", 1)]] {
+        let assertions = run.map(|(message, runs)| (message.to_owned(), runs)).into();
+        summary.tried.add(&Tried { assertions, ..Tried::default() });
+    }
+    assert!(
+        summary.text().contains("\ncoverage 2 of 3 assertions covered; never true: `y`\n"),
+        "{}",
+        summary.text()
+    );
+}
+
+#[test]
 fn every_schedule_is_a_workload_with_only_permitted_faults() {
     for name in ["pubsub/chaos", "quorum/power-loss", "outage", "broadcast/chaos"] {
         let workload = workload(name, &[]);

@@ -15,6 +15,7 @@ use crate::output::file::folder_of;
 use crate::report::results::Results;
 use crate::report::shrunk::{Extent, KeptFault, Need, Runs, Shrinking};
 use crate::report::style::clean;
+use crate::report::verdict::beside_checks;
 use crate::runner::progress::{Board, LiveLine};
 use crate::runner::{self, Jobs, Stop};
 use crate::search::kind::ViolationKind;
@@ -171,16 +172,18 @@ fn judge(kind: &ViolationKind, results: &Results) -> Outcome {
     let check = results.checks.iter().find(|check| check.name == kind.check);
     // A long list of other violations may have left it out.
     let is_listed = check.is_none_or(|check| check.violations.len() < MAX_VIOLATIONS);
-    let has_looked = is_listed
-        && match kind.assertion {
-            // Without the fault the program may never get to any assertion, and so shows that the fault is needed.
-            Some(_) => {
-                check.is_none_or(|check| !check.evidence.contains_key(crate::check::assertions::UNREAD))
-            }
-            None => check.is_some_and(|check| check.verdict != Verdict::Unknown),
-        };
-    let is_whole = results.verdict != Verdict::Unknown && results.failures.is_empty();
-    if has_looked && is_whole { Outcome::Passed } else { Outcome::Unclear }
+    let (has_looked, is_whole) = match kind.assertion {
+        // Without a fault the program may get to no assertion, and no check be decided. That shows that the fault is needed.
+        Some(_) => (
+            check.is_none_or(|check| !check.evidence.contains_key(crate::check::assertions::UNREAD)),
+            beside_checks(results).is_empty(),
+        ),
+        None => (
+            check.is_some_and(|check| check.verdict != Verdict::Unknown),
+            results.verdict != Verdict::Unknown && results.failures.is_empty(),
+        ),
+    };
+    if is_listed && has_looked && is_whole { Outcome::Passed } else { Outcome::Unclear }
 }
 
 impl Shrinker<'_> {
@@ -290,5 +293,39 @@ fn extent(plan: &Plan) -> Extent {
         duration_ms: millis(plan.duration),
         clients: plan.clients,
         keys: plan.keys,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::{self, CheckMode, Run};
+    use crate::loads::RunRecord;
+    use crate::report::RunFacts;
+
+    /// The results of a run in which A reports these events.
+    fn results(events: &[(&str, &str)]) -> Results {
+        let line = |(index, (f, value)): (usize, &(&str, &str))| {
+            format!(
+                r#"{{"index":{index},"time":1,"process":"nemesis","type":"info","f":"{f}","node":"A","value":{value}}}"#
+            ) + "\n"
+        };
+        let text: String = events.iter().enumerate().map(line).collect();
+        let mut record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
+        let run = Run::prepared(&mut record);
+        Results::build(&run, check::judge([("assertions", CheckMode::Required)], &run), RunFacts::default())
+    }
+
+    #[test]
+    fn only_the_same_assertion_counts_as_the_violation() {
+        let one = ("assertion", r#"{"kind":"always","message":"one","holds":false}"#);
+        let other = ("assertion", r#"{"kind":"always","message":"other","holds":false}"#);
+        let unread = ("assertions-unread", r#"{"why":"garbled"}"#);
+        let kind = ViolationKind::all(&results(&[one])).remove(0);
+        assert_eq!(kind.to_string(), "assertions: assertion-failed `one`");
+        assert_eq!(judge(&kind, &results(&[other, one])), Outcome::Failed);
+        assert_eq!(judge(&kind, &results(&[other])), Outcome::Passed);
+        assert_eq!(judge(&kind, &results(&[])), Outcome::Passed);
+        assert_eq!(judge(&kind, &results(&[other, unread])), Outcome::Unclear);
     }
 }

@@ -31,7 +31,7 @@ pub const UNREAD: &str = "unread";
 
 /// The check that a run gets without being asked for it, and its mode: a node that has assertions wants them judged.
 pub fn implied<'a>(run: &Run, mut asked: impl Iterator<Item = &'a str>) -> Option<(&'static str, CheckMode)> {
-    let is_implied = !run.assertions.sightings.is_empty() && !asked.any(|name| name == ASSERTIONS.name);
+    let is_implied = run.assertions.are_used() && !asked.any(|name| name == ASSERTIONS.name);
     is_implied.then_some((ASSERTIONS.name, CheckMode::Optional))
 }
 

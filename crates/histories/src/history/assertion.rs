@@ -100,3 +100,10 @@ pub struct Assertions {
     pub sightings: Vec<Sighting>,
     pub gaps: Vec<Gap>,
 }
+
+impl Assertions {
+    /// Whether a node has written anything of them. A file can be lost without that.
+    pub fn are_used(&self) -> bool {
+        !self.sightings.is_empty() || self.gaps.iter().any(|gap| gap.why != Unread::Lost)
+    }
+}

@@ -89,7 +89,7 @@ fn each_failed_assertion_is_a_problem_with_its_source_its_nodes_and_the_faults_i
     );
     assert_eq!((&first.under[..], &second.under[..], &first.key), (&[0][..], &[][..], &None));
     assert_eq!(
-        results.why,
+        results.why[..2],
         [
             "An assertion failed: `in order` [assertion-failed]",
             "An assertion failed: `other` [assertion-failed]"

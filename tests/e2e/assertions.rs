@@ -55,7 +55,7 @@ fn an_assertion_of_the_real_sdk_fails_after_a_power_loss_unless_the_node_is_mend
     let violation = &check(&results, "assertions")["violations"][0];
     assert_eq!(violation["assertion"], "the journal has every counted write", "{results}");
     assert!(
-        violation["story"].as_str().unwrap().contains("journal.py:41, with the details {\"has\": 0"),
+        violation["story"].as_str().unwrap().contains("journal.py:40, with the details {\"has\": 0"),
         "{results}"
     );
     run(" --mended").expect_code(0);

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A store with a journal, and assertions of Antithesis's SDK (`pip install antithesis`).
 
 It syncs the number of its writes, but not the journal that has them, so one assertion fails after a power loss and under

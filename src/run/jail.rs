@@ -36,12 +36,17 @@ pub fn jail(
         dir: &process.dir,
         cwd: &process.cwd,
         temporary: &machine(process, folder)?,
-        shared: &process.confinement.foreign_places(),
+        shared: &process.confinement.shared,
         hidden: &hidden,
         number: process.confinement.number,
         limits,
     };
-    let (jail, temporary) = program.confine(isolation)?;
+    let (mut jail, temporary) = program.confine(isolation)?;
+    if let Some(file) = &process.confinement.assertions {
+        let place = assertions_place(file, &jail);
+        jail.room.iter_mut().for_each(|room| room.places.push((file.clone(), place.clone())));
+        jail.writable.iter_mut().for_each(|writable| writable.push(place.clone()));
+    }
     env.entry("TMPDIR".to_owned()).or_insert_with(|| temporary.display().to_string());
     if isolation.user {
         // It has no access to the home of the harness's user.
@@ -49,6 +54,12 @@ pub fn jail(
         env.entry("HOME".to_owned()).or_insert(home);
     }
     Ok(jail)
+}
+
+/// Where a node finds the file for its assertions. In a view of its own, the real path may lead through its temporary folder, and
+/// the mount point would count as its data.
+pub(super) fn assertions_place(file: &Path, jail: &Jail) -> PathBuf {
+    if jail.room.is_some() { "/dev/assertions.jsonl".into() } else { file.to_owned() }
 }
 
 /// The folder for the private system files of a process, next to its own directory; created if missing.

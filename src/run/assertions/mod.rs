@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use self::output::Output;
+use super::jail::assertions_place;
 use super::plan::{ASSERTIONS_VARIABLE, NodePlan};
 use crate::cluster::NodeSpec;
 use crate::history::recorder::Recorder;
@@ -51,7 +52,8 @@ impl AssertionWatch {
     /// Tells a node of its file. Commands that run beside it must not know of it, as their SDK may truncate it.
     pub(super) fn announce(&self, node: &NodePlan, spec: &mut NodeSpec) -> io::Result<()> {
         let Some(path) = &node.process.confinement.assertions else { return Ok(()) };
-        spec.env.insert(ASSERTIONS_VARIABLE.to_owned(), path.display().to_string());
+        spec.env
+            .insert(ASSERTIONS_VARIABLE.to_owned(), assertions_place(path, &spec.jail).display().to_string());
         let Some(user) = spec.jail.room.as_ref().and_then(|room| room.user) else { return Ok(()) };
         let outputs = lock(&self.outputs);
         outputs.iter().filter(|output| output.node == spec.id).try_for_each(|output| output.give_to(user))

@@ -19,7 +19,7 @@ pub struct Program<'a> {
     pub cwd: &'a Path,
     /// Where its temporary files are stored.
     pub temporary: &'a Path,
-    /// Directories and files that it may write to and shares with others, subject to file permissions.
+    /// Directories that it may write to and shares with others, subject to file permissions.
     pub shared: &'a [PathBuf],
     /// Directories that appear empty to it, whatever its command names in them.
     pub hidden: &'a [PathBuf],

@@ -2,39 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
+use crate::results::AssertionRow;
 use crate::style::one_line;
 use checks::Run;
-use histories::history::assertion::Kind;
 
 /// The most assertions that a sentence names, and the most characters of each.
 const NAMED: usize = 5;
 const WIDTH: usize = 80;
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct AssertionRow {
-    pub kind: Kind,
-    pub message: String,
-    /// Empty if unknown.
-    pub file: String,
-    /// 0 if unknown.
-    pub line: u64,
-    /// The nodes at which it was true at least once, and those at which it was false.
-    pub true_at: Vec<String>,
-    pub false_at: Vec<String>,
-}
-
-impl AssertionRow {
-    /// Whether the run got where the assertion wants tests to get; `None`: it has no such wish.
-    pub fn is_covered(&self) -> Option<bool> {
-        self.kind.is_coverage().then(|| !self.true_at.is_empty() || self.has_failed())
-    }
-
-    pub(crate) fn has_failed(&self) -> bool {
-        self.kind.can_fail() && !self.false_at.is_empty()
-    }
-}
 
 /// Each assertion once, by kind and message.
 pub(crate) fn rows(run: &Run) -> Vec<AssertionRow> {

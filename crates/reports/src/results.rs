@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-use super::assertions::AssertionRow;
 use super::ci_log::{Escape, defuse};
 use checks::isolation::Edge;
 use checks::{Check, CheckMode, Measures, Verdict};
+use histories::history::assertion::Kind;
 use histories::history::machine::MachineEvidence;
 use histories::history::model::Settled;
 use histories::history::nemesis::Evidence;
@@ -271,6 +271,31 @@ pub struct ViolationRow {
     /// What each node held under the key at the end of the run.
     #[serde(default)]
     pub now: Vec<HeldRow>,
+}
+
+/// An assertion inside the nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AssertionRow {
+    pub kind: Kind,
+    pub message: String,
+    /// Empty if unknown.
+    pub file: String,
+    /// 0 if unknown.
+    pub line: u64,
+    /// The nodes at which it was true at least once, and those at which it was false.
+    pub true_at: Vec<String>,
+    pub false_at: Vec<String>,
+}
+
+impl AssertionRow {
+    /// Whether the run got where the assertion wants tests to get; `None`: it has no such wish.
+    pub fn is_covered(&self) -> Option<bool> {
+        self.kind.is_coverage().then(|| !self.true_at.is_empty() || self.has_failed())
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.kind.can_fail() && !self.false_at.is_empty()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -1,7 +1,8 @@
 //! The table of the assertions inside the nodes.
 
 use super::html::{shown, table_of};
-use crate::assertions::{AssertionRow, sentence};
+use crate::assertions::sentence;
+use crate::results::AssertionRow;
 
 /// The most rows; `results.json` has all.
 const MAX_ROWS: usize = 500;

@@ -92,7 +92,8 @@ fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String),
     let asked = lab.workload().checks.iter().map(|(name, mode)| (name.as_str(), *mode));
     let asked: Vec<_> = asked.filter(|(name, _)| applies(name)).collect();
     let run = check::Run::prepared(&mut record);
-    let mut checked = check::judge(asked, &run);
+    let implied = check::assertions::implied(&run, asked.iter().map(|(name, _)| *name));
+    let mut checked = check::judge(asked.into_iter().chain(implied), &run);
     let failures = checkers::judge_run(&lab.workload().checkers, &run, &mut checked, None);
     let results = Results::build(&run, checked, RunFacts { failures, ..facts(lab, session, run.history) });
     let page = page::render(&results, &RunFiles::read(&session.folder, &results, Some(&record)));

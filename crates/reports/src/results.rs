@@ -14,6 +14,7 @@ use serde_json::{Map, Value as Json};
 use super::ci_log::{Escape, defuse};
 use checks::isolation::Edge;
 use checks::{Check, CheckMode, Measures, Verdict};
+use histories::history::assertion::Kind;
 use histories::history::machine::MachineEvidence;
 use histories::history::model::Settled;
 use histories::history::nemesis::Evidence;
@@ -74,6 +75,9 @@ pub struct Results {
     pub answer_versions: Vec<String>,
     /// The checks, in the workload's order.
     pub checks: Vec<CheckRow>,
+    /// The assertions inside the nodes; absent if they reported none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assertions: Vec<AssertionRow>,
     /// The faults, in order of their start.
     pub faults: Vec<FaultRow>,
     /// The nodes, in the workload's order.
@@ -169,6 +173,11 @@ impl CheckRow {
         checks::find(&self.name).is_some_and(|check| check.must_see.is_empty())
     }
 
+    /// Whether it judges the assertions inside the nodes.
+    pub fn is_of_assertions(&self) -> bool {
+        checks::find(&self.name).is_some_and(|check| check.keys_are_assertions)
+    }
+
     /// See [`Check::is_of_every_run`].
     pub(super) fn is_of_every_run(&self) -> bool {
         checks::find(&self.name).is_some_and(|check| check.is_of_every_run)
@@ -231,6 +240,9 @@ pub struct ViolationRow {
     /// The affected key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    /// The message of the assertion that failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assertion: Option<String>,
     /// The affected nodes.
     pub nodes: Vec<String>,
     /// What was promised and what happened instead.
@@ -259,6 +271,31 @@ pub struct ViolationRow {
     /// What each node held under the key at the end of the run.
     #[serde(default)]
     pub now: Vec<HeldRow>,
+}
+
+/// An assertion inside the nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AssertionRow {
+    pub kind: Kind,
+    pub message: String,
+    /// Empty if unknown.
+    pub file: String,
+    /// 0 if unknown.
+    pub line: u64,
+    /// The nodes at which it was true at least once, and those at which it was false.
+    pub true_at: Vec<String>,
+    pub false_at: Vec<String>,
+}
+
+impl AssertionRow {
+    /// Whether the run got where the assertion wants tests to get; `None`: it has no such wish.
+    pub fn is_covered(&self) -> Option<bool> {
+        self.kind.is_coverage().then(|| !self.true_at.is_empty() || self.has_failed())
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.kind.can_fail() && !self.false_at.is_empty()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -53,7 +53,9 @@ pub(super) fn on_history(
     declared.extend(programs.clone());
 
     let run = Run::prepared(&mut record);
-    let plan = plan(&names, run.history);
+    let mut plan = plan(&names, run.history);
+    let implied = check::assertions::implied(&run, plan.iter().map(|(name, _)| name.as_str()));
+    plan.extend(implied.filter(|_| names.is_empty()).map(|(name, mode)| (name.to_owned(), mode)));
     let mut checked = check::judge(plan.iter().map(|(name, mode)| (name.as_str(), *mode)), &run);
     let (mut failures, rows) = beside(&file.recorded_as());
     let mut notes = own::show_recorded(&unstarted, &rows, &mut checked);

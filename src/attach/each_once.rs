@@ -22,6 +22,9 @@ pub(super) fn perform(
     system: &Running,
     attempt: &mut TryOutcome,
 ) -> Result<(), Obstacle> {
+    if workload.load.kind.custom.is_some() {
+        return Trial { workload, system, rows: &mut attempt.rows }.custom();
+    }
     // Maelstrom's keys are numbers.
     let key = if workload.client.maelstrom.is_some() { "k1" } else { "try" };
     let (load, key) = (workload.load.kind, Arc::from(key));
@@ -106,6 +109,12 @@ impl Trial<'_> {
 
     /// Tries one node after the other until one performs it, for as long as an election may take.
     fn at_any_node(&mut self, invoke: &Invoke) -> Result<Answer, Obstacle> {
+        let (answer, obstacle) = self.at_last(invoke);
+        if answer.outcome == Outcome::Ok { Ok(answer) } else { Err(obstacle) }
+    }
+
+    /// The last answer of these attempts, and what to say if it is not the expected one.
+    fn at_last(&mut self, invoke: &Invoke) -> (Answer, Obstacle) {
         let time_limit = self.system.allow(self.workload.cluster.elect_within.unwrap_or(WRITE_LIMIT));
         loop {
             let places = writers::places(self.workload);
@@ -114,11 +123,45 @@ impl Trial<'_> {
                 // After an unknown outcome, another attempt could take effect twice.
                 if answer.outcome != Outcome::Fail || tried == places.len() && time_limit.is_over() {
                     let obstacle = self.note(place, invoke, &answer, exchange);
-                    return if answer.outcome == Outcome::Ok { Ok(answer) } else { Err(obstacle) };
+                    return (answer, obstacle);
                 }
             }
             std::thread::sleep(RETRY_INTERVAL);
         }
+    }
+
+    /// The operations of a custom load on its first key. The harness cannot tell whether an answer is right, nor whether a
+    /// change had to succeed after those before it.
+    fn custom(&mut self) -> Result<(), Obstacle> {
+        let (load, key) = (&self.workload.load, Arc::<str>::from("k1"));
+        let settings = Settings { seed: self.workload.seed, ..Settings::default() };
+        let (mut generator, keys) = (load.kind.generator_of(&settings), [Arc::clone(&key)]);
+        for invoke in load.kind.setup_of(&settings, &keys) {
+            generator.completed(&invoke, Outcome::Ok, &self.at_any_node(&invoke)?.value);
+        }
+        let mut mix: Vec<_> = load.ops().filter(|(_, weight)| *weight > 0).map(|(op, _)| op).collect();
+        mix.sort_by_key(|op| !op.mutates());
+        let (mut refusal, mut has_succeeded) = (None, false);
+        for (number, op) in (1..).zip(mix) {
+            let invoke = generator.next(Turn::new(op, Arc::clone(&key), number));
+            match self.at_last(&invoke) {
+                (answer, _) if answer.outcome == Outcome::Ok => {
+                    generator.completed(&invoke, Outcome::Ok, &answer.value);
+                    has_succeeded = true;
+                }
+                (answer, obstacle) if answer.outcome == Outcome::Fail && answer.answered && op.may_fail => {
+                    refusal.get_or_insert(obstacle);
+                }
+                (_, obstacle) => return Err(obstacle),
+            }
+        }
+        if let Some(refusal) = refusal.filter(|_| !has_succeeded) {
+            return Err(refusal);
+        }
+        load.kind
+            .final_ops_of(&settings, &keys, &[])
+            .iter()
+            .try_for_each(|last| self.at_any_node(last).map(drop))
     }
 
     /// Repeats a compare-and-set that has won. If a refusal were read as `ok`, a correct store would seem to have two winners.
@@ -166,8 +209,10 @@ impl Trial<'_> {
             (None, _) => format!("{node}'s answer to `{asked}` lacks what was acknowledged before"),
         };
         let answered = exchange.answered.unwrap_or_else(|| "–".to_owned());
-        let mut understood = meaning(f, answer);
-        if answer.outcome == Outcome::Ok && invoke.op.mutates() && invoke.op.has_output() {
+        // The name of a custom operation says nothing.
+        let is_custom = self.workload.load.kind.custom.is_some();
+        let mut understood = meaning(if is_custom { "" } else { f }, answer);
+        if answer.outcome == Outcome::Ok && (is_custom || invoke.op.mutates() && invoke.op.has_output()) {
             understood += &format!(": {}", answer.value);
         }
         self.rows.push(Row { what: format!("{f} at {node}"), asked, answered, understood, ..Row::default() });

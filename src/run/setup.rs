@@ -285,7 +285,10 @@ fn protocol(workload: &Workload) -> Result<Arc<Protocol>, SetupError> {
     let base = workload.file.parent().map(PathBuf::from).unwrap_or_default();
     match workload.client.program_protocol(&workload.load) {
         Some(protocol) => Ok(protocol),
-        None => Protocol::load(&workload.client.protocol, &base).map_err(SetupError::harness),
+        None => {
+            let protocol = Protocol::load(&workload.client.protocol, &base).map_err(SetupError::harness)?;
+            protocol.for_load(workload.load.kind).map(Arc::new).map_err(|(what, _)| SetupError::harness(what))
+        }
     }
 }
 
@@ -324,6 +327,7 @@ fn record_contract(workload: &Workload, protocol: &Protocol, recorder: &Recorder
     };
     let mut declared = Declared::default();
     declared.load = Some(workload.load.kind.name.to_owned());
+    declared.custom = workload.load.kind.custom.map(|custom| custom.to_json());
     declared.goals =
         workload.client.maelstrom.as_ref().map(|spec| spec.goals).filter(|it| *it != Default::default());
     declared.maelstrom = workload.client.maelstrom.as_ref().map(|spec| spec.dialect.name().to_owned());

@@ -20,7 +20,7 @@ use crate::fault::world::Message;
 use crate::history::Phase;
 use crate::history::model::Agreement;
 use crate::history::nemesis::Event;
-use crate::load::{LoadSpeed, Plan, Subscribers, read_back};
+use crate::load::{LoadSpeed, Plan, Subscribers, finish, read_back};
 use crate::loads::{Replica, register};
 use crate::workload::Workload;
 
@@ -115,6 +115,9 @@ impl Stage<'_> {
         self.traffic.borrow().abort();
         let protocol = shared.targets.protocol();
         let replica = self.workload.load.kind.replica;
+        if let Some(declared) = self.workload.load.kind.custom {
+            return Ok(declared.end.is_empty() || self.finish());
+        }
         let catches_up = self.workload.checks.iter().any(|(name, _)| check::needs(name, Need::FinalReads));
         if replica == Replica::Nothing && !catches_up
             || replica == Replica::Values && !protocol.shows_replicas()
@@ -137,6 +140,30 @@ impl Stage<'_> {
             self.read_back();
         }
         Ok(true)
+    }
+
+    /// Performs the final operations of a custom load. Only the user's checker can tell whether the nodes agree, so nothing
+    /// waits for that. Returns false if it was cut short.
+    fn finish(&self) -> bool {
+        let (settle, keys) = (self.workload.settle, written_keys(self.shared, self.plan));
+        self.shared.phase(Phase::Settle);
+        let finishing = async {
+            tokio::time::sleep(settle.after.unwrap_or_default()).await;
+            let all = finish(self.plan, &self.shared.targets, &keys, settle.within);
+            // After `at-most` the checks judge what has been answered.
+            let _ = tokio::time::timeout(settle.at_most, all).await;
+        };
+        let cut_short = async {
+            while !self.is_cut_short() {
+                tokio::time::sleep(WATCH_POLL).await;
+            }
+        };
+        self.runtime.block_on(async {
+            tokio::select! {
+                () = finishing => true,
+                () = cut_short => false,
+            }
+        })
     }
 
     /// Reads all keys as clients do, if a check expects the newest values of these reads, or the load is of transactions.

@@ -2,6 +2,7 @@
 
 mod built_in;
 mod clusters;
+mod custom;
 mod editors;
 mod errors;
 mod fuzz;

@@ -15,8 +15,9 @@ pub struct DecodedHistory {
 
 impl DecodedHistory {
     /// Linear.
-    pub fn new(&Run { history, setup, .. }: &Run) -> Self {
-        let rest = without_misread_values(history, setup);
+    pub fn new(&Run { history, setup, load, .. }: &Run) -> Self {
+        // A custom `read` need not return what a `write` was given.
+        let rest = load.custom.is_none().then(|| without_misread_values(history, setup)).flatten();
         let unversioned = rest.as_ref().map_or(history, |(_, rest)| rest).without_guesses();
         Self { rest, unversioned }
     }

@@ -8,7 +8,7 @@ use crate::facts::outages::main_phase;
 use crate::findings::text::list;
 use crate::service::{MIN_OPERATIONS, follows};
 use histories::history::{Fault, History, Impact, Life, Op};
-use loads::spec;
+use loads::spec_in;
 
 /// The shortest time without an acknowledged write that is named, ns. Elections and restarts usually take less.
 const OUTAGE_NS: u64 = 3_000_000_000;
@@ -31,7 +31,7 @@ pub fn downtime(run: &Run, unserved: &[String]) -> Vec<String> {
     writes.sort_by_key(|op| op.invoked_ns);
     let mut sentences = Vec::new();
     if let Some(first) = writes.first() {
-        let noun = if spec(&first.f).sends() { "message" } else { "write" };
+        let noun = if spec_in(load, &first.f).sends() { "message" } else { "write" };
         if writes.iter().any(|op| op.is_ok()) {
             sentences.extend(longest_outage(history, &writes, noun));
             if unserved.is_empty() {
@@ -44,7 +44,7 @@ pub fn downtime(run: &Run, unserved: &[String]) -> Vec<String> {
     }
     let restarted =
         history.lives.iter().filter(|(node, lives)| lives.len() > 1 && history.is_final_member(node));
-    sentences.extend(restarted.filter_map(|(node, lives)| never_ready(history, node, lives.last()?)));
+    sentences.extend(restarted.filter_map(|(node, lives)| never_ready(run, node, lives.last()?)));
     sentences
 }
 
@@ -126,14 +126,15 @@ fn refusing(history: &History, writes: &[&Op], noun: &str) -> Option<String> {
 }
 
 /// `life`: the last one of `node`. If it ended by itself, that is reported with its log.
-fn never_ready(history: &History, node: &str, life: &Life) -> Option<String> {
+fn never_ready(run: &Run, node: &str, life: &Life) -> Option<String> {
+    let history = run.history;
     let last_ns = life.ended_ns.or_else(|| history.ops.last().map(until_ns))?;
     let has_crashed = life.ended_ns.is_some() && !life.expected;
     if life.ready_ns.is_some() || has_crashed || last_ns.saturating_sub(life.started_ns) < START_NS {
         return None;
     }
     // A line can be typed at a process that does not read.
-    let is_served = |op: &Op| op.is_load() && op.is_ok() && spec(&op.f).is_answered;
+    let is_served = |op: &Op| op.is_load() && op.is_ok() && spec_in(run.load, &op.f).is_answered;
     let mut later = history.ops.iter().filter(|op| op.invoked_ns > life.started_ns);
     let at = seconds(life.started_ns);
     Some(match later.any(|op| op.node.as_deref() == Some(node) && is_served(op)) {

@@ -47,7 +47,10 @@ impl<'h> Run<'h> {
     pub fn prepared(record: &'h mut RunRecord) -> Self {
         let RunRecord { history, load, goals, observed } = record;
         failover::note(history);
-        past_links::note(history);
+        // It follows the values of registers, by the names of their operations.
+        if load.custom.is_none() {
+            past_links::note(history);
+        }
         refusals::note(history, load);
         let done_ns = history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
         let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);

@@ -186,7 +186,7 @@ fn sentence(run: &Run, f: &str, nodes: &BTreeMap<&str, Vec<&Op>>) -> Option<Stri
     let logged = logged::refusal_error(history, &refused);
     let told: Vec<String> = commonest_error(&refused).map(str::to_owned).into_iter().chain(logged).collect();
     let error = if told.is_empty() { String::new() } else { format!(" ({})", told.join("; ")) };
-    let leader = match (serving.as_slice(), loads::spec(f).mutates()) {
+    let leader = match (serving.as_slice(), loads::spec_in(run.load, f).mutates()) {
         ([], _) => String::new(),
         // Maelstrom's clients know no leader.
         _ if run.maelstrom.is_some() => String::new(),

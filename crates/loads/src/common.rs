@@ -7,6 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use histories::history::Value;
 use histories::seed::Rng;
 
+use crate::custom::Earlier;
+
 /// The number of keys in use, if they are replaced after a number of writes and the workload does not say.
 pub const LIVE_KEYS: u32 = 10;
 /// Each key is half as likely as the next, so no more than these would ever be drawn.
@@ -17,7 +19,7 @@ pub struct Common(Mutex<Shared>);
 
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
-    /// The number of elements that were given out.
+    /// The number of elements that were given out; in a custom load, of operations outside the schedule.
     pub elements: i64,
     /// The keys in use, the most likely last, each with the number of its writes.
     live: Vec<(Arc<str>, u32)>,
@@ -29,6 +31,8 @@ pub(crate) struct Shared {
     /// The highest acknowledged offset of each log that nobody has polled that far.
     pub unpolled: BTreeMap<Arc<str>, i64>,
     pub commits: BTreeMap<Arc<str>, Commits>,
+    /// By the name of a custom operation and its key, or `None` for all keys.
+    pub earlier: BTreeMap<(&'static str, Option<Arc<str>>), Earlier>,
 }
 
 /// What clients have committed for one log.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use histories::history::{History, Keys, Op, Value};
 
+use crate::custom::{Declaration, Drawer};
 use crate::generator::{CatchUp, Generator, Invoke, Settings, WritesAndReads};
 use crate::inputs::Inputs;
 use crate::op::{OpSpec, Shape};
@@ -57,6 +58,8 @@ pub struct Load {
     /// The value that reports show for an operation. Where it is shortened, it must still differ from those of the
     /// operations that are shown beside it, if their values do.
     pub describe: fn(&Op, &[&Op]) -> Value,
+    /// What a workload has declared, if the load is made from that. It takes the place of `setup`, `generator` and `final_ops`.
+    pub custom: Option<&'static Declaration>,
 }
 
 /// Where to see what a node holds. The settle phase waits until all nodes agree on it.
@@ -109,7 +112,37 @@ impl Load {
         checks: &[],
         only_for: &[],
         describe: |op, _| op.value.clone(),
+        custom: None,
     };
+
+    /// The generator of one client.
+    pub fn generator_of(&'static self, settings: &Settings) -> Box<dyn Generator> {
+        match self.custom {
+            Some(declared) => Box::new(Drawer::new(self, declared, settings)),
+            None => (self.generator)(settings),
+        }
+    }
+
+    /// What is performed before the clients begin, given their keys.
+    pub fn setup_of(&'static self, settings: &Settings, keys: &[Arc<str>]) -> Vec<Invoke> {
+        match self.custom {
+            Some(declared) => Drawer::new(self, declared, settings).each(&declared.setup, keys),
+            None => (self.setup)(keys),
+        }
+    }
+
+    /// What shows the state of `keys` in the end, given the operations of the mix.
+    pub fn final_ops_of(
+        &'static self,
+        settings: &Settings,
+        keys: &[Arc<str>],
+        mix: &[&'static OpSpec],
+    ) -> Vec<Invoke> {
+        match self.custom {
+            Some(declared) => Drawer::new(self, declared, settings).each(&declared.end, keys),
+            None => keys.iter().flat_map(|key| (self.final_ops)(key, mix)).collect(),
+        }
+    }
 
     /// Its operation of this name.
     pub fn op(&self, name: &str) -> Option<&'static OpSpec> {
@@ -148,8 +181,8 @@ impl Load {
     }
 
     /// The operations of its set-up.
-    pub fn setup_ops(&self) -> Vec<&'static OpSpec> {
-        (self.setup)(&[Arc::default()]).iter().map(|invoke| invoke.op).collect()
+    pub fn setup_ops(&'static self) -> Vec<&'static OpSpec> {
+        self.setup_of(&Settings::default(), &[Arc::default()]).iter().map(|invoke| invoke.op).collect()
     }
 
     /// Its operations that the check of this name does not understand, although it can judge the others.

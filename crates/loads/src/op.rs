@@ -74,6 +74,8 @@ pub enum Shape {
     Polled,
     /// A list of keys.
     Keys,
+    /// Any JSON, which only the user's programs understand. It is passed on as it is.
+    Any,
 }
 
 impl Shape {

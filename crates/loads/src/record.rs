@@ -7,6 +7,7 @@ use histories::history::reader::{self, Observed, ReadError};
 use histories::history::routed::Goals;
 use histories::history::{History, SentWrites};
 
+use crate::custom::Declaration;
 use crate::load::Load;
 use crate::registry::{find, guess};
 
@@ -36,6 +37,7 @@ impl RunRecord {
     fn new(history: History, observed: Observed) -> Self {
         let declared = &observed.declared;
         let load = declared.load.as_deref().and_then(find).unwrap_or_else(|| guess(&history));
+        let load = if load.custom.is_some() { Declaration::recorded(declared.custom.as_ref()) } else { load };
         let goals = declared.goals.or_else(|| Some(history.sent.as_ref()?.routed()?.goals));
         RunRecord { history, load, goals: goals.unwrap_or_default(), observed }
     }

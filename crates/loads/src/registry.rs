@@ -20,6 +20,7 @@ pub static LOADS: &[&Load] = &[
     &crate::txn::TXN,
     &crate::kafka::KAFKA,
     &crate::echo::ECHO,
+    &crate::custom::CUSTOM,
 ];
 
 /// The loads whose operations a protocol file may define without naming its `kind`. They share no name of an operation.
@@ -49,7 +50,8 @@ pub fn guess(history: &History) -> &'static Load {
         let read = history.ops.iter().find(|op| op.is_ok() && is_read(&op.f) && !op.output().is_nil());
         read.is_none_or(|op| load.spec(&op.f).output != Shape::List || matches!(op.output(), Value::Json(_)))
     };
-    let mut fitting = LOADS.to_vec();
+    // The history of a custom load always says so.
+    let mut fitting: Vec<_> = LOADS.iter().copied().filter(|load| load.custom.is_none()).collect();
     for fits in [&has_change as &dyn Fn(&Load) -> bool, &has_checks, &has_answer] {
         if fitting.len() > 1 && fitting.iter().any(|load| fits(load)) {
             fitting.retain(|load| fits(load));
@@ -62,6 +64,11 @@ pub fn guess(history: &History) -> &'static Load {
 /// changes something and is answered; for all else ask [`Load::spec`].
 pub fn spec(f: &str) -> &'static OpSpec {
     LOADS.iter().find_map(|load| load.op(f)).unwrap_or(&OTHER)
+}
+
+/// The same in a history of `load`, which may only have been guessed. A custom load shares no meaning with the others.
+pub fn spec_in(load: &Load, f: &str) -> &'static OpSpec {
+    if load.custom.is_some() { load.spec(f) } else { spec(f) }
 }
 
 #[cfg(test)]

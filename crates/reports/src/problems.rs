@@ -106,9 +106,8 @@ fn same_event((check, left): &Found, (_, right): &Found) -> bool {
     let lacking = |violation: &ViolationRow| LACKING.contains(&&*violation.kind);
     // Under the key of a topic there are many messages, and an answer with the whole log is about all of them.
     let of_messages = check.is_of_messages();
-    let is_log = |op: u64| {
-        of_messages && left.proof.iter().any(|row| row.op == op && loads::spec(&row.f).output == Shape::Log)
-    };
+    let is_log =
+        |op: u64| of_messages && left.proof.iter().any(|row| row.op == op && row.spec().output == Shape::Log);
     let both_lack = !of_messages
         && lacking(left)
         && lacking(right)
@@ -283,6 +282,7 @@ mod tests {
             f: "add".to_owned(),
             key: None,
             sent_as: None,
+            custom: None,
             value: 1.into(),
             version: None,
             outcome: "ok".to_owned(),

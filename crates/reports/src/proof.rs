@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::results::{HeldRow, ProofRow};
 use super::shorten;
 use histories::history::{Claim, Delivery, History, Op, Phase};
-use loads::Load;
+use loads::{Load, OpSpec};
 
 /// An operation of a violation of `key`.
 pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
@@ -25,6 +25,7 @@ pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
         f: op.f.to_string(),
         key: op.key.as_deref().or(key.filter(|_| op.snapshot.is_some())).map(str::to_owned),
         sent_as: None,
+        custom: load.custom.and_then(|_| load.op(&op.f)),
         value: shorten::value(value),
         version: version.map(histories::history::Version::to_json),
         outcome: outcome.to_owned(),
@@ -45,8 +46,12 @@ impl ProofRow {
         self.key.as_deref().filter(|_| self.sent_as.is_none())
     }
 
+    pub(crate) fn spec(&self) -> &'static OpSpec {
+        self.custom.unwrap_or_else(|| loads::spec(&self.f))
+    }
+
     pub(crate) fn is_transaction(&self) -> bool {
-        self.key.is_none() && loads::spec(&self.f).input == loads::Shape::Steps
+        self.key.is_none() && self.spec().input == loads::Shape::Steps
     }
 }
 
@@ -75,6 +80,7 @@ pub(crate) fn delivered_row(delivery: &Delivery) -> ProofRow {
         f: "deliver".to_owned(),
         key: delivery.key.as_deref().map(str::to_owned),
         sent_as: None,
+        custom: None,
         value: shorten::value(delivery.entry.value.to_json()),
         version: None,
         outcome: "ok".to_owned(),

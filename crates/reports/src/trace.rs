@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::style::{Paint, Style};
+use super::style::{Paint, Style, one_line};
 use checks::at;
 use histories::history::hash::FastMap;
 use histories::history::sent::{SentWrite, word_of};
@@ -12,6 +12,8 @@ use loads::{Effect, Load, RunRecord, Shape, Step, spec};
 
 /// The most messages listed.
 const MAX_MESSAGES: usize = 40;
+/// The most characters of a custom operation.
+const CUSTOM_WIDTH: usize = 200;
 /// If a message takes longer, the time at which it arrived is shown.
 const LATE_NS: u64 = 50_000_000;
 
@@ -29,6 +31,9 @@ pub fn render(record: &RunRecord, wanted: &str, style: &Style) -> Result<String,
     let (history, load) = (&record.history, record.load);
     let written = |op: &Op| load.spec(&op.f).written(&op.value);
     let is_it = |value: &Value| word_of(value.plain().as_bytes()) == word_of(wanted.as_bytes());
+    if load.custom.is_some() {
+        return of_custom(history, load, wanted, style);
+    }
     if load.has_transactions() {
         return of_transactions(history, load, wanted, &is_it, style);
     }
@@ -49,6 +54,31 @@ pub fn render(record: &RunRecord, wanted: &str, style: &Style) -> Result<String,
         ));
     }
     Ok(of_key(history, load, wanted, &writes, style))
+}
+
+/// The custom operations on the key `wanted`, or with that word in their input or output. Their messages are not followed.
+fn of_custom(history: &History, load: &Load, wanted: &str, style: &Style) -> Result<String, String> {
+    let row = |op: &Op| {
+        let (key, values) = (op.key.as_deref(), (load.describe)(op, &[]));
+        let values = if values.is_nil() { String::new() } else { values.plain() };
+        let mut words = values.split(|letter: char| !letter.is_alphanumeric() && !"-_.".contains(letter));
+        (key == Some(wanted) || words.any(|word| word == wanted)).then(|| {
+            let what = [&op.f, key.unwrap_or_default(), &values].join(" ");
+            let node = op.node.as_deref().unwrap_or_default().to_owned();
+            vec![
+                at(op.invoked_ns),
+                format!("p{}", op.process),
+                node,
+                outcome(op).to_owned(),
+                one_line(&what, CUSTOM_WIDTH),
+            ]
+        })
+    };
+    let rows: Vec<_> = history.ops.iter().filter(|op| op.is_load()).filter_map(row).collect();
+    if rows.is_empty() {
+        return Err(format!("no operation has {wanted}; expected a key, or a word of an input or output"));
+    }
+    Ok(format!("{}\n", style.table(&["time", "client", "node", "outcome", "operation"], &rows, |_, _| None)))
 }
 
 /// The transactions that use the key `wanted`, or write or read that value. Their messages are not followed.

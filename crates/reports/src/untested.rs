@@ -58,7 +58,7 @@ fn is_unwritten(run: &Run, ops: &[&Op], fault: &Fault) -> bool {
     }
     let was_acknowledged = |op: &&Op| {
         op.end_ns() < fault.began_ns
-            && loads::spec(&op.f).mutates()
+            && loads::spec_in(run.load, &op.f).mutates()
             && op.node.as_ref().is_some_and(|node| fault.target.contains(node))
     };
     run.history.contract.durability == Durability::Disk

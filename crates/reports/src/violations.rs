@@ -112,9 +112,13 @@ fn parts(op: &ProofRow) -> [String; 5] {
     let who = op.process.map_or_else(|| node.to_owned(), |process| format!("p{process} {node}"));
     let key = op.known_key().map(|key| one_line(key, KEY_WIDTH)).unwrap_or_default();
     // An unanswered read has no value; `= nothing` would be wrong.
-    let saw = loads::spec(&op.f).has_input() || op.outcome == "ok";
+    let saw = op.spec().has_input() || op.outcome == "ok";
     let sign = if op.known_key().is_some() { "=" } else { "" };
-    let value = if saw { format!("{sign}{}", value(&op.value)) } else { String::new() };
+    let value = match (saw, op.custom) {
+        (false, _) => String::new(),
+        (true, Some(_)) => format!("{}{}", if sign.is_empty() { "" } else { " " }, value_of(op)),
+        (true, None) => format!("{sign}{}", value_of(op)),
+    };
     let what =
         if op.is_transaction() { format!("T{}", op.op) } else { format!("{} {key}{value}", op.name()) };
     let tail = match (&op.version, &op.error) {
@@ -143,6 +147,14 @@ pub(super) fn value(json: &Json) -> String {
         other => scalar(other),
     };
     one_line(&text, VALUE_WIDTH)
+}
+
+/// The same for the value of `op`. That of a custom operation is in words already.
+fn value_of(op: &ProofRow) -> String {
+    match op.custom.and(op.value.as_str()) {
+        Some(words) => one_line(words, VALUE_WIDTH),
+        None => value(&op.value),
+    }
 }
 
 pub(super) fn version(json: &Json) -> String {

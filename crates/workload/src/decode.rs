@@ -75,7 +75,7 @@ pub(super) const KEYS: &[Key] = &[
         "with `protocol = \"maelstrom\"`: the nodes' network, and the figures that they must reach",
         || table_schema(maelstrom::KEYS, &[]),
     ),
-    key("load", "what clients do", || table_schema(&load::KEYS, &[])).or("{}"),
+    key("load", "what clients do", load::schema).or("{}"),
     key(
         "request",
         "single requests beside the load, recorded and checked like all others",
@@ -251,6 +251,14 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     let duration = load_section.as_ref().and_then(load::duration);
     let mut load =
         load_section.as_ref().and_then(|section| load::load(section, duration, protocol.as_deref()));
+    if let Some((file, load)) =
+        protocol.as_ref().zip(load.as_ref()).filter(|(file, load)| file.is_for(load.kind))
+    {
+        match (file.for_load(load.kind), client_section.as_ref().and_then(|it| it.field("protocol"))) {
+            (Ok(fitted), _) => protocol = Some(fitted.into()),
+            (Err((what, expected)), field) => field?.fail(format!("does not fit the load: {what}"), expected),
+        }
+    }
     if let Some((field, client)) = top.field("maelstrom").zip(client.as_mut()) {
         if client.protocol != clients::client::maelstrom::NAME {
             field.fail(

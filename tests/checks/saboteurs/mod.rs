@@ -77,6 +77,8 @@ fn cells() -> impl Iterator<Item = (&'static Load, Client)> {
     let clients = [Client::Protocol, Client::Program, Client::Driver, Client::Maelstrom];
     LOADS
         .iter()
+        // It has no operations of its own, and its checks of values are the user's.
+        .filter(|load| load.custom.is_none())
         .flat_map(move |load| clients.map(|client| (*load, client)))
         .filter(move |(load, client)| has(load, *client))
 }

@@ -71,7 +71,8 @@ fn word(value: &Value) -> String {
 /// Where the node that acknowledged `write` lost it. Another node need not have synced its copy yet.
 fn unsynced<'h>(run: &Run<'h>, write: &'h Op) -> Vec<Unsynced<'h>> {
     let history = run.history;
-    let Some(value) = loads::spec(&write.f).written(write.input()).filter(|_| write.is_ok()) else {
+    let Some(value) = loads::spec_in(run.load, &write.f).written(write.input()).filter(|_| write.is_ok())
+    else {
         return Vec::new();
     };
     let (word, mut found) = (word(&value), Vec::new());

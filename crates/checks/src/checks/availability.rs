@@ -20,7 +20,7 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::counts;
 use crate::facts::outages::{Outages, main_phase};
-use crate::{Check, CheckMode, CheckResult, Measures, Sight, Verdict};
+use crate::{Check, CheckMode, CheckResult, Measures, Run, Sight, Verdict};
 use histories::history::hash::FastMap;
 use histories::history::{Fault, History, Op, Outcome};
 
@@ -77,7 +77,7 @@ pub static AVAILABILITY: Check = Check {
             row
         });
         stats.insert("nodes_out".into(), by_out.collect::<Vec<_>>().into());
-        stats.insert("recovery".into(), recovery(history, &faults).into());
+        stats.insert("recovery".into(), recovery(run, &faults).into());
         CheckResult {
             verdict: if load.is_empty() { Verdict::Unknown } else { Verdict::Valid },
             reason: load.is_empty().then(|| {
@@ -100,10 +100,15 @@ pub static AVAILABILITY: Check = Check {
 
 /// For each fault and node: ms from the end of the fault to the first ok answer to a later operation; `null` if there
 /// is none. A node that had nothing to serve, or only once it led, has no row.
-fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
+fn recovery(run: &Run, faults: &[&Fault]) -> Vec<Json> {
+    let history = run.history;
     let mut answers: FastMap<&str, Vec<(u64, u64)>> = FastMap::default();
     // A line can be written to a process that does not read yet, so the answers of a chat are what it delivers.
-    for op in history.ops.iter().filter(|op| op.is_load() && op.is_ok() && loads::spec(&op.f).is_answered) {
+    for op in history
+        .ops
+        .iter()
+        .filter(|op| op.is_load() && op.is_ok() && loads::spec_in(run.load, &op.f).is_answered)
+    {
         if let Some(node) = &op.node {
             answers.entry(node).or_default().push((op.invoked_ns, op.end_ns()));
         }
@@ -128,7 +133,7 @@ fn recovery(history: &History, faults: &[&Fault]) -> Vec<Json> {
         for node in nodes {
             let answers = answers.get(&**node).map_or(&[][..], |answers| answers);
             let next = answers.partition_point(|(invoked_ns, _)| *invoked_ns < ended_ns);
-            if answers.get(next).is_none() && !had_to_serve(history, node, ended_ns) {
+            if answers.get(next).is_none() && !had_to_serve(run, node, ended_ns) {
                 continue;
             }
             if answers
@@ -156,12 +161,13 @@ fn served_once_elected(history: &History, node: &str, from_ns: u64, answered_ns:
 
 /// Whether clients sent `node` anything from `from_ns` on that it should serve. One that then says that it follows may refuse
 /// all changes: clients try it while they look for the leader.
-fn had_to_serve(history: &History, node: &str, from_ns: u64) -> bool {
+fn had_to_serve(run: &Run, node: &str, from_ns: u64) -> bool {
+    let history = run.history;
     let later =
         || history.ops.iter().filter(|op| op.node.as_deref() == Some(node) && op.invoked_ns >= from_ns);
     let said = later().filter_map(|op| op.claim.as_ref()).rfind(|claim| claim.role.is_some());
     let follows = said.is_some_and(|claim| !claim.leads());
-    later().any(|op| op.is_load() && !(follows && loads::spec(&op.f).mutates()))
+    later().any(|op| op.is_load() && !(follows && loads::spec_in(run.load, &op.f).mutates()))
 }
 
 struct OutcomeCounts {

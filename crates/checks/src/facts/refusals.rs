@@ -28,7 +28,7 @@ pub fn note(history: &mut History, load: &Load) {
     };
     let mut changed = 0;
     for op in &mut history.ops {
-        let refused = op.outcome == Outcome::Fail && loads::spec(&op.f).mutates();
+        let refused = op.outcome == Outcome::Fail && loads::spec_in(load, &op.f).mutates();
         if refused && speaks_of_leader(op) && (had_led(op) || was_sent_on(history.sent.as_ref(), load, op)) {
             op.outcome = Outcome::Info;
             changed += 1;

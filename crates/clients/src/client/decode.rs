@@ -12,8 +12,9 @@ use super::lines::{LineCleaner, LineFormat};
 use super::protocol::{BUILT_IN, Operation, PROBES, Protocol, Transport};
 use super::request::Request;
 use super::template::{Encoding, Template, suggest};
-use config::{Entry, Field, Origin, Problems, Section, Sink, Source, Table, list};
+use config::{Entry, Field, Origin, Problems, Section, Sink, Source, Table, list, nearest};
 use histories::history::Value;
+use loads::custom::{self, CUSTOM, Declaration};
 use loads::{Load, OpSpec, Shape};
 
 mod answer;
@@ -139,12 +140,18 @@ fn protocol((source, root): (Source, Table), name: &str) -> Result<Protocol, Pro
 fn kind<'a>(root: &'a Table, sink: &'a Sink<'a>) -> Option<Option<&'static Load>> {
     if let Some(entry) = root.get("kind") {
         let field = Field { path: "kind".to_owned(), node: &entry.node, sink };
-        return field.word(&loads::names()).map(loads::find);
+        let kind = field.word(&loads::names()).and_then(loads::find)?;
+        return if kind.custom.is_some() { custom_kind(root, &field).map(Some) } else { Some(Some(kind)) };
     }
     let implied = operations(None);
     for entry in root.entries.iter().filter(|entry| implied.iter().all(|(name, ..)| *name != entry.key)) {
         let kinds = loads::LOADS.iter().filter(|load| load.op(&entry.key).is_some());
-        let lines: Vec<String> = kinds.map(|load| format!("kind = \"{load}\"")).collect();
+        let mut lines: Vec<String> = kinds.map(|load| format!("kind = \"{load}\"")).collect();
+        let is_request = |table: &Table| table.get("path").or(table.get("line")).is_some();
+        let is_misspelt = nearest(&entry.key, implied.iter().map(|(name, ..)| *name)).is_some();
+        if lines.is_empty() && !is_misspelt && root.table(&entry.key).is_some_and(is_request) {
+            lines.push(format!("kind = \"{CUSTOM}\""));
+        }
         if !lines.is_empty() {
             let title = format!("the file must say to which kind of load `[{}]` belongs", entry.key);
             sink.fail(&entry.key_at, title, format!("expected {} at its top", lines.join(" or ")), None);
@@ -152,6 +159,30 @@ fn kind<'a>(root: &'a Table, sink: &'a Sink<'a>) -> Option<Option<&'static Load>
         }
     }
     Some(None)
+}
+
+/// A load that has an operation for each table, until [`Protocol::for_load`] puts the workload's in its place.
+fn custom_kind(root: &Table, field: &Field<'_>) -> Option<&'static Load> {
+    let mut declared = Declaration::default();
+    for Entry { key, key_at, .. } in root.entries.iter().filter(|entry| root.table(&entry.key).is_some()) {
+        let refusal = match KEYS.contains(&key.as_str()) {
+            true => Some((format!("`{key}` is a key of protocol files"), "expected another name".to_owned())),
+            false => custom::Operation::refusal(key),
+        };
+        match refusal {
+            _ if PROBES.iter().any(|(name, _)| name == key) => {}
+            None => declared.operations.push(custom::Operation::named(key)),
+            Some((title, expected)) => {
+                field.sink.fail(key_at, title, expected, None);
+                return None;
+            }
+        }
+    }
+    declared.load().filter(|load| !load.ops.is_empty()).or_else(|| {
+        let expected = format!("expected 1 to {} tables such as [reserve]", custom::MAX_OPERATIONS);
+        field.fail(format!("is \"{CUSTOM}\", which needs a table for each operation"), expected);
+        None
+    })
 }
 
 fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<Protocol> {
@@ -165,6 +196,7 @@ fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<
     let value_kind = top.field("value").and_then(|field| field.word(&ValueKind::NAMES));
     let leader_word = text("leader-word").map(|word| word.trim().to_lowercase().into());
     let finds_versions = truth("find-versions").unwrap_or_default();
+    let is_custom = kind.is_some_and(|kind| kind.custom.is_some());
     let mut protocol = Protocol {
         name: text("name").unwrap_or(name).to_owned(),
         kind,
@@ -177,7 +209,10 @@ fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<
         asks_each_time: false,
         removed_line: pattern("removed"),
         cleaner: LineCleaner::new(pattern("prompt")),
-        value_kind: value_kind.and_then(ValueKind::from_name).unwrap_or_default(),
+        value_kind: value_kind
+            .and_then(ValueKind::from_name)
+            .or(is_custom.then_some(ValueKind::Json))
+            .unwrap_or_default(),
         keep_alive: truth("keep-alive").unwrap_or(true),
         is_tls: truth("tls").unwrap_or_default(),
         line_end: truth("line-end").unwrap_or(true),
@@ -187,6 +222,10 @@ fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<
     };
     // Other keys cannot be checked without the transport.
     let transport = transport?;
+    if let Some(field) = top.field("transport").filter(|_| is_custom && transport == Transport::Stdio) {
+        field.fail("has no answers, which a custom load needs", "expected http or line");
+        return None;
+    }
     for (key, transports) in FOR_SOME_TRANSPORTS {
         if let Some(field) = top.field(key).filter(|_| !transports.contains(&transport.name())) {
             let expected = format!("expected the transport {}", list(transports, "or"));
@@ -292,6 +331,7 @@ fn operation(
         headers.push(("Content-Type".to_owned(), Template::text(content_type)));
     }
     let method = table.field("method").and_then(|field| method(&field)).unwrap_or(match purpose {
+        _ if input == Shape::Any => "",
         Purpose::Write | Purpose::Obtain | Purpose::Transact | Purpose::Send => "POST",
         Purpose::Delete => "DELETE",
         _ => "GET",
@@ -326,6 +366,10 @@ fn report_missing(table: &Section<'_>, operation: &Operation, kind: Option<&Load
         false => ("line", format!("line = \"{name}\"")),
     };
     table.required(key, &example)?;
+    // What a custom operation needs is known only with its load.
+    if input == Shape::Any {
+        return Some(());
+    }
     let lacks = |slot: &str, result: &str| {
         table.fail(format!("nothing in `[{name}]` contains `{{{{ {slot} }}}}`: {result}"), "", None);
     };

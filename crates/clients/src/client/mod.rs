@@ -16,6 +16,7 @@
 mod answer;
 mod connect;
 mod console;
+mod custom;
 mod decode;
 pub(crate) mod fields;
 mod http;

@@ -95,6 +95,7 @@ pub(super) struct Operation {
     /// `None` for one of the [`PROBES`].
     pub spec: Option<&'static OpSpec>,
     pub purpose: Purpose,
+    /// Empty in a custom protocol whose file has none, until [`Protocol::for_load`] chooses it.
     pub method: String,
     pub path: Template,
     /// Names and values, except those that the client sets itself.
@@ -124,6 +125,7 @@ impl Protocol {
     pub fn is_meant(has: impl Fn(&str) -> bool) -> bool {
         let of_workloads = ["cluster", "client", "load", "fault", "chaos", "checks"];
         let has_operations = has("transport")
+            || has("kind")
             || PROBES.iter().any(|(name, _)| has(name))
             || loads::LOADS.iter().flat_map(|load| load.ops).any(|op| has(op.name));
         has_operations && !of_workloads.into_iter().any(&has)

@@ -19,6 +19,8 @@ pub struct Template(Vec<Segment>);
 enum Segment {
     Text(String),
     Slot(Slot, Encoding),
+    /// The member of a custom input at this path of names and places.
+    Path(Vec<String>, Encoding),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,10 +101,19 @@ impl Template {
         self.slots().any(|slot| slot == Slot::Value || matches!(slot, Slot::Member(_, own) if own == place))
     }
 
+    /// The parts of a custom input that it contains. The empty path is the whole.
+    pub fn paths(&self) -> impl Iterator<Item = &[String]> {
+        self.0.iter().filter_map(|segment| match segment {
+            Segment::Path(path, _) => Some(&path[..]),
+            Segment::Slot(Slot::Value, _) => Some(&[]),
+            _ => None,
+        })
+    }
+
     /// The slots whose value is inserted, not just its length.
     fn slots(&self) -> impl Iterator<Item = Slot> + '_ {
         self.0.iter().filter_map(|segment| match segment {
-            Segment::Text(_) | Segment::Slot(_, Encoding::Length) => None,
+            Segment::Text(_) | Segment::Path(..) | Segment::Slot(_, Encoding::Length) => None,
             Segment::Slot(slot, _) => Some(*slot),
         })
     }
@@ -115,6 +126,11 @@ impl Template {
                 Segment::Slot(Slot::Key, encoding) => word(out, request.key, *encoding),
                 Segment::Slot(Slot::Token, encoding) => word(out, request.token, *encoding),
                 Segment::Slot(Slot::Value, encoding) => value(out, request.value, *encoding),
+                Segment::Path(path, encoding) => {
+                    let whole = request.value.to_json();
+                    let member = whole.pointer(&format!("/{}", path.join("/")));
+                    value(out, &member.map_or(Value::Nil, Value::from_json), *encoding);
+                }
                 Segment::Slot(Slot::Member(shape, place), encoding) => {
                     value(out, &shape.member(request.value, *place), *encoding);
                 }
@@ -131,12 +147,11 @@ fn slot(inside: &str, encoding: Encoding, input: Shape) -> Result<Segment, Strin
     let members: Vec<String> = input.members().iter().map(|member| format!("value.{member}")).collect();
     let members = members.iter().enumerate().map(|(place, name)| (name.as_str(), Slot::Member(input, place)));
     let slots: Vec<(&str, Slot)> = SLOTS.into_iter().chain(members).collect();
-    let slot = lookup(name, &slots, "there is no")?;
-    let encoding = match filter {
-        Some(filter) => lookup(filter, &ENCODINGS, "there is no filter")?,
-        None => encoding,
-    };
-    Ok(Segment::Slot(slot, encoding))
+    let encoding = filter.map_or(Ok(encoding), |filter| lookup(filter, &ENCODINGS, "there is no filter"));
+    Ok(match name.strip_prefix("value.").filter(|_| input == Shape::Any) {
+        Some(path) => Segment::Path(path.split('.').map(str::to_owned).collect(), encoding?),
+        None => Segment::Slot(lookup(name, &slots, "there is no")?, encoding?),
+    })
 }
 
 fn lookup<T: Copy>(word: &str, list: &[(&str, T)], message: &str) -> Result<T, String> {

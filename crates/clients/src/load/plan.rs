@@ -152,13 +152,13 @@ impl Plan {
 
     /// What is performed before the clients begin.
     pub fn setup(&self) -> Vec<Invoke> {
-        (self.spec.kind.setup)(&self.recent_keys(Duration::ZERO))
+        self.spec.kind.setup_of(&self.settings(0), &self.recent_keys(Duration::ZERO))
     }
 
     /// The operations that show the state of `keys` in the end.
     pub fn final_ops(&self, keys: &[Arc<str>]) -> Vec<Invoke> {
         let mix: Vec<_> = self.operations().collect();
-        keys.iter().flat_map(|key| (self.spec.kind.final_ops)(key, &mix)).collect()
+        self.spec.kind.final_ops_of(&self.settings(0), keys, &mix)
     }
 
     /// An operation outside the schedule, sent by its route from the node with index `node`.
@@ -200,7 +200,7 @@ impl Plan {
         let mut drift = is_random.then(|| Drift { rng: Rng::new(self.seed, "gaps"), gaps: 0.0 });
         drift.iter_mut().for_each(|drift| drift.pass(group * self.burst));
         Stream {
-            generator: (self.spec.kind.generator)(&self.settings(client)),
+            generator: self.spec.kind.generator_of(&self.settings(client)),
             drift,
             own: Rng::new(self.seed, &format!("client-{client}")),
             shared: Rng::new(self.seed, &format!("burst-{group}")),

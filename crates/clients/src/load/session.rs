@@ -57,7 +57,7 @@ pub(super) struct Session {
     client: u32,
     plan: Arc<Plan>,
     targets: Arc<Targets>,
-    stream: Stream,
+    pub stream: Stream,
     clock: LoadClock,
     stop: watch::Receiver<bool>,
     pub process: u64,

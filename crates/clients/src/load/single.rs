@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use config::{did_you_mean, list};
 use histories::history::{Number, Value};
-use loads::{OpSpec, Shape, Step, Style};
+use loads::{OpSpec, Shape, Step, Style, custom};
 
 use crate::client::{Protocol, Transport};
 
@@ -70,6 +70,7 @@ impl SingleRequest {
             }
             Shape::Tuple(_) | Shape::Record(_) => compound(op, text, may_have_blanks),
             Shape::Steps => steps(op, text, may_have_blanks),
+            Shape::Any => any(text),
             Shape::Offsets | Shape::Keys => of_logs(op, text),
             _ => single(op, text, may_have_blanks),
         };
@@ -106,6 +107,7 @@ impl SingleRequest {
             Shape::Steps => Some(r#"[["append" or "w", KEY, VALUE], ["r", KEY, null], …]"#.to_owned()),
             Shape::Offsets => Some("{KEY: OFFSET, …}".to_owned()),
             Shape::Keys => Some("[KEY, …]".to_owned()),
+            Shape::Any => Some("any JSON".to_owned()),
             _ => None,
         }
     }
@@ -158,6 +160,15 @@ fn single(op: &OpSpec, text: &str, may_have_blanks: bool) -> Result<Value, Strin
         }
         _ => Ok(Value::Text(text.into())),
     }
+}
+
+/// The input of a custom operation.
+fn any(text: &str) -> Result<Value, String> {
+    let json =
+        serde_json::from_str(text).ok().filter(|json| text.len() <= MAX_BYTES && !custom::is_too_deep(json));
+    json.map(|json| Value::from_json(&json)).ok_or_else(|| {
+        format!(r#"expected a `value` in JSON, of at most {MAX_BYTES} bytes: 17, "apple" or {{"row": 4}}"#)
+    })
 }
 
 /// A list or an object in JSON, whose members are null or [`single`] values.

@@ -7,14 +7,16 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::clock::LoadClock;
-use super::plan::Plan;
+use super::plan::{Plan, Planned};
 use super::session::Session;
 use super::targets::Targets;
-use histories::history::Outcome;
+use histories::history::{Outcome, Value};
 use loads::{Invoke, Shape};
 
 /// The time between two attempts at an operation of the set-up, or at a final transaction.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// The longest time between two attempts at the final operations of a custom load, which may fail for good.
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Performs the load's set-up, in order. An operation that fails is tried again at the next node, until `within` is over.
 ///
@@ -25,11 +27,16 @@ pub async fn set_up(plan: &Arc<Plan>, targets: &Arc<Targets>, within: Duration) 
     let mut session = session(plan, targets, 0);
     for invoke in plan.setup() {
         for node in (0..targets.list.len()).cycle() {
-            let answer = session.perform(&plan.unscheduled(invoke.clone(), node), true).await;
-            let (outcome, error) =
-                answer.map_or((Outcome::Fail, None), |answer| (answer.outcome, answer.error));
+            let planned = plan.unscheduled(invoke.clone(), node);
+            let answer = session.perform(&planned, true).await;
+            let (outcome, error, output) = answer.map_or((Outcome::Fail, None, Value::Nil), |answer| {
+                (answer.outcome, answer.error, answer.value)
+            });
             match outcome {
-                Outcome::Ok => break,
+                Outcome::Ok => {
+                    session.stream.completed(planned, outcome, &output);
+                    break;
+                }
                 Outcome::Fail if Instant::now() < until => tokio::time::sleep(RETRY_INTERVAL).await,
                 Outcome::Fail | Outcome::Info => {
                     let (f, error) = (invoke.op.name, error.as_deref().unwrap_or("no answer"));
@@ -72,6 +79,44 @@ pub async fn read_back(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: &[Arc<str
         });
     }
     while readers.join_next().await.is_some() {}
+}
+
+/// Performs the final operations of a custom load at each node, each on all `keys` before the next one. Those that fail are
+/// tried again, until none of their name has succeeded at that node for `within`.
+pub async fn finish(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: &[Arc<str>], within: Duration) {
+    let mut clients = JoinSet::new();
+    for place in targets.members().into_iter().take(targets.separate_nodes()) {
+        let planned = plan.final_ops(keys).into_iter().map(|invoke| plan.unscheduled(invoke, place));
+        let (planned, mut session) = (Vec::from_iter(planned), session(plan, targets, place));
+        clients.spawn(async move {
+            for of_one_name in planned.chunk_by(|one, next| one.op == next.op) {
+                until_done(&mut session, of_one_name.iter().collect(), within).await;
+            }
+        });
+    }
+    while clients.join_next().await.is_some() {}
+}
+
+async fn until_done(session: &mut Session, mut open: Vec<&Planned>, within: Duration) {
+    let (mut succeeded, mut pause) = (Instant::now(), RETRY_INTERVAL);
+    loop {
+        for planned in std::mem::take(&mut open) {
+            match session.perform(planned, true).await.map_or(Outcome::Fail, |answer| answer.outcome) {
+                Outcome::Ok => succeeded = Instant::now(),
+                Outcome::Fail => open.push(planned),
+                // It could take effect twice.
+                Outcome::Info => {}
+            }
+            if succeeded.elapsed() >= within {
+                return;
+            }
+        }
+        if open.is_empty() || succeeded.elapsed() + pause >= within {
+            return;
+        }
+        tokio::time::sleep(pause).await;
+        pause = LONGEST_PAUSE.min(2 * pause);
+    }
 }
 
 /// A client that takes away all that its node still holds.

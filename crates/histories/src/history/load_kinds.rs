@@ -2,6 +2,9 @@
 
 #![expect(deprecated, reason = "the deprecated items are defined here")]
 
+/// The kind of load whose operations mean what its user says, whatever their names.
+pub const CUSTOM_LOAD: &str = "custom";
+
 /// What the clients of a run do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[deprecated(

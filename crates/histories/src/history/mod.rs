@@ -32,6 +32,8 @@ pub mod transactions;
 
 pub use event::{Number, Value, Version};
 pub use impact::{Impact, Maintenance};
+#[doc(hidden)]
+pub use load_kinds::CUSTOM_LOAD;
 pub use load_kinds::Keys;
 #[expect(deprecated, reason = "released items stay")]
 pub use load_kinds::{LoadKind, ReplicaState};

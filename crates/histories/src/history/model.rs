@@ -201,7 +201,7 @@ impl Op {
     pub fn output(&self) -> &Value {
         match self.entries.as_deref().map(Vec::as_slice) {
             _ if !self.is_ok() => &Value::Nil,
-            Some([output]) if !self.value.is_nil() => &output.value,
+            Some([output]) if !self.value.is_nil() || returns_input(&self.f) => &output.value,
             _ => &self.value,
         }
     }
@@ -214,6 +214,15 @@ impl Op {
         }
         // Some tools put a placeholder into the invocation of a read.
         match self.value.is_nil() || self.level().is_some() {
+            true => self.value = output,
+            false => self.entries = Some(Arc::new(vec![Entry { value: output, offset: None, ts: None }])),
+        }
+    }
+
+    /// The same in a custom load, where no name says anything about the output.
+    pub(super) fn succeed_as_given(&mut self, output: Value) {
+        self.outcome = Outcome::Ok;
+        match self.value.is_nil() && !returns_input(&self.f) {
             true => self.value = output,
             false => self.entries = Some(Arc::new(vec![Entry { value: output, offset: None, ts: None }])),
         }

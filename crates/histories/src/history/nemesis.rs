@@ -107,6 +107,10 @@ pub struct Declared {
     /// The name of the kind of load.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load: Option<String>,
+    /// The operations of a custom load, as its workload declares them.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub custom: Option<serde_json::Value>,
     /// The figures that the run must reach.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub goals: Option<Goals>,

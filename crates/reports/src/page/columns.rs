@@ -15,6 +15,7 @@ use super::messages::Messages;
 use crate::style::{clean, one_line};
 use histories::history::hash::FastMap;
 use histories::history::{Delivery, History, Number, Op, Outcome, Value};
+use loads::custom::CUSTOM;
 
 /// Maximum length of a value, in characters; the history has it in full.
 const VALUE_WIDTH: usize = 160;
@@ -172,7 +173,7 @@ impl Columns {
         self.what.push(((f * 3 + outcome) * 3 + version) * 2 + u64::from(same));
     }
 
-    fn op(&mut self, op: &Op) {
+    fn op(&mut self, op: &Op, custom: bool) {
         self.moment(op.invoked_ns, op.returned_ns, op.index);
         let origin = op.version.as_ref().map(|version| &*version.origin);
         let version = match origin {
@@ -184,6 +185,10 @@ impl Columns {
         let key = self.keys.id_or_none(op.key.as_deref(), VALUE_WIDTH);
         self.key.push(key);
         match (&op.snapshot, &op.entries) {
+            _ if custom => match (CUSTOM.describe)(op, &[]) {
+                Value::Text(words) => self.value(&Value::Json(words)),
+                nothing => self.value(&nothing),
+            },
             (Some(held), _) => self.value(&Value::Json(format!("{} keys", held.len()).into())),
             (_, Some(entries)) if op.value.is_nil() => {
                 self.value(&Value::Json(format!("{} entries", entries.len()).into()))
@@ -243,8 +248,9 @@ fn rows(history: &History) -> Vec<(u64, Row<'_>)> {
     rows
 }
 
-/// Writes the columns as elements of the page, and returns the tables and other data for the script.
-pub(super) fn embed(history: &History, out: &mut String) -> Map<String, Json> {
+/// Writes the columns as elements of the page, and returns the tables and other data for the script. `custom`: whether the
+/// load is.
+pub(super) fn embed(history: &History, custom: bool, out: &mut String) -> Map<String, Json> {
     let mut columns = Columns::default();
     for node in &history.contract.nodes {
         columns.nodes.id(node, VALUE_WIDTH);
@@ -252,7 +258,7 @@ pub(super) fn embed(history: &History, out: &mut String) -> Map<String, Json> {
     let rows = rows(history);
     for (_, row) in &rows {
         match row {
-            Row::Op(op) => columns.op(op),
+            Row::Op(op) => columns.op(op, custom),
             Row::Delivery(delivery) => columns.delivery(delivery),
         }
     }

@@ -192,7 +192,7 @@ impl Messages {
         let node = u16::try_from(self.nodes.iter().position(|node| node == name)?).ok()?;
         let end = op.returned_ms.unwrap_or(op.invoked_ms);
         // Only operations that change something cause messages after their end.
-        let changes = op.process.is_some() && loads::spec(&op.f).mutates();
+        let changes = op.process.is_some() && op.spec().mutates();
         let until = if changes { end + AROUND_MS } else { end };
         Some(Span {
             node,

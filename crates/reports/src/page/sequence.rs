@@ -103,9 +103,11 @@ fn events<'a>(results: &'a Results, files: &RunFiles<'a>, window: &Range<f64>) -
         ended_ms.into_iter().for_each(|ms| add(ms, Event::Fault(fault, "ends")));
     }
     if let Some(history) = files.history {
+        let load = files.load.unwrap_or(loads::LOADS[0]);
         for op in history.ops.iter().filter(|op| op.is_load()) {
             add(op.invoked_ns as f64 / 1e6, Event::Request(op));
-            let returned_ns = op.returned_ns.filter(|_| !op.is_ok() || loads::spec(&op.f).is_answered);
+            let returned_ns =
+                op.returned_ns.filter(|_| !op.is_ok() || loads::spec_in(load, &op.f).is_answered);
             returned_ns.into_iter().for_each(|ns| add(ns as f64 / 1e6, Event::Completion(op)));
         }
         history.deliveries.iter().for_each(|it| add(it.time_ns as f64 / 1e6, Event::Delivery(it)));
@@ -156,7 +158,9 @@ fn row(ms: f64, event: &Event<'_>, nodes: &[&str], files: &RunFiles<'_>) -> Row 
             let node = op.node.as_deref();
             let output = match load.spec(&op.f).output {
                 Shape::Nothing => String::new(),
-                _ if op.input().is_nil() => short(format!(": {}", (load.describe)(op, &[]).plain())),
+                shape if shape != Shape::Any && op.input().is_nil() => {
+                    short(format!(": {}", (load.describe)(op, &[]).plain()))
+                }
                 _ => short(format!(": {}", op.output())),
             };
             let text = format!("{} → p{}: {} ok{output}", node.unwrap_or("?"), op.process, asked(op));

@@ -143,7 +143,7 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
     if !timeline {
         return out;
     }
-    let mut tables = columns::embed(history, &mut out);
+    let mut tables = columns::embed(history, files.load.is_some_and(|load| load.custom.is_some()), &mut out);
     if !files.messages.list().is_empty() {
         tables.insert("messages".into(), columns::embed_messages(&files.messages, history, &mut out));
     }

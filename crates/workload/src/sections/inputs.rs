@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{or_default, whole_schema};
+use super::{custom, or_default, whole_schema};
 use config::{Field, Key, Section, Val, key, list};
 use loads::{Inputs, LOADS, Load, Values};
 
@@ -51,6 +51,7 @@ pub(super) fn inputs(section: &Section<'_>, kind: &Load) -> Option<Inputs> {
         }
         Some(field)
     };
+    custom::KEYS.iter().for_each(|key| drop(field(key.name)));
     let usual = Inputs::default();
     let values = or_default(field("values"), usual.values, |field| {
         field.word(&Values::NAMES).and_then(Values::from_name)

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::{inputs, or_default, size_schema, whole_schema};
+use super::{custom, inputs, or_default, size_schema, whole_schema};
 use crate::fault::kinds::duration_schema;
 use clients::client::Protocol;
 use clients::load::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
@@ -20,7 +20,12 @@ static ABOUT_KIND: LazyLock<String> = LazyLock::new(|| {
 
 static ABOUT_MIX: LazyLock<String> = LazyLock::new(|| {
     let each = |text: fn(&Load) -> String| {
-        LOADS.iter().map(|load| format!("{load}: {}", text(load))).collect::<Vec<_>>().join("; ")
+        LOADS
+            .iter()
+            .filter(|load| load.custom.is_none())
+            .map(|load| format!("{load}: {}", text(load)))
+            .collect::<Vec<_>>()
+            .join("; ")
     };
     let names =
         each(|load| load.ops.iter().map(|op| format!("`{}`", op.name)).collect::<Vec<_>>().join(", "));
@@ -31,7 +36,9 @@ static ABOUT_MIX: LazyLock<String> = LazyLock::new(|| {
             .collect::<Vec<_>>()
             .join(", ")
     });
-    format!("the operations and their relative weights. By kind, they are {names} (default {default})")
+    format!(
+        "the operations and their relative weights. By kind, they are {names} (default {default}). A custom load has any names, and no default"
+    )
 });
 
 pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
@@ -77,7 +84,7 @@ pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
         "rotate",
         "how long a key is used before a fresh one takes its place. A retired key keeps its last write to the \
          end, where a later write would hide that a replica missed it. Not for logs, nor for loads with a set-up (default 1s; \
-         for transactions, the time in which a key gets about 20 writes)",
+         for transactions, the time in which a key gets about 20 writes; in a custom load never)",
         || json!({ "anyOf": [{ "const": "never" }, duration_schema()] }),
     ),
     key(
@@ -118,7 +125,8 @@ pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
             let names = LOADS.iter().flat_map(|kind| kind.op_names());
             let properties: serde_json::Map<String, Json> =
                 names.map(|name| (name.to_owned(), whole_schema(0, MAX_WEIGHT))).collect();
-            json!({ "type": "object", "minProperties": 1, "additionalProperties": false, "properties": properties })
+            json!({ "type": "object", "minProperties": 1, "properties": properties,
+                "propertyNames": custom::name_schema(), "additionalProperties": whole_schema(0, MAX_WEIGHT) })
         },
     ),
     key(
@@ -138,12 +146,12 @@ pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
                 names.map(|name| (name.to_owned(), json!({ "enum": words }))).collect();
             json!({ "anyOf": [
                     { "enum": words },
-                    { "type": "object", "minProperties": 1, "additionalProperties": false, "properties": properties }
+                    { "type": "object", "minProperties": 1, "additionalProperties": { "enum": words }, "properties": properties }
                 ] })
         },
     ),
 ];
-    general.into_iter().chain(inputs::KEYS.iter().cloned()).collect()
+    general.into_iter().chain(inputs::KEYS.iter().chain(custom::KEYS).cloned()).collect()
 });
 
 const MAX_CLIENTS: u64 = 10_000;
@@ -172,6 +180,8 @@ pub(crate) fn load(
     protocol: Option<&Protocol>,
 ) -> Option<LoadSpec> {
     let kind = section.field("kind")?.word(&loads::names()).and_then(loads::find);
+    let is_custom = kind.is_some_and(|kind| kind.custom.is_some());
+    let kind = if is_custom { Some(custom::load(section)?) } else { kind };
     // The mix is not held against a protocol that is for another kind, as that mistake explains all others.
     let protocol = protocol.filter(|protocol| kind.is_none_or(|kind| fits(section, kind, protocol)));
     let whole = |name, default, range: std::ops::RangeInclusive<u64>| {
@@ -196,9 +206,9 @@ pub(crate) fn load(
     });
     let has_one_log = has_topics && protocol.is_some_and(|protocol| !protocol.has_topics());
     let keys = if has_one_log { Some(1) } else { keys };
-    let is_set_up = kind.is_some_and(|kind| !kind.setup_ops().is_empty());
+    let is_set_up = kind.is_some_and(|kind| kind.setup_ops().iter().any(|op| op.has_key));
     let usual = Some(usual_rotate(kind, clients, rate, keys).unwrap_or(Duration::from_secs(1)))
-        .filter(|_| !has_topics && !is_set_up);
+        .filter(|_| !has_topics && !is_set_up && !is_custom);
     if let (true, Some(field)) = (has_topics, section.field("rotate")) {
         field.fail("does not apply to a log, whose keys are its topics", "expected no `rotate`");
     }
@@ -281,6 +291,18 @@ pub(crate) fn load(
         sessions: sessions?,
         routes: routes?,
     })
+}
+
+/// The JSON Schema of `[load]`. Only a custom load has operations of any name.
+pub(crate) fn schema() -> Json {
+    let mut schema = config::table_schema(&KEYS, &[]);
+    let names = histories::sorted(LOADS.iter().flat_map(|kind| kind.op_names()));
+    let known = json!({ "propertyNames": { "enum": names } });
+    schema["if"] =
+        json!({ "required": ["kind"], "properties": { "kind": { "const": loads::custom::CUSTOM.name } } });
+    schema["then"] = json!({ "required": ["mix"] });
+    schema["else"] = json!({ "properties": { "mix": known, "route": known } });
+    schema
 }
 
 /// Reports subscribers that are asked for although `protocol` has none: a run without them would pass for one with them.
@@ -369,7 +391,7 @@ fn default_mix(
 fn completed(
     section: &Section<'_>,
     mut mix: Vec<(String, u32)>,
-    kind: &Load,
+    kind: &'static Load,
     protocol: Option<&Protocol>,
 ) -> Option<Vec<(String, u32)>> {
     for op in kind.always {
@@ -384,7 +406,7 @@ fn completed(
         }
         match mix.iter().find(|(mixed, _)| mixed == name) {
             None => mix.push((name.to_owned(), 0)),
-            Some((_, 1..)) if kind.setup_ops().contains(op) => {
+            Some((_, 1..)) if kind.custom.is_none() && kind.setup_ops().contains(op) => {
                 let title = format!("has `{name}`, which is performed once, before the clients begin");
                 section.field("mix")?.fail(title, format!("expected no `{name}`"));
                 return None;

@@ -13,6 +13,7 @@ use loads::{Replica, Values};
 
 pub(super) mod client;
 pub(super) mod cluster;
+mod custom;
 pub(super) mod group;
 pub(super) mod hints;
 mod inputs;

@@ -55,6 +55,8 @@ pub(in crate::client) struct AnswerFormat {
     pub detects_versions: bool,
     /// Reads only: an answer "no such key" may have the version of the delete.
     pub tombstones: bool,
+    /// Whether it is of a custom operation, whose output is whatever the node says: `false` is no refusal.
+    pub is_custom: bool,
 }
 
 /// The keys of a node, and members that may be versions.
@@ -143,6 +145,10 @@ impl AnswerFormat {
             Meaning::NotUnderstood => {
                 self.not_understood(purpose, asked, body, format!("status {status}, not understood"))
             }
+            Meaning::Ok if self.is_custom => match self.as_given(kind, body) {
+                Some(output) => Answer::ok(output, None),
+                None => self.not_understood(purpose, asked, body, "the answer has no value".into()),
+            },
             Meaning::Ok => match purpose {
                 Purpose::History => match &self.entry {
                     Some(entry) => {
@@ -201,6 +207,22 @@ impl AnswerFormat {
         }
     }
 
+    /// What is at `value`. Without that, or at the empty pointer, it is the whole body: its JSON, or else its text.
+    fn as_given(&self, kind: ValueKind, body: &Body<'_>) -> Option<Value> {
+        let whole = || match (&body.json, body.text?.trim_end_matches(['\r', '\n'])) {
+            (Some(json), _) => Some(to_value(json, kind)),
+            (None, "") => Some(Value::Nil),
+            (None, text) => Some(Value::Text(text.into())),
+        };
+        if self.value.is_empty() {
+            return whole();
+        }
+        self.value.iter().find_map(|place| match place {
+            Place::Pointer(pointer) if pointer.is_whole() => whole(),
+            _ => body.find(std::slice::from_ref(place)).next().map(|found| to_value(&found, kind)),
+        })
+    }
+
     fn default_meaning(&self, purpose: Purpose, status: u16, body: &Body<'_>) -> Meaning {
         if purpose == Purpose::Ready {
             return Meaning::Ok;
@@ -211,7 +233,7 @@ impl AnswerFormat {
             2 if body.text.is_none() => Meaning::NotUnderstood,
             2 if self.error_message(body).is_some() => unknown,
             // The node may still have stored the value.
-            2 if purpose.mutates() && body.is_denial() => unknown,
+            2 if purpose.mutates() && !self.is_custom && body.is_denial() => unknown,
             // A rule defines acknowledgements, and this answer does not match it.
             2 if purpose.mutates()
                 && self.rules.iter().any(|rule| rule.meaning == Meaning::Ok && rule.has_status(status)) =>

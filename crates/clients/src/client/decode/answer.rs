@@ -9,7 +9,7 @@ use crate::client::answer::place::{Place, Pointer};
 use crate::client::answer::rule::{Condition, Meaning, Rule};
 use crate::client::metadata::Metadata;
 use config::{Field, Section, Val};
-use loads::{Effect, OpSpec};
+use loads::{Effect, OpSpec, Shape};
 
 pub(super) const METADATA_KEYS: [&str; 7] = ["achieved", "acks", "role", "term", "leader", "token", "hint"];
 const RULE_KEYS: [&str; 8] = ["status", "at", "equals", "matches", "exists", "null", "body", "outcome"];
@@ -22,7 +22,9 @@ pub(super) fn answer_format(
     purpose: Purpose,
     spec: Option<&OpSpec>,
 ) -> AnswerFormat {
-    let may_miss = matches!(purpose, Purpose::Read | Purpose::List | Purpose::Map)
+    let is_custom = spec.is_some_and(|op| op.output == Shape::Any);
+    let may_miss = is_custom
+        || matches!(purpose, Purpose::Read | Purpose::List | Purpose::Map)
         || spec.is_some_and(|op| op.effect == Effect::Takes);
     let places = |key| places(table, key);
     let truth = |key| table.field(key).and_then(|field| field.truth()).unwrap_or_default();
@@ -62,6 +64,7 @@ pub(super) fn answer_format(
         }),
         detects_versions: false,
         tombstones: false,
+        is_custom,
     }
 }
 

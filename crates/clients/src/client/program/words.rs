@@ -10,7 +10,7 @@ use crate::client::answer::{Answer, Purpose};
 use crate::client::protocol::Operation;
 use crate::client::request::Request;
 use histories::history::{Claim, Entry, Number, Outcome, Value, Version};
-use loads::{OpSpec, Shape};
+use loads::{OpSpec, Shape, custom};
 use network::wide;
 
 /// The most characters of a line that a message quotes.
@@ -146,6 +146,10 @@ fn done(
     }
     let output = match (operation.spec.map_or(Shape::Nothing, |op| op.output), value.as_array()) {
         (Shape::Nothing, _) => request.value.clone(),
+        (Shape::Any, _) if custom::is_too_deep(value) => {
+            return Err(format!("expected a `value` of at most {} levels", custom::MAX_DEPTH));
+        }
+        (Shape::Any, _) => Value::from_json(value),
         // Taken for an empty list, anything else would show that everything is lost.
         (Shape::List | Shape::Log, None) => return Err("expected a list as its `value`".to_owned()),
         (Shape::Map, _) if !value.is_object() && !value.is_null() => {

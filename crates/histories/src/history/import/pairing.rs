@@ -69,6 +69,8 @@ pub(super) struct Pairing<'a> {
     pub(super) refused: Option<std::io::Error>,
     /// Whether the first event was the `run` of our own recorder; `None` before the first event.
     ours: Option<bool>,
+    /// Whether that event declares a custom load, in which no name says anything about an output.
+    is_custom: bool,
     /// By the client's number, or its key in `names`.
     open: OpenOps<Pending>,
     names: Names,
@@ -100,6 +102,7 @@ impl<'a> Pairing<'a> {
             decoder: None,
             refused: None,
             ours: None,
+            is_custom: false,
             open: OpenOps::default(),
             next: 0,
             newest: None,
@@ -226,6 +229,7 @@ impl<'a> Pairing<'a> {
         if self.ours.is_none() {
             let run = self.calls.functions.get(usize::from(event.f)).is_some_and(|name| &**name == "run");
             self.ours = Some(run && matches!(event.actor, Actor::Other(name) if name == "nemesis"));
+            self.is_custom = self.is_ours() && event.value["load"] == crate::history::CUSTOM_LOAD;
         }
         if self.calls.calls.is_empty()
             && event.kind != EventType::Invoke
@@ -411,6 +415,8 @@ impl<'a> Pairing<'a> {
             if let (Outcome::Ok, Some(txn)) = (outcome, invoked.input.as_small()) {
                 decoder.complete(txn, value)?;
             }
+        } else if outcome == Outcome::Ok && self.is_custom {
+            output = self.calls.values.intern_json(value);
         } else if outcome == Outcome::Ok && self.is_ours() {
             // As in `Op::succeed`, so that a run has the same calls however it is read.
             let f = self.calls.name(&invoked);

@@ -153,6 +153,7 @@ impl Reader {
             }
             (Process::Nemesis, _) if &*line.f == "run" => {
                 observed.declared = harness::declared(line);
+                operations.is_custom = observed.declared.load.as_deref() == Some(super::CUSTOM_LOAD);
                 harness::add(history, names, line)
             }
             (Process::Nemesis, _) => harness::add(history, names, line),

@@ -17,6 +17,8 @@ use crate::history::syntax::line::Details;
 pub(super) struct Operations {
     /// Invocations that await completion, each with its index in [`History::ops`].
     pending: OpenOps<usize>,
+    /// Whether the load is a custom one.
+    pub(super) is_custom: bool,
     pub(super) versions: Detector,
     pub(super) mismatches: BTreeMap<u64, String>,
 }
@@ -79,6 +81,7 @@ impl Operations {
         (op.end_index, op.returned_ns, op.outcome) = (Some(line.index), Some(line.time), outcome);
         match (outcome, &*line.f, value.items()) {
             (Outcome::Ok, "snapshot", _) => op.snapshot = Some(Arc::new(snapshot(value, names)?)),
+            (Outcome::Ok, ..) if self.is_custom => op.succeed_as_given(value.to_value()),
             (Outcome::Ok, "history", Some(shown)) => {
                 op.entries = Some(Arc::new(shown.map(entry).collect::<Result<_, _>>()?));
             }

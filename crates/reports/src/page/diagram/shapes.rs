@@ -33,6 +33,11 @@ fn value(json: &Json) -> String {
     one_line(&Value::from_json(json).to_string(), LONGEST)
 }
 
+/// That of a custom operation is in words already.
+fn value_of(op: &ProofRow) -> String {
+    op.custom.and(op.value.as_str()).map_or_else(|| value(&op.value), |words| one_line(words, LONGEST))
+}
+
 /// The start tag of a drawing.
 pub(super) fn opening(class: &str, violation: &ViolationRow, (width, height): (f64, f64)) -> String {
     let about = format!("Space-time diagram of {}: {}", violation.kind, violation.story);
@@ -116,11 +121,11 @@ pub(super) fn op_label(op: &ProofRow, story: &Story) -> String {
             if op.outcome == "ok" { String::new() } else { format!(" ({})", op.outcome) }
         );
     }
-    let shown = match (loads::spec(&op.f).effect, &*op.outcome) {
+    let shown = match (op.spec().effect, &*op.outcome) {
         (Effect::Removes, "ok") => String::new(),
-        (Effect::Replaces | Effect::Adds, "info") | (_, "ok") => format!(" {}", value(&op.value)),
+        (Effect::Replaces | Effect::Adds, "info") | (_, "ok") => format!(" {}", value_of(op)),
         (_, outcome) if !op.value.is_null() => {
-            format!(" {} ({outcome})", value(&op.value))
+            format!(" {} ({outcome})", value_of(op))
         }
         (_, outcome) => format!(" ({outcome})"),
     };

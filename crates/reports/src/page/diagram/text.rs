@@ -11,7 +11,7 @@ use crate::results::{ProofRow, ViolationRow};
 use crate::violations::value;
 use checks::{DiagramEvent, Run, space_time};
 use histories::history::{History, Impact, Level};
-use loads::{Effect, Replica, Shape, spec};
+use loads::{Effect, Replica, Shape};
 
 /// Maximum width in characters; more does not fit into the tables of a terminal with 80 columns.
 const WIDTH: usize = 68;
@@ -52,7 +52,7 @@ pub fn in_text(run: &Run, violation: &ViolationRow) -> Option<String> {
     }
     let known = events.len();
     // In a chat, receipt is not yet delivery.
-    let got = if story.ops.iter().any(|op| !spec(&op.f).is_answered) { "received" } else { "got" };
+    let got = if story.ops.iter().any(|op| !op.spec().is_answered) { "received" } else { "got" };
     for arrow in &story.arrows {
         let what = match (arrow.received_ms, arrow.is_refused) {
             (None, _) => "lost",
@@ -63,7 +63,7 @@ pub fn in_text(run: &Run, violation: &ViolationRow) -> Option<String> {
         events.push(Event { node: arrow.to.clone(), at_us, what, value: arrow.label.clone() });
     }
     let nodes: Vec<&str> = history.contract.nodes.iter().map(String::as_str).collect();
-    for write in story.ops.iter().filter(|op| spec(&op.f).writes() && !spec(&op.f).sends()) {
+    for write in story.ops.iter().filter(|op| op.spec().writes() && !op.spec().sends()) {
         let others = nodes.iter().filter(|node| write.node.as_deref() != Some(**node));
         let away = others.filter_map(|node| Some((node, away(history, node, write.invoked_ms)?)));
         let away = away.map(|(node, what)| Event {
@@ -89,11 +89,11 @@ pub fn in_text(run: &Run, violation: &ViolationRow) -> Option<String> {
 }
 
 fn is_publication(op: &ProofRow) -> bool {
-    spec(&op.f).sends() && spec(&op.f).is_answered
+    op.spec().sends() && op.spec().is_answered
 }
 
 fn of_operation(run: &Run, op: &ProofRow, has_values: bool) -> Option<Event> {
-    let kind = spec(&op.f);
+    let kind = op.spec();
     let (what, at_ms) = match kind.mutates() {
         true if run.is_of_broadcasts() => (checks::BROADCAST, op.invoked_ms),
         true if kind.is_answered => (kind.name, op.invoked_ms),

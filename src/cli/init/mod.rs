@@ -1,4 +1,4 @@
-//! `harness init`: writes the workloads of a course system and a node to start from, or a client program.
+//! `harness init`: writes the workloads of a course system and a node to start from, a client program, or an example of a custom load.
 
 mod client;
 
@@ -15,7 +15,7 @@ use crate::document::built_in;
 /// The starter's file.
 const NODE: &str = "node.py";
 
-/// Write workloads and a starter node in Python to edit, or a client program; existing files are kept
+/// Write workloads and a starter node in Python to edit, a client program, or a test of your own; existing files are kept
 #[derive(clap::Args, Debug)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -40,6 +40,12 @@ enum Other {
         /// The language of the program
         #[arg(value_enum)]
         language: Language,
+        /// The folder for the files
+        #[arg(value_name = "DIR", default_value = ".")]
+        folder: PathBuf,
+    },
+    /// Write a test with operations, a model and a checker of its own: is a seat ever sold twice?
+    Custom {
         /// The folder for the files
         #[arg(value_name = "DIR", default_value = ".")]
         folder: PathBuf,
@@ -78,6 +84,7 @@ impl System {
 pub fn main(args: &InitArgs) -> ExitCode {
     let (folder, start) = match (&args.other, args.system) {
         (Some(Other::Client { language, folder }), _) => (folder, Start::of_client(*language)),
+        (Some(Other::Custom { folder }), _) => (folder, Start::of_custom()),
         // The command line has one of the two.
         (None, system) => (&args.folder, Start::of_system(system.unwrap_or(System::Lab2))),
     };
@@ -147,6 +154,24 @@ impl Start {
                     Its comments say what to add.",
             build: None,
             next: [vec!["try", set], vec!["run", set]],
+        }
+    }
+
+    fn of_custom() -> Self {
+        const WORKLOAD: &str = "seats.toml";
+        let files = [
+            (WORKLOAD, include_str!("custom/seats.toml.in")),
+            (NODE, include_str!("custom/node.py")),
+            ("client.py", include_str!("custom/client.py")),
+            ("model.py", include_str!("custom/model.py")),
+            ("checker.py", include_str!("custom/checker.py")),
+        ];
+        Self {
+            files: files.into_iter().map(|(path, text)| (path.into(), text.to_owned())).collect(),
+            about: "The example passes as it is. With `--var locks=false` its node sells a seat twice.\n\
+                    The comments say where your system goes.",
+            build: None,
+            next: [vec!["try", WORKLOAD], vec!["run", WORKLOAD]],
         }
     }
 

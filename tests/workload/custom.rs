@@ -44,11 +44,19 @@ fn a_mix_is_enough_and_its_keys_stay() {
 }
 
 #[test]
+fn an_input_may_name_further_keys() {
+    let sets = ["load.keys=2", "load.mix.reserve=0", r#"load.operations.cancel.input=["key", "key"]"#];
+    let all = histories::sorted(operations(&load(WORKLOAD, None, &sets).unwrap()));
+    assert_eq!((all.len(), &*all[1]), (8, r#"cancel k1 ["k1","k2"]"#));
+}
+
+#[test]
 fn a_workload_that_is_written_back_has_the_same_operations() {
     let sets = [
         r#"load.setup=["create", "reserve"]"#,
         r#"load.final=["list"]"#,
         "load.keys=2",
+        r#"request=[{ at = "1s", node = "A", f = "cancel", key = "k1", value = '"17"' }]"#,
         r#"load.operations.create={ key = false, input = { constant = { z = 1.5, a = [true, "17"] } } }"#,
         "load.operations.list.read-only=true",
         r#"load.operations.cancel.input={ z = { between = [-9, 9] }, a = [{ one-of = [1, { b = 2 }] }, { input-of = "reserve" }] }"#,
@@ -61,7 +69,12 @@ fn a_workload_that_is_written_back_has_the_same_operations() {
     );
     assert_eq!(all[503..], ["list k1 nothing", "list k2 nothing"]);
     for text in [workload.resolved.clone(), PlainWorkload::of(&workload).to_string()] {
-        assert_eq!(operations(&load(&text, None, &[]).unwrap()), all, "{text}");
+        let again = load(&text, None, &[]).unwrap();
+        assert_eq!(
+            (&operations(&again), &again.requests[0].request),
+            (&all, &workload.requests[0].request),
+            "{text}"
+        );
     }
 }
 

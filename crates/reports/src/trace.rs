@@ -32,7 +32,7 @@ pub fn render(record: &RunRecord, wanted: &str, style: &Style) -> Result<String,
     let written = |op: &Op| load.spec(&op.f).written(&op.value);
     let is_it = |value: &Value| word_of(value.plain().as_bytes()) == word_of(wanted.as_bytes());
     if load.custom.is_some() {
-        return of_custom(history, load, wanted, style);
+        return of_custom(history, load, wanted);
     }
     if load.has_transactions() {
         return of_transactions(history, load, wanted, &is_it, style);
@@ -57,7 +57,7 @@ pub fn render(record: &RunRecord, wanted: &str, style: &Style) -> Result<String,
 }
 
 /// The custom operations on the key `wanted`, or with that word in their input or output. Their messages are not followed.
-fn of_custom(history: &History, load: &Load, wanted: &str, style: &Style) -> Result<String, String> {
+fn of_custom(history: &History, load: &Load, wanted: &str) -> Result<String, String> {
     let row = |op: &Op| {
         let (key, values) = (op.key.as_deref(), (load.describe)(op, &[]));
         let values = if values.is_nil() { String::new() } else { values.plain() };
@@ -65,7 +65,7 @@ fn of_custom(history: &History, load: &Load, wanted: &str, style: &Style) -> Res
         (key == Some(wanted) || words.any(|word| word == wanted)).then(|| {
             let what = [&op.f, key.unwrap_or_default(), &values].join(" ");
             let node = op.node.as_deref().unwrap_or_default().to_owned();
-            vec![
+            [
                 at(op.invoked_ns),
                 format!("p{}", op.process),
                 node,
@@ -78,7 +78,8 @@ fn of_custom(history: &History, load: &Load, wanted: &str, style: &Style) -> Res
     if rows.is_empty() {
         return Err(format!("no operation has {wanted}; expected a key, or a word of an input or output"));
     }
-    Ok(format!("{}\n", style.table(&["time", "client", "node", "outcome", "operation"], &rows, |_, _| None)))
+    // JSON is one long word, for which a table has no room.
+    Ok(histories::in_columns(&rows))
 }
 
 /// The transactions that use the key `wanted`, or write or read that value. Their messages are not followed.

@@ -88,7 +88,11 @@ impl fmt::Display for PlainWorkload {
 
 fn request(ScheduledRequest { at, node, request }: &ScheduledRequest) -> Table {
     let mut table = Table::from_iter([("at".to_owned(), time(*at))]);
-    let value = if request.value.is_nil() { String::new() } else { request.value.plain() };
+    let value = match request.op.input {
+        loads::Shape::Any => request.value.to_json().to_string(),
+        _ if request.value.is_nil() => String::new(),
+        _ => request.value.plain(),
+    };
     for (key, text) in [("node", &**node), ("f", request.op.name), ("key", &request.key), ("value", &value)] {
         table.extend((!text.is_empty()).then(|| (key.to_owned(), text.into())));
     }

@@ -1,5 +1,7 @@
 //! How the input of a custom operation is drawn.
 
+use std::sync::Arc;
+
 use histories::history::Value;
 use histories::seed::Rng;
 use serde::{Deserialize, Serialize};
@@ -16,6 +18,8 @@ pub enum Draw {
     None,
     /// A number that occurs once in the run.
     Unique,
+    /// One of the keys in use.
+    Key,
     /// An integer from the first to the second.
     Between(i64, i64),
     OneOf(Vec<Json>),
@@ -26,6 +30,13 @@ pub enum Draw {
     OutputOf(String),
     List(Vec<Draw>),
     Table(Vec<(String, Draw)>),
+}
+
+/// What one input may use up.
+pub(super) struct Given {
+    /// The next unique number.
+    pub unique: i64,
+    pub keys: Vec<Arc<str>>,
 }
 
 /// What the clients remember of one operation on one key.
@@ -76,7 +87,7 @@ impl Draw {
         let Some((first, rest)) = path.split_first() else { return true };
         let has_it = |json: &Json| json.pointer(&format!("/{}", path.join("/"))).is_some();
         match self {
-            Draw::None | Draw::Unique | Draw::Between(..) => false,
+            Draw::None | Draw::Unique | Draw::Key | Draw::Between(..) => false,
             Draw::OneOf(choices) => choices.iter().any(has_it),
             Draw::Constant(json) => has_it(json),
             Draw::InputOf(_) | Draw::OutputOf(_) => true,
@@ -89,16 +100,19 @@ impl Draw {
         }
     }
 
-    /// `unique`: the next unique number.
     pub(super) fn drawn<'e>(
         &self,
         rng: &mut Rng,
-        unique: &mut i64,
+        given: &mut Given,
         earlier: &impl Fn(&str) -> Option<&'e Earlier>,
     ) -> Json {
         match self {
             Draw::None => Json::Null,
-            Draw::Unique => std::mem::replace(unique, *unique + 1).into(),
+            Draw::Unique => {
+                given.unique += 1;
+                (given.unique - 1).into()
+            }
+            Draw::Key => given.keys.pop().map_or(Json::Null, |key| Json::from(&*key)),
             Draw::Between(least, most) => {
                 least.saturating_add_unsigned(rng.below(most.abs_diff(*least).saturating_add(1))).into()
             }
@@ -110,9 +124,9 @@ impl Draw {
                 bits.checked_rem(inputs.len() as u64).map_or(Json::Null, |at| inputs[at as usize].to_json())
             }
             Draw::OutputOf(name) => earlier(name).map_or(Json::Null, |earlier| earlier.output.to_json()),
-            Draw::List(items) => items.iter().map(|item| item.drawn(rng, unique, earlier)).collect(),
+            Draw::List(items) => items.iter().map(|item| item.drawn(rng, given, earlier)).collect(),
             Draw::Table(members) => {
-                members.iter().map(|(name, draw)| (name.clone(), draw.drawn(rng, unique, earlier))).collect()
+                members.iter().map(|(name, draw)| (name.clone(), draw.drawn(rng, given, earlier))).collect()
             }
         }
     }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::draw::Draw;
 pub(crate) use self::draw::Earlier;
+use self::draw::Given;
 use crate::generator::{FIRST_NUMBER, Generator, Invoke, Settings, Turn};
 use crate::load::{Load, Replica};
 use crate::op::{Effect, OpSpec, Shape};
@@ -130,6 +131,7 @@ impl Declaration {
         let load = Box::leak(Box::new(Load {
             ops: Vec::from_iter(specs).leak(),
             always: Vec::from_iter(specs.iter().filter(is_always)).leak(),
+            keys_per_turn: 1 + declared.most(&Draw::Key),
             custom: Some(declared),
             ..CUSTOM
         }));
@@ -145,6 +147,12 @@ impl Declaration {
 
     pub fn to_json(&self) -> serde_json::Value {
         serde_json::json!(self)
+    }
+
+    /// How often one input has `part` at most.
+    fn most(&self, part: &Draw) -> usize {
+        let count = |operation: &Operation| operation.input.parts().filter(|own| *own == part).count();
+        self.operations.iter().map(count).max().unwrap_or_default()
     }
 
     pub fn operation(&self, name: &str) -> Option<&Operation> {
@@ -174,10 +182,7 @@ pub(crate) struct Drawer {
 
 impl Drawer {
     pub fn new(load: &'static Load, declared: &'static Declaration, settings: &Settings) -> Self {
-        let uniques =
-            |operation: &Operation| operation.input.parts().filter(|it| **it == Draw::Unique).count();
-        let uniques = declared.operations.iter().map(uniques).max().unwrap_or_default() as i64;
-        Self { load, declared, settings: settings.clone(), uniques }
+        Self { load, declared, settings: settings.clone(), uniques: declared.most(&Draw::Unique) as i64 }
     }
 
     /// Each of the operations `names` in turn: once for each of `keys`, or once if it has no key.
@@ -191,14 +196,21 @@ impl Drawer {
                     shared.elements += 1;
                     shared.elements
                 };
-                all.push(self.invoke(op, key, -number, LAST_NUMBER - number * self.uniques));
+                let mut rng = Rng::new(self.settings.seed, &format!("keys-{number}"));
+                let keys = (1..self.load.keys_per_turn).filter_map(|_| rng.pick(keys).cloned()).collect();
+                all.push(self.invoke(
+                    op,
+                    key,
+                    -number,
+                    Given { unique: LAST_NUMBER - number * self.uniques, keys },
+                ));
             }
         }
         all
     }
 
     /// Each input has a stream of its own, by its `number`, so that a skipped turn changes no other.
-    fn invoke(&self, op: &'static OpSpec, key: &Arc<str>, number: i64, mut first_unique: i64) -> Invoke {
+    fn invoke(&self, op: &'static OpSpec, key: &Arc<str>, number: i64, mut given: Given) -> Invoke {
         let mut rng = Rng::new(self.settings.seed, &format!("input-{number}"));
         let shared = self.settings.common.lock();
         let earlier = |name: &str| {
@@ -206,14 +218,16 @@ impl Drawer {
             shared.earlier.get(&(source.name, (op.has_key && source.has_key).then(|| Arc::clone(key))))
         };
         let draw = self.declared.operation(op.name).map_or(&Draw::None, |operation| &operation.input);
-        Invoke::new(op, key, Value::from_json(&draw.drawn(&mut rng, &mut first_unique, &earlier)))
+        Invoke::new(op, key, Value::from_json(&draw.drawn(&mut rng, &mut given, &earlier)))
     }
 }
 
 impl Generator for Drawer {
-    fn next(&mut self, Turn { op, key, own_key, number, .. }: Turn) -> Invoke {
+    fn next(&mut self, Turn { op, key, mut more_keys, own_key, number, .. }: Turn) -> Invoke {
         let (key, number) = (own_key.filter(|_| op.mutates()).unwrap_or(key), number as i64);
-        self.invoke(op, &key, number, FIRST_NUMBER + number * self.uniques)
+        // A turn outside the schedule has a single key.
+        more_keys.resize(self.load.keys_per_turn - 1, Arc::clone(&key));
+        self.invoke(op, &key, number, Given { unique: FIRST_NUMBER + number * self.uniques, keys: more_keys })
     }
 
     fn completed(&mut self, asked: &Invoke, outcome: Outcome, output: &Value) {

@@ -25,7 +25,7 @@ pub(super) const KEYS: &[Key] = &[
 const OF_ONE: &[Key] = &[
     key(
         "input",
-        "how its input is drawn: `\"unique\"`, `\"none\"`, `{ between = [1, 9] }`, `{ one-of = [\"a\", \"b\"] }`, `{ constant = 5 }`, \
+        "how its input is drawn: `\"unique\"`, `\"key\"`, `\"none\"`, `{ between = [1, 9] }`, `{ one-of = [\"a\", \"b\"] }`, `{ constant = 5 }`, \
          `{ input-of = \"NAME\" }`, `{ output-of = \"NAME\" }`, or a table or list of these (default unique; none if it is `read-only`)",
         || json!({ "anyOf": [{ "enum": WORDS }, { "type": "object", "minProperties": 1 }, { "type": "array", "minItems": 1 }] }),
     ),
@@ -37,9 +37,9 @@ const OF_ONE: &[Key] = &[
     ),
 ];
 
-const WORDS: [&str; 2] = ["unique", "none"];
+const WORDS: [&str; 3] = ["unique", "key", "none"];
 const WAYS: [&str; 5] = ["between", "one-of", "constant", "input-of", "output-of"];
-const EXPECTED: &str = "expected \"unique\", \"none\", { between = [1, 9] }, { one-of = […] }, { constant = … }, \
+const EXPECTED: &str = "expected \"unique\", \"key\", \"none\", { between = [1, 9] }, { one-of = […] }, { constant = … }, \
                         { input-of = \"NAME\" }, { output-of = \"NAME\" }, or a table or list of these";
 
 pub(super) fn name_schema() -> Json {
@@ -137,6 +137,7 @@ fn draw<'a>(field: &Field<'a>, sources: &mut Vec<Source<'a>>) -> Option<Draw> {
     };
     match &field.node.val {
         Val::Text(word) if word == "unique" => Some(Draw::Unique),
+        Val::Text(word) if word == "key" => Some(Draw::Key),
         Val::Text(word) if word == "none" => Some(Draw::None),
         Val::Text(word) => wrong(format!("is {word:?}"), did_you_mean(word, WORDS, EXPECTED)),
         Val::List(items) if !items.is_empty() => {

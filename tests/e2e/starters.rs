@@ -58,3 +58,28 @@ fn the_node_for_maelstrom_echoes_and_serves_nothing_else() {
         assert!(ended.status.success(), "{ended:?}");
     }
 }
+
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn the_box_office_sells_a_seat_twice_only_without_its_locks() {
+    require("python3");
+    let folder = tempfile::tempdir().unwrap();
+    let run = |words: &str| {
+        let mut command = Command::new(harness());
+        command.args(words.split(' ')).env_remove("GITHUB_ACTIONS").current_dir(&folder).output().unwrap()
+    };
+    assert!(run("init custom").status.success());
+    for (flags, code, verdict) in
+        [("", 0, "valid"), (" --var locks=false --unset fault --set load.duration=1s", 1, "invalid")]
+    {
+        let ended = run(&format!("run seats.toml --json --quiet --seed 1{flags}"));
+        let results: Json = serde_json::from_slice(&ended.stdout).unwrap_or_else(|_| panic!("{ended:?}"));
+        for check in ["sold-once", "seats"] {
+            assert_eq!(crate::support::check(&results, check)["verdict"], verdict, "{}", results["why"]);
+        }
+        assert_eq!(ended.status.code(), Some(code), "{}", results["why"]);
+    }
+    let history = std::fs::read_to_string(folder.path().join("results/seats/latest/history.jsonl")).unwrap();
+    let (_, end) = history.split_once(r#""value":"settle""#).unwrap();
+    assert_eq!(end.matches(r#""type":"ok","f":"look""#).count(), 4, "{end}");
+}

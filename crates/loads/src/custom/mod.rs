@@ -29,11 +29,12 @@ const MAX_KEPT_BYTES: usize = 16 << 20;
 const LAST_NUMBER: i64 = 2_000_000_000;
 
 /// The names that mean the same in every history.
-const RESERVED: [(&str, &str); 7] = [
+const RESERVED: [(&str, &str); 8] = [
     ("ready", "asks whether a node is up"),
     ("status", "asks who leads"),
     ("snapshot", "reads all that a node holds"),
     ("subscribe", "begins a subscription"),
+    ("deliver", "stands for a message that a node has delivered"),
     ("strong-read", "reads a register at that level"),
     ("session-read", "reads a register at that level"),
     ("eventual-read", "reads a register at that level"),

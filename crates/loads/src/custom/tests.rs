@@ -105,5 +105,6 @@ fn a_history_keeps_inputs_and_outputs_whatever_the_names() {
     assert!(crate::spec_in(record.load, "read").mutates());
     for (op, (f, (input, output))) in record.history.ops.iter().zip(cases) {
         assert_eq!((&op.input().to_json(), &op.output().to_json()), (input, output), "{f}");
+        assert_eq!(op.shown_entries(), [], "{f}");
     }
 }

@@ -282,7 +282,7 @@ mod tests {
             f: "add".to_owned(),
             key: None,
             sent_as: None,
-            custom: None,
+            custom: false,
             value: 1.into(),
             version: None,
             outcome: "ok".to_owned(),
@@ -364,6 +364,7 @@ mod tests {
     fn findings_about_other_messages_of_a_topic_are_other_problems() {
         let row = |op, f: &str| ProofRow {
             sent_as: None,
+            custom: false,
             op,
             process: None,
             node: None,

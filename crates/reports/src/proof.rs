@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::results::{HeldRow, ProofRow};
 use super::shorten;
 use histories::history::{Claim, Delivery, History, Op, Phase};
-use loads::{Load, OpSpec};
+use loads::{Effect, Load, OpSpec, Shape};
 
 /// An operation of a violation of `key`.
 pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
@@ -25,7 +25,7 @@ pub fn proof_row(load: &Load, op: &Op, key: Option<&str>) -> ProofRow {
         f: op.f.to_string(),
         key: op.key.as_deref().or(key.filter(|_| op.snapshot.is_some())).map(str::to_owned),
         sent_as: None,
-        custom: load.custom.and_then(|_| load.op(&op.f)),
+        custom: load.custom.is_some() && op.is_load(),
         value: shorten::value(value),
         version: version.map(histories::history::Version::to_json),
         outcome: outcome.to_owned(),
@@ -47,11 +47,12 @@ impl ProofRow {
     }
 
     pub(crate) fn spec(&self) -> &'static OpSpec {
-        self.custom.unwrap_or_else(|| loads::spec(&self.f))
+        static CUSTOM: OpSpec = OpSpec::changing("", Effect::Other, Shape::Any);
+        if self.custom { &CUSTOM } else { loads::spec(&self.f) }
     }
 
     pub(crate) fn is_transaction(&self) -> bool {
-        self.key.is_none() && self.spec().input == loads::Shape::Steps
+        self.key.is_none() && self.spec().input == Shape::Steps
     }
 }
 
@@ -80,7 +81,7 @@ pub(crate) fn delivered_row(delivery: &Delivery) -> ProofRow {
         f: "deliver".to_owned(),
         key: delivery.key.as_deref().map(str::to_owned),
         sent_as: None,
-        custom: None,
+        custom: false,
         value: shorten::value(delivery.entry.value.to_json()),
         version: None,
         outcome: "ok".to_owned(),

@@ -274,9 +274,9 @@ pub struct ProofRow {
     /// The name under which the node was asked, if its protocol has other words than the history, and no keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent_as: Option<String>,
-    /// What the workload has declared, if the load is a custom one. Then `value` is a text with input and output.
-    #[serde(skip)]
-    pub custom: Option<&'static loads::OpSpec>,
+    /// Whether it is of a custom load. Then its name means nothing, and `value` is a text with input and output.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub custom: bool,
     /// The value written or read; `null`: no such key. For a snapshot, the value of the violation's key.
     pub value: Json,
     /// `{"ts":9,"origin":"B"}`, if the answer contained a version.

@@ -116,8 +116,9 @@ fn parts(op: &ProofRow) -> [String; 5] {
     let sign = if op.known_key().is_some() { "=" } else { "" };
     let value = match (saw, op.custom) {
         (false, _) => String::new(),
-        (true, Some(_)) => format!("{}{}", if sign.is_empty() { "" } else { " " }, value_of(op)),
-        (true, None) => format!("{sign}{}", value_of(op)),
+        (true, true) if op.value.is_null() => String::new(),
+        (true, true) => format!("{}{}", if sign.is_empty() { "" } else { " " }, value_of(op)),
+        (true, false) => format!("{sign}{}", value_of(op)),
     };
     let what =
         if op.is_transaction() { format!("T{}", op.op) } else { format!("{} {key}{value}", op.name()) };
@@ -151,7 +152,7 @@ pub(super) fn value(json: &Json) -> String {
 
 /// The same for the value of `op`. That of a custom operation is in words already.
 fn value_of(op: &ProofRow) -> String {
-    match op.custom.and(op.value.as_str()) {
+    match op.value.as_str().filter(|_| op.custom) {
         Some(words) => one_line(words, VALUE_WIDTH),
         None => value(&op.value),
     }

@@ -230,7 +230,10 @@ impl Op {
 
     /// The entries that an `ok` `history` showed, in its order; otherwise none.
     pub fn shown_entries(&self) -> &[Entry] {
-        self.entries.as_ref().filter(|_| self.value.is_nil() && !returns_input(&self.f)).map_or(&[], |entries| entries)
+        self.entries
+            .as_ref()
+            .filter(|_| self.value.is_nil() && !returns_input(&self.f))
+            .map_or(&[], |entries| entries)
     }
 
     /// Its consistency level; `None` if it is not a read.

@@ -35,7 +35,7 @@ fn value(json: &Json) -> String {
 
 /// That of a custom operation is in words already.
 fn value_of(op: &ProofRow) -> String {
-    op.custom.and(op.value.as_str()).map_or_else(|| value(&op.value), |words| one_line(words, LONGEST))
+    op.value.as_str().filter(|_| op.custom).map_or_else(|| value(&op.value), |words| one_line(words, LONGEST))
 }
 
 /// The start tag of a drawing.

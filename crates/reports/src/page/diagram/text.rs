@@ -93,7 +93,7 @@ fn is_publication(op: &ProofRow) -> bool {
 }
 
 fn of_operation(run: &Run, op: &ProofRow, has_values: bool) -> Option<Event> {
-    let kind = op.spec();
+    let kind = loads::spec_in(run.load, &op.f);
     let (what, at_ms) = match kind.mutates() {
         true if run.is_of_broadcasts() => (checks::BROADCAST, op.invoked_ms),
         true if kind.is_answered => (kind.name, op.invoked_ms),

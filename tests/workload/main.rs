@@ -3,6 +3,7 @@
 mod built_in;
 mod checkers;
 mod clusters;
+mod custom;
 mod editors;
 mod errors;
 mod fuzz;

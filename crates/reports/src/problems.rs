@@ -109,9 +109,8 @@ fn same_event((check, left): &Found, (_, right): &Found) -> bool {
     let lacking = |violation: &ViolationRow| LACKING.contains(&&*violation.kind);
     // Under the key of a topic there are many messages, and an answer with the whole log is about all of them.
     let of_messages = check.is_of_messages();
-    let is_log = |op: u64| {
-        of_messages && left.proof.iter().any(|row| row.op == op && loads::spec(&row.f).output == Shape::Log)
-    };
+    let is_log =
+        |op: u64| of_messages && left.proof.iter().any(|row| row.op == op && row.spec().output == Shape::Log);
     let both_lack = !of_messages
         && lacking(left)
         && lacking(right)
@@ -287,6 +286,7 @@ mod tests {
             f: "add".to_owned(),
             key: None,
             sent_as: None,
+            custom: false,
             value: 1.into(),
             version: None,
             outcome: "ok".to_owned(),
@@ -368,6 +368,7 @@ mod tests {
     fn findings_about_other_messages_of_a_topic_are_other_problems() {
         let row = |op, f: &str| ProofRow {
             sent_as: None,
+            custom: false,
             op,
             process: None,
             node: None,

@@ -14,6 +14,7 @@ use loads::{Replica, Values};
 pub(super) mod checkers;
 pub(super) mod client;
 pub(super) mod cluster;
+mod custom;
 pub(super) mod group;
 pub(super) mod hints;
 mod inputs;

@@ -16,10 +16,10 @@ use histories::check::budget::Budget;
 use histories::check::generate::{GeneratorConfig, generate};
 use histories::check::linearizability::{self, Options, program};
 use histories::check::models::{Initial, Model};
-use histories::history::calls::Calls;
+use histories::history::calls::{Call, Calls};
 use histories::history::{Outcome, Value, import};
 
-use python::{Python, register};
+use python::{INTERPRETER, Python, register};
 
 const OPERATIONS: usize = 100_000;
 /// Each is timed up to this often, until that has taken [`ENOUGH_S`].
@@ -49,14 +49,14 @@ fn swap_successfully(calls: &mut Calls) {
         let of_key = order[range[0] as usize..range[1] as usize]
             .iter()
             .map(|at| (*at as usize, calls.calls[*at as usize]));
-        let writes: Vec<_> =
-            of_key.filter(|(_, call)| call.f == write && call.outcome == Outcome::Ok).collect();
+        // The generator gives an unknown outcome no end, but decides it within a few events.
+        let ended = |(at, call): (usize, Call)| (at, Call { ret: call.ret.min(call.invoke + 500), ..call });
+        let writes: Vec<_> = of_key.filter(|(_, call)| call.f == write).map(ended).collect();
         let (mut ended, mut was_alone) = (0, false);
         for three in writes.windows(3) {
             let [(_, before), (at, own), (_, after)] = [three[0], three[1], three[2]];
-            was_alone |= ended == 0;
             ended = ended.max(before.ret);
-            let is_alone = ended < own.invoke;
+            let is_alone = ended < own.invoke && own.outcome == Outcome::Ok;
             if was_alone && is_alone && own.ret < after.invoke {
                 let pair = format!("[{},{}]", calls.values.get(before.input), calls.values.get(own.input));
                 let pair = calls.values.intern(Value::Json(pair.into()));
@@ -80,6 +80,7 @@ fn median(mut numbers: Vec<f64>) -> f64 {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
+    println!("{}", *INTERPRETER);
     let only = std::env::args().find_map(|word| word.strip_prefix("--only=").map(str::to_owned));
     println!(
         "| values | clients | keys | unknown | declarations | verdict | reading | built-in | Python | lines | judging | with reading |"
@@ -94,6 +95,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         (None, 10, 1, 1, false, DECLARED),
         (None, 10, 1000, 1, false, DECLARED),
         (None, 10, 1000, 1, true, DECLARED),
+        (None, 5, 1, 0, true, DECLARED),
         (None, 5, 1, 0, false, PLAIN),
         (None, 10, 1000, 1, false, PLAIN),
     ] {
@@ -109,6 +111,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             (json_lines::of(&history(values, clients, keys, unknown, stale)), register(first_line));
         let [mut reading, mut own, mut modelled] = [const { Vec::new() }; 3];
         let (began, mut lines, mut verdict) = (Instant::now(), 0, Verdict::Unknown);
+        let mut proof = None;
         while own.len() < ROUNDS && began.elapsed().as_secs() < ENOUGH_S {
             let read =
                 || import::read_from(text.as_bytes(), Path::new("h.jsonl"), import::Options::default());
@@ -121,12 +124,15 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
                 lines = python.lines;
                 result
             })?;
+            proof = result.proofs.first().map(|proof| format!(", proof of {}", proof.ops.len()));
+            assert_eq!(verdict == Verdict::Invalid, stale, "{title}");
             assert_eq!(result.verdict, verdict, "{title}: {:?}", result.reason);
         }
         let [reading, own, modelled] = [reading, own, modelled].map(median);
+        let proof = proof.unwrap_or_default();
         let (judging, all) = (modelled / own, (reading + modelled) / (reading + own));
         println!(
-            "| {title} | {verdict} | {reading:.0} | {own:.0} | {modelled:.0} | {lines} | {judging:.1} | {all:.1} |"
+            "| {title} | {verdict}{proof} | {reading:.0} | {own:.0} | {modelled:.0} | {lines} | {judging:.1} | {all:.1} |"
         );
     }
     println!(

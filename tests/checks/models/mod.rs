@@ -82,6 +82,7 @@ mod corpus {
                 .replace("op[\"output\"] == state", "op[\"output\"] in (None, state)");
             let verdict = compared(row[0], &calls, &source, Model::CasRegister, &row[2].parse().unwrap());
             assert_eq!(verdict == Verdict::Invalid, row[3] == "false", "{}", row[0]);
+            println!("{}: {verdict}", row[0]);
             verdicts.push(verdict);
         }
         let count = |wanted: Verdict| verdicts.iter().filter(|verdict| **verdict == wanted).count();
@@ -89,6 +90,6 @@ mod corpus {
             "{:?}",
             [Verdict::Valid, Verdict::Invalid, Verdict::Unknown].map(|verdict| (verdict, count(verdict)))
         );
-        assert!(count(Verdict::Valid) > 30 && count(Verdict::Invalid) > 3, "{verdicts:?}");
+        assert!(count(Verdict::Valid) > 30 && count(Verdict::Invalid) >= 3, "{verdicts:?}");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdout, Command, Stdio};
-use std::sync::mpsc;
+use std::sync::{LazyLock, mpsc};
 
 use histories::check::linearizability::program::Dialogue;
 
@@ -14,6 +14,12 @@ pub fn register(first_line: &str) -> String {
     source.expect("the page has a model in Python").replace("\"initial\": None", first_line)
 }
 
+/// What `python3` runs. That may be the script of a version manager, which takes far longer to start.
+pub static INTERPRETER: LazyLock<String> = LazyLock::new(|| {
+    let found = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output();
+    String::from_utf8_lossy(&found.expect("this needs `python3` on the PATH").stdout).trim().to_owned()
+});
+
 pub struct Python {
     child: Child,
     input: mpsc::Sender<String>,
@@ -24,9 +30,9 @@ pub struct Python {
 
 impl Python {
     pub fn start(source: &str) -> Python {
-        let mut command = Command::new("python3");
+        let mut command = Command::new(&*INTERPRETER);
         command.args(["-c", source]).stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = command.spawn().expect("this needs `python3` on the PATH");
+        let mut child = command.spawn().expect("Python has run before");
         let (mut pipe, output) = child.stdin.take().zip(child.stdout.take()).expect("both are pipes");
         let (input, lines) = mpsc::channel::<String>();
         std::thread::spawn(move || lines.iter().try_for_each(|line| pipe.write_all(line.as_bytes())));

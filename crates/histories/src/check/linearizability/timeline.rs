@@ -23,7 +23,7 @@ const MAX_OPERATIONS: usize = 16;
 /// Maximum length of an operation's label, characters; tried in this order until the diagram is narrow enough.
 const LABELS: [usize; 5] = [60, 30, 20, 14, 9];
 /// Maximum number of states shown for one moment.
-const MAX_STATES: usize = 3;
+pub(super) const MAX_STATES: usize = 3;
 
 /// Draws the operations of a proof; further operations that help to understand it are drawn as `├┄ … ┄┤`. If the
 /// diagram does not fit into `width` columns, lists one operation per line. For violations of linearizability with a

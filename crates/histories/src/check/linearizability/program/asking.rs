@@ -36,7 +36,8 @@ pub(super) struct Asking<'m, 'a> {
 }
 
 impl<'m, 'a> Asking<'m, 'a> {
-    pub(super) fn new(model: &'m mut Model<'a>, kinds: &[u32], budget: &Budget) -> Self {
+    /// `foreseen` are states of the object that are known already.
+    pub(super) fn new(model: &'m mut Model<'a>, kinds: &[u32], foreseen: &[u32], budget: &Budget) -> Self {
         let initial = model.initial;
         let mut machine = Asking {
             trusts_reads: !model.states.has_sets,
@@ -50,9 +51,13 @@ impl<'m, 'a> Asking<'m, 'a> {
             misses_of_kinds: FastMap::default(),
             has_asked: false,
         };
-        let writes: Vec<u32> = kinds.iter().copied().filter(|kind| machine.overwrites(*kind)).collect();
+        foreseen.iter().for_each(|state| machine.add(*state));
+        let is_missing = |kind: &u32| machine.overwrites(*kind) && machine.model.result(*kind).is_none();
+        let writes: Vec<u32> = kinds.iter().copied().filter(is_missing).collect();
         machine.model.fetch(writes.iter().map(|kind| question(*kind, initial)), Some(budget));
-        writes.into_iter().for_each(|kind| _ = machine.note(kind, initial));
+        writes.into_iter().for_each(|kind| machine.note(kind, initial));
+        let results: Vec<u32> = kinds.iter().filter_map(|kind| machine.model.result(*kind)).collect();
+        results.into_iter().for_each(|state| machine.add(state));
         machine
     }
 
@@ -66,55 +71,19 @@ impl<'m, 'a> Asking<'m, 'a> {
         self.model.kinds[kind as usize].promise
     }
 
-    /// The next state if it is known, which is added to the object's states.
-    fn note(&mut self, kind: u32, state: u32) -> Option<u32> {
-        let next = self.model.known(kind, state).filter(|next| *next != NONE)?;
-        self.places.entry(next).or_insert_with(|| {
-            self.states.push(next);
-            self.states.len() - 1
-        });
-        Some(next)
+    fn add(&mut self, state: u32) {
+        if !self.model.states.members(&state).is_empty() {
+            self.places.entry(state).or_insert_with(|| {
+                self.states.push(state);
+                self.states.len() - 1
+            });
+        }
     }
 
-    /// Asks for most of the steps of a whole history in a few rounds: each state that an overwriting operation leaves is tried
-    /// with all operations until it is certainly overwritten, and so are the states that these lead to.
-    pub(super) fn foresee(&mut self, items: &[SearchOp], budget: &Budget) {
-        // An operation of unknown outcome mostly takes effect soon.
-        let end = |at: usize| match items[at].ret {
-            OPEN => items.get(at + 2 * AHEAD).map_or(OPEN, |later| later.invoke),
-            ret => ret,
-        };
-        // The first completion of an overwriting operation, from each item on.
-        let mut overwritten = vec![OPEN; items.len() + 1];
-        let mut left: Vec<(usize, u32)> = Vec::new();
-        for (at, item) in items.iter().enumerate().rev() {
-            let result = self.model.result(item.kind);
-            overwritten[at] = overwritten[at + 1].min(result.map_or(OPEN, |_| item.ret));
-            left.extend(result.map(|state| (at, state)));
-        }
-        let mut has_changed = vec![false; items.len()];
-        let follows: Vec<bool> = items.iter().map(|item| !self.overwrites(item.kind)).collect();
-        while !left.is_empty() {
-            let mut tries: Vec<(usize, u32)> = Vec::new();
-            for (at, state) in left.drain(..) {
-                let near = &items[at..items.len().min(at + WINDOW)];
-                let until = overwritten[at + near.partition_point(|item| item.invoke < end(at))];
-                let last = at + near.partition_point(|item| item.invoke < until);
-                let is_after =
-                    |other: &usize| follows[*other] && *other != at && end(*other) > items[at].invoke;
-                tries.extend((at.saturating_sub(WINDOW)..last).filter(is_after).map(|other| (other, state)));
-            }
-            self.model.fetch(tries.iter().map(|(at, state)| question(items[*at].kind, *state)), Some(budget));
-            for (at, state) in tries {
-                // One next state for each operation, or there would be one for each order.
-                if self.promise(items[at].kind) == Promise::Nothing
-                    && !has_changed[at]
-                    && let Some(next) = self.note(items[at].kind, state).filter(|next| *next != state)
-                {
-                    has_changed[at] = true;
-                    left.push((at, next));
-                }
-            }
+    /// Adds the state after a step, if that is known.
+    fn note(&mut self, kind: u32, state: u32) {
+        if let Some(next) = self.model.known(kind, state) {
+            self.add(next);
         }
     }
 
@@ -150,7 +119,7 @@ impl<'m, 'a> Asking<'m, 'a> {
         });
         self.model.fetch(steps.iter().map(|(kind, state)| question(*kind, *state)), None);
         self.has_asked = true;
-        steps.into_iter().for_each(|(kind, state)| _ = self.note(kind, state));
+        steps.into_iter().for_each(|(kind, state)| self.note(kind, state));
         self.model.known(kind, state).unwrap_or(NONE)
     }
 }

@@ -5,12 +5,14 @@
 
 mod asking;
 mod audit;
+mod foresight;
 mod model;
 mod states;
 mod table;
 mod telling;
 
 use std::cell::Cell;
+use std::collections::VecDeque;
 use std::sync::atomic::AtomicBool;
 
 use serde_json::{Map, Value as Json};
@@ -18,6 +20,7 @@ use serde_json::{Map, Value as Json};
 pub use self::model::Dialogue;
 
 use self::asking::Asking;
+use self::foresight::foresee;
 use self::model::{Model, outcome};
 use self::table::Table;
 use self::telling::{Proof, tell};
@@ -38,6 +41,8 @@ use crate::history::calls::{Calls, OPEN};
 const CELLS_PER_CALL: usize = 16;
 const FIRST_CELLS: usize = 512;
 const MAX_CELLS: usize = 1 << 20;
+/// Number of calls for which steps are asked ahead at once.
+const FORESEEN_CALLS: usize = 10_000;
 /// Search steps for each call in the first round, so that a long and easy history needs no second one.
 const STEPS_PER_CALL: u64 = 256;
 /// Number of objects with a legal order on which the model is audited, if it has refused something by then.
@@ -56,8 +61,14 @@ pub fn judge(
     dialogue: &mut dyn Dialogue,
     by_key: bool,
 ) -> Result<(PlainResult, Option<String>), String> {
-    let mut judge =
-        Judge { model: Model::greet(dialogue, calls, by_key)?, calls, budget, by_key, audited: 0 };
+    let mut judge = Judge {
+        model: Model::greet(dialogue, calls, by_key)?,
+        calls,
+        budget,
+        by_key,
+        audited: 0,
+        foreseen: VecDeque::new(),
+    };
     let (order, starts) = match by_key {
         true => calls.by_key(),
         false => ((0..calls.calls.len() as u32).collect(), vec![0, calls.calls.len() as u32]),
@@ -69,8 +80,9 @@ pub fn judge(
     let (mut effort, mut reason, mut violation, mut total) = (1_u64, None, None, 0);
     // Each round searches the undecided objects for longer, until one is not linearizable.
     while !left.is_empty() && violation.is_none() {
-        for part in std::mem::take(&mut left) {
-            match judge.search(part, effort)? {
+        let round = std::mem::take(&mut left);
+        for (at, part) in round.iter().copied().enumerate() {
+            match judge.search(&round[at..], effort)? {
                 SearchResult::Legal => {}
                 SearchResult::Paused => left.push(part),
                 SearchResult::GivenUp(why) => {
@@ -118,24 +130,39 @@ struct Judge<'a> {
     budget: &'a Budget,
     by_key: bool,
     audited: usize,
+    /// The states of the next objects, whose steps were asked for with those of an earlier one.
+    foreseen: VecDeque<Vec<u32>>,
 }
 
 impl Judge<'_> {
-    /// Searches for a legal order of one object's calls.
-    fn search(&mut self, order: &[u32], effort: u64) -> Result<SearchResult, String> {
-        let (calls, budget) = (self.calls, self.budget);
+    /// Searches for a legal order of the first of these objects, which are given by their calls. The others come next.
+    fn search(&mut self, objects: &[&[u32]], effort: u64) -> Result<SearchResult, String> {
+        let (calls, budget, order) = (self.calls, self.budget, objects[0]);
+        let mut foreseen = self.foreseen.pop_front();
         if budget.is_over() {
             return Ok(SearchResult::GivenUp(format!("the time of {} was used up", budget.show())));
         }
         let kinds = self.model.kinds_of(order, false);
         let cells = (FIRST_CELLS + CELLS_PER_CALL * order.len()).saturating_mul(effort as usize);
         let steps = (FIRST_STEPS + STEPS_PER_CALL * order.len() as u64).saturating_mul(effort);
-        let (found, states) = self.with_machine(&kinds, cells, budget, order, |machine| {
+        let work = |machine: &mut dyn Machine| {
             let limits =
                 Limits { budget, steps, steps_taken: Cell::new(0), cancelled: &AtomicBool::new(false) };
             let items = items(calls, machine, order)?;
-            Ok(search(machine, &items, &limits))
-        })?;
+            Ok::<_, String>(search(machine, &items, &limits))
+        };
+        let table =
+            foreseen.is_none().then(|| Table::of(&mut self.model, &kinds, cells.min(MAX_CELLS), budget));
+        let (found, states) = match table.flatten() {
+            Some(mut table) => (work(&mut table)?, table.states),
+            None => {
+                if foreseen.is_none() && effort == 1 {
+                    self.foresee(objects);
+                    foreseen = self.foreseen.pop_front();
+                }
+                self.by_asking(&kinds, &foreseen.unwrap_or_default(), budget, work)?
+            }
+        };
         match &found {
             SearchResult::Stuck(stuck) => {
                 let kinds = self.model.kinds_of(invoked_before(calls, order, stuck.until), false);
@@ -162,36 +189,45 @@ impl Judge<'_> {
         let kinds = self.model.kinds_of(order, true);
         let time = proof_time(PROOF_TIME, self.budget);
         let budget = Budget::new(time, self.budget.memory_bytes);
-        let (proof, _) = self.with_machine(&kinds, MAX_CELLS, &budget, &[], |machine| {
+        let work = |machine: &mut dyn Machine| {
             let (ops, minimal) = Prover::new(calls, machine, order, time)?.among(before, stuck.until);
-            Ok(Proof { steps: steps(calls, machine, order, &ops), ops, minimal })
-        })?;
+            Ok::<_, String>(Proof { steps: steps(calls, machine, order, &ops), ops, minimal })
+        };
+        let proof = match Table::of(&mut self.model, &kinds, MAX_CELLS, &budget) {
+            Some(mut table) => work(&mut table)?,
+            None => self.by_asking(&kinds, &[], &budget, work)?.0,
+        };
+        self.model.mistake.take().map_or(Ok(()), Err)?;
         Ok(tell(calls, order, self.by_key, stuck, proof))
     }
 
-    /// Does some work with the best machine for these kinds, which is prepared for a search of the calls `foreseen`. Also
-    /// returns the states that it has seen.
-    fn with_machine<T>(
+    /// Asks ahead for the first of these objects, and for as many of the others as can be remembered: they are mostly alike.
+    fn foresee(&mut self, objects: &[&[u32]]) {
+        let mut calls = 0;
+        let has_room = |order: &&&[u32]| {
+            calls += order.len();
+            calls <= FORESEEN_CALLS
+        };
+        let objects = &objects[..objects.iter().take_while(has_room).count().max(1)];
+        objects[1..].iter().for_each(|order| drop(self.model.kinds_of(order, false)));
+        self.foreseen = foresee(&mut self.model, objects, self.budget).into();
+    }
+
+    /// Does some work with a machine that asks as it goes. Also returns the states that it has seen.
+    fn by_asking<T>(
         &mut self,
         kinds: &[u32],
-        cells: usize,
-        budget: &Budget,
         foreseen: &[u32],
+        budget: &Budget,
         work: impl Fn(&mut dyn Machine) -> Result<T, String>,
     ) -> Result<(T, Vec<u32>), String> {
-        let done = match Table::of(&mut self.model, kinds, cells.min(MAX_CELLS), budget) {
-            Some(mut table) => (work(&mut table)?, table.states),
-            None => loop {
-                let mut asking = Asking::new(&mut self.model, kinds, budget);
-                let items = items(self.calls, &mut asking, foreseen)?;
-                asking.foresee(&items, budget);
-                let done = work(&mut asking)?;
-                if !asking.was_misled() {
-                    break (done, asking.states);
-                }
-            },
-        };
-        self.model.mistake.take().map_or(Ok(done), Err)
+        loop {
+            let mut asking = Asking::new(&mut self.model, kinds, foreseen, budget);
+            let done = work(&mut asking)?;
+            if !asking.was_misled() {
+                return Ok((done, asking.states));
+            }
+        }
     }
 }
 

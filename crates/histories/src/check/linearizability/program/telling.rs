@@ -5,7 +5,7 @@ use super::super::judgement::{Failure, KIND};
 use super::super::proof::{MAX_STATE_CHARS, arranged, story_from_history};
 use super::super::steps::Step;
 use super::super::sweep::DeadEnd;
-use super::super::timeline::{cut, show_states, with_states};
+use super::super::timeline::{MAX_STATES, cut, show_states, with_states};
 use super::model::outcome;
 use crate::check::plain::PlainViolation;
 use crate::history::calls::{Calls, ValueId};
@@ -31,6 +31,11 @@ pub(super) fn tell(
     proof: Proof,
 ) -> (PlainViolation, Option<String>) {
     let mut steps = proof.steps.unwrap_or_default();
+    let of_history = story_from_history(calls, stuck, &proof.ops, subject);
+    // With all others relaxed, nearly any state may be possible. Then those of the whole history say more.
+    if !of_history.1.is_empty() && steps.last().is_some_and(|last| last.states.len() > MAX_STATES) {
+        steps.clear();
+    }
     let (story, states) = match steps.last() {
         Some(last) => {
             let story = format!(
@@ -40,7 +45,7 @@ pub(super) fn tell(
             );
             (story, last.states.clone())
         }
-        None => story_from_history(calls, stuck, &proof.ops, subject),
+        None => of_history,
     };
     if steps.is_empty() && !states.is_empty() {
         steps.push(Step { call: stuck.call, states: states.clone(), fits: false });

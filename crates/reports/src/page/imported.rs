@@ -137,8 +137,8 @@ fn add_proof(
     row.proof = known.map(|op| proof_row(loads::LOADS[0], op, None)).collect();
     // Transactions have a picture of their own, as a cycle or a list.
     let text = match violation.diagram {
-        Some(_) => details.told.join("\n"),
-        None => plain::drawn(calls, &judged.options, violation, &WIDE),
+        Some(_) if violation.kind != "not-linearizable" => details.told.join("\n"),
+        _ => plain::drawn(calls, &judged.options, violation, &WIDE),
     };
     let text = format!("{}\n{}", text.trim_matches('\n'), plain::size(violation));
     row.diagram = Some(text).filter(|_| !violation.ops.is_empty());

@@ -13,8 +13,10 @@ const WINDOW: usize = 64;
 const AHEAD: usize = 4;
 /// Number of states in which all operations of a moment are tried at once.
 const SIBLINGS: usize = 6;
+/// Number of operations of unknown outcome that a state is tried with at first.
+const FIRST_UNKNOWN: usize = 32;
 /// A state or kind that is missed again is asked with twice as many others, up to this often.
-const MAX_DOUBLINGS: u32 = 7;
+const MAX_DOUBLINGS: u32 = 8;
 /// Limits the states in the questions that are asked ahead of need, at each miss.
 const AHEAD_BYTES: usize = 64 << 10;
 
@@ -104,15 +106,22 @@ impl<'m, 'a> Asking<'m, 'a> {
         for state in [state].iter().chain(later).take(SIBLINGS) {
             steps.extend(open.iter().map(|kind| (*kind, *state)));
         }
-        let count = SIBLINGS * more(&mut self.misses_of_kinds, kind);
-        steps.extend(later.iter().take(count).map(|state| (kind, *state)));
-        if self.model.kinds[kind as usize].form != Form::Ok {
-            // The search tries the latest first.
-            let unknown = self.unknown[..begun(&self.unknown)].iter().rev().map(|item| (item.kind, state));
-            steps.extend(unknown.take(WINDOW * more(&mut self.misses_of_states, state)));
+        if self.model.kinds[kind as usize].form == Form::Ok {
+            let count = SIBLINGS * more(&mut self.misses_of_kinds, kind);
+            steps.extend(later.iter().take(count).map(|state| (kind, *state)));
+        } else {
+            let count = FIRST_UNKNOWN * more(&mut self.misses_of_states, state);
+            for state in [state].iter().chain(later).take(SIBLINGS) {
+                // The search tries the latest first.
+                let unknown = self.unknown[..begun(&self.unknown)].iter().rev();
+                steps.extend(unknown.take(count).map(|item| (item.kind, *state)));
+            }
         }
         let mut bytes = 0;
-        steps.retain(|(_, state)| {
+        steps.retain(|(kind, state)| {
+            if self.model.steps.contains_key(&question(*kind, *state)) {
+                return false;
+            }
             let fits = bytes < AHEAD_BYTES;
             bytes += self.model.states.size(*state);
             fits

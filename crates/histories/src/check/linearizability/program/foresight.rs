@@ -17,6 +17,8 @@ const AHEAD: usize = 2;
 const SOON: usize = 8;
 /// Number of next states that are followed for each operation. There may be one for each order.
 const MAX_RESULTS: u8 = 2;
+/// Number of items for which a state is followed. Many may last for ever.
+const MAX_LIFE: usize = 128;
 /// Larger states are not followed.
 const MAX_STATE_BYTES: usize = 1 << 10;
 
@@ -45,7 +47,7 @@ struct Object {
 }
 
 impl Object {
-    fn new(model: &Model, order: &[u32]) -> Self {
+    fn new(model: &Model, order: &[u32], resets: &impl Fn(&SearchOp) -> bool) -> Self {
         let promise = |item: &SearchOp| model.kinds[item.kind as usize].promise;
         let items = order.iter().filter_map(|call| model.item(*call, false));
         let items: Vec<_> =
@@ -56,7 +58,7 @@ impl Object {
         };
         let mut overwritten = vec![OPEN; items.len() + 1];
         for (at, item) in items.iter().enumerate().rev() {
-            let own = if promise(item) == Promise::Overwrites { item.ret } else { OPEN };
+            let own = if resets(item) { item.ret } else { OPEN };
             overwritten[at] = own.min(overwritten[at + 1]);
         }
         Object {
@@ -87,27 +89,50 @@ impl Object {
     }
 }
 
-/// `objects` are the calls of each, whose [kinds](Model::kinds_of) are known. Returns the states that each was found to have.
+/// By function: whether its operations seem to overwrite, because the second of an object leaves the same state after the first as
+/// without it. The search cannot rely on that, but it tells which states to expect.
+fn guess_resets(model: &mut Model, order: &[u32], budget: &Budget) -> Vec<bool> {
+    let (initial, calls) = (model.initial, model.calls);
+    let mut firsts = vec![Vec::new(); calls.functions.len()];
+    for kind in model.kinds_of(&order[..order.len().min(4 * WINDOW)]) {
+        let of_function = &mut firsts[usize::from(calls.calls[model.kinds[kind as usize].call as usize].f)];
+        of_function.extend((of_function.len() < 2).then_some(kind));
+    }
+    model.fetch(firsts.iter().flatten().map(|kind| question(*kind, initial)), Some(budget));
+    let mut seems_to = |kinds: &[u32]| {
+        let [first, second] = *kinds else { return None };
+        let between = model.known(first, initial).filter(|next| ![NONE, initial].contains(next))?;
+        let end = model.known(second, initial).filter(|next| ![NONE, initial].contains(next))?;
+        model.fetch([question(second, between)], Some(budget));
+        Some(model.known(second, between)? == end)
+    };
+    firsts.iter().map(|kinds| seems_to(kinds) == Some(true)).collect()
+}
+
+/// `objects` are the calls of each. Returns the states that each was found to have.
 pub(super) fn foresee(model: &mut Model, objects: &[&[u32]], budget: &Budget) -> Vec<Vec<u32>> {
-    let mut objects: Vec<Object> = objects.iter().map(|order| Object::new(model, order)).collect();
-    let initial = model.initial;
+    let (initial, calls) = (model.initial, model.calls);
+    let guessed = guess_resets(model, objects[0], budget);
     let promises: Vec<Promise> = model.kinds.iter().map(|kind| kind.promise).collect();
     let overwrites = |item: &SearchOp| promises[item.kind as usize] == Promise::Overwrites;
-    let writes = objects.iter().flat_map(|object| &object.items).filter(|item| overwrites(item));
+    let resets =
+        |item: &SearchOp| overwrites(item) || guessed[usize::from(calls.calls[item.call as usize].f)];
+    let mut objects: Vec<Object> = objects.iter().map(|order| Object::new(model, order, &resets)).collect();
+    let writes = objects.iter().flat_map(|object| &object.items).filter(|item| resets(item));
     model.fetch(writes.map(|item| question(item.kind, initial)), Some(budget));
     let mut leads = Vec::new();
-    for (id, object) in objects.iter().enumerate() {
-        leads.push(Lead {
-            object: id,
-            state: initial,
-            from: 0,
-            to: 0,
-            after: None,
-            gone: object.overwritten[0],
-            next: 0,
-        });
-        let left = |(at, item): (usize, &SearchOp)| Some(object.lead(id, at, model.result(item.kind)?));
-        leads.extend(object.items.iter().enumerate().filter_map(left));
+    for (id, object) in objects.iter_mut().enumerate() {
+        let gone = object.overwritten[0];
+        leads.push(Lead { object: id, state: initial, from: 0, to: 0, after: None, gone, next: 0 });
+        for at in 0..object.items.len() {
+            let item = object.items[at];
+            if resets(&item)
+                && let Some(state) = model.known(item.kind, initial).filter(|next| *next != NONE)
+            {
+                object.results[at] = MAX_RESULTS;
+                leads.push(object.lead(id, at, state));
+            }
+        }
     }
     let mut states = vec![Vec::new(); objects.len()];
     leads.iter().for_each(|lead| states[lead.object].push(lead.state));
@@ -158,7 +183,8 @@ pub(super) fn foresee(model: &mut Model, objects: &[&[u32]], budget: &Budget) ->
                     leads.push(object.lead(lead.object, at, next));
                 }
             }
-            if object.items.get(lead.next).is_some_and(|item| item.invoke < lead.gone) {
+            let is_young = lead.next < lead.after.unwrap_or(0) + MAX_LIFE;
+            if is_young && object.items.get(lead.next).is_some_and(|item| item.invoke < lead.gone) {
                 leads.push(lead);
             }
         }

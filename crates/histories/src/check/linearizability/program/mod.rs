@@ -62,7 +62,7 @@ pub fn judge(
     by_key: bool,
 ) -> Result<(PlainResult, Option<String>), String> {
     let mut judge = Judge {
-        model: Model::greet(dialogue, calls, by_key)?,
+        model: Model::new(dialogue, calls, by_key)?,
         calls,
         budget,
         by_key,
@@ -142,7 +142,7 @@ impl Judge<'_> {
         if budget.is_over() {
             return Ok(SearchResult::GivenUp(format!("the time of {} was used up", budget.show())));
         }
-        let kinds = self.model.kinds_of(order, false);
+        let kinds = self.model.kinds_of(order);
         let cells = (FIRST_CELLS + CELLS_PER_CALL * order.len()).saturating_mul(effort as usize);
         let steps = (FIRST_STEPS + STEPS_PER_CALL * order.len() as u64).saturating_mul(effort);
         let work = |machine: &mut dyn Machine| {
@@ -165,7 +165,7 @@ impl Judge<'_> {
         };
         match &found {
             SearchResult::Stuck(stuck) => {
-                let kinds = self.model.kinds_of(invoked_before(calls, order, stuck.until), false);
+                let kinds = self.model.kinds_of(invoked_before(calls, order, stuck.until));
                 audit::ask_again(&mut self.model, &kinds, &states, LARGE_AUDIT);
                 audit::try_unknown_outcomes(&mut self.model, &kinds, &states);
             }
@@ -186,7 +186,7 @@ impl Judge<'_> {
         // What was invoked while one of these was open may explain its result.
         let ends = before.iter().map(|call| calls.calls[*call as usize].ret).filter(|ret| *ret != OPEN);
         let order = invoked_before(calls, order, ends.max().unwrap_or(stuck.until));
-        let kinds = self.model.kinds_of(order, true);
+        let kinds = self.model.kinds_for_proof(order);
         let time = proof_time(PROOF_TIME, self.budget);
         let budget = Budget::new(time, self.budget.memory_bytes);
         let work = |machine: &mut dyn Machine| {
@@ -209,7 +209,6 @@ impl Judge<'_> {
             calls <= FORESEEN_CALLS
         };
         let objects = &objects[..objects.iter().take_while(has_room).count().max(1)];
-        objects[1..].iter().for_each(|order| drop(self.model.kinds_of(order, false)));
         self.foreseen = foresee(&mut self.model, objects, self.budget).into();
     }
 

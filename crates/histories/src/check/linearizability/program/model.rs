@@ -118,12 +118,39 @@ pub(super) struct Model<'a> {
 
 impl<'a> Model<'a> {
     /// Reads the model's first line.
-    pub(super) fn greet(
+    pub(super) fn new(
         dialogue: &'a mut dyn Dialogue,
         calls: &'a Calls,
         by_key: bool,
     ) -> Result<Self, String> {
-        let line = dialogue.receive()?;
+        let mut model = Model {
+            dialogue,
+            calls,
+            by_key,
+            promises: vec![Promise::Nothing; calls.functions.len()],
+            initial: NONE,
+            states: States::default(),
+            kinds: Vec::new(),
+            kind_ids: FastMap::default(),
+            kinds_of_calls: Vec::new(),
+            steps: FastMap::default(),
+            mistake: None,
+            has_refused: false,
+        };
+        // First, as the program is still starting.
+        let kind = |(index, call): (u32, &Call)| match outcome(calls, call) {
+            Outcome::Ok => [model.kind(index, Form::Ok), NONE],
+            Outcome::Info => [model.kind(index, Form::Info); 2],
+            // It stays without effect in a proof, too: the model knows nothing of failures.
+            Outcome::Fail => [NONE; 2],
+        };
+        model.kinds_of_calls = (0..).zip(&calls.calls).map(kind).collect();
+        model.greet()?;
+        Ok(model)
+    }
+
+    fn greet(&mut self) -> Result<(), String> {
+        let line = self.dialogue.receive()?;
         let unexpected = |why: String| {
             let (line, why) = (printable(line.trim_end()), printable(&why));
             format!("the model's first line is `{line}` ({why}); expected {{\"initial\": STATE}}")
@@ -143,44 +170,34 @@ impl<'a> Model<'a> {
             [_, true] => Promise::Overwrites,
             _ => Promise::Nothing,
         };
-        let mut states = States::default();
-        Ok(Model {
-            initial: states
-                .intern(&greeting.initial)
-                .map_err(|what| format!("the model begins with {what}"))?,
-            promises: calls.functions.iter().map(|f| promise(f)).collect(),
-            dialogue,
-            calls,
-            by_key,
-            states,
-            kinds: Vec::new(),
-            kind_ids: FastMap::default(),
-            kinds_of_calls: vec![[NONE; 2]; calls.calls.len()],
-            steps: FastMap::default(),
-            mistake: None,
-            has_refused: false,
-        })
+        self.promises = self.calls.functions.iter().map(|f| promise(f)).collect();
+        for kind in &mut self.kinds {
+            kind.promise = self.promises[usize::from(self.calls.calls[kind.call as usize].f)];
+        }
+        self.initial =
+            self.states.intern(&greeting.initial).map_err(|what| format!("the model begins with {what}"))?;
+        Ok(())
     }
 
-    /// The distinct kinds of these calls by their first invocation, `also_relaxed` those that a proof needs. Only
-    /// afterwards do the calls have an [item](Model::item).
-    pub(super) fn kinds_of(&mut self, order: &[u32], also_relaxed: bool) -> Vec<u32> {
+    /// The distinct kinds of these calls, by their first invocation.
+    pub(super) fn kinds_of(&self, order: &[u32]) -> Vec<u32> {
+        let mut seen = FastSet::default();
+        let all = order.iter().map(|call| self.kinds_of_calls[*call as usize][0]);
+        all.filter(|kind| *kind != NONE && seen.insert(*kind)).collect()
+    }
+
+    /// The same with those that a proof needs. Only afterwards do the calls have a relaxed [item](Model::item).
+    pub(super) fn kinds_for_proof(&mut self, order: &[u32]) -> Vec<u32> {
         let (mut kinds, mut seen) = (Vec::new(), FastSet::default());
-        for index in order {
-            let own = match outcome(self.calls, &self.calls.calls[*index as usize]) {
-                Outcome::Ok => self.kind(*index, Form::Ok),
-                Outcome::Info => self.kind(*index, Form::Info),
-                // It stays without effect in a proof, too: the model knows nothing of failures.
-                Outcome::Fail => continue,
-            };
-            let mut relaxed = own;
-            if also_relaxed && self.kinds[own as usize].form == Form::Ok {
-                let info = self.kind(*index, Form::Info);
-                relaxed = self.kind(*index, Form::Relaxed { ok: own, info });
-                kinds.extend(seen.insert(relaxed).then_some(relaxed));
+        for call in order {
+            if let [ok, NONE] = self.kinds_of_calls[*call as usize]
+                && ok != NONE
+            {
+                let info = self.kind(*call, Form::Info);
+                self.kinds_of_calls[*call as usize][1] = self.kind(*call, Form::Relaxed { ok, info });
             }
-            kinds.extend(seen.insert(own).then_some(own));
-            self.kinds_of_calls[*index as usize] = [own, relaxed];
+            let both = self.kinds_of_calls[*call as usize].into_iter();
+            kinds.extend(both.filter(|kind| *kind != NONE && seen.insert(*kind)));
         }
         kinds
     }

@@ -92,6 +92,16 @@ pub(super) fn perform(
     Ok(())
 }
 
+/// Performs one operation at some node.
+pub(super) fn perform_one(
+    workload: &Workload,
+    system: &Running,
+    rows: &mut Vec<Row>,
+    invoke: &Invoke,
+) -> Result<(), Obstacle> {
+    Trial { workload, system, rows }.at_any_node(invoke).map(drop)
+}
+
 struct Trial<'a> {
     workload: &'a Workload,
     system: &'a Running,

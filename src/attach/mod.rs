@@ -32,6 +32,7 @@ mod status;
 mod usage;
 mod usual;
 mod version;
+mod watch;
 mod writers;
 
 use std::cell::{Cell, RefCell};

@@ -1,9 +1,9 @@
 //! Tries a system through its client program. There is nothing to search for: the program says what the nodes can do.
 
 use super::ask::meaning;
-use super::each_once;
 use super::outcome::{Obstacle, Row, TryOutcome};
 use super::running::{RETRY_INTERVAL, Running};
+use super::{each_once, watch};
 use crate::client::Request;
 use crate::history::Value;
 use crate::report::results::Failure;
@@ -43,7 +43,8 @@ pub(super) fn perform(
     };
     probe("ready", workload.cluster.ready_within)?;
     probe("status", workload.cluster.ready_within)?;
-    each_once::perform(workload, system, attempt)
+    each_once::perform(workload, system, attempt)?;
+    watch::perform(workload, system, attempt)
 }
 
 /// The program's mistake, if it has made one. Without faults, a crash is one too. `is_over`: nothing more will be asked.

@@ -29,7 +29,7 @@ use crate::fault::world::Message;
 use crate::history::Phase;
 use crate::history::nemesis::Event;
 use crate::load::{self, LoadClock, LoadSpeed, LoadStats, Plan, StatusWatch, Subscribers};
-use crate::loads::{Keys, Replica};
+use crate::loads::Replica;
 use crate::output::disk;
 use crate::report::results::Failure;
 use crate::workload::Workload;
@@ -131,7 +131,7 @@ impl<'a> Running<'a> {
         }
 
         let traffic = RefCell::new(stage::search_traffic(runtime, shared));
-        let subscribers = subscribers(workload, shared, plan, runtime);
+        let subscribers = subscribers(shared, plan, runtime);
         let (stop, stopped) = watch::channel(false);
         let mut epoch = Instant::now();
         let (speed, clock) = LoadClock::starting(epoch, if is_controlled { 0.0 } else { 1.0 });
@@ -252,18 +252,11 @@ impl<'a> Running<'a> {
     }
 }
 
-/// Subscribers of every topic at every node, if the load has topics and the protocol can subscribe.
-fn subscribers(
-    workload: &Workload,
-    shared: &Arc<RunContext>,
-    plan: &Plan,
-    runtime: &Runtime,
-) -> Option<Subscribers> {
-    let each = workload.load.subscribers;
-    if workload.load.kind.keys != Keys::Topics || each == 0 || !shared.targets.can_subscribe() {
-        return None;
-    }
-    Some(Subscribers::start(runtime.handle(), &shared.targets, &plan.topics(), plan.subscribers(each)))
+/// Subscribers of every key at every node, if the load has any and the protocol can subscribe.
+fn subscribers(shared: &Arc<RunContext>, plan: &Plan, runtime: &Runtime) -> Option<Subscribers> {
+    (plan.count_subscribers() > 0 && shared.targets.can_subscribe()).then(|| {
+        Subscribers::start(runtime.handle(), &shared.targets, &plan.subscribed_keys(), plan.subscribers())
+    })
 }
 
 fn leave(

@@ -319,9 +319,11 @@ fn program(
         confinement: confinement(workload, cluster, workload.roster.len()),
     };
     let probers = workload.roster.with_clients * (1 + usize::from(client.probe.is_some()));
+    let watchers =
+        crate::load::Plan::new(load, workload.seed, workload.roster.with_clients).count_subscribers();
     Ok(Some(ProgramPlan {
         process,
-        count: if program.shared { 1 } else { load.clients as usize + probers },
+        count: if program.shared { 1 } else { load.clients as usize + probers + watchers as usize },
         nodes: peers(workload, CLIENTS, workload.roster.replicas(), addresses)?.0,
         clients: load.clients,
         timeout: client.timeout,

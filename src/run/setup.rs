@@ -329,6 +329,8 @@ fn record_contract(workload: &Workload, protocol: &Protocol, recorder: &Recorder
     declared.maelstrom = workload.client.maelstrom.as_ref().map(|spec| spec.dialect.name().to_owned());
     declared.from_flags = workload.is_from_flags;
     declared.client_program = workload.client.program.is_some();
+    declared.delivery = (declared.client_program && workload.load.subscribers > 0)
+        .then(|| workload.load.delivery.to_string());
     declared.shards = workload.shards();
     declared.hints.clone_from(&workload.hints);
     recorder.begin(&run, &declared);

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use super::context::RunContext;
 use super::folder::Folder;
 use super::options::Options;
-use super::settle::{settle, written_keys};
+use super::settle::{await_watchers, settle, written_keys};
 use super::time_limit::CpuAwareTimeout;
 use crate::check::{self, Need};
 use crate::fault::world::Message;
@@ -120,7 +120,7 @@ impl Stage<'_> {
             || replica == Replica::Values && !protocol.shows_replicas()
         {
             self.read_back();
-            return Ok(true);
+            return Ok(self.await_watchers());
         }
         self.shared.phase(Phase::Settle);
         let began = healed.elapsed();
@@ -136,7 +136,13 @@ impl Stage<'_> {
         if !catches_up {
             self.read_back();
         }
-        Ok(true)
+        Ok(self.await_watchers())
+    }
+
+    /// Waits while watchers catch up, if a check judges them. Returns false if it was cut short.
+    fn await_watchers(&self) -> bool {
+        !self.workload.checks.iter().any(|(name, _)| check::needs(name, Need::Events))
+            || self.runtime.block_on(await_watchers(self.workload, self.shared, &|| self.is_cut_short()))
     }
 
     /// Reads all keys as clients do, if a check expects the newest values of these reads, or the load is of transactions.

@@ -61,3 +61,4 @@ mod topics;
 mod trace;
 mod unreplicated;
 mod versions_shown;
+mod watches;

@@ -90,6 +90,7 @@ cases! {
         etcd => names_its_packages("etcd/outage", "etcd=absent"),
         etcd_cas => names_its_packages("etcd/cas", "python=false"),
         etcd_lock => names_its_packages("etcd/lock", "etcd=absent"),
+        etcd_watch => names_its_packages("etcd/watch", "etcd=absent"),
         redis => names_its_packages("redis/outage", "redis=absent"),
         redis_sentinel => names_its_packages("redis/sentinel", "python=absent"),
         postgresql => names_its_packages("postgresql/outage", "python=false"),

@@ -58,3 +58,4 @@ mod side_by_side;
 mod starters;
 mod support;
 mod systems;
+mod watches;

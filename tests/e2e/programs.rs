@@ -59,12 +59,12 @@ pub(crate) fn lab(before: &str, each: &str) -> Lab {
     lab
 }
 
-fn run(lab: &Lab, sets: &[&str]) -> Ended {
+pub(crate) fn run(lab: &Lab, sets: &[&str]) -> Ended {
     let sets: Vec<String> = sets.iter().map(|set| format!("--set={set}")).collect();
     lab.run(&["--json", "--quiet"].into_iter().chain(sets.iter().map(String::as_str)).collect::<Vec<_>>())
 }
 
-fn command(lab: &Lab, words: &[&str]) -> Ended {
+pub(crate) fn command(lab: &Lab, words: &[&str]) -> Ended {
     let mut command = lab.command();
     command.args(words);
     let ended = lab.start_command(command).wait();
@@ -99,13 +99,6 @@ cases!(a_correct_program {
     with_a_process_for_each_client => works(&["client.ready=true"], 4),
     with_one_process_for_all => works(&["client.shared=true", "client.failover=true"], 1),
 });
-
-#[test]
-fn subscribers_are_refused() {
-    let log = ["load.kind=log", "checks={log='required'}", "load.subscribers=2"];
-    let ended = run(&lab(":", ":"), &log);
-    assert!(ended.expect_code(2).stderr.contains("a client program cannot subscribe"), "{}", ended.stderr);
-}
 
 fn is_told(before: &str, each: &str, sets: &[&str], expected: &str) {
     let lab = lab(before, each);

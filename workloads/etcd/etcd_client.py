@@ -1,11 +1,14 @@
-"""A client program for etcd: registers with compare-and-set, and locks with leases."""
+"""A client program for etcd: registers with compare-and-set and watches, and locks with leases."""
 
 import argparse
 import json
+import queue
 import sys
+import threading
 from typing import Any
 
 import etcd3
+import etcd3.watch
 import grpc
 
 Json = dict[str, Any]
@@ -16,6 +19,7 @@ LEASE_SECONDS = 2
 parser = argparse.ArgumentParser()
 parser.add_argument("--reads", choices=["linearizable", "serializable"])
 parser.add_argument("--guard", choices=["revision", "none"], help="what a write under a lock compares")
+parser.add_argument("--late", type=int, default=0, help="how many revisions too late a watch resumes")
 options = parser.parse_args()
 nodes = {node["id"]: node for node in json.loads(input())["nodes"]}
 members: dict[str, Any] = {}
@@ -62,8 +66,40 @@ def lock(etcd: Any, f: str, key: str, value: Any) -> Json:
     return only_if(etcd, guard, txn.put(f"{key}/resource", str(value["value"])))
 
 
+def say(request: Json, line: Json) -> None:
+    print(json.dumps({"id": request["id"], **line}), flush=True)
+
+
+def watch(etcd: Any, request: Json) -> Json:
+    """Reports events until the stream breaks, and returns why it did. Positions are revisions."""
+    key, after = request["key"], request.get("after")
+    if after is None:
+        after = etcd.get_response(key).header.revision
+    else:
+        after += options.late
+    responses: queue.SimpleQueue[Any] = queue.SimpleQueue()
+    # With this, a member that has lost its leader ends the stream instead of keeping silent.
+    watcher = etcd3.watch.Watcher(etcd3.etcdrpc.WatchStub(etcd.channel), timeout=0.8, metadata=[("hasleader", "true")])
+    try:
+        watcher.add_callback(key, responses.put, start_revision=after + 1)
+        say(request, {"type": "ok", "position": after})
+        while not isinstance(response := responses.get(), Exception):
+            for event in response.events:
+                say(request, {"type": "event", "value": event.value.decode() or None, "position": event.mod_revision})
+        raise response
+    except etcd3.exceptions.RevisionCompactedError as error:
+        # The revision that etcd names is the oldest one that it still has.
+        return {"type": "fail", "error": "compacted", "compacted": error.compacted_revision - 1}
+    finally:
+        # The watcher's thread ends only with its channel, and then with an error that says just that.
+        threading.excepthook = lambda _: None
+        members.pop(request["node"]).close()
+
+
 def perform(request: Json) -> Json:
     etcd = member(request["node"])
+    if request["f"] == "subscribe":
+        return watch(etcd, request)
     if request["f"] in ("status", "ready"):
         leader = etcd.status().leader
         return {"type": "ok", "value": leader.name or None if leader else None}
@@ -77,7 +113,7 @@ for line in sys.stdin:
     except ERRORS as error:
         # The driver does not tell a refused connection from one that broke after the request was sent.
         answer = {"type": "info", "error": repr(error)}
-    if "ConnectionFailedError" in answer.get("error", ""):
+    if "ConnectionFailedError" in answer.get("error", "") and request["node"] in members:
         # gRPC would take seconds to connect again.
         members.pop(request["node"]).close()
-    print(json.dumps({"id": request["id"], **answer}), flush=True)
+    say(request, answer)

@@ -85,6 +85,8 @@ pub enum Need {
     Roles,
     /// What nodes answer when they are asked for their status during the run.
     Status,
+    /// The events of watchers, for which the run waits in the end.
+    Events,
 }
 
 /// What a check measures, for reports that show it in a form of its own.
@@ -189,12 +191,15 @@ impl Check {
     /// Whether it has to know which node performed each operation of the clients.
     pub fn needs_nodes(&self) -> bool {
         let compares_nodes = loads::judged_by(self.name).any(|load| load.replica != Replica::Nothing);
-        self.plain.is_none() && compares_nodes && !self.is_of_any_load() && !self.needs.contains(&Need::Roles)
+        let asks_itself = self.needs.contains(&Need::Roles) || self.needs.contains(&Need::Events);
+        self.plain.is_none() && compares_nodes && !self.is_of_any_load() && !asks_itself
     }
 
     /// Whether it expects of a node what was written at any other, which a shard need not have.
     pub fn needs_whole_replicas(&self) -> bool {
-        self.needs_fixed_members || self.needs_nodes() && self.measures != Measures::Agreement
+        self.needs_fixed_members
+            || self.needs.contains(&Need::Events)
+            || self.needs_nodes() && self.measures != Measures::Agreement
     }
 
     /// Whether it is only for loads whose nodes show what they hold in this way.

@@ -33,6 +33,7 @@ use serde_json::{Map, Value as Json};
 pub use causes::{Cause, logged};
 pub use check::{Check, DetectedMistake, Measures, Need, Sight};
 pub use checks::{CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_of_operations, names, needs};
+pub use checks::{Owed, watchers_owed};
 pub use decoded::DecodedHistory;
 pub use downtime::downtime;
 pub use facts::ends::{End, excuses_end};

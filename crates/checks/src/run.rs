@@ -9,9 +9,11 @@ use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
 use histories::history::calls::Calls;
 use histories::history::machine::MachineEvidence;
+use histories::history::model::Settled;
 use histories::history::routed::Goals;
 use histories::history::suspended::Suspension;
 use histories::history::{History, Phase};
+use loads::watch::Promise;
 use loads::{Load, RunRecord};
 
 /// A view of a [`RunRecord`], and what several checks need to know of it. That is computed when first needed, once for all of them.
@@ -32,6 +34,10 @@ pub struct Run<'h> {
     /// The nodes of each shard; empty: all nodes hold all data.
     pub shards: &'h [Vec<String>],
     pub setup: Setup,
+    /// What watchers are promised, if the run had any.
+    pub delivery: Option<Promise>,
+    /// When the last wait for watchers ended (ns), and how.
+    pub watched: Option<(u64, Settled)>,
     facts: OnceCell<Facts<'h>>,
     finals: OnceCell<Result<Finals<'h>, String>>,
     calls: OnceCell<Option<Calls>>,
@@ -63,14 +69,24 @@ impl<'h> Run<'h> {
             hints,
             shards,
             setup,
+            delivery: observed.declared.delivery.as_deref().and_then(Promise::from_name),
+            watched: observed.watched,
             ..Self::of(history, load, *goals)
         }
     }
 
     /// A part of this run's history, to be judged by itself.
     pub(crate) fn part<'p>(&'p self, history: &'p History) -> Run<'p> {
-        let Run { mismatches, maelstrom, shards, setup, .. } = *self;
-        Run { mismatches, maelstrom, shards, setup, ..Run::of(history, self.load, self.goals) }
+        let Run { mismatches, maelstrom, shards, setup, delivery, watched, .. } = *self;
+        Run {
+            mismatches,
+            maelstrom,
+            shards,
+            setup,
+            delivery,
+            watched,
+            ..Run::of(history, self.load, self.goals)
+        }
     }
 
     fn of(history: &'h History, load: &'static Load, goals: Goals) -> Self {
@@ -87,6 +103,8 @@ impl<'h> Run<'h> {
             hints: &NO_HINTS,
             shards: &[],
             setup: Setup::default(),
+            delivery: None,
+            watched: None,
             facts: OnceCell::new(),
             finals: OnceCell::new(),
             calls: OnceCell::new(),

@@ -25,6 +25,7 @@ mod set;
 mod steps;
 mod txn;
 mod unique_ids;
+pub mod watch;
 
 pub use common::{Common, LIVE_KEYS};
 pub use generator::{CatchUp, Generator, Invoke, Settings, Turn};

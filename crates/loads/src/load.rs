@@ -128,7 +128,9 @@ impl Load {
             Some(held) => held.values().any(|held| !held.value.is_nil()),
             None => op.is_load() && (self.shows_change)(op),
         };
-        !history.deliveries.is_empty() || history.ops.iter().any(|op| op.is_ok() && shows(op))
+        // The events of a watched register say nothing about its reads.
+        self.has_messages() && !history.deliveries.is_empty()
+            || history.ops.iter().any(|op| op.is_ok() && shows(op))
     }
 
     /// Whether it sends messages, whose length is `load.size`.

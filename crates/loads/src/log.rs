@@ -31,6 +31,7 @@ pub static LOG: Load = Load {
         "crashes",
         "forbidden-lines",
         "log",
+        "watch",
     ],
     describe,
     ..Load::DEFAULT

@@ -82,6 +82,7 @@ pub static REGISTER: Load = Load {
         "causal",
         "regular",
         "safe",
+        "watch",
     ],
     // The others would take the value of a compare-and-set for one that nobody wrote.
     only_for: &[(
@@ -98,6 +99,7 @@ pub static REGISTER: Load = Load {
             "recovery",
             "crashes",
             "forbidden-lines",
+            "watch",
         ],
     )],
     ..Load::DEFAULT

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::render::harness_word;
 use super::sections::nodes::Nodes;
-use super::sections::{client, cluster, load, maelstrom, program};
+use super::sections::{client, cluster, load, maelstrom, program, watches};
 use super::{Overrides, Workload, WorkloadErrors, resolved, sections, vars};
 use crate::fault::roles::Role;
 use crate::fault::when::When;
@@ -265,6 +265,10 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
             ids.into_iter().for_each(|(field, nodes)| maelstrom::check_ids(&field, nodes));
         }
     }
+    let program = client.as_ref().and_then(|client| client.program.as_ref());
+    if let (Some(section), Some(load), Some(program)) = (&load_section, &mut load, program) {
+        watches::of_program(section, load, program, nodes.as_ref().map_or(0, Vec::len));
+    }
     let command = client_section.as_ref().and_then(|section| section.field("command"));
     if let (Some(command), Some(client), Some(cluster), Some(load)) = (&command, &mut client, &cluster, &load)
     {
@@ -280,7 +284,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     }
     let protocol = protocol.as_deref();
     if let (Some(section), Some(load), Some(protocol)) = (&load_section, &load, protocol) {
-        load::check_subscribers(section, load, protocol);
+        watches::check(section, load, protocol);
     }
     if let (Some(load), Some(protocol), true) =
         (&mut load, protocol, cluster.as_ref().is_some_and(|cluster| cluster.leader.is_some()))
@@ -343,6 +347,9 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         section(&top, "checks", &sections::CHECKS, "convergence = \"required\"").and_then(|section| {
             if let (Some(load), true) = (&load, protocol.is_some_and(|protocol| protocol.fails_over())) {
                 program::refuse_checks_of_nodes(&section, load);
+            }
+            if let Some((load, protocol)) = load.as_ref().zip(protocol) {
+                watches::refuse_check(&section, load, protocol);
             }
             let mut specs = cluster.iter().chain(groups.iter().map(|group| &group.spec));
             let is_unsearched = specs.all(|spec| spec.forbid_in_log.is_empty());

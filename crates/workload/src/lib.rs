@@ -410,7 +410,11 @@ impl ClientSpec {
         }
         let program = self.program.as_ref()?;
         let mix: Vec<_> = load.ops().map(|(op, _)| op).collect();
-        let probes = [self.probe.map(|_| "status"), program.ready.then_some("ready")];
+        let probes = [
+            self.probe.map(|_| "status"),
+            program.ready.then_some("ready"),
+            (load.subscribers > 0).then_some("subscribe"),
+        ];
         let probes: Vec<&str> = probes.into_iter().flatten().collect();
         Some(Arc::new(Protocol::of_program(load.kind, &mix, &probes, program.failover)))
     }

@@ -9,12 +9,14 @@ mod logs;
 mod timer;
 mod values;
 mod wait;
+mod watchers;
 
 use std::sync::Arc;
 
 pub(super) use self::deliveries::delivered;
 pub(super) use self::values::written_keys;
 use self::wait::{POLL, SettleWait};
+pub(super) use self::watchers::await_watchers;
 use super::context::RunContext;
 use crate::check::{self, Need};
 use crate::history::model::Settled;

@@ -22,10 +22,12 @@ mod served;
 mod staleness;
 pub mod total_order;
 mod transactions;
+mod watch;
 mod writes_follow_reads;
 
 pub use forbidden_lines::FORBIDDEN_LINES;
 pub use recovery::RECOVERY;
+pub use watch::{Owed, watchers_owed};
 
 use std::sync::LazyLock;
 
@@ -60,6 +62,8 @@ static OF_RUNS: &[&Check] = &[
     &kafka::LISTED_OFFSETS,
     &kafka::COMMITTED_OFFSETS,
     &kafka::COMMITTED_VISIBLE,
+    // For the subscribers of client programs.
+    &watch::WATCH,
     // For other loads.
     &transactions::OWN_WRITES,
     &transactions::REPLICATION,

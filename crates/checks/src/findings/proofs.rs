@@ -39,32 +39,41 @@ impl<'h> Proofs<'h> {
         witnesses: &[&Op],
         story: impl FnOnce() -> String,
     ) {
+        let history = self.history;
+        self.add_with((kind, key), || {
+            let all = || blamed.iter().chain(witnesses);
+            let from_ns = all().map(|op| op.invoked_ns).min().unwrap_or(0);
+            // An operation that timed out shows nothing when it ends.
+            let to_ns = all()
+                .filter(|op| op.outcome != Outcome::Info)
+                .filter_map(|op| op.returned_ns)
+                .max()
+                .unwrap_or(from_ns);
+            Violation {
+                kind,
+                key: key.map(str::to_owned),
+                nodes: histories::sorted(
+                    blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned),
+                ),
+                story: story(),
+                cause: Cause::none(),
+                ops: histories::sorted(all().map(|op| op.index)),
+                faults: history.faults_during(from_ns, to_ns),
+                diagram: None,
+                details: None,
+            }
+        });
+    }
+
+    /// The same for a violation that its check makes itself, if it is listed.
+    pub fn add_with(&mut self, (kind, key): (&'static str, Option<&str>), make: impl FnOnce() -> Violation) {
         let (keys, key) = (self.found.entry(kind).or_default(), key.map(str::to_owned));
         let is_new = keys.insert(key.clone());
         *self.affected.entry(kind).or_default() += u64::from(is_new || key.is_none());
         if !is_new || keys.len() > MAX_VIOLATIONS {
             return;
         }
-        let all = || blamed.iter().chain(witnesses);
-        let from_ns = all().map(|op| op.invoked_ns).min().unwrap_or(0);
-        // An operation that timed out shows nothing when it ends.
-        let to_ns = all()
-            .filter(|op| op.outcome != Outcome::Info)
-            .filter_map(|op| op.returned_ns)
-            .max()
-            .unwrap_or(from_ns);
-        let violation = Violation {
-            kind,
-            key,
-            nodes: histories::sorted(blamed.iter().filter_map(|op| op.node.as_deref()).map(str::to_owned)),
-            story: story(),
-            cause: Cause::none(),
-            ops: histories::sorted(all().map(|op| op.index)),
-            faults: self.history.faults_during(from_ns, to_ns),
-            diagram: None,
-            details: None,
-        };
-        self.shown.push((keys.len(), violation));
+        self.shown.push((keys.len(), make()));
     }
 
     /// Without a violation, the verdict is `unknown` for the first such reason.

@@ -43,7 +43,7 @@ pub fn connect(protocol: Arc<Protocol>, way: impl Into<NodeRoute>, timeout: Dura
     match (way.into(), protocol.transport()) {
         (NodeRoute::Console(console), _) => Box::new(ConsoleClient { protocol, console, timeout }),
         (NodeRoute::Program { programs, place, .. }, _) => {
-            Box::new(ProgramClient { protocol, programs, place, timeout })
+            Box::new(ProgramClient { protocol, programs, place, timeout, subscription: None })
         }
         (NodeRoute::Routed(nodes, place), _) => {
             Box::new(MaelstromClient::new(protocol, nodes, place, timeout))

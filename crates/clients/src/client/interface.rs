@@ -38,6 +38,11 @@ pub trait Client: Debug + Send + Sync {
     fn has_more(&self) -> bool {
         false
     }
+
+    /// If the last subscription was refused or ended because events are gone: the position up to which they are.
+    fn compacted(&self) -> Option<u64> {
+        None
+    }
 }
 
 impl dyn Client {

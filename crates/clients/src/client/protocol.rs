@@ -172,7 +172,7 @@ impl Protocol {
 
     /// Whether clients can subscribe to a topic, and are sent its messages.
     pub fn can_subscribe(&self) -> bool {
-        self.has("subscribe") && self.delivers()
+        self.has("subscribe") && (self.is_program || self.delivers())
     }
 
     /// Whether it has a pattern for delivered messages.

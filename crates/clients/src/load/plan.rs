@@ -18,7 +18,7 @@ use super::spec::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
 use super::subscriber::Numbers;
 use histories::history::{Outcome, Value};
 use histories::seed::Rng;
-use loads::{CatchUp, Common, Generator, Invoke, Keys, OpSpec, Settings, Style, Turn};
+use loads::{CatchUp, Common, Generator, Invoke, OpSpec, Settings, Style, Turn};
 
 /// A longer load reuses its keys: otherwise the nodes' state and snapshots would grow without bound.
 const LONG: Duration = Duration::from_secs(3600);
@@ -57,6 +57,7 @@ pub struct Plan {
     mix: Vec<(&'static OpSpec, u32)>,
     spec: LoadSpec,
     status_probes: bool,
+    /// The number of all subscribers.
     subscribers: u64,
     once: f64,
     is_long: bool,
@@ -73,7 +74,7 @@ impl Plan {
 
     /// The plan of `spec` for a cluster of `nodes` nodes.
     pub fn new(spec: &LoadSpec, seed: u64, nodes: usize) -> Self {
-        Self {
+        let plan = Self {
             seed,
             clients: spec.clients.max(1),
             nodes: nodes.max(1),
@@ -92,20 +93,43 @@ impl Plan {
             mix: spec.ops().collect(),
             spec: spec.clone(),
             status_probes: false,
-            subscribers: match spec.kind.keys {
-                Keys::Topics => u64::from(spec.keys) * nodes as u64 * u64::from(spec.subscribers),
-                Keys::Absent | Keys::Rotating => 0,
-            },
+            subscribers: 0,
             once: spec.once,
             is_long: spec.duration > LONG,
             turns: Arc::default(),
             common: Arc::new(Common::new(spec.keys)),
-        }
+        };
+        let each = nodes as u64 * u64::from(spec.subscribers);
+        let slots = (0..plan.keys).take_while(|_| each > 0);
+        let subscribers = slots.map(|slot| plan.eras(slot).saturating_mul(each)).fold(0, u64::saturating_add);
+        Self { subscribers, ..plan }
     }
 
-    /// The process numbers of the subscribers, with `each` subscribers per node and topic.
-    pub fn subscribers(&self, each: u32) -> Numbers {
-        Numbers { first: self.concurrency() - self.subscribers, stride: self.concurrency(), each }
+    /// The number of subscribers: `load.subscribers` for each node and each of the [`Plan::subscribed_keys`].
+    pub fn count_subscribers(&self) -> u64 {
+        self.subscribers
+    }
+
+    /// The process numbers of the subscribers.
+    pub fn subscribers(&self) -> Numbers {
+        let (stride, each) = (self.concurrency(), self.spec.subscribers);
+        Numbers { first: stride - self.subscribers, stride, each }
+    }
+
+    /// The keys that come into use during the load, each with the time at which it does; not those that are written only once.
+    pub fn subscribed_keys(&self) -> Vec<(Arc<str>, Duration)> {
+        let rotate = self.rotate.unwrap_or_default();
+        let of_slot = |slot| {
+            let head_start = rotate.mul_f64(slot as f64 / self.keys as f64);
+            let begins = move |era| rotate.mul_f64(era as f64).saturating_sub(head_start);
+            (0..self.eras(slot)).map(move |era| (self.key(era, slot), begins(era)))
+        };
+        (0..self.keys).flat_map(of_slot).collect()
+    }
+
+    /// How many keys are used in `slot`, one after the other.
+    fn eras(&self, slot: u64) -> u64 {
+        self.era(slot, self.duration.saturating_sub(Duration::from_nanos(1))) + 1
     }
 
     /// The topics of a log's load: its keys, which are never rotated.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use histories::history::Sessions;
 use loads::register::{READ, REGISTER, WRITE};
+use loads::watch::Promise;
 use loads::{Inputs, Load, OpSpec, Style};
 
 /// With `rate = 0` operations have no scheduled time; keys are rotated as if each client performed one per millisecond.
@@ -44,8 +45,10 @@ pub struct LoadSpec {
     pub routes: BTreeMap<String, Route>,
     /// `size` or `value-size`: the minimum length of messages or values in bytes; 0: as short as possible.
     pub size: u32,
-    /// `subscribers`: the number per topic and node.
+    /// `subscribers`: the number per key and node.
     pub subscribers: u32,
+    /// `delivery`: what those of a client program are promised.
+    pub delivery: Promise,
     /// `once`: the share of writes, 0 to 1, to keys that are written only once.
     pub once: f64,
     /// `repeat`: the share of publications, 0 to 1, that repeat an earlier one of the same client.
@@ -101,6 +104,7 @@ impl LoadSpec {
             routes: BTreeMap::new(),
             size: 0,
             subscribers: 0,
+            delivery: Promise::default(),
             once: 0.0,
             repeat: 0.0,
             has_ids: false,

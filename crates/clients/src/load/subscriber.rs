@@ -1,4 +1,6 @@
 //! Subscribers: processes that subscribe to a topic at a node and record the delivered messages.
+//!
+//! Those of a client program are watchers: they may follow a register too, and resume after the last position that they were told.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +13,7 @@ use super::Targets;
 use crate::client::{Client, Request, SubscriberLine};
 use histories::history::recorder::{Deliverer, RecordedRequest};
 use histories::history::{Entry, Outcome, Value};
+use loads::watch::Watch;
 
 /// The time between the end of a subscription and the next attempt.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -48,13 +51,18 @@ pub struct Numbers {
 }
 
 impl Subscribers {
-    /// Subscribes at every node to every topic in `keys`. Subscribes again whenever a connection ends.
-    pub fn start(runtime: &Handle, targets: &Arc<Targets>, keys: &[Arc<str>], numbers: Numbers) -> Self {
+    /// Subscribes at every node to each of `keys`, after the time beside it. Subscribes again whenever a connection ends.
+    pub fn start(
+        runtime: &Handle,
+        targets: &Arc<Targets>,
+        keys: &[(Arc<str>, Duration)],
+        numbers: Numbers,
+    ) -> Self {
         let (stop, stopped) = watch::channel(false);
         let (mut tasks, mut positions) = (JoinSet::new(), Vec::new());
         let mut process = numbers.first;
         for place in 0..targets.list.len() {
-            for key in keys {
+            for (key, begins) in keys {
                 for _ in 0..numbers.each {
                     let position =
                         Arc::new(Position { key: Arc::clone(key), last: std::sync::Mutex::default() });
@@ -65,8 +73,12 @@ impl Subscribers {
                         process,
                         stride: numbers.stride,
                         position,
+                        watch: targets
+                            .protocol
+                            .is_program()
+                            .then(|| Watch { watcher: process, ..Watch::default() }),
                     };
-                    tasks.spawn_on(subscriber.follow(stopped.clone()), runtime);
+                    tasks.spawn_on(subscriber.follow(*begins, stopped.clone()), runtime);
                     process += 1;
                 }
             }
@@ -116,52 +128,73 @@ struct Subscriber {
     process: u64,
     stride: u64,
     position: Arc<Position>,
+    /// Of a watcher: the input of its next subscription.
+    watch: Option<Watch>,
 }
 
 impl Subscriber {
-    async fn follow(mut self, mut stop: watch::Receiver<bool>) {
-        loop {
-            tokio::select! {
-                biased;
-                _ = stop.wait_for(|stop| *stop) => return,
-                () = self.once() => {}
+    async fn follow(mut self, begins: Duration, mut stop: watch::Receiver<bool>) {
+        let following = async {
+            if !begins.is_zero() {
+                tokio::time::sleep(begins).await;
             }
-            *self.position.lock() = LastDelivery::default();
-            tokio::select! {
-                biased;
-                _ = stop.wait_for(|stop| *stop) => return,
-                () = tokio::time::sleep(RETRY_INTERVAL) => {}
+            loop {
+                self.once().await;
+                *self.position.lock() = LastDelivery::default();
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
+        };
+        tokio::select! {
+            biased;
+            _ = stop.wait_for(|stop| *stop) => {}
+            () = following => {}
         }
     }
 
     /// One subscription, from its request to the end of its connection.
     async fn once(&mut self) {
         let targets = Arc::clone(&self.targets);
-        let Some(target) = targets.list.get(self.place) else { return };
-        let Some(mut client) = targets.client(self.place) else { return };
+        let place = if self.watch.is_some() { targets.member_for(self.place) } else { self.place };
+        let Some(target) = targets.list.get(place) else { return };
+        let Some(mut client) = targets.client(place) else { return };
         let key = Arc::clone(&self.position.key);
         let (process, f) = (self.process, "subscribe");
-        let nothing = Value::Nil;
-        let asked = RecordedRequest { process, f, key: Some(&key), value: &nothing, node: &target.id };
+        let input = self.watch.map(Watch::to_value).unwrap_or_default();
+        let asked = RecordedRequest { process, f, key: Some(&key), value: &input, node: &target.id };
         targets.recorder.invoke(asked);
-        let answer = client.perform(&Request::new(f, &key, &nothing)).await;
+        let request = Request { process: Some(process), ..Request::new(f, &key, &input) };
+        let answer = client.perform(&request).await;
         // Read before anything else: messages published after the confirmation must be delivered.
         let published = targets.messages.published();
         targets.recorder.complete(asked, answer.completion());
-        targets.live.probed(self.place, f, &answer);
+        targets.live.probed(place, f, &answer);
         // Each subscription is a process of its own, even if it was refused.
         self.process += self.stride;
-        if answer.outcome != Outcome::Ok {
-            return;
+        let mut after = self.watch.and_then(|watch| watch.after);
+        if answer.outcome == Outcome::Ok {
+            self.position.lock().confirmed = Some(published);
+            after = match self.deliver(client.as_mut(), &target.id, process, after).await {
+                Delivered::Nothing => after.or(answer.value.to_json().as_u64()),
+                Delivered::Until(position) => position,
+            };
+            targets.recorder.unsubscribed(&target.id, process);
         }
-        self.position.lock().confirmed = Some(published);
-        self.deliver(client.as_mut(), &target.id, process).await;
-        targets.recorder.unsubscribed(&target.id, process);
+        if let Some(watch) = &mut self.watch {
+            let compacted = client.compacted().filter(|gone| Some(*gone) > after);
+            (watch.after, watch.is_compacted) = (compacted.or(after), compacted.is_some());
+        }
     }
 
-    async fn deliver(&self, client: &mut (dyn Client + 'static), node: &str, process: u64) {
+    /// Records messages until the subscription ends, which has resumed `after` a position.
+    async fn deliver(
+        &self,
+        client: &mut (dyn Client + 'static),
+        node: &str,
+        process: u64,
+        mut after: Option<u64>,
+    ) -> Delivered {
         let by = Deliverer { node, life: None, subscriber: Some(process) };
+        let mut delivered = Delivered::Nothing;
         while let Some(heard) = client.heard().await {
             let (named, entry) = match heard {
                 SubscriberLine::Message(named, entry) => (named, entry),
@@ -176,7 +209,18 @@ impl Subscriber {
                 self.targets.recorder.flush();
             }
             self.targets.messages.seen(key, &entry.value);
+            // After an event without a position, to resume at an earlier one would ask for that event again.
+            after = entry.offset.and(after.max(entry.offset));
+            delivered = Delivered::Until(after);
             self.position.lock().value = Some(entry.value);
         }
+        delivered
     }
+}
+
+/// What a subscription has brought.
+enum Delivered {
+    Nothing,
+    /// Messages up to this position, if the last one had any.
+    Until(Option<u64>),
 }

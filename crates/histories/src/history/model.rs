@@ -180,7 +180,7 @@ crate::named!(Level {
 pub fn single_copy_name(f: &str) -> Option<&str> {
     match f {
         "strong-read" => Some("read"),
-        "session-read" | "eventual-read" | "snapshot" | "status" => None,
+        "session-read" | "eventual-read" | "snapshot" | "status" | "subscribe" => None,
         _ => Some(f),
     }
 }

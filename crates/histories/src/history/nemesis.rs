@@ -119,6 +119,10 @@ pub struct Declared {
     /// Whether a client program performed the operations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub client_program: bool,
+    /// What watchers are promised, by its name in `load.delivery`, if the run had any.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delivery: Option<String>,
     /// The nodes of each shard, which need to agree only with each other. Empty: all nodes hold all data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shards: Vec<Vec<String>>,

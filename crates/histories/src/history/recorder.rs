@@ -320,6 +320,12 @@ impl Recorder {
         self.of_harness(None, &serde_json::json!({ "f": super::suspended::EVENT, "value": suspension }))
     }
 
+    /// Records how the wait for watchers has ended.
+    #[doc(hidden)]
+    pub fn watched(&self, how: &super::model::Settled) -> u64 {
+        self.of_harness(None, &serde_json::json!({ "f": "watched", "value": how }))
+    }
+
     fn of_harness(&self, node: Option<&str>, event: &impl serde::Serialize) -> u64 {
         // These are rare, so the library may format them, outside the lock.
         let event = serde_json::to_string(event).unwrap_or_default();

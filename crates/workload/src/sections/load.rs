@@ -12,6 +12,7 @@ use clients::client::Protocol;
 use clients::load::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
 use config::{Field, Key, Section, Val, did_you_mean, key, list, nearest};
 use histories::history::Sessions;
+use loads::watch::Promise;
 use loads::{Keys, LIVE_KEYS, LOADS, Load, Style};
 
 static ABOUT_KIND: LazyLock<String> = LazyLock::new(|| {
@@ -108,9 +109,16 @@ pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
         "the share of publications that repeat an earlier one of the same client, with its id (default 0)",
         || json!({ "type": "number", "minimum": 0, "maximum": 1 }),
     ),
-    key("subscribers", "the number of subscribers per topic and node in a log (default 1)", || {
+    key("subscribers", "the number of subscribers per key and node: of a log, or through a client program also of registers. With those, \
+         `keys` is 2 and `rotate` is never by default (default 1 in a log with a protocol file, otherwise 0)", || {
         whole_schema(0, MAX_SUBSCRIBERS)
     }),
+    key(
+        "delivery",
+        "which events the subscribers of a client program are promised: each `exactly-once`, each `at-least-once`, or only the \
+         `latest` (default exactly-once)",
+        || json!({ "enum": Promise::NAMES }),
+    ),
     key(
         "mix",
         &ABOUT_MIX,
@@ -259,10 +267,14 @@ pub(crate) fn load(
         );
     }
     let zipf = or_default(section.field("zipf"), 0.0, |field| field.number(0.0..=MAX_ZIPF));
-    let subscribers = whole("subscribers", 1, 0..=MAX_SUBSCRIBERS);
+    let subscribers = whole("subscribers", has_topics.into(), 0..=MAX_SUBSCRIBERS);
+    let delivery = or_default(section.field("delivery"), Promise::default(), |field| {
+        field.word(&Promise::NAMES).and_then(Promise::from_name)
+    });
     Some(LoadSpec {
         size: size?,
         subscribers: subscribers?,
+        delivery: delivery?,
         once: once?,
         repeat: repeat?,
         has_ids: protocol.is_some_and(Protocol::publishes_ids),
@@ -281,20 +293,6 @@ pub(crate) fn load(
         sessions: sessions?,
         routes: routes?,
     })
-}
-
-/// Reports subscribers that are asked for although `protocol` has none: a run without them would pass for one with them.
-pub(crate) fn check_subscribers(section: &Section<'_>, load: &LoadSpec, protocol: &Protocol) {
-    let is_unmet = load.subscribers > 0 && !protocol.can_subscribe();
-    let Some(field) = section.field("subscribers").filter(|_| is_unmet) else { return };
-    let lacking = match protocol.is_program() {
-        true => "a client program cannot subscribe, as it only answers requests".to_owned(),
-        false => format!("the protocol {} cannot subscribe", protocol.name()),
-    };
-    field.fail(
-        format!("is {}, but {lacking}", load.subscribers),
-        "expected no `subscribers`, or a protocol file with `[subscribe]` and `deliver`",
-    );
 }
 
 /// The time in which each key gets its turns, in whole milliseconds, if the load limits them.

@@ -26,6 +26,7 @@ pub(super) mod program;
 mod provision;
 pub(super) mod setup;
 mod templates;
+pub(super) mod watches;
 
 pub(super) fn text_schema() -> Json {
     json!({ "type": "string" })

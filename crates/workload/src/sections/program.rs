@@ -15,7 +15,7 @@ use loads::Replica;
 pub(super) const OWN_KEYS: [&str; 3] = ["shared", "failover", "ready"];
 
 /// The most clients that each get a process.
-const MAX_PROCESSES: u32 = 256;
+pub(super) const MAX_PROCESSES: u32 = 256;
 
 /// Reads the keys of a program, and finds it relative to `workload_dir` or the current directory.
 pub(super) fn program(

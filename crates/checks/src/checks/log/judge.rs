@@ -9,6 +9,7 @@ use super::limit::{Window, shifted};
 use super::unreplicated;
 use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Entry, Op, Value};
+use loads::watch::Watch;
 
 #[derive(Default)]
 pub struct LogFindings {
@@ -195,7 +196,11 @@ fn offsets(topic: &Topic, anomalies: &mut Vec<LogAnomaly>) {
     let mut by_offset: FastMap<u64, (&Value, u64)> = FastMap::default();
     let mut by_value: FastMap<&Value, (u64, u64)> = FastMap::default();
     let shown = topic.answers.iter().flat_map(|op| op.shown_entries().iter().map(|entry| (op.index, entry)));
-    let sent = topic.subscriptions.values().flat_map(|subscription| &subscription.deliveries);
+    // The positions of a watcher need not be offsets, and several messages may have the same.
+    let has_offsets =
+        |subscription: &&Subscription| subscription.op.is_none_or(|op| Watch::of(op.input()).is_none());
+    let sent =
+        topic.subscriptions.values().filter(has_offsets).flat_map(|subscription| &subscription.deliveries);
     let sent = sent.map(|delivery| (delivery.index, &delivery.entry));
     for (event, entry) in shown.chain(sent) {
         let Some(offset) = entry.offset else { continue };

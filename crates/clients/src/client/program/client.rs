@@ -6,14 +6,16 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::processes::Programs;
+use super::stream::Subscription;
 use super::words::{self, Question};
-use crate::client::answer::Answer;
+use crate::client::answer::{Answer, Purpose};
 use crate::client::http::RequestError;
-use crate::client::interface::{Client, Exchange};
+use crate::client::interface::{Client, Exchange, SubscriberLine};
 use crate::client::performing::READY;
 use crate::client::protocol::Protocol;
 use crate::client::request::Request;
 use histories::history::Outcome;
+use loads::watch::Watch;
 
 #[derive(Debug)]
 pub(in crate::client) struct ProgramClient {
@@ -22,6 +24,7 @@ pub(in crate::client) struct ProgramClient {
     /// The index of its node.
     pub place: usize,
     pub timeout: Duration,
+    pub subscription: Option<Subscription>,
 }
 
 impl Client for ProgramClient {
@@ -40,17 +43,21 @@ impl Client for ProgramClient {
                 return Answer::broken(Outcome::Fail, request.value, error);
             };
             let value = operation.spec.filter(|op| op.has_input()).map(|_| request.value.to_json());
+            let subscribes = operation.purpose == Purpose::Subscribe;
             let question = Question {
                 process: request.process.unwrap_or(u64::from(settings.clients) + self.place as u64),
                 node: &settings.nodes[self.place].id,
                 f: request.f,
-                key: if operation.spec.is_some_and(|op| op.has_key) { request.key } else { "" },
+                key: if subscribes || operation.spec.is_some_and(|op| op.has_key) { request.key } else { "" },
                 value: value.as_ref(),
+                after: subscribes.then(|| Watch::of(request.value)?.after).flatten(),
                 is_of_client: request.process.is_some() && operation.spec.is_some(),
             };
             let line = exchange.as_mut().map(|exchange| &mut exchange.asked);
             let sent = launcher.sent_to(self.place);
-            let json = match self.programs.ask(&question, timeout, line).await {
+            let teller;
+            (teller, self.subscription) = subscribes.then(|| Subscription::new(question.process)).unzip();
+            let json = match self.programs.ask(&question, timeout, line, teller).await {
                 Ok(json) => json,
                 Err(error) => {
                     if matches!(error, RequestError::NoAnswer(_)) {
@@ -60,6 +67,10 @@ impl Client for ProgramClient {
                     return Answer { is_session_lost, ..operation.conclude(Err(error), request.value) };
                 }
             };
+            if let Some(refused) = self.subscription.as_mut().filter(|_| json["type"] != "ok") {
+                // Its end says whether events are gone.
+                refused.next().await;
+            }
             if let Some(exchange) = exchange {
                 exchange.answered = Some(json.to_string());
             }
@@ -94,5 +105,23 @@ impl Client for ProgramClient {
     }
 
     /// The connections are the program's own. It sees the new process number of its client.
-    fn disconnect(&mut self) {}
+    fn disconnect(&mut self) {
+        if let Some(subscription) = self.subscription.take() {
+            self.programs.free(subscription.process);
+        }
+    }
+
+    fn heard(&mut self) -> BoxFuture<'_, Option<SubscriberLine>> {
+        Box::pin(
+            async move { Some(SubscriberLine::Message(None, self.subscription.as_mut()?.next().await?)) },
+        )
+    }
+
+    fn has_more(&self) -> bool {
+        self.subscription.as_ref().is_some_and(|subscription| !subscription.told.is_empty())
+    }
+
+    fn compacted(&self) -> Option<u64> {
+        self.subscription.as_ref()?.compacted
+    }
 }

@@ -12,6 +12,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::net::unix::pipe::{Receiver, Sender};
 use tokio::sync::{Notify, oneshot};
 
+use super::stream::{Meaning, Stream, Teller, Told};
 use super::words::{self, Question};
 use crate::client::performing::MAX_SNAPSHOT_BYTES;
 
@@ -36,6 +37,8 @@ struct Requests {
     last_id: u64,
     /// One that has timed out stays here, so that a late answer is no mistake.
     open: BTreeMap<u64, oneshot::Sender<Reply>>,
+    /// The subscriptions that the program has not ended, by the id of their request.
+    streams: BTreeMap<u64, Stream>,
     /// What the pipe has not taken yet. It is written before later lines, which would be garbled without it.
     unwritten: Vec<u8>,
     /// Why no more answers will come.
@@ -95,8 +98,14 @@ impl Life {
         }
     }
 
-    /// Sends a request and waits for its answer. May be cancelled. `line`, if given, gets the request as text.
-    pub async fn ask(&self, question: &Question<'_>, line: Option<&mut String>) -> Reply {
+    /// Sends a request and waits for its answer. May be cancelled. `line`, if given, gets the request as text. `teller`
+    /// makes it a subscription, and gets its events.
+    pub async fn ask(
+        &self,
+        question: &Question<'_>,
+        line: Option<&mut String>,
+        teller: Option<Teller>,
+    ) -> Reply {
         let (answer, answered) = oneshot::channel();
         {
             let mut state = self.state();
@@ -106,6 +115,7 @@ impl Life {
             state.last_id += 1;
             let (id, before) = (state.last_id, state.unwritten.len());
             state.open.insert(id, answer);
+            state.streams.extend(teller.map(|teller| (id, Stream::new(teller))));
             question.write(id, &mut state.unwritten);
             if let Some(line) = line {
                 *line = String::from_utf8_lossy(&state.unwritten[before..]).trim_end().to_owned();
@@ -155,20 +165,57 @@ impl Life {
                 ));
             }
             let Some((id, json)) = words::parse(&line)? else { continue };
-            let mut state = self.state();
-            let Some(waiting) = state.open.remove(&id) else {
-                return Err(match (1..=state.last_id).contains(&id) {
-                    true => {
-                        format!("answered request {id} twice, the second time with {}", words::quoted(&line))
-                    }
-                    false => format!("printed {}, but no request had the id {id}", words::quoted(&line)),
-                });
-            };
-            drop(state);
+            if let Some((teller, told)) = self.hand_over(id, json, &line)? {
+                // Nobody listens to a subscription that was confirmed too late.
+                let _ = teller.send(told).await;
+            }
+        }
+    }
+
+    /// Answers the request `id` with `json`, which was on `line`. Returns what is left to tell its subscription.
+    fn hand_over(&self, id: u64, json: Json, line: &[u8]) -> Result<Option<(Teller, Told)>, String> {
+        let mut state = self.state();
+        if state.ended.is_some() {
+            // It is being killed, and may have printed events until then.
+            return Ok(None);
+        }
+        let (is_open, is_known) = (state.open.contains_key(&id), (1..=state.last_id).contains(&id));
+        let (answer, told) = match state.streams.get_mut(&id) {
+            Some(stream) => {
+                let Meaning { answer, told, is_end } = stream.read(json).map_err(|expected| {
+                    format!("answered `subscribe` with {}: {expected}", words::quoted(line))
+                })?;
+                let told = told.map(|told| (stream.teller.clone(), told));
+                if is_end {
+                    state.streams.remove(&id);
+                }
+                (answer, told)
+            }
+            None if is_open => (json, None),
+            None if !is_known => {
+                return Err(format!("printed {}, but no request had the id {id}", words::quoted(line)));
+            }
+            None if json["type"] == "event" => {
+                return Err(format!(
+                    "printed {}, but request {id} is no open subscription",
+                    words::quoted(line)
+                ));
+            }
+            None => {
+                return Err(format!(
+                    "answered request {id} twice, the second time with {}",
+                    words::quoted(line)
+                ));
+            }
+        };
+        let waiting = state.open.remove(&id);
+        drop(state);
+        if let Some(waiting) = waiting {
             self.answers.fetch_add(1, Ordering::Relaxed);
             // Nobody waits for a late answer.
-            let _ = waiting.send(Ok(json));
+            let _ = waiting.send(Ok(answer));
         }
+        Ok(told)
     }
 
     /// Closes it, and has the process killed.
@@ -181,6 +228,7 @@ impl Life {
     pub fn close(&self, why: &str) {
         let mut state = self.state();
         state.ended.get_or_insert_with(|| why.to_owned());
+        state.streams.clear();
         for waiting in std::mem::take(&mut state.open).into_values() {
             // Nobody waits for one that has timed out.
             let _ = waiting.send(Err(why.to_owned()));

@@ -15,6 +15,7 @@ mod elsewhere;
 mod launcher;
 mod life;
 mod processes;
+mod stream;
 mod words;
 
 pub(super) use client::ProgramClient;

@@ -15,6 +15,7 @@ use super::conduct::{Conduct, Mistake};
 use super::elsewhere::Elsewhere;
 use super::launcher::{Ended, Launcher};
 use super::life::Life;
+use super::stream::Teller;
 use super::words::{self, NodeAddress, Question};
 use crate::client::http::RequestError;
 use crate::client::protocol::Protocol;
@@ -29,7 +30,7 @@ pub struct ProgramSettings {
     pub clients: u32,
     /// The difference between successive process numbers of a client in the history.
     pub stride: u64,
-    /// How many processes there are: one for each client and probe, or one for all.
+    /// How many processes there are: one for each client, probe and subscriber, or one for all.
     pub count: usize,
     /// Of an operation.
     pub timeout: Duration,
@@ -155,8 +156,8 @@ impl Programs {
     pub async fn request(&self, place: usize, f: &str, timeout: Duration) -> (Outcome, Option<String>) {
         let (process, node) =
             (u64::from(self.settings.clients) + place as u64, &self.settings.nodes[place].id);
-        let question = Question { process, node, f, key: "", value: None, is_of_client: false };
-        let Ok(answer) = self.ask(&question, timeout, None).await else {
+        let question = Question { process, node, f, key: "", value: None, after: None, is_of_client: false };
+        let Ok(answer) = self.ask(&question, timeout, None, None).await else {
             return (Outcome::Info, Some("the client program gave no answer".to_owned()));
         };
         let outcome = match answer["type"].as_str() {
@@ -167,12 +168,13 @@ impl Programs {
         (outcome, answer["error"].as_str().map(|error| error.chars().take(words::ERROR_CHARS).collect()))
     }
 
-    /// Sends a request to its process, and returns the answer within `timeout`.
+    /// Sends a request to its process, and returns the answer within `timeout`. `line`, `teller`: as for [`Life::ask`].
     pub(super) async fn ask(
         &self,
         question: &Question<'_>,
         timeout: Duration,
         line: Option<&mut String>,
+        teller: Option<Teller>,
     ) -> Result<Json, RequestError> {
         let (slot, began) = (&self.slots[self.number_of(question.process)], Instant::now());
         let is_shared = self.slots.len() == 1;
@@ -205,7 +207,7 @@ impl Programs {
             ));
         }
         let answers = life.answers();
-        if let Ok(reply) = timeout_at(began + timeout, life.ask(question, line)).await {
+        if let Ok(reply) = timeout_at(began + timeout, life.ask(question, line, teller)).await {
             return reply.map_err(RequestError::NoAnswer);
         }
         // A process that answers others is not stuck, and one that is still connecting would have to begin again.
@@ -217,6 +219,15 @@ impl Programs {
             "no answer from the client program within {}",
             show_timeout(timeout)
         )))
+    }
+
+    /// Restarts the process that serves a subscriber, which may not read its input while it is subscribed. A shared one has to.
+    pub(super) fn free(&self, process: u64) {
+        if let Some(life) =
+            self.slots[self.number_of(process)].life.borrow().as_ref().filter(|_| self.slots.len() > 1)
+        {
+            life.give_up("the client program was restarted, to end its subscription");
+        }
     }
 
     /// Notes a mistake of the process with this number, and ends it.

@@ -43,6 +43,9 @@ pub(super) struct Question<'a> {
     pub key: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<&'a Json>,
+    /// The position after which a subscription resumes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<u64>,
     /// Whether a client asks, whose operations form a session, and not a prober.
     #[serde(skip)]
     pub is_of_client: bool,
@@ -132,6 +135,9 @@ fn done(
         let claim = claim(json.get("value").ok_or("expected a `value` that says who leads")?, node, nodes)?;
         return Ok(Answer { claim: Some(Box::new(claim)), ..Answer::ok(Value::Nil, None) });
     }
+    if operation.purpose == Purpose::Subscribe {
+        return Ok(Answer::ok(Value::from_json(&json["position"]), None));
+    }
     let version = match &json["version"] {
         Json::Null => None,
         given => {
@@ -139,10 +145,7 @@ fn done(
         }
     };
     if let Some(row) = operation.spec.into_iter().flat_map(|op| stored(op, value)).find(|it| is_wrapped(it)) {
-        return Err(format!(
-            "expected a number or a text as it was written, not {}: take it out of the driver's row or object, and decode bytes",
-            quoted(row.to_string().as_bytes())
-        ));
+        return Err(still_wrapped(row));
     }
     let output = match (operation.spec.map_or(Shape::Nothing, |op| op.output), value.as_array()) {
         (Shape::Nothing, _) => request.value.clone(),
@@ -210,8 +213,20 @@ fn is_wrapped(json: &Json) -> bool {
     }
 }
 
+fn still_wrapped(row: &Json) -> String {
+    format!(
+        "expected a number or a text as it was written, not {}: take it out of the driver's row or object, and decode bytes",
+        quoted(row.to_string().as_bytes())
+    )
+}
+
+/// A single value that a client has written. The error says what was expected instead.
+pub(super) fn as_written(json: &Json) -> Result<Json, String> {
+    if is_wrapped(json) { Err(still_wrapped(json)) } else { Ok(with_numbers(json)) }
+}
+
 /// Many stores return the number 17 as the text "17". Other texts stay as they are: "017" and "1e3" may be ids.
-fn with_numbers(json: &Json) -> Json {
+pub(super) fn with_numbers(json: &Json) -> Json {
     match json {
         Json::String(text) => {
             let number =
@@ -296,10 +311,26 @@ mod tests {
         let first = r#"{"type":"init","nodes":[{"id":"n1","host":"10.0.0.1","port":5432,"ports":{}}]}"#;
         assert_eq!(init(&nodes()[..1]), format!("{first}\n"));
         let (mut out, value) = (Vec::new(), json!(17));
-        Question { process: 3, node: "n1", f: "add", key: "k1", value: Some(&value), is_of_client: true }
-            .write(7, &mut out);
-        Question { process: 4, node: "n2", f: "status", key: "", value: None, is_of_client: false }
-            .write(8, &mut out);
+        Question {
+            process: 3,
+            node: "n1",
+            f: "add",
+            key: "k1",
+            value: Some(&value),
+            after: None,
+            is_of_client: true,
+        }
+        .write(7, &mut out);
+        Question {
+            process: 4,
+            node: "n2",
+            f: "status",
+            key: "",
+            value: None,
+            after: None,
+            is_of_client: false,
+        }
+        .write(8, &mut out);
         let lines = [
             r#"{"id":7,"process":3,"node":"n1","f":"add","key":"k1","value":17}"#,
             r#"{"id":8,"process":4,"node":"n2","f":"status"}"#,

@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::line::{Names, RunLine};
 use super::problem::Problem;
+use crate::history::contract::Settled;
 use crate::history::machine::MachineEvidence;
 use crate::history::model::{Fault, History, Life, Logged, Starved};
 use crate::history::nemesis::{Declared, Edge, Event, Evidence, FaultChange};
@@ -83,6 +84,11 @@ pub(super) fn machine_evidence(line: &RunLine) -> Option<MachineEvidence> {
 pub(super) fn suspension(line: &RunLine) -> Option<Suspension> {
     let suspension = Suspension::deserialize(line.members.value.to_json()).ok()?;
     Some(Suspension { ended_ns: line.time, ..suspension })
+}
+
+/// `None`: as for [`machine_evidence`].
+pub(super) fn watched(line: &RunLine) -> Option<(u64, Settled)> {
+    Some((line.time, Settled::deserialize(line.members.value.to_json()).ok()?))
 }
 
 /// Members of another form are taken for another tool's, and ignored.

@@ -24,7 +24,7 @@ use self::line::{Names, Process, RunLine};
 use self::operations::Operations;
 pub use self::problem::{MAX_LINE, Problem, ReadError};
 use super::machine::{self, MachineEvidence};
-use super::model::History;
+use super::model::{History, Settled};
 use super::nemesis::Declared;
 use super::sent::SentWrites;
 use super::suspended::{self, Suspension};
@@ -57,6 +57,9 @@ pub struct Observed {
     pub suspensions: Vec<Suspension>,
     /// How a reply answers something else than was asked, by the index of the operation.
     pub mismatches: BTreeMap<u64, String>,
+    /// When the last wait for watchers ended (ns), and how.
+    #[doc(hidden)]
+    pub watched: Option<(u64, Settled)>,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -149,6 +152,10 @@ impl Reader {
             }
             (Process::Nemesis, _) if &*line.f == suspended::EVENT => {
                 observed.suspensions.extend(harness::suspension(line));
+                Ok(())
+            }
+            (Process::Nemesis, _) if &*line.f == "watched" => {
+                observed.watched = harness::watched(line);
                 Ok(())
             }
             (Process::Nemesis, _) if &*line.f == "run" => {

@@ -1,0 +1,46 @@
+//! The wait for watchers, after that for the replicas.
+//!
+//! What a watcher is still owed depends on the promise, on positions and on compactions. So the check itself is asked, with the
+//! history so far: the run then waits for just that which the check would miss.
+
+use std::fs::File;
+use std::io::{BufReader, Read as _};
+use std::time::Duration;
+
+use super::timer::Observation;
+use super::wait::SettleWait;
+use crate::check::{Run, watchers_owed};
+use crate::loads::RunRecord;
+use crate::run::context::RunContext;
+use crate::workload::{Settle, Workload};
+
+/// The shortest pause between two readings of the history.
+const POLL: Duration = Duration::from_millis(250);
+
+/// Waits until watchers are owed nothing or make no more progress, and records which. Returns false if it was cut short.
+pub async fn await_watchers(workload: &Workload, shared: &RunContext, cut_short: &impl Fn() -> bool) -> bool {
+    let settle = Settle { after: None, ..workload.settle };
+    let waiting = SettleWait { settle, nodes: &shared.plan.ids, shared, cut_short };
+    let mut is_seen = true;
+    let looking = waiting.until(POLL, async |_| {
+        let look = look(shared);
+        is_seen &= look.is_some();
+        look.unwrap_or_default()
+    });
+    let Some(ended) = looking.await else { return false };
+    // Without this event the check is `unknown`.
+    if is_seen {
+        shared.recorder.watched(&ended);
+    }
+    true
+}
+
+/// `None`: the history cannot be read.
+fn look(shared: &RunContext) -> Option<Observation> {
+    let (recorder, path) = (&shared.recorder, shared.recorder.path());
+    recorder.flush();
+    let so_far = File::open(path).ok()?.take(recorder.written().bytes);
+    let mut record = RunRecord::read_from(BufReader::new(so_far), path, None).ok()?;
+    let owed = watchers_owed(&Run::prepared(&mut record));
+    Some(Observation { silent: owed.unsubscribed, missing: owed.events, passed_on: owed.received })
+}

@@ -117,8 +117,8 @@ fn etcd_passes(seed: u64, more: &[&str]) {
 #[ignore = "slow tier: needs etcd with etcdctl and its driver"]
 fn etcd_resumes_watches_after_a_compaction() {
     let faults =
-        "fault=[{at='1s',for='1s',kill='follower'},{at='1500ms',run={name='compact',node='leader'}}]";
-    etcd_passes(1, &["--set=load.duration=4s", "--set=load.keys=1", "--set", faults]);
+        "fault=[{at='1s',for='2s',kill='follower'},{at='1500ms',run={name='compact',node='leader'}}]";
+    etcd_passes(1, &["--set=load.duration=5s", "--set=load.keys=1", "--set", faults]);
 }
 
 #[test]

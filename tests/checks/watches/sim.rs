@@ -250,7 +250,8 @@ impl World {
         }
         let mut events = vec![self.log[next]];
         let failed = self.seen.writes.iter().position(|write| write.has_failed);
-        match self.setting.promise {
+        let promise = self.setting.promise;
+        match promise {
             Promise::AtLeastOnce if self.chance(3) => {
                 events.push(self.log[self.rng.below(next as u64 + 1) as usize])
             }

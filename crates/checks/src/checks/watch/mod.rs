@@ -183,11 +183,25 @@ fn check(run: &Run) -> CheckResult {
         ("compactions", all.compactions),
         ("compacted", all.compacted),
     ]));
-    if result.verdict == Verdict::Valid && keys.iter().any(|key| key.has_untold) {
-        result.reason =
-            Some("the events of deletes, and of values that were written twice, are not judged".to_owned());
+    if result.verdict == Verdict::Valid {
+        result.reason = caveat(&keys);
     }
     result
+}
+
+/// What a `valid` does not cover.
+fn caveat(keys: &[Key]) -> Option<String> {
+    let anew = keys.iter().flat_map(|key| &key.streams).filter(|stream| !stream.is_last).count();
+    let missed = (anew > 0).then(|| {
+        format!(
+            "watchers began anew {}, as they had no `position`; what they missed meanwhile is not judged",
+            counted(anew, "time")
+        )
+    });
+    let untold = keys.iter().any(|key| key.has_untold);
+    let untold = untold
+        .then(|| "the events of deletes, and of values that were written twice, are not judged".to_owned());
+    missed.into_iter().chain(untold).reduce(|first, second| format!("{first}; {second}"))
 }
 
 /// Adds `anomaly` as a violation, or as a doubt if a loss that is allowed would explain it.

@@ -68,10 +68,7 @@ impl Hole {
         match write.position() {
             // A position may then be that of the moment at which the value was fetched.
             _ if promise == Promise::Latest => write.op.index < self.until,
-            Some(position) => {
-                (self.from..=self.to).contains(&position)
-                    && (!self.is_compacted || write.op.index < self.index)
-            }
+            Some(position) => (self.from..=self.to).contains(&position) && write.op.index < self.index,
             None => write.done_index() > self.since && write.op.index < self.until,
         }
     }

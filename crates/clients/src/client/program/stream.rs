@@ -66,15 +66,17 @@ impl Stream {
     }
 
     /// The error says what was expected instead.
-    pub fn read(&mut self, json: Json) -> Result<Meaning, String> {
+    pub fn read(&mut self, mut json: Json) -> Result<Meaning, String> {
         match json["type"].as_str() {
             Some("ok") if self.has_ok => {
                 Err("expected one `ok`, and \"event\" as the `type` of events".to_owned())
             }
             Some("ok") => {
                 self.has_ok = true;
-                let answer = json!({ "type": "ok", "position": position(&json, "position")? });
-                Ok(Meaning { answer, told: None, is_end: false })
+                if let Some(position) = position(&json, "position")? {
+                    json["position"] = position.into();
+                }
+                Ok(Meaning { answer: json, told: None, is_end: false })
             }
             // A driver may call back before its `watch` has returned, so an event confirms as well.
             Some("event") => {

@@ -68,7 +68,7 @@ fn a_watcher_that_resumes_late_is_caught_and_try_tells_it() {
     let words: Vec<&str> =
         ["try", "workload.toml"].into_iter().chain(sets.iter().map(String::as_str)).collect();
     let late = command(&lab, &words);
-    assert!(late.stdout.contains("does not bring the event"), "{}", late.stdout);
+    assert!(late.stdout.replace('\n', " ").contains("does not bring the event"), "{}", late.stdout);
     let right = command(&watching("0", ":"), &words);
     assert!(right.expect_code(0).stdout.contains("resume at A"), "{}", right.stdout);
 }

@@ -242,22 +242,36 @@ fn settings(bug: Option<Bug>, writes: usize) -> impl Iterator<Item = Setting> {
     })
 }
 
+/// Fails with a few of the cases that went wrong.
+fn assert_none(wrong: &[String]) {
+    let step = (wrong.len() / 5).max(1);
+    assert!(
+        wrong.is_empty(),
+        "{} cases:\n{}",
+        wrong.len(),
+        wrong.iter().step_by(step).cloned().collect::<String>()
+    );
+}
+
 fn correct_watchers_are_never_blamed(size: Size) {
+    let mut wrong = Vec::new();
     for setting in [4, 30].into_iter().flat_map(|writes| settings(None, writes)) {
         let (seeds, mut valid) = (size.pick(20, soak(500)), 0);
         for seed in 0..seeds {
             let seen = simulate(seed, setting);
             let result = seen.lines.judge();
-            assert_eq!(result.violations, [], "{seed} {setting:?}\n{}", seen.lines.text);
-            assert!(
-                setting.writes > 4 || oracle::is_possible(&seen, setting),
-                "{seed} {setting:?}\n{}",
-                seen.lines.text
-            );
+            if result.verdict == Verdict::Invalid
+                || setting.writes <= 4 && !oracle::is_possible(&seen, setting)
+            {
+                wrong.push(format!("{seed} {setting:?} {:?}\n{}", result.violations, seen.lines.text));
+            }
             valid += u64::from(result.verdict == Verdict::Valid);
         }
-        assert!(valid * 2 > seeds, "{valid} of {seeds} are valid: {setting:?}");
+        wrong.extend(
+            (valid * 2 <= seeds).then(|| format!("only {valid} of {seeds} are valid: {setting:?}\n")),
+        );
     }
+    assert_none(&wrong);
 }
 
 /// The check is sound always, and complete where each position is known and belongs to one write.
@@ -275,6 +289,7 @@ fn broken_watchers_are_judged_as_by_brute_force(size: Size) {
         (Bug::Stalls, &[behind]),
         (Bug::LosesMore, &[gap]),
     ];
+    let mut wrong = Vec::new();
     for (bug, expected) in bugs {
         let mut found = BTreeSet::new();
         for (setting, seed) in settings(Some(bug), 5)
@@ -286,13 +301,8 @@ fn broken_watchers_are_judged_as_by_brute_force(size: Size) {
                 && setting.positions == Positions::Sparse
                 && setting.promise == Promise::ExactlyOnce;
             let is_blamed = result.verdict == Verdict::Invalid;
-            if is_blamed || is_complete {
-                let is_possible = oracle::is_possible(&seen, setting);
-                assert_ne!(
-                    is_blamed, is_possible,
-                    "{seed} {setting:?} {:#?}\n{}",
-                    result.violations, seen.lines.text
-                );
+            if (is_blamed || is_complete) && is_blamed == oracle::is_possible(&seen, setting) {
+                wrong.push(format!("{seed} {setting:?} {:?}\n{}", result.violations, seen.lines.text));
             }
             assert!(
                 result.violations.iter().all(|violation| (1..=8).contains(&violation.ops.len())),
@@ -300,8 +310,10 @@ fn broken_watchers_are_judged_as_by_brute_force(size: Size) {
             );
             found.extend(result.violations.iter().map(|violation| violation.kind));
         }
-        assert!(expected.iter().all(|kind| found.contains(kind)), "{bug:?}: {found:?}");
+        let is_caught = expected.iter().all(|kind| found.contains(kind));
+        wrong.extend((!is_caught).then(|| format!("{bug:?} shows only as {found:?}\n")));
     }
+    assert_none(&wrong);
 }
 
 in_both_tiers!(correct_watchers_are_never_blamed, broken_watchers_are_judged_as_by_brute_force);

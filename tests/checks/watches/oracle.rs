@@ -74,10 +74,17 @@ impl Search<'_> {
     /// Whether `stream` can be read from `log`, beginning at the place `first`.
     fn gives(&self, log: &[(usize, u64)], stream: &Stream, first: usize) -> bool {
         let sent = |value: usize| self.seen.writes[value].sent;
-        let is_owed = |(value, position): &(usize, u64)| {
-            sent(*value) > stream.confirmed || stream.begins_after.is_some_and(|after| *position > after)
+        let resumed = stream.steps.iter().find_map(|step| match step {
+            Step::Resume { after, .. } => Some(*after),
+            Step::Event { .. } => None,
+        });
+        let is_new = |(value, _): &(usize, u64)| sent(*value) > stream.confirmed;
+        let is_beyond = |(_, position): &(usize, u64)| {
+            stream.begins_after.or(resumed).is_some_and(|after| *position > after)
         };
-        if log[..first].iter().any(is_owed) {
+        // The position of a confirmation is one that the log had reached.
+        let is_early = |entry: &(usize, u64)| is_new(entry) && stream.begins_after >= Some(entry.1);
+        if log[..first].iter().any(|entry| is_new(entry) || is_beyond(entry)) || log.iter().any(is_early) {
             return false;
         }
         let (mut next, mut last) = (first, None);

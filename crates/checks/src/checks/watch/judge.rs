@@ -252,7 +252,7 @@ fn missing<'h>(key: &Key<'h>, at: usize, due_ns: Option<u64>, judged: &mut Judge
     for (id, write) in key.writes.iter().enumerate().filter(|(id, _)| !stream.has.contains_key(id)) {
         let Some(done) = write.done else { continue };
         let (follows, is_followed) = ends.around(key, id);
-        let is_beyond = begins_after.is_some_and(|after| write.position() > Some(after));
+        let is_beyond = begins_after.is_some_and(|(_, after)| write.position() > Some(after));
         if !(follows || is_beyond || stream.precedes(write)) {
             continue;
         }

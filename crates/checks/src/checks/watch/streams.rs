@@ -98,11 +98,11 @@ pub struct Stream<'h> {
     pub holes: Vec<Hole>,
 }
 
-impl Stream<'_> {
-    /// The position after which it was said to begin.
-    pub fn begins_after(&self) -> Option<u64> {
-        let first = self.subscribes.first().filter(|(_, watch)| watch.after.is_none())?;
-        first.0.output().to_json().as_u64()
+impl<'h> Stream<'h> {
+    /// The first confirmed `subscribe` with a position after which its events begin.
+    pub fn begins_after(&self) -> Option<(&'h Op, u64)> {
+        let mut confirmed = self.subscribes.iter().filter(|(op, _)| op.is_ok());
+        confirmed.find_map(|(op, watch)| Some((*op, watch.after.or_else(|| op.output().to_json().as_u64())?)))
     }
 
     /// Whether `write` was sent after it was confirmed.
@@ -228,7 +228,7 @@ impl<'h> Key<'h> {
                     since,
                     until,
                 });
-            } else if held == Some(to) && is_new && self.promise != Promise::Latest {
+            } else if held == Some(to) && is_new {
                 holes.push(Hole {
                     is_compacted: false,
                     from: to,

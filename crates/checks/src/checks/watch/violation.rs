@@ -166,20 +166,20 @@ impl<'h> Telling<'_, 'h> {
         {
             return ((format!("{who} got {}", self.got(delivery)), self.why(write, id, at)), delivery.index);
         }
-        let Some(op) = stream.confirmed else { return ((who, String::new()), 0) };
+        let beyond = stream.begins_after().filter(|(_, after)| write.position() > Some(*after));
+        let Some(op) = beyond.map(|(op, _)| op).or(stream.confirmed) else {
+            return ((who, String::new()), 0);
+        };
         self.ops.push(op.index);
         let subscribed = format!("{who} was subscribed to {} at {}", key.name, self::at(op.end_ns()));
-        let told = match stream.begins_after().filter(|after| write.position() > Some(*after)) {
-            Some(after) => (format!("{subscribed}, after position {after},"), String::new()),
-            None => {
-                self.ops.push(write.op.index);
-                (
-                    subscribed,
-                    format!("; {} was sent at {}", brief(&write.value), self::at(write.op.invoked_ns)),
-                )
-            }
-        };
-        (told, op.index)
+        if let Some((_, after)) = beyond {
+            return ((format!("{subscribed} for all after position {after}"), String::new()), op.index);
+        }
+        self.ops.push(write.op.index);
+        (
+            (subscribed, format!("; {} was sent at {}", brief(&write.value), self::at(write.op.invoked_ns))),
+            op.index,
+        )
     }
 
     /// The last resumption between two indexes, as a clause.

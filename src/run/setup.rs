@@ -337,6 +337,8 @@ fn record_contract(workload: &Workload, protocol: &Protocol, recorder: &Recorder
     declared.from_flags = workload.is_from_flags;
     declared.client_program = workload.client.program.is_some();
     declared.checkers.clone_from(&workload.checkers);
+    declared.delivery = (declared.client_program && workload.load.subscribers > 0)
+        .then(|| workload.load.delivery.to_string());
     declared.shards = workload.shards();
     declared.hints.clone_from(&workload.hints);
     recorder.begin(&run, &declared);

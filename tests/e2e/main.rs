@@ -60,3 +60,4 @@ mod side_by_side;
 mod starters;
 mod support;
 mod systems;
+mod watches;

@@ -32,6 +32,7 @@ pub static LOG: Load = Load {
         "forbidden-lines",
         "assertions",
         "log",
+        "watch",
     ],
     describe,
     ..Load::DEFAULT

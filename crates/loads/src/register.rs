@@ -83,6 +83,7 @@ pub static REGISTER: Load = Load {
         "causal",
         "regular",
         "safe",
+        "watch",
     ],
     // The others would take the value of a compare-and-set for one that nobody wrote.
     only_for: &[(
@@ -100,6 +101,7 @@ pub static REGISTER: Load = Load {
             "crashes",
             "forbidden-lines",
             "assertions",
+            "watch",
         ],
     )],
     ..Load::DEFAULT

@@ -48,7 +48,15 @@ pub static CUSTOM: Load = Load {
     replica: Replica::Nothing,
     // Only the user's checker knows what an answer shows.
     shows_change: |_| true,
-    checks: &["availability", "served", "always-served", "recovery", "crashes", "forbidden-lines"],
+    checks: &[
+        "availability",
+        "served",
+        "always-served",
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "assertions",
+    ],
     describe,
     custom: Some(&Declaration { operations: Vec::new(), setup: Vec::new(), end: Vec::new() }),
     ..Load::DEFAULT

@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use super::line::{Names, RunLine};
 use super::problem::Problem;
 use crate::history::assertion::{self, Assertions, Gap, Sighting};
+use crate::history::contract::Settled;
 use crate::history::machine::MachineEvidence;
 use crate::history::model::{Fault, History, Life, Logged, Starved};
 use crate::history::nemesis::{Declared, Edge, Event, Evidence, FaultChange};
@@ -97,6 +98,11 @@ pub(super) fn add_assertion(all: &mut Assertions, names: &mut Names, line: &RunL
         all.gaps.extend(Gap::deserialize(value).ok().map(|gap| Gap { node, ..gap }));
     }
     Ok(())
+}
+
+/// `None`: as for [`machine_evidence`].
+pub(super) fn watched(line: &RunLine) -> Option<(u64, Settled)> {
+    Some((line.time, Settled::deserialize(line.members.value.to_json()).ok()?))
 }
 
 /// Members of another form are taken for another tool's, and ignored.

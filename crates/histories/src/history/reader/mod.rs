@@ -25,7 +25,7 @@ use self::operations::Operations;
 pub use self::problem::{MAX_LINE, Problem, ReadError};
 use super::assertion::{self, Assertions};
 use super::machine::{self, MachineEvidence};
-use super::model::History;
+use super::model::{History, Settled};
 use super::nemesis::Declared;
 use super::sent::SentWrites;
 use super::suspended::{self, Suspension};
@@ -61,6 +61,9 @@ pub struct Observed {
     /// What nodes reported of the assertions inside them.
     #[doc(hidden)]
     pub assertions: Assertions,
+    /// When the last wait for watchers ended (ns), and how.
+    #[doc(hidden)]
+    pub watched: Option<(u64, Settled)>,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -157,6 +160,10 @@ impl Reader {
             }
             (Process::Nemesis, _) if [assertion::EVENT, assertion::GAP_EVENT].contains(&&*line.f) => {
                 harness::add_assertion(&mut observed.assertions, names, line)
+            }
+            (Process::Nemesis, _) if &*line.f == "watched" => {
+                observed.watched = harness::watched(line);
+                Ok(())
             }
             (Process::Nemesis, _) if &*line.f == "run" => {
                 observed.declared = harness::declared(line);

@@ -63,7 +63,7 @@ fn a_rubric_finds_a_checker_only_beside_its_workload() {
     let rubric = |command: &str, more: &str| {
         std::fs::write(folder.path().join("w.toml"), BASE.replace("echo {{ limit }}", command)).unwrap();
         let text = format!(
-            "name = 'r'\n[submission]\nnode = 'sh node.sh'\n[[item]]\nworkload = 'w.toml'\nchecks = {{ seats = 1 }}\n{more}"
+            "name = 'r'\n[submission]\nnode = 'sh {{{{ dir }}}}/node.sh'\n[[item]]\nworkload = 'w.toml'\nchecks = {{ seats = 1 }}\n{more}"
         );
         std::fs::write(folder.path().join("rubric.toml"), text).unwrap();
         read(&folder.path().join("rubric.toml")).map_err(|problems| problems.to_string())

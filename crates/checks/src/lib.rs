@@ -169,12 +169,17 @@ impl CheckResult {
     pub fn headline(&self, kind: &str, reporters: &[&str]) -> String {
         let count = self.affected.get(kind).copied();
         // The kinds of a user's checker mean what that says, whatever they are called.
-        if let Some(name) = reporters.last().filter(|name| own::is_own(name)) {
-            let found =
-                count.map_or_else(|| "one or more violations".into(), |count| counted(count, "violation"));
-            return format!("`{name}` found {found}");
+        let is_built_in = |kind: &&kinds::Kind| {
+            reporters.iter().any(|name| kind.is_reported_by(name) || plain::find(name).is_some())
+        };
+        match kinds::of(kind).filter(is_built_in) {
+            Some(kind) => kind.headline(reporters, count),
+            None => {
+                let found = count
+                    .map_or_else(|| "one or more violations".into(), |count| counted(count, "violation"));
+                format!("`{}` found {found}", reporters.last().unwrap_or(&""))
+            }
         }
-        kinds::of(kind).map(|kind| kind.headline(reporters, count)).unwrap_or_default()
     }
 }
 

@@ -116,30 +116,30 @@ impl Load {
     };
 
     /// The generator of one client.
-    pub fn generator_of(&'static self, settings: &Settings) -> Box<dyn Generator> {
+    pub fn generator_of(&self, settings: &Settings) -> Box<dyn Generator> {
         match self.custom {
-            Some(declared) => Box::new(Drawer::new(self, declared, settings)),
+            Some(declared) => Box::new(Drawer::new(self.ops, declared, settings)),
             None => (self.generator)(settings),
         }
     }
 
     /// What is performed before the clients begin, given their keys.
-    pub fn setup_of(&'static self, settings: &Settings, keys: &[Arc<str>]) -> Vec<Invoke> {
+    pub fn setup_of(&self, settings: &Settings, keys: &[Arc<str>]) -> Vec<Invoke> {
         match self.custom {
-            Some(declared) => Drawer::new(self, declared, settings).each(&declared.setup, keys),
+            Some(declared) => Drawer::new(self.ops, declared, settings).each(&declared.setup, keys),
             None => (self.setup)(keys),
         }
     }
 
     /// What shows the state of `keys` in the end, given the operations of the mix.
     pub fn final_ops_of(
-        &'static self,
+        &self,
         settings: &Settings,
         keys: &[Arc<str>],
         mix: &[&'static OpSpec],
     ) -> Vec<Invoke> {
         match self.custom {
-            Some(declared) => Drawer::new(self, declared, settings).each(&declared.end, keys),
+            Some(declared) => Drawer::new(self.ops, declared, settings).each(&declared.end, keys),
             None => keys.iter().flat_map(|key| (self.final_ops)(key, mix)).collect(),
         }
     }
@@ -181,7 +181,7 @@ impl Load {
     }
 
     /// The operations of its set-up.
-    pub fn setup_ops(&'static self) -> Vec<&'static OpSpec> {
+    pub fn setup_ops(&self) -> Vec<&'static OpSpec> {
         self.setup_of(&Settings::default(), &[Arc::default()]).iter().map(|invoke| invoke.op).collect()
     }
 

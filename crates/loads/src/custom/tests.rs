@@ -1,10 +1,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use histories::history::Outcome;
 use serde_json::{Value as Json, json};
 
 use super::*;
-use crate::RunRecord;
+use crate::{Generator, Invoke, RunRecord, Settings, Turn};
 
 fn declaration(operations: &[(&str, Draw)]) -> Declaration {
     let each = |(name, input): &(&str, Draw)| Operation { input: input.clone(), ..Operation::named(name) };

@@ -391,7 +391,7 @@ fn default_mix(
 fn completed(
     section: &Section<'_>,
     mut mix: Vec<(String, u32)>,
-    kind: &'static Load,
+    kind: &Load,
     protocol: Option<&Protocol>,
 ) -> Option<Vec<(String, u32)>> {
     for op in kind.always {

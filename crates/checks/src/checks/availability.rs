@@ -259,7 +259,7 @@ mod tests {
         let had_to = |role: &str, f: &str| {
             let claim = Some(Box::new(Claim { role: Some(role.into()), ..Claim::default() }));
             let ops = vec![Op { claim, ..op("status", 5, 6, Outcome::Ok) }, op(f, 7, 8, Outcome::Fail)];
-            had_to_serve(&History { ops, ..History::default() }, "A", 4)
+            had_to_serve(&Run::new(&History { ops, ..History::default() }), "A", 4)
         };
         assert!(!had_to("follower", "txn"));
         assert!(had_to("follower", "read") && had_to("leader", "txn"));

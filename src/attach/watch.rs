@@ -39,7 +39,7 @@ pub(super) fn perform(
         generator.completed(&invoke, Outcome::Ok, &Value::Nil);
         let value = change.written(&invoke.input).unwrap_or_default();
         let got: Vec<Vec<Entry>> =
-            watchers.iter_mut().map(|watcher| watcher.expect(&value, rows)).collect::<Result<_, _>>()?;
+            watchers.iter_mut().map(|watcher| watcher.until(&value, rows)).collect::<Result<_, _>>()?;
         events.extend(got.into_iter().next().and_then(|mut got| got.pop()));
     }
     let ([first, second], Some(watcher)) = (&events[..], watchers.first_mut()) else { return Ok(()) };
@@ -51,7 +51,7 @@ pub(super) fn perform(
     }
     watcher.client.disconnect();
     let mut resumed = Watcher::subscribe(system, watcher.place, first.offset, rows)?;
-    let again = resumed.expect(&second.value, rows)?.iter().any(|event| event.value == first.value);
+    let again = resumed.until(&second.value, rows)?.iter().any(|event| event.value == first.value);
     if again && load.delivery == Promise::ExactlyOnce {
         let help = "`after` is the position of the last event that the watcher has; if the system may repeat events, say so in `load.delivery`";
         let obstacle =
@@ -110,7 +110,7 @@ impl<'s> Watcher<'s> {
     }
 
     /// The events up to that of `value`.
-    fn expect(&mut self, value: &Value, rows: &mut Vec<Row>) -> Result<Vec<Entry>, Obstacle> {
+    fn until(&mut self, value: &Value, rows: &mut Vec<Row>) -> Result<Vec<Entry>, Obstacle> {
         /// More than two writes can explain.
         const MAX_EVENTS: usize = 100;
         let (system, mut events) = (self.system, Vec::new());

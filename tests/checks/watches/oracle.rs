@@ -94,7 +94,8 @@ impl Search<'_> {
                     let place = log.iter().position(|(own, _)| *own == value).unwrap();
                     let is_allowed = match self.promise {
                         _ if last.is_none() && place < first => false,
-                        Promise::ExactlyOnce => place == next,
+                        // What a resumption may skip may also come.
+                        Promise::ExactlyOnce => last < Some(place) && place <= next,
                         Promise::AtLeastOnce => place <= next,
                         Promise::Latest => last <= Some(place),
                     };

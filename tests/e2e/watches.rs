@@ -70,7 +70,7 @@ fn a_watcher_that_resumes_late_is_caught_and_try_tells_it() {
     let late = command(&lab, &words);
     assert!(late.stdout.replace('\n', " ").contains("does not bring the event"), "{}", late.stdout);
     let right = command(&watching("0", ":"), &words);
-    assert!(right.expect_code(0).stdout.contains("resume at A"), "{}", right.stdout);
+    assert!(right.expect_code(0).stdout.contains(r#""after":1"#), "{}", right.stdout);
 }
 
 fn is_told(event: &str, expected: &str) {

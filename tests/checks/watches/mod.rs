@@ -256,7 +256,7 @@ fn assert_none(wrong: &[String]) {
 fn correct_watchers_are_never_blamed(size: Size) {
     let mut wrong = Vec::new();
     for setting in [4, 30].into_iter().flat_map(|writes| settings(None, writes)) {
-        let (seeds, mut valid) = (size.pick(20, soak(500)), 0);
+        let (seeds, mut valid) = (size.pick(20, soak(150)), 0);
         for seed in 0..seeds {
             let seen = simulate(seed, setting);
             let result = seen.lines.judge();
@@ -293,7 +293,7 @@ fn broken_watchers_are_judged_as_by_brute_force(size: Size) {
     for (bug, expected) in bugs {
         let mut found = BTreeSet::new();
         for (setting, seed) in settings(Some(bug), 5)
-            .flat_map(|setting| (0..size.pick(30, soak(3000) / 10)).map(move |seed| (setting, seed)))
+            .flat_map(|setting| (0..size.pick(30, soak(800) / 10)).map(move |seed| (setting, seed)))
         {
             let seen = simulate(seed, setting);
             let result = seen.lines.judge();

@@ -75,7 +75,9 @@ impl Process {
         // Its end shows in its pipes, so nobody listens for events.
         let cluster = Cluster::launch(launch, vec![spec], mpsc::channel().0).map_err(unstarted)?;
         let (input, output) = cluster.start_piped(ID).map_err(|error| match error {
-            ClusterError::Start { command, error, .. } => unstarted(format!("`{command}`: {error}")),
+            ClusterError::Start { command, error, .. } => {
+                unstarted(format!("`{command}`: {error}{}", line_end_hint(checker)))
+            }
             other => unstarted(other),
         })?;
         fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(unstarted)?;
@@ -183,7 +185,7 @@ impl Process {
 
     fn too_slow(&self) -> String {
         format!(
-            "did not answer within {}; its `timeout`, or `--budget` for a stored history, gives it more time",
+            "did not answer within {}; it must flush what it prints, and its `timeout`, or `--budget` for a stored history, gives it more time",
             show_duration(self.timeout)
         )
     }
@@ -202,6 +204,18 @@ impl Write for Process {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+/// The kernel takes a carriage return for a part of the interpreter's name, and says that the script is missing.
+fn line_end_hint(checker: &Checker) -> &'static str {
+    let mut start = [0; 256];
+    let count = File::open(&checker.command[0]).and_then(|mut script| script.read(&mut start)).unwrap_or(0);
+    let first = start[..count].split(|byte| *byte == b'\n').next().unwrap_or_default();
+    if first.starts_with(b"#!") && first.ends_with(b"\r") {
+        "; its lines end as on Windows, so save it with those of Unix"
+    } else {
+        ""
     }
 }
 

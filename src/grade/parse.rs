@@ -196,8 +196,9 @@ fn item(
     let timeout = section.field("timeout").map_or(Some(fallback.1), |field| time_limit(&field))?;
     let mut set = section.field("set").map_or(Some(Vec::new()), |field| assignments(&field))?;
     // Its files would be looked up in the current directory, which may be that of a submission.
-    let is_program =
-        |key: &&str| key.contains("checkers") && [".command", ".model"].iter().any(|end| key.contains(end));
+    let is_program = |key: &&str| {
+        key.contains("checkers") && [".command", ".model", ".dir"].iter().any(|end| key.contains(end))
+    };
     if let Some(key) = set.iter().filter_map(|set| set.split('=').next()).find(is_program) {
         section
             .field("set")?

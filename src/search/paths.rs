@@ -46,6 +46,13 @@ pub fn relate(settings: &mut Table, folder: &Path) {
             .then(|| relative(&path, &folder))
     };
     map_commands(settings, &|name, _| related(name));
+    for (_, checker) in settings.get_mut("checkers").and_then(Value::as_table_mut).into_iter().flatten() {
+        if let Some(dir) = checker.get_mut("dir")
+            && let Some(path) = dir.as_str().and_then(related)
+        {
+            *dir = path.display().to_string().into();
+        }
+    }
     for (table, key) in
         [("cluster", "copy"), ("cluster", "cwd"), ("cluster", "shared"), ("client", "protocol")]
     {
@@ -90,12 +97,6 @@ pub fn map_commands(settings: &mut Table, replace: &dyn Fn(&str, bool) -> Option
             ("cluster" | "client", value) => map(value.get_mut("command"), table == "client"),
             ("setup", Value::Array(steps)) => {
                 steps.iter_mut().for_each(|step| map(step.get_mut("run"), false))
-            }
-            ("checkers", Value::Table(checkers)) => {
-                for (_, checker) in checkers.iter_mut() {
-                    map(checker.get_mut("command"), true);
-                    map(checker.get_mut("model"), true);
-                }
             }
             ("vars", Value::Table(vars)) => {
                 for (name, value) in vars.iter_mut().filter(|(name, _)| !uses(&elsewhere, name)) {
@@ -157,7 +158,8 @@ mod tests {
             r#"
             vars = {{ node = "/bin/sh 'my src/node.py'", conf = "node.conf" }}
             setup = [{{ run = "sh client.py --missing=none.txt" }}]
-            client = {{ command = "python3 client.py", protocol = "{}/api.toml" }}
+            checkers.mine = {{ command = "python3 client.py", dir = "{0}" }}
+            client = {{ command = "python3 client.py", protocol = "{0}/api.toml" }}
             [cluster]
             command = "{{{{ node }}}} --conf=node.conf own.conf {{{{ peers | join(' client.py ') }}}}"
             env = {{ CONF = "{{{{ conf }}}}" }}
@@ -179,6 +181,7 @@ mod tests {
             text("cluster", "command"),
             "{{ node }} --conf=../node.conf own.conf {{ peers | join(' client.py ') }}"
         );
+        assert_eq!(settings["checkers"]["mine"]["dir"].as_str(), Some(".."));
         assert_eq!(text("client", "protocol"), "../api.toml");
         assert_eq!(settings["setup"][0]["run"].as_str().unwrap(), "sh ../client.py --missing=none.txt");
         assert_eq!(relative(&root.join("client.py"), &root), Path::new("./client.py"));

@@ -102,6 +102,10 @@ fn the_findings_of_a_checker_are_violations_and_a_stored_run_shows_them_without_
 
     command(&lab, &["check", "alone.jsonl", "--run-checkers"]).expect_code(1);
     assert_eq!(starts(), 2);
+    // Hunts and shrinks run such a copy of the workload, from a folder of their own.
+    command(&lab, &["run", folder.join("workload.toml").to_str().unwrap(), "--results", "again"])
+        .expect_code(1);
+    assert_eq!(starts(), 3);
     fs::write(lab.dir.path().join("mine.sh"), r#"echo "{\"judged\":$(wc -l),\"violations\":[]}""#).unwrap();
     command(&lab, &["check", run, "--run-checkers"]).expect_code(0);
 }
@@ -113,6 +117,30 @@ fn a_checker_judges_the_history_of_another_tool() {
     assert!(ended.expect_code(1).stdout.contains("p0 write 2"), "{}", ended.stdout);
     let page = command(&lab, &["report", "history.edn", "--checker", "sh mine.sh", "--html"]);
     assert!(page.expect_code(0).stdout.contains("&lt;b&gt;Twice"));
+}
+
+#[test]
+fn a_checker_gets_the_outcomes_and_values_of_another_tool_whatever_the_names() {
+    let lab = lab(r#"tee lines | wc -l | sed 's/.*/{"judged":&,"violations":[]}/'"#);
+    let given = |f: &str, input: &str, output: &str, more: &[&str]| {
+        let edn = format!(
+            "{{:type :invoke :f :{f} :value {input} :process 0}}\n{{:type :ok :f :{f} :value {output} :process 0}}"
+        );
+        fs::write(lab.dir.path().join("history.edn"), edn).unwrap();
+        let ended = command(&lab, &[&["check", "history.edn", "--checker", "sh mine.sh"], more].concat());
+        let lines = fs::read_to_string(lab.dir.path().join("lines")).unwrap();
+        let line: serde_json::Value = serde_json::from_str(&lines).unwrap();
+        if ended.status.success() {
+            ["key", "input", "output", "type"].map(|name| line[name].to_string()).join(" ")
+        } else {
+            ended.stderr
+        }
+    };
+    assert_eq!(given("acquire", "nil", "false", &[]), r#"null null false "ok""#);
+    assert_eq!(given("put", "1", "0", &[]), r#"null 1 0 "ok""#);
+    assert!(given("sell", "[1 5]", "[1 6]", &[]).contains("--keyed"));
+    assert_eq!(given("sell", "[1 5]", "[1 6]", &["--keyed", "false"]), r#"null [1,5] [1,6] "ok""#);
+    assert_eq!(given("sell", "[1 5]", "[1 6]", &["--keyed", "true"]), r#"1 5 6 "ok""#);
 }
 
 #[test]
@@ -163,6 +191,7 @@ fn a_checker_without_an_end_is_ended_with_its_children() {
     let ended = lab.run(&["--set", "checkers.mine.timeout=200ms"]);
     assert!(ended.expect_code(4).stdout.contains("did not answer within 200ms"), "{}", ended.stdout);
     assert_eq!(lab.last_results()["failures"][0]["checker"], true);
+    assert_eq!(lab.check(&lab.history()).0, Some(4));
     lab.nothing_left();
 
     let began = lab.dir.path().join("began");

@@ -161,7 +161,8 @@ fn title(proof: &Violation) -> String {
 /// Says whether a proof is minimal.
 pub(crate) fn size(proof: &Violation) -> String {
     match (proof.ops.len(), proof.details.as_ref().is_some_and(|details| details.minimal)) {
-        (1, true) => "This operation alone is proof.".to_owned(),
+        (0, _) => "No operation is named as proof.".to_owned(),
+        (1, _) => "This operation alone is proof.".to_owned(),
         (count, true) => format!("These {count} operations are proof; none of them can be spared."),
         (count, false) if is_cycle(proof.kind) => {
             format!("These {count} operations are proof: the cycle, and those that its arrows rest on.")

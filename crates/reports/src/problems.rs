@@ -210,7 +210,7 @@ impl CheckRow {
         let what = match self.is_of_messages() {
             true => "wrong message",
             // Checks of answers count what is wrong within a key.
-            false if of_keys && !is_of_answers => "wrong key",
+            false if of_keys && !is_of_answers && !checks::own::is_own(&self.name) => "wrong key",
             false => "violation",
         };
         checks::counted(self.violations_total, what)

@@ -34,6 +34,11 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
         );
     }
 
+    for checker in &workload.checkers {
+        let table = document.get_mut("checkers").and_then(|all| all.get_mut(&checker.name)?.as_table_mut());
+        table.into_iter().for_each(|table| _ = table.insert("dir".to_owned(), shown(&checker.dir)));
+    }
+
     let mut put = |name: &str, key: &str, value: Value| {
         let is_empty =
             value.as_table().is_some_and(Toml::is_empty) || value.as_array().is_some_and(Vec::is_empty);

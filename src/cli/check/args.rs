@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::input::Input;
-use super::own::OwnArgs;
+use super::own_args::OwnArgs;
 use crate::check;
 use crate::check::budget::Budget;
 use crate::check::isolation::{Assumption, Level};

@@ -32,7 +32,7 @@ pub(super) fn judge(
         recorded::on_history(args, file, &[check.name.to_owned()], &mut judged, &style)?;
         return Ok(judged);
     }
-    finals.add_head(&mut judged, true, &style);
+    finals.add_head(&mut judged, &style);
     judged.more = finals.facts();
     finals.add_checks(&[check], &mut judged, &style)?;
     judged.calls = Some(finals.into_calls());

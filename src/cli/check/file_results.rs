@@ -8,11 +8,12 @@ use crate::check::models::Model;
 use crate::check::operations::{Judged, Rung};
 use crate::check::{CheckMode, CheckResult, Verdict};
 use crate::history::calls::Calls;
+use crate::history::import::Format;
 use crate::loads::RunRecord;
 use crate::report::page::Findings;
 use crate::report::results::Failure;
 use crate::report::style::{Paint, Style};
-use crate::report::{Results, table};
+use crate::report::{Results, plain, table};
 
 /// The results for one file: as text, as JSON, and as data for a page.
 pub(in crate::cli) struct FileResults {
@@ -21,7 +22,7 @@ pub(in crate::cli) struct FileResults {
     pub(super) checks: Vec<Json>,
     /// Fields of the file's object in addition to `checks`.
     pub(super) more: Map<String, Json>,
-    /// The mistakes of the checkers and models that were run.
+    /// The mistakes of the checkers and models whose results are shown.
     pub(super) mistakes: Vec<Failure>,
     /// The run, if it was judged as one.
     pub(in crate::cli) run: Option<(RunRecord, Results)>,
@@ -47,6 +48,35 @@ impl Default for FileResults {
 }
 
 impl FileResults {
+    /// Adds the heading of a file that was read as operations, with the line about its `model`.
+    pub(super) fn add_head(
+        &mut self,
+        name: &str,
+        format: Option<Format>,
+        calls: &Calls,
+        model: Option<String>,
+        style: &Style,
+    ) {
+        let count = checks::counted(calls.calls.len(), "operation");
+        let format = format.map_or("unknown format", Format::name);
+        let _ = writeln!(self.text, "{}: {count} ({format})", style.text(name));
+        let notes = calls.notes.iter().map(|note| format!("note: {note}"));
+        model.into_iter().chain(notes).for_each(|line| self.remark(line, style));
+        self.text.push('\n');
+    }
+
+    /// Adds what checks have found in `calls`.
+    pub(super) fn add_results(&mut self, runs: Vec<Judged>, calls: &Calls, style: &Style) {
+        for run in &runs {
+            self.verdict = self.verdict.max(run.result.verdict);
+            self.checks.push(judged_json(run));
+        }
+        if !runs.is_empty() {
+            self.text.push_str(&plain::checks(&runs, calls, style));
+        }
+        self.found.asked.extend(runs);
+    }
+
     /// Adds a line about how the file was read or judged.
     pub(super) fn remark(&mut self, line: String, style: &Style) {
         let _ = writeln!(self.text, "{}", style.wrap(&line, 2));

@@ -4,17 +4,14 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::file_results::{FileResults, judged_json, rung_json};
+use super::file_results::{FileResults, rung_json};
 use super::{Args, Input};
 use crate::check::models::{Initial, Model};
-use crate::check::operations::{Judged, Operations};
-use crate::check::own::{self, Subject};
+use crate::check::operations::Operations;
 use crate::check::plain::CheckOptions;
 use crate::check::{Check, Verdict, start};
-use crate::checkers;
 use crate::history::History;
 use crate::history::calls::Calls;
-use crate::history::checker::Checker;
 use crate::history::import::{self, Format};
 use crate::report::plain as shown;
 use crate::report::style::{Style, one_line};
@@ -67,18 +64,9 @@ impl Foreign {
         self.operations.calls
     }
 
-    /// Adds the heading for this file. `uses_model`: whether a check with a built-in model follows.
-    pub(super) fn add_head(&self, judged: &mut FileResults, uses_model: bool, style: &Style) {
-        let count = checks::counted(self.operations.calls.calls.len(), "operation");
-        let format = self.format.map_or("unknown format", Format::name);
-        let _ = writeln!(judged.text, "{}: {count} ({format})", style.text(&self.name));
-        let notes = self.operations.calls.notes.iter().map(|note| format!("note: {note}"));
-        self.model_line()
-            .filter(|_| uses_model)
-            .into_iter()
-            .chain(notes)
-            .for_each(|line| judged.remark(line, style));
-        judged.text.push('\n');
+    /// Adds the heading for this file.
+    pub(super) fn add_head(&self, judged: &mut FileResults, style: &Style) {
+        judged.add_head(&self.name, self.format, &self.operations.calls, self.model_line(), style);
     }
 
     pub(super) fn model_line(&self) -> Option<String> {
@@ -125,33 +113,8 @@ impl Foreign {
     ) -> Result<(), String> {
         let runs = checks.iter().map(|check| self.operations.judge(check));
         let runs = runs.collect::<Result<Vec<_>, _>>().map_err(|why| self.unsuitable(&why))?;
-        self.add_results(runs, judged, style);
+        judged.add_results(runs, &self.operations.calls, style);
         Ok(())
-    }
-
-    /// Runs the user's checkers and models, and adds their results.
-    pub(super) fn add_own(&self, programs: &[Checker], judged: &mut FileResults, style: &Style) {
-        let options = CheckOptions { model: None, ..self.operations.options.clone() };
-        let run = |program| {
-            let (result, mistake) =
-                checkers::judge(program, Subject::Operations(&self.operations.calls), &options, None);
-            judged.mistakes.extend(mistake);
-            Judged { check: Box::leak(Box::new(own::check(program))), options: options.clone(), result }
-        };
-        let runs = programs.iter().map(run).collect();
-        self.add_results(runs, judged, style);
-        judged.show_mistakes(style);
-    }
-
-    fn add_results(&self, runs: Vec<Judged>, judged: &mut FileResults, style: &Style) {
-        for run in &runs {
-            judged.verdict = judged.verdict.max(run.result.verdict);
-            judged.checks.push(judged_json(run));
-        }
-        if !runs.is_empty() {
-            judged.text.push_str(&shown::checks(&runs, &self.operations.calls, style));
-        }
-        judged.found.asked.extend(runs);
     }
 
     /// Adds what is checked if no check is named: the ladder and the check for the kind of object, or the only check of

@@ -10,6 +10,7 @@ mod file_results;
 mod foreign;
 pub(super) mod input;
 mod own;
+mod own_args;
 mod recorded;
 mod transactions;
 
@@ -92,6 +93,9 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
         return eventual::judge(args, file, format, is_run && !modelled);
     }
     let has_programs = args.own.names_programs();
+    if has_programs && !is_run {
+        return own::on_operations(args, file, format);
+    }
     let (mut of_operations, mut of_history) = (Vec::new(), Vec::new());
     for name in &args.check {
         let judges_the_run = is_run && !modelled && check::find(name).is_some();
@@ -112,8 +116,7 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     }
     let may_be_transactions = of_operations.is_empty() && args.model.is_none();
     let mut no_isolation = None;
-    if of_history.is_empty() && !has_programs && (args.needs_transactions() || may_be_transactions && !is_run)
-    {
+    if of_history.is_empty() && (args.needs_transactions() || may_be_transactions && !is_run) {
         match transactions::judge(args, file, format)? {
             Isolation::Judged(judged) => return Ok(*judged),
             Isolation::Unsuitable(why) => no_isolation = Some(why),
@@ -150,18 +153,16 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
             judged.text.push('\n');
             foreign.model_line().into_iter().for_each(|line| judged.remark(line, &style));
         }
-        None => foreign.add_head(&mut judged, !has_programs || !of_operations.is_empty(), &style),
+        None => foreign.add_head(&mut judged, &style),
     }
     judged.more = foreign.facts();
     foreign.add_checks(&of_operations, &mut judged, &style)?;
-    if has_programs && !is_run {
-        foreign.add_own(&args.programs()?, &mut judged, &style);
-    } else if args.check.is_empty() && !is_run {
+    if args.check.is_empty() && !is_run {
         foreign.add_usual(&mut judged, &style)?;
     } else if args.ladder {
         foreign.add_ladder(&mut judged, &style)?;
     }
-    if !is_run && !has_programs {
+    if !is_run {
         foreign.add_start(&mut judged, &style);
         eventual::add_hint(&foreign, &mut judged, &style);
     }

@@ -2,63 +2,70 @@
 //!
 //! A history may come from anybody, so a program that it names is started only with `--run-checkers`.
 
-use std::path::Path;
-use std::time::Duration;
+use serde_json::json;
 
-use crate::check::own::{interned, is_own};
+use super::{Args, FileResults, Input};
+use crate::check::operations::Judged;
+use crate::check::own::{self, Subject, interned};
+use crate::check::plain::CheckOptions;
 use crate::check::{Cause, CheckResult, Checked, Violation};
-use crate::history::checker::{Checker, Role};
+use crate::checkers;
+use crate::history::calls::{Call, Calls};
+use crate::history::checker::Checker;
+use crate::history::import::{self, Format};
 use crate::report::results::{CheckRow, ViolationRow};
+use crate::report::style::{Style, one_line};
 
-#[derive(clap::Args, Clone, Debug)]
-pub(super) struct OwnArgs {
-    /// Judge with your own checker, a program that reads the operations and prints what it found
-    #[arg(long, value_name = "COMMAND", conflicts_with_all = OF_BUILT_IN)]
-    checker: Vec<String>,
-    /// Check linearizability against your own model, a program with an initial state and a step
-    #[arg(long, value_name = "COMMAND", conflicts_with_all = OF_BUILT_IN)]
-    model_command: Vec<String>,
-    /// Whether that model is of one key, and each key is checked alone
-    #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set, requires = "model_command")]
-    by_key: bool,
-    /// Start the checkers and models that a run's history names, instead of showing their recorded results
-    #[arg(long)]
-    pub(super) run_checkers: bool,
+/// Judges the history of another tool with the programs of the command line. They get it without the guesses that the built-in
+/// checks need.
+pub(super) fn on_operations(
+    args: &Args,
+    file: &Input,
+    format: Option<Format>,
+) -> Result<FileResults, String> {
+    let name = one_line(&file.name().display().to_string(), usize::MAX);
+    if !args.check.is_empty() {
+        return Err(format!(
+            "{name}: built-in checks and your own read another tool's history differently: ask for each in a command of its own"
+        ));
+    }
+    let options = import::Options { format, keyed: args.own.keyed.or(Some(false)) };
+    let (calls, readings) = import::read_verbatim(file.read()?, file.name(), options, args.order)
+        .map_err(|error| error.to_string())?;
+    if args.own.keyed.is_none() && has_only_pairs(&calls) {
+        return Err(format!(
+            "{name}: every operation has a pair as its input: say `--keyed true` if that is [key value], and `--keyed false` if not"
+        ));
+    }
+    let (mut judged, style) = (FileResults::default(), Style::stdout());
+    let mut judge = |program: &Checker| {
+        let options = CheckOptions { budget: args.budget(), ..CheckOptions::default() };
+        let mut verdict_on = |calls| {
+            let (result, mistake) = checkers::judge(program, Subject::Operations(calls), &options, None);
+            judged.mistakes.extend(mistake.filter(|mistake| !judged.mistakes.contains(mistake)));
+            result
+        };
+        let result = verdict_on(&calls);
+        let doubt = readings.iter().find(|other| verdict_on(&other.calls).verdict != result.verdict);
+        let result = doubt.map_or(result, |other| CheckResult::unknown(other.why));
+        Judged { check: Box::leak(Box::new(own::check(program))), options, result }
+    };
+    let runs = args.programs()?.iter().map(&mut judge).collect();
+    judged.add_head(&name, format, &calls, None, &style);
+    judged.add_results(runs, &calls, &style);
+    judged.show_mistakes(&style);
+    let facts = [
+        ("format", json!(format.map(Format::name))),
+        ("operations", json!(calls.calls.len())),
+        ("notes", json!(calls.notes)),
+    ];
+    judged.more = facts.into_iter().map(|(name, fact)| (name.to_owned(), fact)).collect();
+    Ok(FileResults { calls: Some(calls), ..judged })
 }
 
-/// The options that choose among the built-in checks of operations.
-const OF_BUILT_IN: [&str; 6] = ["level", "assume", "model", "initial", "eventual", "ladder"];
-
-impl OwnArgs {
-    pub(super) fn names_programs(&self) -> bool {
-        !self.checker.is_empty() || !self.model_command.is_empty()
-    }
-
-    /// The programs of the command line.
-    pub(super) fn programs(&self, timeout: Duration) -> Result<Vec<Checker>, String> {
-        let checkers = self.checker.iter().map(|command| (command, Role::Checker));
-        let models = self.model_command.iter().map(|command| (command, Role::of_model(self.by_key)));
-        let mut programs: Vec<Checker> = Vec::new();
-        for (command, role) in checkers.chain(models) {
-            let mut program = Checker::default();
-            program.command = shell_words::split(command).ok().filter(|words| !words.is_empty()).ok_or_else(|| {
-                format!("{command:?} is no command: expected a program and its arguments, as in \"python3 seats.py\"")
-            })?;
-            let script =
-                program.command.iter().find(|word| word.contains(['/', '.']) && Path::new(word).is_file());
-            let script = program.command.iter().skip(1).find(|word| Path::new(word).is_file()).or(script);
-            let stem =
-                script.and_then(|script| Path::new(script).file_stem()?.to_str()).unwrap_or(role.noun());
-            let names =
-                std::iter::once(stem.to_owned()).chain((2..).map(|number| format!("{stem}-{number}")));
-            let is_free = |name: &String| is_own(name) && programs.iter().all(|other| other.name != *name);
-            program.name = names.into_iter().find(is_free).unwrap_or_default();
-            (program.about, program.role) = (role.promise(&program.name), role);
-            program.timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
-            programs.push(program);
-        }
-        Ok(programs)
-    }
+fn has_only_pairs(calls: &Calls) -> bool {
+    let is_pair = |call: &Call| calls.values.get(call.input).items().is_some_and(|items| items.count() == 2);
+    !calls.calls.is_empty() && calls.calls.iter().all(|call| call.key == 0 && is_pair(call))
 }
 
 /// Puts what the run's results say of each of `checkers` in its place among `checked`. Returns a note for each.

@@ -57,11 +57,13 @@ pub(super) fn on_history(
     let implied = check::assertions::implied(&run, plan.iter().map(|(name, _)| name.as_str()));
     plan.extend(implied.filter(|_| names.is_empty()).map(|(name, mode)| (name.to_owned(), mode)));
     let mut checked = check::judge(plan.iter().map(|(name, mode)| (name.as_str(), *mode)), &run);
-    let (mut failures, rows) = beside(&file.recorded_as());
+    let (failures, rows) = beside(&file.recorded_as());
     let mut notes = own::show_recorded(&unstarted, &rows, &mut checked);
     // The mistakes that checkers made then count only as long as their results do.
-    failures.retain(|failure| !failure.checker || !notes.is_empty());
-    judged.mistakes = checkers::judge_run(&programs, &run, &mut checked, None);
+    let (mistakes, mut failures): (Vec<_>, Vec<_>) =
+        failures.into_iter().partition(|failure| failure.checker);
+    judged.mistakes = if notes.is_empty() { Vec::new() } else { mistakes };
+    judged.mistakes.extend(checkers::judge_run(&programs, &run, &mut checked, None));
     failures.extend(judged.mistakes.clone());
     let pictures = pictures(&run, &checked, style);
     let results = Results::build(&run, checked.clone(), RunFacts { failures, ..RunFacts::default() });

@@ -254,7 +254,7 @@ fn events(ops: &[(&str, &str, Json, &str, Json)]) -> Vec<Json> {
 
 fn foreign(ops: &[(&str, &str, Json, &str, Json)]) -> Calls {
     let text: String = events(ops).iter().map(|event| format!("{event}\n")).collect();
-    import::read_from(text.as_bytes(), Path::new("h.jsonl"), import::Options::default()).unwrap()
+    import::read_verbatim(text.as_bytes(), Path::new("h.jsonl"), import::Options::default(), None).unwrap().0
 }
 
 fn seat(state: &Json, op: &Json) -> Vec<Json> {

@@ -141,11 +141,7 @@ fn of_call<'h>(calls: &'h Calls, call: &Call) -> Line<'h> {
         f: calls.name(call),
         key: calls.keys.get(call.key as usize).map_or(Json::Null, |key| key.to_json()),
         input: calls.values.get(call.input).to_json(),
-        output: if call.outcome == Outcome::Ok {
-            calls.values.get(call.output).to_json()
-        } else {
-            Json::Null
-        },
+        output: calls.values.get(call.output).to_json(),
         outcome: call.outcome,
         invoked_ns: call.invoke.into(),
         returned_ns: (call.outcome != Outcome::Info).then_some(call.ret.into()),

@@ -21,6 +21,11 @@ const KEYS: &[Key] = &[
         "in place of `command`, a model against which the operations must be linearizable",
         text_schema,
     ),
+    key(
+        "dir",
+        "its working directory, in which its files are found (default: the workload's folder)",
+        text_schema,
+    ),
     key("by-key", "whether the model is that of one key, and each key is checked alone", truth_schema)
         .or("true"),
     key(
@@ -85,12 +90,19 @@ fn checker(
     });
     let about =
         or_default(section.field("about"), role.promise(name), |field| field.text().map(str::to_owned));
-    // A file's command does not fall back on the current directory, which may be that of a submission.
-    let dir = if command.node.at.flag.is_some() { Path::new(".") } else { workload_dir };
-    let words = render_program(command.text()?, vars, &[dir]);
+    // What a file says does not fall back on the current directory, which may be that of a submission.
+    let base = |field: &Field<'_>| if field.node.at.flag.is_some() { Path::new(".") } else { workload_dir };
+    let dir = or_default(section.field("dir"), base(&command).to_owned(), |field| {
+        let dir = base(field).join(field.text()?);
+        if !dir.is_dir() {
+            field.fail(format!("is {}, which is no folder", dir.display()), "expected one that exists");
+        }
+        dir.is_dir().then_some(dir)
+    })?;
+    let words = render_program(command.text()?, vars, &[&dir]);
     let mut checker = Checker::default();
     checker.command = words.map_err(|error| command.fail(error.message, error.hint)).ok()?;
-    checker.dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+    checker.dir = std::path::absolute(&dir).unwrap_or(dir);
     (checker.name, checker.about, checker.role) = (name.clone(), about?, role);
     checker.timeout_ms = timeout?.as_millis() as u64;
     Some(checker)

@@ -29,4 +29,4 @@ for sale in sorted(sales, key=lambda sale: sale["returned_ns"]):
     longest[sale["key"]] = max(other, sale, key=end)
 
 # With nothing judged the verdict is unknown: a box office that sells nothing must not pass.
-print(json.dumps({"judged": len(sales), "violations": violations[:20]}))
+print(json.dumps({"judged": len(sales), "violations": violations}))

@@ -225,7 +225,7 @@ pub(super) fn read_watched_from(
     options: Options,
     watch: &mut Watch<'_>,
 ) -> Result<Calls, ImportError> {
-    pair(input, path, options, None, Some(watch), None).map(|(calls, _)| calls)
+    pair(input, path, options, None, Purpose::Watch(watch)).map(|(calls, _)| calls)
 }
 
 fn open(path: &Path) -> Result<File, ImportError> {
@@ -285,7 +285,21 @@ pub fn read_ordered(
     options: Options,
     order: Option<Order>,
 ) -> Result<(Calls, Vec<OtherReading>), ImportError> {
-    pair(input, path, options, order, None, None)
+    pair(input, path, options, order, Purpose::Calls)
+}
+
+/// As [`read_ordered`], for a program of the user: outcomes and values stay as they are, whatever the operations are called.
+///
+/// # Errors
+/// As [`read_ordered`].
+#[doc(hidden)]
+pub fn read_verbatim(
+    input: impl Read,
+    path: &Path,
+    options: Options,
+    order: Option<Order>,
+) -> Result<(Calls, Vec<OtherReading>), ImportError> {
+    pair(input, path, options, order, Purpose::Verbatim)
 }
 
 /// Why a history could not be read as transactions.
@@ -312,7 +326,7 @@ pub fn read_transactions(
     order: Option<Order>,
 ) -> Result<Transactions, TransactionsError> {
     let mut decoder = Decoder::default();
-    let paired = pair(input, path, options, order, None, Some(&mut decoder));
+    let paired = pair(input, path, options, order, Purpose::Transactions(&mut decoder));
     let (calls, readings) = paired.map_err(|error| match (error, decoder.refusal) {
         (ImportError::Broken { path, line, what }, Some(Refusal::Unsuitable)) => {
             TransactionsError::Unsuitable(ImportError::Malformed { path, line, what })
@@ -333,13 +347,20 @@ fn bytes_of<'a>(input: impl Read + 'a, path: &Path) -> Result<Bytes<Box<dyn Read
     decoded(input).map(Bytes::new).map_err(|source| ImportError::Io { path: path.into(), source })
 }
 
+/// What the events are read for.
+enum Purpose<'a> {
+    Calls,
+    Verbatim,
+    Watch(&'a mut Watch<'a>),
+    Transactions(&'a mut Decoder),
+}
+
 fn pair<'a>(
     input: impl Read,
     path: &Path,
     options: Options,
     order: Option<Order>,
-    watch: Option<&'a mut Watch<'a>>,
-    decoder: Option<&'a mut Decoder>,
+    purpose: Purpose<'a>,
 ) -> Result<(Calls, Vec<OtherReading>), ImportError> {
     let mut bytes = bytes_of(input, path)?;
     let sniffed = Format::sniff(bytes.look_ahead());
@@ -354,8 +375,13 @@ fn pair<'a>(
     };
     // The recorder has a field for the key, so a value with two elements is not `[key value]`.
     let keyed = options.keyed.or_else(|| is_ours(bytes.rest()).then_some(false));
-    let mut pairing = Pairing::new(keyed, watch);
-    pairing.decoder = decoder;
+    let mut pairing = Pairing::new(keyed);
+    match purpose {
+        Purpose::Calls => {}
+        Purpose::Verbatim => pairing.is_verbatim = true,
+        Purpose::Watch(watch) => pairing.watch = Some(watch),
+        Purpose::Transactions(decoder) => pairing.decoder = Some(decoder),
+    }
     let parsed = match format {
         Format::Jsonl | Format::JepsenJson => json::read(&mut bytes, &mut pairing),
         Format::JepsenEdn | Format::PorcupineKv => edn::read(&mut bytes, &mut pairing),

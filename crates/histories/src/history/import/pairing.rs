@@ -62,15 +62,15 @@ struct Newest {
 /// Builds [`Calls`] from events in the order of their recording.
 pub(super) struct Pairing<'a> {
     pub(super) calls: Calls,
-    watch: Option<&'a mut Watch<'a>>,
+    pub(super) watch: Option<&'a mut Watch<'a>>,
     /// If there is one, it gets the values, and the input of a call is the id of its transaction.
     pub(super) decoder: Option<&'a mut Decoder>,
     /// The error of the callback, if it failed.
     pub(super) refused: Option<std::io::Error>,
     /// Whether the first event was the `run` of our own recorder; `None` before the first event.
     ours: Option<bool>,
-    /// Whether that event declares a custom load, in which no name says anything about an output.
-    is_custom: bool,
+    /// Whether no name says anything about an input or an output, as in a custom load.
+    pub(super) is_verbatim: bool,
     /// By the client's number, or its key in `names`.
     open: OpenOps<Pending>,
     names: Names,
@@ -95,14 +95,14 @@ pub(super) struct Pairing<'a> {
 }
 
 impl<'a> Pairing<'a> {
-    pub(super) fn new(keyed: Option<bool>, watch: Option<&'a mut Watch<'a>>) -> Self {
+    pub(super) fn new(keyed: Option<bool>) -> Self {
         Pairing {
             calls: Calls::new(),
-            watch,
+            watch: None,
             decoder: None,
             refused: None,
             ours: None,
-            is_custom: false,
+            is_verbatim: false,
             open: OpenOps::default(),
             next: 0,
             newest: None,
@@ -229,7 +229,7 @@ impl<'a> Pairing<'a> {
         if self.ours.is_none() {
             let run = self.calls.functions.get(usize::from(event.f)).is_some_and(|name| &**name == "run");
             self.ours = Some(run && matches!(event.actor, Actor::Other(name) if name == "nemesis"));
-            self.is_custom = self.is_ours() && event.value["load"] == crate::history::CUSTOM_LOAD;
+            self.is_verbatim |= self.is_ours() && event.value["load"] == crate::history::CUSTOM_LOAD;
         }
         if self.calls.calls.is_empty()
             && event.kind != EventType::Invoke
@@ -343,8 +343,9 @@ impl<'a> Pairing<'a> {
 
     fn invoke(&mut self, client: u64, event: &Event, position: u32) -> Result<u32, String> {
         let (key, value) = self.tuples.split(event, &mut self.calls)?;
-        let whole = with_reads_of_nil(value)
-            .filter(|_| matches!(&*self.calls.functions[usize::from(event.f)], "txn" | "read"));
+        let whole = with_reads_of_nil(value).filter(|_| {
+            !self.is_verbatim && matches!(&*self.calls.functions[usize::from(event.f)], "txn" | "read")
+        });
         let (key, value) = (key.unwrap_or(0), whole.as_ref().unwrap_or(value));
         let call = self.calls.calls.len() as u32;
         let pending = Pending { call, line: event.line, time: event.time };
@@ -415,7 +416,7 @@ impl<'a> Pairing<'a> {
             if let (Outcome::Ok, Some(txn)) = (outcome, invoked.input.as_small()) {
                 decoder.complete(txn, value)?;
             }
-        } else if outcome == Outcome::Ok && self.is_custom {
+        } else if outcome == Outcome::Ok && self.is_verbatim {
             output = self.calls.values.intern_json(value);
         } else if outcome == Outcome::Ok && self.is_ours() {
             // As in `Op::succeed`, so that a run has the same calls however it is read.
@@ -433,7 +434,7 @@ impl<'a> Pairing<'a> {
             } else if output != ValueId::NIL && output != invoked.input {
                 self.check_output(client, &invoked, output, pending.line)?;
             }
-        } else if outcome == Outcome::Fail && self.calls.name(&invoked) == "cas" {
+        } else if outcome == Outcome::Fail && !self.is_verbatim && self.calls.name(&invoked) == "cas" {
             output = self.calls.values.intern(failure_of_cas(event, self.is_ours()));
         }
         self.calls.has_errors |= outcome == Outcome::Fail && event.error.is_some();
@@ -514,7 +515,9 @@ impl<'a> Pairing<'a> {
             self.calls.notes.extend((count > 0).then(|| counted(count, one, many)));
         }
         let mut others = self.times.arrange(&mut self.calls, order);
-        others.extend(super::outcomes::with_unclear_cas_failed(&self.calls));
+        if !self.is_verbatim {
+            others.extend(super::outcomes::with_unclear_cas_failed(&self.calls));
+        }
         if self.uninvoked.is_some() {
             self.calls
                 .notes

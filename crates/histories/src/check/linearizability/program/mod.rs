@@ -21,7 +21,7 @@ pub use self::model::Dialogue;
 
 use self::asking::Asking;
 use self::foresight::foresee;
-use self::model::{Model, outcome};
+use self::model::Model;
 use self::table::Table;
 use self::telling::{Proof, tell};
 use super::judgement::KIND;
@@ -75,7 +75,7 @@ pub fn judge(
     };
     let parts = starts.windows(2).map(|range| &order[range[0] as usize..range[1] as usize]);
     let mut left: Vec<&[u32]> = parts.filter(|part| !part.is_empty()).collect();
-    let completed = calls.calls.iter().filter(|call| outcome(calls, call) == Outcome::Ok).count() as u64;
+    let completed = calls.calls.iter().filter(|call| call.outcome == Outcome::Ok).count() as u64;
     let mut evidence = counts([("keys", left.len() as u64), ("operations", completed)]);
     let (mut effort, mut reason, mut violation, mut total) = (1_u64, None, None, 0);
     // Each round searches the undecided objects for longer, until one is not linearizable.

@@ -83,19 +83,6 @@ pub(super) fn parts(question: u64) -> (u32, u32) {
     ((question >> 32) as u32, question as u32)
 }
 
-/// The outcome as it was recorded. The reader of other tools' histories takes `ok` with `false` for a failure if the
-/// operation has a name such as `cas`; only those failures have `false` as their output.
-pub(super) fn outcome(calls: &Calls, call: &Call) -> Outcome {
-    match call.outcome {
-        Outcome::Fail
-            if call.output != ValueId::NIL && calls.values.get(call.output) == Value::Bool(false) =>
-        {
-            Outcome::Ok
-        }
-        other => other,
-    }
-}
-
 pub(super) struct Model<'a> {
     dialogue: &'a mut dyn Dialogue,
     pub(super) calls: &'a Calls,
@@ -138,7 +125,7 @@ impl<'a> Model<'a> {
             has_refused: false,
         };
         // First, as the program is still starting.
-        let kind = |(index, call): (u32, &Call)| match outcome(calls, call) {
+        let kind = |(index, call): (u32, &Call)| match call.outcome {
             Outcome::Ok => [model.kind(index, Form::Ok), NONE],
             Outcome::Info => [model.kind(index, Form::Info); 2],
             // It stays without effect in a proof, too: the model knows nothing of failures.

@@ -6,7 +6,6 @@ use super::super::proof::{MAX_STATE_CHARS, arranged, story_from_history};
 use super::super::steps::Step;
 use super::super::sweep::DeadEnd;
 use super::super::timeline::{MAX_STATES, cut, show_states, with_states};
-use super::model::outcome;
 use crate::check::plain::PlainViolation;
 use crate::history::calls::{Calls, ValueId};
 use crate::history::{Outcome, Value};
@@ -60,7 +59,7 @@ pub(super) fn tell(
         let call = &calls.calls[index as usize];
         let key = Some(key_of(index)).filter(|key| !by_key && !key.is_nil());
         let key = key.map(|key| format!(" {}", key.plain())).unwrap_or_default();
-        let result = match outcome(calls, call) {
+        let result = match call.outcome {
             Outcome::Ok if call.input == ValueId::NIL || call.output != call.input => {
                 format!(" → {}", json(calls, call.output))
             }

@@ -69,7 +69,7 @@ pub(super) trait Machine {
         self.has_large_states()
     }
     /// Announces the items of a search, by invocation, to a machine that computes steps ahead of need.
-    fn expect(&mut self, _items: &[SearchOp]) {}
+    fn announce(&mut self, _items: &[SearchOp]) {}
     /// Tells such a machine the position that the search has reached.
     fn move_to(&mut self, _now: u32) {}
     /// Removes all other states and renumbers these in place.

@@ -42,7 +42,7 @@ pub(super) enum SearchResult {
 
 /// Searches for a legal order. `items` are in order of invocation.
 pub(super) fn search(machine: &mut dyn Machine, items: &[SearchOp], limits: &Limits) -> SearchResult {
-    machine.expect(items);
+    machine.announce(items);
     let certain = (0..).zip(items).filter(|(_, item)| item.ret != OPEN);
     let mut by_completion: Vec<(u32, u32)> = certain.clone().map(|(at, item)| (item.ret, at)).collect();
     by_completion.sort_unstable();

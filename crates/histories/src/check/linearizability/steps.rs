@@ -62,7 +62,7 @@ pub(super) fn steps(
     if items.iter().filter(|item| item.ret != OPEN).count() > MAX_CERTAIN {
         return None;
     }
-    machine.expect(&items);
+    machine.announce(&items);
     let mut tracker = StateTracker::new(machine, &items);
     let mut events: Vec<(u32, usize)> = Vec::new();
     for (at, item) in items.iter().enumerate() {

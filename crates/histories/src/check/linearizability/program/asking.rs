@@ -183,7 +183,7 @@ impl Machine for Asking<'_, '_> {
         std::mem::take(&mut self.has_asked) || self.has_large_states()
     }
 
-    fn expect(&mut self, items: &[SearchOp]) {
+    fn announce(&mut self, items: &[SearchOp]) {
         let asked = items.iter().copied().filter(|item| !self.overwrites(item.kind));
         (self.unknown, self.certain) = asked.partition(|item| item.ret == OPEN);
     }

@@ -55,7 +55,7 @@ pub struct Hole {
     pub is_compacted: bool,
     /// The positions, inclusive.
     from: u64,
-    to: u64,
+    pub to: u64,
     /// The `subscribe` that resumed. Nothing can be gone before it is written.
     pub index: u64,
     /// For writes of unknown position: one that was done before this index is older, and one sent after `until` is newer.

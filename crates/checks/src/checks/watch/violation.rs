@@ -190,7 +190,9 @@ impl<'h> Telling<'_, 'h> {
             return String::new();
         };
         self.ops.push(op.index);
-        format!(", resumed after position {after} at {},", at(op.invoked_ns))
+        let is_gone = self.key.streams[stream].holes.iter().any(|hole| hole.is_compacted && hole.to == after);
+        let gone = if is_gone { "the compacted " } else { "" };
+        format!(", resumed after {gone}position {after} at {},", at(op.invoked_ns))
     }
 
     /// Why one write is before another, as a clause; none if the positions say it, which are told with the events of `stream`.

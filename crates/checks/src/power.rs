@@ -47,7 +47,9 @@ impl Power {
             return Some(Power { writes: total_order::blamable(run.history), reads: 0 });
         }
         if checks.iter().any(|check| check.is_of_messages()) {
-            return Some(Power { writes: messages(run.history), reads: 0 });
+            // It counts by comparing nodes.
+            return (run.history.contract.nodes.len() != 1)
+                .then(|| Power { writes: messages(run.history), reads: 0 });
         }
         // What follows is of registers that are only written and read.
         let load = run.load;

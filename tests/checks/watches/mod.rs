@@ -172,6 +172,46 @@ fn a_compaction_excuses_just_what_it_took() {
 }
 
 #[test]
+fn a_compaction_beyond_the_newest_position_earns_nothing() {
+    let mut lines = begun(Promise::ExactlyOnce, "disk");
+    lines.change(2, &[100]);
+    lines.resume(101, 1000, true);
+    lines.change(3, &[100, 201]);
+    is_unknown(&lines.ended("agreed"), "up to 1000 are gone, but a later write got a lower position");
+}
+
+#[test]
+fn a_resumption_excuses_what_nobody_got_if_it_was_sent_before_the_last_delivery() {
+    let verdict = |is_sent_before: bool| {
+        let mut lines = begun(Promise::ExactlyOnce, "disk");
+        lines.change(2, &[]);
+        let mut steps: [&dyn Fn(&mut Lines); 2] = [&|lines| lines.change(3, &[]), &|lines| {
+            [100, 101].into_iter().for_each(|process| _ = lines.event(process, 2.into(), Some(20)));
+        }];
+        steps.rotate_left(usize::from(!is_sent_before));
+        steps.iter().for_each(|step| step(&mut lines));
+        [100, 101].into_iter().for_each(|process| lines.resume(process, 20, false));
+        lines.change(4, &[200, 201]);
+        lines.ended("agreed").verdict
+    };
+    assert_eq!([verdict(true), verdict(false)], [Verdict::Valid, Verdict::Invalid]);
+}
+
+#[test]
+fn a_replay_is_progress_where_repeats_are_allowed_but_one_event_again_and_again_is_not() {
+    let mut lines = begun(Promise::AtLeastOnce, "disk");
+    lines.change(2, &[100, 101]);
+    lines.change(3, &[100]);
+    lines.resume(101, 20, false);
+    let mut received = |value: u64| {
+        lines.event(201, value.into(), Some(10 * value));
+        watchers_owed(&Run::prepared(&mut lines.record())).received
+    };
+    let [first, again, next] = [received(1), received(1), received(2)];
+    assert_eq!([again, next], [first, first + 1]);
+}
+
+#[test]
 fn a_watcher_that_always_finds_its_events_gone_earns_nothing() {
     let mut lines = begun(Promise::ExactlyOnce, "disk");
     for value in 2..6 {

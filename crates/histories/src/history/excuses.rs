@@ -141,7 +141,9 @@ impl History {
         let is_starting = |fault: &Fault, node: &Arc<str>| {
             let lives = self.lives.get(&**node).map_or(&[][..], |lives| lives);
             let next = lives.iter().skip(1).find(|life| life.started_ns > fault.began_ns);
-            next.and_then(|life| life.ready_ns).is_some_and(|ready_ns| ready_ns > from_ns)
+            // A start also ends with a crash.
+            let until_ns = next.and_then(|life| life.ready_ns.or(life.ended_ns.filter(|_| !life.expected)));
+            until_ns.is_some_and(|until_ns| until_ns > from_ns)
         };
         let lasts = |fault: &&Fault| {
             fault.overlaps(from_ns, to_ns)

@@ -37,6 +37,7 @@ use crate::{Check, CheckResult, Need, Run, Sight, Verdict, counts};
 use histories::history::model::{Agreement, Durability};
 use histories::history::{History, Phase};
 use judge::{Anomaly, Judged};
+use loads::watch::Promise;
 use streams::Key;
 
 pub static WATCH: Check = Check {
@@ -67,7 +68,7 @@ pub struct Owed {
     pub events: u64,
     /// The watchers that lack some, and have no subscription.
     pub unsubscribed: u64,
-    /// The events so far, each counted once for a stream.
+    /// The events so far, each counted once for a stream. A watcher that may go back to a checkpoint also progresses by repeats.
     pub received: u64,
 }
 
@@ -76,7 +77,10 @@ pub fn watchers_owed(run: &Run) -> Owed {
     let mut owed = Owed::default();
     for key in streams::keys(run) {
         let judged = judge::judge(&key, run, u64::MAX);
-        owed.received += key.streams.iter().map(|stream| stream.has.len() as u64).sum::<u64>();
+        for stream in &key.streams {
+            let replayed = if key.promise == Promise::AtLeastOnce { stream.replayed() } else { 0 };
+            owed.received += (stream.has.len() + replayed) as u64;
+        }
         for lag in &judged.lags {
             owed.events += lag.events;
             owed.unsubscribed += u64::from(key.streams[lag.stream].open.is_none());
@@ -122,6 +126,14 @@ fn check(run: &Run) -> CheckResult {
         }
         anomalies.iter().for_each(|anomaly| report(&mut proofs, run, key, anomaly));
         for (stream, compacted) in key.streams.iter().zip(compacted) {
+            if let Some(position) = key.false_compaction(stream) {
+                proofs.doubt(format!(
+                    "{} was told that the events of {} up to {position} are gone, but a later write got a lower position; `compacted` must \
+                     be a position that the system has reached",
+                    violation::watcher(history, stream),
+                    key.name
+                ));
+            }
             let of_watcher = &mut watchers.entry(stream.watcher).or_insert((key, stream, Tally::default())).2;
             for tally in [&mut all, of_watcher, nodes.entry(stream.node).or_default()] {
                 tally.events += stream.has.len() as u64;
@@ -131,7 +143,7 @@ fn check(run: &Run) -> CheckResult {
             }
         }
     }
-    if all.events == 0 {
+    if all.events == 0 && all.compactions == 0 {
         proofs.doubt(
             "no watcher got an event; that needs `subscribers` in `[load]` and a client program that answers `subscribe`",
         );
@@ -143,7 +155,7 @@ fn check(run: &Run) -> CheckResult {
     }
     let mostly_compacted = |who: String, tally: &Tally| {
         format!(
-            "{who} got {}, and {} more were said to be compacted; with rarer compactions in `[[fault]]` they are judged",
+            "{who} got {}, and {} more were said to be compacted; they are judged if the system keeps them for longer, or a `[[fault]]` that compacts is rarer",
             counted(tally.events, "event"),
             tally.compacted
         )

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::Run;
-use histories::history::hash::FastMap;
+use histories::history::hash::{FastMap, FastSet};
 use histories::history::{Delivery, Op, Outcome, Value};
 use loads::Effect;
 use loads::watch::{Promise, Watch};
@@ -105,6 +105,14 @@ impl<'h> Stream<'h> {
         confirmed.find_map(|(op, watch)| Some((*op, watch.after.or_else(|| op.output().to_json().as_u64())?)))
     }
 
+    /// How many different events its open subscription has brought, also those that it had got before.
+    pub fn replayed(&self) -> usize {
+        let is_of_open = |delivery: &&&Delivery| delivery.subscriber == self.open.map(|op| op.process);
+        let values =
+            self.deliveries.iter().rev().take_while(is_of_open).map(|delivery| &delivery.entry.value);
+        values.collect::<FastSet<_>>().len()
+    }
+
     /// Whether `write` was sent after it was confirmed.
     pub fn precedes(&self, write: &Write) -> bool {
         self.confirmed.and_then(|op| op.end_index).is_some_and(|confirmed| confirmed < write.op.index)
@@ -160,6 +168,16 @@ impl<'h> Key<'h> {
         first.seen.iter().find(is_followed).map(|(stream, _)| Before::Stream(*stream))
     }
 
+    /// A position that `stream` was told to be compacted, although a write that was sent afterwards did not get beyond it.
+    pub fn false_compaction(&self, stream: &Stream) -> Option<u64> {
+        let is_refuted = |hole: &&Hole| {
+            let mut later = self.writes.iter().filter(|write| write.op.index > hole.index);
+            hole.is_compacted
+                && later.any(|write| write.position().is_some_and(|position| position < hole.to))
+        };
+        stream.holes.iter().find(is_refuted).map(|hole| hole.to)
+    }
+
     fn subscribe(&mut self, op: &'h Op, watch: Watch, latest: &mut FastMap<u64, usize>) -> usize {
         let earlier = latest.get(&watch.watcher).copied().filter(|at| *at < self.streams.len());
         // Attempts that came to nothing do not each get a stream.
@@ -206,14 +224,15 @@ impl<'h> Key<'h> {
     fn holes(&self, stream: &Stream) -> Vec<Hole> {
         let mut holes: Vec<Hole> = Vec::new();
         let mut deliveries = stream.deliveries.iter().peekable();
-        // The highest position so far, the newest invocation, and when the last event was done.
-        let (mut held, mut since, mut last_done) = (None, 0, 0);
+        // The highest position so far, the newest invocation, and the last delivery. A system may give one position to all writes
+        // of a period, which is over when an event of it is delivered.
+        let (mut held, mut since, mut last) = (None, 0, 0);
         for (op, watch) in &stream.subscribes {
             while let Some(delivery) = deliveries.next_if(|delivery| delivery.index < op.index) {
                 held = held.max(delivery.entry.offset);
                 let write = self.judged(delivery).map(|id| &self.writes[id]);
                 since = since.max(write.map_or(0, |write| write.op.index));
-                last_done = last_done.max(write.map_or(delivery.index, Write::done_index));
+                last = delivery.index;
             }
             let Some(to) = watch.after else { continue };
             let is_new = holes.last().is_none_or(|hole| hole.to != to);
@@ -229,14 +248,7 @@ impl<'h> Key<'h> {
                     until,
                 });
             } else if held == Some(to) && is_new {
-                holes.push(Hole {
-                    is_compacted: false,
-                    from: to,
-                    to,
-                    index: op.index,
-                    since,
-                    until: last_done,
-                });
+                holes.push(Hole { is_compacted: false, from: to, to, index: op.index, since, until: last });
             }
         }
         holes

@@ -87,6 +87,9 @@ impl Stream {
             }
             Some("fail" | "info") => {
                 let told = position(&json, "compacted")?.map(Told::Compacted);
+                if let (Some(Told::Compacted(position)), Json::Null) = (&told, &json["error"]) {
+                    json["error"] = format!("the events up to {position} are compacted").into();
+                }
                 Ok(Meaning { answer: json, told, is_end: true })
             }
             _ => Err("expected \"ok\", \"event\" or \"fail\" as its `type`".to_owned()),

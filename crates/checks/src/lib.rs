@@ -168,18 +168,7 @@ impl CheckResult {
     /// What went wrong in all its violations of one kind. `reporters`: as for [`kinds::Kind::headline`].
     pub fn headline(&self, kind: &str, reporters: &[&str]) -> String {
         let count = self.affected.get(kind).copied();
-        // The kinds of a user's checker mean what that says, whatever they are called.
-        let is_built_in = |kind: &&kinds::Kind| {
-            reporters.iter().any(|name| kind.is_reported_by(name) || plain::find(name).is_some())
-        };
-        match kinds::of(kind).filter(is_built_in) {
-            Some(kind) => kind.headline(reporters, count),
-            None => {
-                let found = count
-                    .map_or_else(|| "one or more violations".into(), |count| counted(count, "violation"));
-                format!("`{}` found {found}", reporters.last().unwrap_or(&""))
-            }
-        }
+        kinds::of(kind).map(|kind| kind.headline(reporters, count)).unwrap_or_default()
     }
 }
 

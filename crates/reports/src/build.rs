@@ -173,7 +173,11 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
     let reporters: Vec<&str> = run.maelstrom.into_iter().chain([name.as_str()]).collect();
     let is_of_assertions = checks::find(&name).is_some_and(|check| check.keys_are_assertions);
     let make = if is_of_assertions { violation_row::of_assertion } else { violation_row::row };
-    let row = |violation: &Violation| make(run, violation, result.headline(violation.kind, &reporters));
+    let headline = |kind| match checks::own::is_own(&name) {
+        true => checks::own::headline(&name, &result, kind),
+        false => result.headline(kind, &reporters),
+    };
+    let row = |violation: &Violation| make(run, violation, headline(violation.kind));
     let violations = result.violations.iter().map(row).collect();
     let own = run.checkers.iter().find(|checker| checker.name == name).map(|checker| &*checker.about);
     CheckRow {

@@ -11,7 +11,16 @@ use crate::events;
 /// The checks of replicated stores.
 pub fn of_stores() -> impl Iterator<Item = &'static Check> {
     let of_runs = CHECKS.iter().copied().filter(|check| check.plain.is_none());
-    let others = ["recovery", "crashes", "forbidden-lines", "served", "always-served", "replies", "goals"];
+    let others = [
+        "recovery",
+        "crashes",
+        "forbidden-lines",
+        "assertions",
+        "served",
+        "always-served",
+        "replies",
+        "goals",
+    ];
     of_runs.filter(move |check| REGISTER.checks.contains(&check.name) && !others.contains(&check.name))
 }
 

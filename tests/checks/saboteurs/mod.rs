@@ -65,8 +65,8 @@ const KEPT: &[(Saboteur, &[&str])] = &[
     (Saboteur::NeverReplicates, &["staleness"]),
 ];
 
-/// The checks for which these runs have nothing: a quorum, roles, a power loss, goals, watchers.
-const NEVER_DECIDED: &[&str] = &["quorum", "leader", "recovery", "goals", "watch"];
+/// The checks for which these runs have nothing: a quorum, roles, a power loss, goals, watchers, assertions.
+const NEVER_DECIDED: &[&str] = &["quorum", "leader", "recovery", "goals", "watch", "assertions"];
 
 fn cells() -> impl Iterator<Item = (&'static Load, Client)> {
     let has = |load: &Load, client| match client {

@@ -2,7 +2,7 @@
 
 use crate::facts::routed::BROADCAST;
 use crate::plain::CheckOptions;
-use crate::{Check, CheckResult, Verdict};
+use crate::{Check, CheckResult, Verdict, own};
 use histories::history::calls::Calls;
 
 /// A check with its parameters and its result.
@@ -16,6 +16,9 @@ pub struct Judged {
 impl Judged {
     /// What went wrong in all its violations of one kind.
     pub fn headline(&self, kind: &str, calls: &Calls) -> String {
+        if own::is_own(self.check.name) {
+            return own::headline(self.check.name, &self.result, kind);
+        }
         let of_maelstrom = calls.functions.iter().map(|name| &**name).find(|name| *name == BROADCAST);
         self.result.headline(kind, &of_maelstrom.into_iter().chain([self.check.name]).collect::<Vec<_>>())
     }

@@ -11,12 +11,19 @@ use std::sync::{Mutex, PoisonError};
 
 pub use self::answer::Answer;
 pub use self::lines::Subject;
-use crate::{Check, CheckResult, Run, Sight, excuses, find, find_of_operations, seen};
+use crate::{Check, CheckResult, Run, Sight, counted, excuses, find, find_of_operations, seen};
 use histories::history::checker::{Checker, Role};
 
 /// Whether a check of this name is none of the harness's.
 pub fn is_own(check: &str) -> bool {
     find(check).or_else(|| find_of_operations(check)).is_none()
+}
+
+/// What went wrong in all violations of one kind that the program `name` has found. Its kinds mean what it says, even if a
+/// built-in check has one of the same name.
+pub fn headline(name: &str, result: &CheckResult, kind: &str) -> String {
+    let found = result.affected.get(kind).map(|count| counted(*count, "violation"));
+    format!("`{name}` found {}", found.as_deref().unwrap_or("one or more violations"))
 }
 
 /// A text that lives as long as the process, as the names of built-in checks and kinds do. Each is stored once.

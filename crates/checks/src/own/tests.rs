@@ -91,13 +91,7 @@ fn a_violation_gets_the_key_and_the_nodes_of_its_operations_and_a_frequent_kind_
         (Some("k1"), &["A".into(), "B".into()][..], &[2, 3][..])
     );
     assert_eq!((rare.kind, &rare.key, result.violations_total), ("rare", &None, 501));
-    assert_eq!(result.headline("often", &["seats"]), "`seats` found 500 violations");
-}
-
-#[test]
-fn a_kind_that_a_built_in_check_has_too_does_not_get_its_words() {
-    let result = judged(r#"{"judged":1,"violations":[{"kind":"lost","ops":[0],"story":""}]}"#).unwrap();
-    assert_eq!(result.headline("lost", &["seats"]), "`seats` found 1 violation");
+    assert_eq!(headline("seats", &result, "often"), "`seats` found 500 violations");
 }
 
 #[test]

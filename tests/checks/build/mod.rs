@@ -20,6 +20,7 @@ pub fn of_stores() -> impl Iterator<Item = &'static Check> {
         "always-served",
         "replies",
         "goals",
+        "watch",
     ];
     of_runs.filter(move |check| REGISTER.checks.contains(&check.name) && !others.contains(&check.name))
 }

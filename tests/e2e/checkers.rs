@@ -71,9 +71,12 @@ fn the_findings_of_a_checker_are_violations_and_a_stored_run_shows_them_without_
     let starts = || fs::read_to_string(lab.dir.path().join("starts")).unwrap().lines().count();
     let ended = lab.run(&[]);
     ended.expect_code(1);
-    for shown in
-        ["`mine` found 1 violation [lost]", "Nobody writes twice.", "Write once.", "<b>Twice</b>\\x1b[2J"]
-    {
+    for shown in [
+        "The check mine found 1 violation [lost]",
+        "Nobody writes twice.",
+        "Write once.",
+        "<b>Twice</b>\\x1b[2J",
+    ] {
         assert!(ended.stdout.contains(shown), "{shown}: {}", ended.stdout);
     }
     assert!(
@@ -92,7 +95,7 @@ fn the_findings_of_a_checker_are_violations_and_a_stored_run_shows_them_without_
     let (run, history) = (folder.to_str().unwrap(), lab.history());
     for words in [&["check", run][..], &["check", "--check", "mine", run]] {
         let shown = command(&lab, words);
-        assert!(shown.expect_code(1).stdout.contains("`mine` found 1 violation"), "{}", shown.stdout);
+        assert!(shown.expect_code(1).stdout.contains("The check mine found 1 violation"), "{}", shown.stdout);
     }
     command(&lab, &["report", "--html", history.to_str().unwrap()]).expect_code(0);
     fs::copy(&history, lab.dir.path().join("alone.jsonl")).unwrap();

@@ -23,7 +23,7 @@ pub fn is_own(check: &str) -> bool {
 /// built-in check has one of the same name.
 pub fn headline(name: &str, result: &CheckResult, kind: &str) -> String {
     let found = result.affected.get(kind).map(|count| counted(*count, "violation"));
-    format!("`{name}` found {}", found.as_deref().unwrap_or("one or more violations"))
+    format!("The check {name} found {}", found.as_deref().unwrap_or("one or more violations"))
 }
 
 /// A text that lives as long as the process, as the names of built-in checks and kinds do. Each is stored once.

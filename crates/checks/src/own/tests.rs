@@ -91,7 +91,7 @@ fn a_violation_gets_the_key_and_the_nodes_of_its_operations_and_a_frequent_kind_
         (Some("k1"), &["A".into(), "B".into()][..], &[2, 3][..])
     );
     assert_eq!((rare.kind, &rare.key, result.violations_total), ("rare", &None, 501));
-    assert_eq!(headline("seats", &result, "often"), "`seats` found 500 violations");
+    assert_eq!(headline("seats", &result, "often"), "The check seats found 500 violations");
 }
 
 #[test]

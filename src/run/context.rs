@@ -41,9 +41,11 @@ impl Readiness {
     }
 
     /// `node` has answered. Returns false if `pid` is outdated.
-    pub fn answered(&self, node: &str, pid: u32) -> bool {
+    /// It is recorded before anybody can see it, so that nothing which waited for it comes first in the history.
+    pub fn answered(&self, node: &str, pid: u32, record: impl FnOnce()) -> bool {
         match self.lock().get_mut(node) {
             Some((current, ready)) if *current == pid => {
+                record();
                 *ready = true;
                 true
             }

@@ -74,9 +74,9 @@ impl RunContext {
                 }
                 Ok(()) => {
                     self.network.node_answered(&node).map_err(|error| error.to_string())?;
-                    if self.readiness.answered(&node, pid) {
+                    let record = || _ = self.recorder.nemesis(Some(&node), &Event::Ready {});
+                    if self.readiness.answered(&node, pid, record) {
                         self.outages.note(&[&node], true, Instant::now());
-                        self.recorder.nemesis(Some(&node), &Event::Ready {});
                         self.progress.event(&RunEvent::NodeReady { node, after: started.elapsed() });
                     }
                     return Ok(());

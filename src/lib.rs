@@ -41,6 +41,7 @@ pub use clients::{client, load, traffic};
 pub use cluster::{self, sandbox};
 pub use config as document;
 pub use histories::{history, seed};
+pub use images;
 pub use loads;
 pub use network::{self, machine};
 pub use nodes as node;

@@ -93,6 +93,9 @@ fn other_ids(line: &str, nodes: &[String]) -> Option<Vec<String>> {
 fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<(), Obstacle> {
     let (nodes, shared) = (&workload.cluster.nodes, &system.shared);
     let mut order = StartOrder::new(shared);
+    // Nobody asks whether nodes are ready, as their protocol is not known yet.
+    order.goes_by_ports = true;
+    let mut until_next = system.allow(workload.cluster.ready_within);
     // Nodes that have exited and may be started again.
     let exited: RefCell<Vec<(String, Obstacle)>> = RefCell::default();
     // Earlier exits of restarted nodes.
@@ -121,7 +124,17 @@ fn bring_up(workload: &Workload, system: &Running, options: &Options) -> Result<
     };
     while !order.is_complete() && !options.interrupt.asked() {
         match order.next_due() {
-            Some(place) => drop(order.start(&nodes[place]).map_err(Obstacle::new)?),
+            Some(place) => {
+                order.start(&shared.plan.ids[place]).map_err(Obstacle::new)?;
+                until_next = system.allow(workload.cluster.ready_within);
+            }
+            None if until_next.is_over() => {
+                let mut started =
+                    shared.plan.ids.iter().enumerate().filter(|(_, id)| shared.cluster.is_started(id));
+                let (place, node) =
+                    started.find(|(_, id)| !shared.is_listening(id)).unwrap_or((0, &nodes[0]));
+                return Err(silent(workload, system, (place, node), workload.cluster.ready_within));
+            }
             None => std::thread::sleep(POLL_INTERVAL),
         }
         check_exits(&mut order)?;
@@ -281,7 +294,7 @@ pub(super) fn unlinked(workload: &Workload, system: &Running) -> Option<Obstacle
     /// Offset of the extra ports if the main ports are configurable.
     const DISTANCE: u16 = 1000;
     let cluster = &workload.cluster;
-    if !cluster.ports.is_empty() || !cluster.own_ports.is_empty() {
+    if !cluster.ports.is_empty() || !cluster.own_ports.is_empty() || workload.containers().next().is_some() {
         return None;
     }
     let given: Vec<u16> = system.ports.ports().collect();

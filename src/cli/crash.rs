@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::grade::partition;
-use super::overrides::{OverrideArgs, flags, show_errors};
+use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::shrink::{rerun, time};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, names};
@@ -71,6 +71,7 @@ pub fn main(args: &CrashArgs) -> ExitCode {
             return ExitCode::from(EXIT_USAGE);
         }
     };
+    show_assumed(&workload);
     ExitCode::from(perform(args, &workload).unwrap_or_else(|(code, why)| {
         eprintln!("error: {why}");
         code

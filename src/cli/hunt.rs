@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::grade::partition;
-use super::overrides::{OverrideArgs, show_errors};
+use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{DEFAULT_RESULTS, print};
 use super::shrink::{rerun, time, unpack};
 use super::{EXIT_BROKEN, EXIT_USAGE, names};
@@ -73,6 +73,7 @@ pub fn main(args: &HuntArgs) -> ExitCode {
             return ExitCode::from(EXIT_USAGE);
         }
     };
+    show_assumed(&workload);
     ExitCode::from(perform(args, &workload).unwrap_or_else(|(code, why)| {
         eprintln!("error: {why}");
         code

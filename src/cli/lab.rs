@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use super::overrides::{OverrideArgs, flags, show_errors};
+use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID, listen};
 use crate::check::counted;
@@ -71,6 +71,7 @@ pub fn main(args: &LabArgs) -> ExitCode {
             return ExitCode::from(EXIT_USAGE);
         }
     };
+    show_assumed(&workload);
     // Before this process enters a network of its own, where no browser could reach it.
     let server = match listen::listen(args.host, args.port, lab::SITE) {
         Ok(server) => server,

@@ -1,11 +1,15 @@
 //! The flags that change a workload, shared by the commands that read one.
 
 use std::io::IsTerminal;
+use std::path::PathBuf;
 
 use clap::Args;
 
 use crate::client::Protocol;
-use crate::workload::{Overrides, WorkloadErrors};
+use crate::workload::{Overrides, Workload, WorkloadErrors};
+
+/// What `--compose` sets.
+const COMPOSE: &str = "compose.file=";
 
 /// Flags that change a workload.
 #[derive(Args, Clone, Debug, Default)]
@@ -13,6 +17,10 @@ pub struct OverrideArgs {
     /// Run this implementation: short for --var node=CMD
     #[arg(long, value_name = "CMD")]
     pub node: Option<String>,
+    /// Run the services of this Compose file as the nodes: short for --set compose.file=…, but relative to the current
+    /// directory. Several are merged
+    #[arg(long, value_name = "FILE")]
+    pub compose: Vec<PathBuf>,
     /// Set a variable of the workload
     #[arg(long = "var", value_name = "NAME=VALUE")]
     pub vars: Vec<String>,
@@ -38,11 +46,15 @@ impl OverrideArgs {
             let name = file.map_or_else(|| name.clone(), |file| file.display().to_string());
             format!("client.protocol={}", toml::Value::from(name))
         });
+        let absolute =
+            |file: &PathBuf| std::path::absolute(file).unwrap_or_else(|_| file.clone()).display().to_string();
+        let files = toml::Value::from(self.compose.iter().map(absolute).collect::<Vec<_>>());
+        let compose = (!self.compose.is_empty()).then(|| format!("{COMPOSE}{files}"));
         Overrides {
             node: self.node.clone(),
             vars: self.vars.clone(),
             unsets: self.unsets.clone(),
-            sets: protocol.chain(self.sets.iter().cloned()).collect(),
+            sets: protocol.chain(compose).chain(self.sets.iter().cloned()).collect(),
             seed: self.seed,
             ..Overrides::default()
         }
@@ -55,8 +67,25 @@ pub fn flags(overrides: &Overrides) -> Vec<String> {
     let named = |flag: &'static str, values: &[String]| {
         values.iter().flat_map(|value| [flag.to_owned(), value.clone()]).collect::<Vec<_>>()
     };
-    [named("--node", node.as_slice()), named("--var", vars), named("--unset", unsets), named("--set", sets)]
-        .concat()
+    let set =
+        |set: &String| match set.strip_prefix(COMPOSE).and_then(|files| files.parse::<toml::Value>().ok()) {
+            Some(toml::Value::Array(files))
+                if files.iter().all(|file| file.as_str().is_some_and(|it| it.starts_with('/'))) =>
+            {
+                named(
+                    "--compose",
+                    &files.iter().filter_map(|file| Some(file.as_str()?.to_owned())).collect::<Vec<_>>(),
+                )
+            }
+            _ => named("--set", std::slice::from_ref(set)),
+        };
+    let first = [named("--node", node.as_slice()), named("--var", vars), named("--unset", unsets)];
+    first.into_iter().chain(sets.iter().map(set)).flatten().collect()
+}
+
+/// Prints what was assumed of a Compose file or an image, for the commands that write no report with it.
+pub fn show_assumed(workload: &Workload) {
+    workload.assumed.iter().for_each(|note| eprintln!("note: {note}"));
 }
 
 /// Prints mistakes to stderr, in colour on a terminal unless `NO_COLOR` is set.

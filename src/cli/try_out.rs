@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::client::parse_seconds;
-use super::overrides::{OverrideArgs, flags, show_errors};
+use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
 use crate::attach::{self, Obstacle, Progress, TryOutcome};
@@ -50,6 +50,8 @@ const MAX_LINES: usize = 5;
 /// Runs `harness try`. Repeats the attempt with changed settings if it suggests some.
 pub fn main(args: &TryArgs) -> ExitCode {
     let args = &TryArgs { file: super::names::workload(&args.file), ..args.clone() };
+    // Images are built first, as no engine works in the namespaces. Mistakes are told below.
+    Workload::load(&args.file, &args.overrides.overrides()).iter().for_each(show_assumed);
     // Before there is a second thread, as for a run.
     let _ = machine::prepare();
     let interrupt = match Interrupt::install() {
@@ -84,9 +86,10 @@ pub fn main(args: &TryArgs) -> ExitCode {
             }
         };
         let Some(workload) = workload else { return broken("the workload has no cell") };
-        if !workload.groups.is_empty() || !workload.roster.members.spare.is_empty() {
+        if workload.groups.iter().any(|group| group.has_clients) || !workload.roster.members.spare.is_empty()
+        {
             eprintln!(
-                "error: `harness try` knows only equal nodes that all run, and this workload has a [[group]] or a spare"
+                "error: `harness try` knows only equal nodes that all run, and this workload has a [[group]] with clients, or a spare"
             );
             return ExitCode::from(EXIT_USAGE);
         }

@@ -8,7 +8,7 @@ use clap::Args;
 use comfy_table::{Table, presets};
 
 use super::names;
-use super::overrides::{OverrideArgs, show_errors};
+use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{print_exactly, prints_to_log};
 use super::{EXIT_USAGE, EXIT_VALID};
 use crate::client::Protocol;
@@ -71,6 +71,7 @@ pub fn main(args: ValidateArgs) -> ExitCode {
             Ok(Cells { axes, list }) => {
                 // Cells differ only in their variables, so checking one is enough.
                 let Some((_, workload)) = list.first() else { continue };
+                show_assumed(workload);
                 let mut text = format!("ok {}: {}", file.display(), workload.summary());
                 if !axes.is_empty() {
                     let names: Vec<&str> = axes.iter().map(|axis| axis.name.as_str()).collect();
@@ -126,6 +127,7 @@ fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
             workload.matrix.iter().map(|axis| format!("--var {}={}", axis.name, axis.values[0])).collect();
         return refuse(format!("{name} has a matrix: choose one of its cells, as with {}", flags.join(" ")));
     }
+    show_assumed(&workload);
     let (text, count) = (PlainWorkload::of(&workload).to_string(), workload.faults.len());
     if count > MAX_SCHEDULED || text.len() as u64 > document::MAX_FILE_BYTES {
         return refuse(format!(

@@ -46,7 +46,7 @@ pub fn run_controlled(
     let folder = create_folder(workload, options, start.0)?;
     let directories = plan::directories(workload, &folder).into_iter();
     let disposable = Disposable::find(directories.filter(|_| workload.cluster.discards_data));
-    let mut outcome = Outcome::default();
+    let mut outcome = Outcome { notes: workload.assumed.clone(), ..Outcome::default() };
 
     if let Some(system) = phases::set_up(workload, options, &folder, &mut outcome)? {
         let mut running =

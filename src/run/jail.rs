@@ -15,6 +15,8 @@ use crate::sandbox::{self, Host, HostConfig, Jail, Program};
 /// Commands that build a program before they start it. With private files every node would build it again.
 const BUILD_TOOLS: [&str; 9] = ["bazel", "cargo", "dotnet", "go", "gradle", "gradlew", "make", "mvn", "mvnw"];
 
+const LOOPBACK: &str = "127.0.0.1 localhost\n";
+
 /// The restrictions of a process, whose directory must exist. Adds the variables for its temporary files and its home to `env`.
 pub fn jail(
     process: &ProcessPlan,
@@ -59,7 +61,7 @@ pub fn jail(
 /// Where a node finds the file for its assertions. In a view of its own, the real path may lead through its temporary folder, and
 /// the mount point would count as its data.
 pub(super) fn assertions_place(file: &Path, jail: &Jail) -> PathBuf {
-    if jail.room.is_some() { "/dev/assertions.jsonl".into() } else { file.to_owned() }
+    if jail.has_user_namespace() { "/dev/assertions.jsonl".into() } else { file.to_owned() }
 }
 
 /// The folder for the private system files of a process, next to its own directory; created if missing.
@@ -105,15 +107,10 @@ impl Hosts {
         jail: &mut Jail,
     ) -> io::Result<()> {
         let machine = machine(node, folder)?;
-        let mut hosts =
-            std::fs::read_to_string("/etc/hosts").unwrap_or_else(|_| "127.0.0.1 localhost\n".into());
-        hosts.extend(names.iter().map(|(name, address)| format!("\n{address} {name}")));
-        std::fs::write(machine.join("hosts"), hosts + "\n")?;
-        // The node may be another user.
-        std::fs::set_permissions(machine.join("hosts"), std::fs::Permissions::from_mode(0o644))?;
+        let of_machine = std::fs::read_to_string("/etc/hosts").unwrap_or_else(|_| LOOPBACK.into());
         let mut home = HostConfig {
-            name: node.id.clone(),
-            places: vec![(machine.join("hosts"), "/etc/hosts".into())],
+            name: node.hostname.clone(),
+            places: vec![system_file(&machine, "hosts", hosts_file(of_machine, names))?],
             folder: machine.clone(),
             ..HostConfig::default()
         };
@@ -147,7 +144,7 @@ impl Hosts {
                 }
                 jail.machine.extend(host.paths());
                 jail.alone = true;
-                self.held.insert(home.name.clone(), (host, home, inside.clone()));
+                self.held.insert(node.id.clone(), (host, home, inside.clone()));
             }
             Err(error) => {
                 self.notes.insert(format!(
@@ -155,6 +152,28 @@ impl Hosts {
                 ));
             }
         }
+        Ok(())
+    }
+
+    /// As [`Hosts::add`], for a node in an image, which cannot run without. `home` has all but its names.
+    pub fn add_guest(
+        &mut self,
+        (node, mut home): (&ProcessPlan, HostConfig),
+        (inside, names): (&Namespace, &[(String, Ipv4Addr)]),
+        jail: &mut Jail,
+    ) -> io::Result<()> {
+        home.name.clone_from(&node.hostname);
+        home.places.push(system_file(&home.folder, "hosts", hosts_file(LOOPBACK.into(), names))?);
+        home.places.push(system_file(&home.folder, "hostname", format!("{}\n", home.name))?);
+        let host = inside.run(|| Host::make(&home)).map_err(|error| {
+            io::Error::other(format!(
+                "the image of {} cannot be mounted: {error}. That needs Linux 5.11, and a folder for results that is not on \
+                 an overlay or a network file system: choose one with --results",
+                node.id
+            ))
+        })?;
+        jail.machine.extend(host.paths());
+        self.held.insert(node.id.clone(), (host, home, inside.clone()));
         Ok(())
     }
 
@@ -171,7 +190,7 @@ impl Hosts {
     /// Whether what `node` writes to `path` is seen by nobody else.
     pub fn is_private(&self, node: &str, path: &Path) -> bool {
         let has = |place: &PathBuf| path.starts_with(place);
-        self.held.get(node).is_some_and(|(_, home, _)| home.own.iter().any(has))
+        self.held.get(node).is_some_and(|(_, home, _)| home.image.is_some() || home.own.iter().any(has))
             && !self.common.iter().any(has)
     }
 
@@ -232,6 +251,20 @@ impl Drop for Hosts {
             sandbox::tidy(&home.folder);
         }
     }
+}
+
+fn hosts_file(mut text: String, names: &[(String, Ipv4Addr)]) -> String {
+    text.extend(names.iter().map(|(name, address)| format!("\n{address} {name}")));
+    text + "\n"
+}
+
+/// Writes a file of /etc for one node to its folder `machine`. Returns its path, and the one at which the node sees it.
+fn system_file(machine: &Path, name: &str, text: String) -> io::Result<(PathBuf, PathBuf)> {
+    let file = machine.join(name);
+    std::fs::write(&file, text)?;
+    // The node may be another user.
+    std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o644))?;
+    Ok((file, Path::new("/etc").join(name)))
 }
 
 /// Paths that a node must not see: the run's folder, and the directories of other nodes.

@@ -80,7 +80,9 @@ impl NodeMachines {
         let mut machines = BTreeMap::new();
         for (node, spec) in nodes.iter().zip(specs) {
             let (traced, confinement) = (node.traced, &node.process.confinement);
-            let start = |traced| Tracer::start(&spec.id, traced, confinement.foreign_places());
+            let volumes = node.process.container.iter().flat_map(|container| container.shared().cloned());
+            let foreign = confinement.foreign_places().into_iter().chain(volumes).collect();
+            let start = |traced| Tracer::start(&spec.id, traced, foreign);
             let tracer = traced.map(start).transpose();
             let tracer = tracer
                 .map_err(|error| format!("the tracer of {} did not start: {error}", spec.id))?

@@ -30,6 +30,8 @@ pub struct StartOrder<'a> {
     /// Whether a node did not listen in time, so that the rest is started at once.
     hurries: bool,
     starts: BTreeMap<String, Start<'a>>,
+    /// Whether a node that listens counts as ready for those that come `after` it.
+    pub goes_by_ports: bool,
 }
 
 /// The last start of a node.
@@ -60,7 +62,14 @@ impl<'a> StartOrder<'a> {
         let mut due: Vec<usize> =
             (0..shared.plan.ids.len()).filter(|place| !shared.plan.nodes[*place].is_spare).collect();
         due.sort_by_key(|place| shared.plan.leader != Some(*place));
-        Self { shared, due: due.into(), starting: None, hurries: false, starts: BTreeMap::new() }
+        Self {
+            shared,
+            due: due.into(),
+            starting: None,
+            hurries: false,
+            starts: BTreeMap::new(),
+            goes_by_ports: false,
+        }
     }
 
     /// The index of the next node to start for the first time; `None` while the previous one does not listen yet, and
@@ -80,9 +89,10 @@ impl<'a> StartOrder<'a> {
             // Opens the links to it at once. Fails only if there is no such node.
             let _ = self.shared.network.node_answered(node);
         }
-        let may_start = |place: &usize| {
-            self.shared.plan.nodes[*place].after.iter().all(|node| self.shared.readiness.is_ready(node))
+        let is_ready = |node: &String| {
+            self.shared.readiness.is_ready(node) || self.goes_by_ports && self.shared.is_listening(node)
         };
+        let may_start = |place: &usize| self.shared.plan.nodes[*place].after.iter().all(is_ready);
         let place = self.due.remove(self.due.iter().position(may_start)?)?;
         let ids = &self.shared.plan.ids;
         let time_limit = CpuAwareTimeout::new(self.shared.ready_within / 4, self.shared, ids);

@@ -21,6 +21,7 @@ use super::options::Options;
 use super::outcome::Outcome;
 use super::stage::{self, Stage, WATCH_POLL};
 use super::system::{Events, SetupError, System, WARDEN_LOST, exit_of, note_error};
+use super::undeclared::Undeclared;
 use super::world::RealWorld;
 use super::{bypass, first_messages, libraries, programs, requests, setup};
 use crate::cluster::NodeEvent;
@@ -296,6 +297,10 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         outcome.is_program_broken = slip.is_some();
         outcome.failures.splice(..0, slip);
         outcome.notes.extend(routing.end(&shared.traffic));
+    }
+    // A port that was opened after the start. Whether peers have missed it cannot be told.
+    if let Some(sentence) = Undeclared::find(&shared).sentence() {
+        outcome.fail(format!("{sentence}, so that no peer could reach it"));
     }
     shared.bypasses.stop();
     for (from, to, seen) in shared.bypasses.all() {

@@ -16,7 +16,7 @@ use crate::fault::{CLIENTS, Traced};
 use crate::history::{Durability, Harm, Maintenance};
 use crate::sandbox::Limits;
 use crate::workload::{
-    Action, ClusterSpec, NodeFacts, PeerFacts, Workload, render_command, render_node, render_setup,
+    Action, ClusterSpec, Container, NodeFacts, PeerFacts, Workload, render_command, render_node, render_setup,
 };
 
 /// The address on which nodes listen that have no network of their own.
@@ -47,7 +47,7 @@ pub struct ClusterPlan {
     pub later: Option<(Workload, Vec<NodeFacts>)>,
     pub setup: Vec<StepPlan>,
     pub program: Option<ProgramPlan>,
-    /// As in [`Addresses::hosts`].
+    /// As in [`Addresses::hosts`], and again for each further name of a node.
     pub hosts: Vec<(String, Ipv4Addr)>,
     /// The index of the declared leader.
     pub leader: Option<usize>,
@@ -100,6 +100,9 @@ pub struct ProcessPlan {
     /// The contents of files in `dir`, by relative path.
     pub files: BTreeMap<String, String>,
     pub cwd: PathBuf,
+    pub hostname: String,
+    /// The image in which it runs.
+    pub container: Option<Container>,
     pub log_limit: u64,
     pub confinement: Confinement,
 }
@@ -137,6 +140,8 @@ pub struct StepPlan {
     pub argv: Vec<String>,
     /// The step as it was written, such as `POST /join`.
     pub label: String,
+    /// Whether the command is the harness, which no image has.
+    pub is_request: bool,
 }
 
 /// The client program.
@@ -164,6 +169,15 @@ impl ClusterPlan {
         self.nodes.iter().filter(|node| !node.is_spare).map(|node| node.process.id.clone()).collect()
     }
 
+    /// Why `node` may not start, if the harness can be the reason: a node in an image cannot change its user.
+    pub fn hint(&self, node: &str) -> Option<&'static str> {
+        let container = self.nodes[self.place_of(node)?].process.container.as_ref()?;
+        (container.user.uid == 0 && !container.entrypoint.is_empty()).then_some(
+            "a node in an image keeps one user, here root: if its entry point changes to another, start it as that one with \
+             --set cluster.user=NAME",
+        )
+    }
+
     pub fn place_of(&self, node: &str) -> Option<usize> {
         self.ids.iter().position(|id| id == node)
     }
@@ -189,7 +203,16 @@ impl ClusterPlan {
                 Action::Run(command) => command.clone(),
                 Action::Request { method, path, .. } => format!("{method} {path}"),
             };
-            setup.push(StepPlan { node: step.node, argv, label });
+            setup.push(StepPlan {
+                node: step.node,
+                argv,
+                label,
+                is_request: matches!(step.action, Action::Request { .. }),
+            });
+        }
+        let mut hosts = addresses.hosts.clone();
+        for (spec, (id, address)) in workload.layout().of_nodes().zip(&addresses.hosts) {
+            hosts.extend(spec.names.iter().filter(|name| *name != id).map(|name| (name.clone(), *address)));
         }
         Ok(Self {
             ids: roster.nodes.clone(),
@@ -198,7 +221,7 @@ impl ClusterPlan {
             nodes,
             setup,
             program: program(workload, &folder.nodes().join(CLIENTS), addresses)?,
-            hosts: addresses.hosts.clone(),
+            hosts,
             leader: cluster.nodes.iter().position(|id| Some(id) == cluster.leader.as_ref()),
             probe: workload.client.probe,
             elect_within: cluster.elect_within,
@@ -216,7 +239,7 @@ fn needs_operator(workload: &Workload) -> bool {
         || members.join.is_some()
         || members.leave.is_some()
         || workload.needs.is_some()
-        || workload.layout().specs().any(|spec| spec.ready.is_some())
+        || workload.layout().of_nodes().any(|spec| spec.ready.is_some())
 }
 
 /// The own directory of each node.
@@ -289,6 +312,8 @@ fn node(
         dir: facts.dir.clone(),
         files: rendered.files,
         cwd: cluster.cwd.as_ref().unwrap_or(&facts.dir).clone(),
+        hostname: cluster.names.first().unwrap_or(&roster[place]).clone(),
+        container: cluster.container.clone(),
         log_limit: cluster.log_limit,
         confinement: Confinement { assertions, ..confinement(workload, cluster, place) },
     };
@@ -319,10 +344,9 @@ fn node(
         has_disk: workload.cluster.durability == Durability::Disk && place < roster.with_clients,
         forbid_in_log: cluster.forbid_in_log.clone(),
         is_spare: roster.members.spare.contains(&roster[place]),
-        after: cluster
-            .after
-            .iter()
-            .flat_map(|group| roster.group(group).unwrap_or_default())
+        after: layout
+            .earlier(place)
+            .into_iter()
             .filter(|node| !roster.members.spare.contains(node))
             .cloned()
             .collect(),
@@ -345,6 +369,8 @@ fn program(
         dir: dir.to_owned(),
         files: program.built_in.iter().map(|(name, text)| (name.clone(), (*text).to_owned())).collect(),
         cwd: dir.to_owned(),
+        hostname: CLIENTS.to_owned(),
+        container: None,
         log_limit: cluster.log_limit,
         confinement: confinement(workload, cluster, workload.roster.len()),
     };

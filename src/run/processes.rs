@@ -15,13 +15,14 @@ use super::machines::{NodeMachines, note_on_reboots};
 use super::options::Options;
 use super::plan::{ClusterPlan, NodePlan, ProcessPlan};
 use super::system::SetupError;
-use super::{provision, steps, wipe};
+use super::{guest, provision, steps, wipe};
 use crate::client::Console;
 use crate::cluster::console::Console as Listen;
 use crate::cluster::{Cluster, Forbidden, Launch, NodeEvent, NodeSpec};
 use crate::history::recorder::Recorder;
 use crate::load::Targets;
 use crate::network::Network;
+use crate::sandbox::Jail;
 
 /// What processes are made of.
 pub(super) struct Surroundings<'a> {
@@ -38,10 +39,20 @@ impl Surroundings<'_> {
     /// How `process` is started in its jail and on its machine, which is added to `hosts`.
     pub fn confine(&self, process: &ProcessPlan, hosts: &mut Hosts) -> io::Result<NodeSpec> {
         let mut env = process.env.clone();
-        let mut jail = jail(process, self.options, self.folder, &mut env)?;
+        let (mut jail, image) = match &process.container {
+            Some(container) => {
+                let (jail, image) = guest::prepare((process, container), self.options, self.folder)?;
+                (jail, Some(image))
+            }
+            None => (jail(process, self.options, self.folder, &mut env)?, None),
+        };
         if let Some(machine) = self.network.machine(&process.id) {
+            let network = (&machine.inside, &self.plan.hosts[..]);
             jail.machine.extend(machine.inside.path());
-            hosts.add(process, self.folder, (&machine.inside, &self.plan.hosts), &mut jail)?;
+            match image {
+                Some(image) => hosts.add_guest((process, image), network, &mut jail)?,
+                None => hosts.add(process, self.folder, network, &mut jail)?,
+            }
         }
         Ok(NodeSpec {
             id: process.id.clone(),
@@ -91,7 +102,11 @@ pub(super) fn prepare(
             wipe::refuse_if_unsafe(&node.process).map_err(SetupError::harness)?;
         }
         fill_directory(node, around.options)?;
-        let spec = around.confine(&node.process, &mut hosts).map_err(SetupError::Folder)?;
+        let spec =
+            around.confine(&node.process, &mut hosts).map_err(|error| match node.process.container {
+                Some(_) => SetupError::harness(error),
+                None => SetupError::Folder(error),
+            })?;
         specs.push(NodeSpec {
             // In a private network it needs no guard.
             ports: if around.network.machine(&spec.id).is_some() { Vec::new() } else { node.ports.clone() },
@@ -110,7 +125,7 @@ pub(super) fn prepare(
         argv: step.argv.clone(),
         log_path: around.log(&format!("setup-{}", number + 1)),
         console: None,
-        ..specs[step.node].clone()
+        ..if step.is_request { outside_its_image(&specs[step.node]) } else { specs[step.node].clone() }
     });
     let mut all: Vec<NodeSpec> = steps.collect();
     let commands = plan.later.as_ref().map(|_| commands::specs(&specs, |name| around.log(name)));
@@ -137,6 +152,15 @@ pub(super) fn prepare(
         forbid_in_log(node, &cluster, around.recorder);
     }
     Ok(Nodes { assertions, cluster, commands, machines, hosts, notes })
+}
+
+/// `spec` with this machine's files and variables, if it has an image. It keeps its network, which is the first of its namespaces.
+fn outside_its_image(spec: &NodeSpec) -> NodeSpec {
+    if spec.jail.guest.is_none() {
+        return spec.clone();
+    }
+    let jail = Jail { machine: spec.jail.machine.iter().take(1).cloned().collect(), ..Jail::default() };
+    NodeSpec { jail, env: Default::default(), ..spec.clone() }
 }
 
 /// The directory must exist.

@@ -1,5 +1,6 @@
 //! Starting the system of a workload: ports and links, then the plan, and from it processes and readiness.
 
+use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
@@ -20,6 +21,7 @@ use super::processes::{self, Nodes, Surroundings};
 use super::routed::Routing;
 use super::suspended::SuspensionWatch;
 pub use super::system::{SetupError, System};
+use super::undeclared::{Undeclared, forget_files};
 use super::{elect, libraries, operator, programs, starved};
 use crate::client::program::{Library, Programs};
 use crate::client::{Address, Console, NodeRoute, Protocol, Transport};
@@ -68,15 +70,19 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
             })
             .ok(),
     };
-    let attempt = |addressing| {
+    let undeclared = RefCell::new(Undeclared::default());
+    let attempt = |workload: &Workload, addressing| {
         let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
         operator::check_needs(&system.shared, workload).map_err(SetupError::System)?;
-        let StartedNodes { nodes, notes: brought_up } = match bring_up(options, &system) {
+        let brought_up = bring_up(options, &system);
+        undeclared.replace(Undeclared::find(&system.shared));
+        let StartedNodes { nodes, notes: brought_up } = match brought_up {
             Ok(up) => up,
             // If a node was stopped by a limit, that is why it did not become ready.
             Err(mut error) => {
                 if let SetupError::System(Failure { what, node: Some(node), .. }) = &mut error
-                    && let Some(refusal) = system.shared.machines.refusal(node)
+                    && let Some(refusal) =
+                        system.shared.machines.refusal(node).or_else(|| system.shared.plan.hint(node))
                 {
                     *what = format!("{what}; {refusal}");
                 }
@@ -100,7 +106,16 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         programs::start(&system, options).map_err(SetupError::System)?;
         elect::watch(options, &mut system).map(|()| system)
     };
-    let system = attempt(Addressing::default())?;
+    let system = attempt(workload, Addressing::default());
+    let undeclared = undeclared.take();
+    if let Some(sentence) = undeclared.sentence().filter(|_| !options.interrupt.asked()) {
+        system.map_or(Ok(()), abandon)?;
+        forget_files(workload, folder).map_err(SetupError::Folder)?;
+        let mut system = attempt(&undeclared.declared_in(workload), Addressing::default())?;
+        system.notes.push(format!("{sentence}; the nodes were started anew, with links to it"));
+        return watched(system);
+    }
+    let system = system?;
     let conflict = |trouble: &LinkProblem| matches!(trouble, LinkProblem::WildcardConflict { .. });
     let Some(trouble) = system.shared.network.link_problems().into_iter().find(conflict) else {
         return watched(system);
@@ -109,12 +124,15 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         .shared
         .progress
         .event(&RunEvent::Warning(format!("{trouble}; retrying with links on other ports")));
+    abandon(system)?;
+    attempt(workload, Addressing::Ports).and_then(watched)
+}
+
+/// Ends the nodes of a start that has to be repeated.
+fn abandon(system: System) -> Result<(), SetupError> {
     system.shared.assertions.end();
-    let gone = system.shared.cluster.shutdown();
-    gone.map_err(SetupError::harness)?;
-    system.shared.machines.clear().map_err(SetupError::Folder)?;
-    drop(system);
-    attempt(Addressing::Ports).and_then(watched)
+    system.shared.cluster.shutdown().map_err(SetupError::harness)?;
+    system.shared.machines.clear().map_err(SetupError::Folder)
 }
 
 /// The system without running nodes, for callers that start them on their own.
@@ -159,7 +177,13 @@ fn assemble(
     let offsets: Vec<u16> = workload.cluster.ports.iter().map(|(_, offset)| *offset).collect();
     let ports = match machines {
         Some(_) => PortBlock::unshared((0..ids.len()).map(|place| layout.own_port(place)).collect()),
-        None if !workload.groups.is_empty() || !workload.cluster.fixed_ports.is_empty() => {
+        None if workload.containers().next().is_some() => {
+            let why = format!(
+                "images need namespaces for each node, which are not supported here. {HOW_TO_ALLOW_NETWORKS}"
+            );
+            return Err(SetupError::harness(why));
+        }
+        None if !workload.groups.is_empty() || layout.of_nodes().any(|spec| !spec.fixed_ports.is_empty()) => {
             let why = format!(
                 "groups, and ports that are numbers, need a network for each node, which is not supported here. {HOW_TO_ALLOW_NETWORKS}"
             );
@@ -271,7 +295,7 @@ fn check_open_files_limit(workload: &Workload) -> Result<(), SetupError> {
     const NODE: u64 = 16;
     /// The harness's own.
     const PROCESS: u64 = 64;
-    let most_ports = workload.layout().specs().map(|spec| spec.further_ports(0).count()).max();
+    let most_ports = workload.layout().of_nodes().map(|spec| spec.further_ports(0).count()).max();
     let (nodes, ports) = (workload.roster.len() as u64, 1 + most_ports.unwrap_or(0) as u64);
     let has_sockets = u64::from(workload.client.maelstrom.is_none());
     let pairs = has_sockets * nodes * nodes.saturating_sub(1);
@@ -328,7 +352,8 @@ pub(super) fn record_contract(
         views: workload.cluster.views,
         keeps_clock: workload.cluster.keeps_clock,
         removals_told: protocol.tells_removals(),
-        shares: !workload.cluster.shared.is_empty(),
+        shares: !workload.cluster.shared.is_empty()
+            || workload.containers().any(|it| it.shared().next().is_some()),
         hides_own: !workload.cluster.own_messages,
         types_blindly: protocol.types_blindly(),
         tells_ready: protocol.has_ready_line(),

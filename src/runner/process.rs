@@ -74,6 +74,7 @@ pub fn output(
 fn start(command: &mut Command) -> io::Result<Child> {
     adopt_orphans();
     die_with_us(command);
+    command.envs(crate::images::pins().map(|pins| (crate::images::PINS_VARIABLE, pins)));
     // Ctrl-C must only reach this process, which passes it on once: a second signal would end a run without a verdict.
     command.process_group(0).stdin(Stdio::null()).spawn()
 }

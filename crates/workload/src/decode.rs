@@ -8,7 +8,7 @@ use serde_json::json;
 use super::render::harness_word;
 use super::sections::nodes::Nodes;
 use super::sections::{client, cluster, load, maelstrom, program, watches};
-use super::{Overrides, Workload, WorkloadErrors, resolved, sections, vars};
+use super::{Overrides, Workload, WorkloadErrors, compose, resolved, sections, vars};
 use crate::fault::roles::Role;
 use crate::fault::when::When;
 use crate::fault::{chaos, schedule};
@@ -41,7 +41,10 @@ pub(super) const KEYS: &[Key] = &[
         },
     ),
     key("cluster", "the nodes, how they are started, and what the system promises", || {
-        table_schema(cluster::KEYS, &["nodes", "command"])
+        table_schema(cluster::KEYS, &["nodes"])
+    }),
+    key("compose", "a Compose file, whose services replace the nodes of `[cluster]` and the groups", || {
+        table_schema(compose::KEYS, &["file"])
     }),
     key(
         "group",
@@ -138,8 +141,19 @@ pub(super) fn decode_changed(
         problems.extend(config::unset(&mut root, path).err());
     }
     let before = ids(&root);
-    for set in &overrides.sets {
+    // The other flags change the nodes that the Compose file gives.
+    let (first, sets): (Vec<_>, Vec<_>) = overrides.sets.iter().partition(|set| set.starts_with("compose"));
+    problems.extend(first.into_iter().filter_map(|set| config::set(&mut root, set).err()));
+    let assumed = match compose::apply(&mut root, &source, folder_of(path)) {
+        Ok(assumed) => assumed,
+        Err(list) => return Err(WorkloadErrors { source, list: [problems, list].concat() }),
+    };
+    if !assumed.is_empty() {
+        rename_in_tables(&mut root, &before);
+    }
+    for set in sets {
         problems.extend(config::set(&mut root, set).err());
+        sections::each_node::give_way(&mut root, set);
     }
     for name in ["fault", "chaos", "request"].into_iter().filter(|_| overrides.ignores_faults) {
         // It need not be there.
@@ -149,12 +163,7 @@ pub(super) fn decode_changed(
     if let Some(fault) = root.get_mut("fault").filter(|_| !now.is_empty()) {
         rename(fault, &before, &now);
     }
-    if let Some(Node { val: Val::List(requests), .. }) = root.get_mut("request").filter(|_| !now.is_empty()) {
-        for request in requests {
-            let Val::Table(request) = &mut request.val else { continue };
-            request.get_mut("node").into_iter().for_each(|node| rename(node, &before, &now));
-        }
-    }
+    rename_node_keys(&mut root, "request", &before, &now);
     sections::matrix::choose(&mut root, overrides);
     vars::override_vars(&mut root, overrides, &mut problems);
     root.fill(KEYS);
@@ -177,10 +186,41 @@ pub(super) fn decode_changed(
         limits.fill(cluster::LIMITS);
     }
     sections::group::fill(&mut root);
-    decode(&source, &root, problems, path, overrides).map_err(|mut errors| {
+    let mut workload = decode(&source, &root, problems, path, overrides).map_err(|mut errors| {
         explain_fewer_nodes(&mut errors.list, &before, &now);
         errors
-    })
+    })?;
+    let guessed = histories::sorted(workload.containers().filter_map(|it| it.guessed_user.clone()));
+    let of_user = |user| {
+        format!(
+            "an entry script changes to the user {user}, so its nodes start as that one (`user` changes that)"
+        )
+    };
+    workload.assumed = assumed.into_iter().chain(guessed.into_iter().map(of_user)).collect();
+    Ok(workload)
+}
+
+/// Lets the declared leader and the steps of the setup follow, when the nodes `before` have been replaced by services.
+fn rename_in_tables(root: &mut Table, before: &[String]) {
+    let now = ids(root);
+    let leader = root.table_mut("cluster").and_then(|cluster| cluster.get_mut("leader"));
+    leader.into_iter().for_each(|leader| rename(leader, before, &now));
+    rename_node_keys(root, "setup", before, &now);
+}
+
+/// Renames `node` in each table of the list `name`.
+fn rename_node_keys(root: &mut Table, name: &str, before: &[String], now: &[String]) {
+    let Some(Node { val: Val::List(tables), .. }) = root.get_mut(name).filter(|_| !now.is_empty()) else {
+        return;
+    };
+    for table in tables {
+        let Val::Table(table) = &mut table.val else { continue };
+        table.get_mut("node").into_iter().for_each(|node| rename(node, before, now));
+    }
+}
+
+fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Explains duplicate nodes in faults, if [`rename`] mapped several ids to one.
@@ -240,7 +280,7 @@ fn decode(
 fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>) -> Option<Workload> {
     let start = Origin::file(0..0);
     let top = Section::open("", root, &start, KEYS, sink);
-    let workload_dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let workload_dir = folder_of(path);
 
     let name = name(&top, path, sink);
     let about = top.field("about").and_then(|field| field.text()).unwrap_or_default();
@@ -429,6 +469,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         hints,
         matrix: matrix?,
         warnings,
+        assumed: Vec::new(),
         resolved: String::new(),
     };
     if workload.does(Harm::LosesUnsynced) {

@@ -11,7 +11,8 @@ impl Workload {
     /// # Errors
     /// All errors found, each with its position and a suggestion.
     pub fn load(path: &Path, overrides: &Overrides) -> Result<Workload, WorkloadErrors> {
-        decode::decode_changed(config::read(path)?, path, overrides)
+        let document = config::read(path).map_err(|errors| instead_of_a_workload(path).unwrap_or(errors))?;
+        decode::decode_changed(document, path, overrides)
     }
 
     /// Like [`Workload::load`], from a text. Relative paths in it refer to the folder of `path`.
@@ -38,6 +39,24 @@ impl Workload {
         }
         Ok(Cells { axes, list })
     }
+}
+
+/// What to say of a Compose file or a Dockerfile that was given as the workload.
+fn instead_of_a_workload(path: &Path) -> Option<WorkloadErrors> {
+    let (name, shown) = (path.file_name().filter(|_| path.is_file())?.to_str()?, path.display().to_string());
+    let (what, flag) = match path.extension().and_then(|end| end.to_str()) {
+        Some("yaml" | "yml") => ("a Compose file", format!("--compose {}", shell_words::quote(&shown))),
+        _ if name == "Dockerfile" => {
+            ("a Dockerfile", "--set cluster.build=\"$PWD\" --node 'ITS COMMAND'".to_owned())
+        }
+        _ => return None,
+    };
+    let title = format!("{what} says how nodes start, and a workload is needed to say what is done to them");
+    Some(WorkloadErrors::whole(
+        &shown,
+        title,
+        Some(format!("name one from `harness list`: harness run outage {flag}")),
+    ))
 }
 
 /// Adds the cell to the titles of its errors.

@@ -75,10 +75,23 @@ impl<'a> Layout<'a> {
         [self.cluster].into_iter().chain(self.groups.iter().map(|group| &group.spec))
     }
 
-    /// The table that declares the node in `place`, and its index there.
+    /// What holds for each node, by its place.
+    pub fn of_nodes(&self) -> impl Iterator<Item = &'a ClusterSpec> + use<'a> {
+        let layout = *self;
+        (0..self.roster.len()).map(move |place| layout.spec_of(place).0)
+    }
+
+    /// The nodes that are ready before the one in `place` is first started.
+    pub fn earlier(&self, place: usize) -> Vec<&'a String> {
+        let (roster, after) = (self.roster, &self.spec_of(place).0.after);
+        after.iter().flat_map(|name| roster.group(name).unwrap_or(std::slice::from_ref(name))).collect()
+    }
+
+    /// What holds for the node in `place`, and its index in the table that declares it.
     pub fn spec_of(&self, place: usize) -> (&'a ClusterSpec, usize) {
         let mut all = self.specs().flat_map(|spec| (0..spec.nodes.len()).map(move |index| (spec, index)));
-        all.nth(place).unwrap_or((self.cluster, place))
+        let (spec, index) = all.nth(place).unwrap_or((self.cluster, place));
+        (spec.each.get(index).unwrap_or(spec), index)
     }
 
     /// The first port of the node in `place`, if it has a network of its own.

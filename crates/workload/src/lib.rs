@@ -27,6 +27,8 @@ use network::router::{Latency, Moment};
 
 mod bounded;
 mod command;
+mod compose;
+mod container;
 mod decode;
 pub mod fault;
 mod file;
@@ -42,6 +44,7 @@ pub mod title;
 mod vars;
 
 pub use command::{CommandError, OWN_FILE, find_command, resolve};
+pub use container::{Container, Content, Volume};
 pub use layout::{Layout, NodeFacts, PeerFacts, Situation};
 pub use plain::PlainWorkload;
 pub use render::{RenderError, RenderedNode, render_command, render_node, render_node_in, render_setup};
@@ -86,6 +89,11 @@ impl Workload {
     /// Whether one of its faults does this to a machine.
     pub fn does(&self, harm: Harm) -> bool {
         self.faults.iter().any(|fault| Harm::of(fault.f) == Some(harm))
+    }
+
+    /// The images of those nodes that run in one.
+    pub fn containers(&self) -> impl Iterator<Item = &Container> {
+        self.layout().of_nodes().filter_map(|spec| spec.container.as_ref())
     }
 
     /// Whether one of its faults is this work.
@@ -216,6 +224,8 @@ pub struct Workload {
     pub matrix: Vec<Axis>,
     /// Possible mistakes, in sentences without a full stop.
     pub warnings: Vec<String>,
+    /// What was assumed or ignored of a Compose file or an image, in sentences without a full stop.
+    pub assumed: Vec<String>,
     /// The file with overrides and defaults, as TOML: `workload.toml` in the results.
     pub resolved: String,
 }
@@ -279,7 +289,7 @@ pub struct ClusterSpec {
     pub ports: Vec<(String, u16)>,
     /// `ports`: names of further ports that have the same number at every node.
     pub fixed_ports: Vec<(String, u16)>,
-    /// `after`: the groups whose nodes are ready before these are first started.
+    /// `after`: the groups and nodes that are ready before these are first started.
     pub after: Vec<String>,
     /// `ready`: a command that succeeds when a node is ready, a template.
     pub ready: Option<String>,
@@ -334,6 +344,12 @@ pub struct ClusterSpec {
     pub own_ports: Vec<u16>,
     /// `shared`: absolute paths of directories that all nodes can write to.
     pub shared: Vec<PathBuf>,
+    /// `image` or `build`, and the keys that go with them.
+    pub container: Option<Container>,
+    /// `names`: a node's host name, and further names by which others find it.
+    pub names: Vec<String>,
+    /// If it has `node`: the same for each of its nodes, with what that node has of its own.
+    pub each: Vec<ClusterSpec>,
 }
 
 impl ClusterSpec {

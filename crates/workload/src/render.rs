@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use config::built_in::program_instead_of;
 use minijinja::Value;
 
-use super::command::{OWN_FILE, absolute_words, absolute_words_if, check_script, find_command};
+use super::command::{CommandError, OWN_FILE, absolute_words, absolute_words_if, check_script, find_command};
 use super::layout::{Layout, NodeFacts, Situation};
 use super::template::{self, TemplateError};
 use super::{Action, ClusterSpec, NodeFile, SetupStep, Workload};
@@ -68,7 +68,9 @@ pub fn render_node_in(
     let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
     let RenderedNode { argv, files, .. } = &mut node;
     let will_exist = |path: &Path| path.exists() || is_copied(spec, &facts.dir, path);
-    absolute_words_if(argv, &bases, |name| is_own(spec, files, name), will_exist);
+    if spec.container.is_none() {
+        absolute_words_if(argv, &bases, |name| is_own(spec, files, name), will_exist);
+    }
     Ok(node)
 }
 
@@ -128,6 +130,9 @@ pub fn render_command(
 
 fn with_absolute_paths(mut argv: Vec<String>, layout: &Layout<'_>, place: usize) -> Vec<String> {
     let spec = layout.spec_of(place).0;
+    if spec.container.is_some() {
+        return argv;
+    }
     let bases = bases(spec, layout.file);
     let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
     let files = spec.files.iter().map(|file| (file.name.clone(), String::new())).collect();
@@ -213,13 +218,16 @@ pub(super) fn render_with(
     let bad = |message: String, hint: &str| TemplateError { message, hint: hint.to_owned(), range: None };
     let mut values = values(layout, place, facts, now);
     let text = template::render(&cluster.command, &values).map_err(|error| fail("cluster.command", error))?;
-    let argv = words(&text).map_err(|error| fail("cluster.command", error))?;
+    let entrypoint = cluster.container.iter().map(|container| shell_words::join(&container.entrypoint) + " ");
+    let argv = words(&entrypoint.chain([text]).collect::<String>())
+        .map_err(|error| fail("cluster.command", error))?;
     // Quoted only in the command, which is split into words.
     values.insert("dir".to_owned(), Value::from(facts.dir.display().to_string()));
     values.insert("harness".to_owned(), Value::from(harness_path()));
     let mut total = 0;
     let mut render = |template: &str| template::count(template::render(template, &values)?, &mut total);
-    let mut env = BTreeMap::new();
+    let hostname = cluster.names.first().unwrap_or(&layout.roster[place]);
+    let mut env = cluster.container.as_ref().map(|it| it.environment(hostname)).unwrap_or_default();
     for (name, template) in &cluster.env {
         let key = format!("cluster.env.{name}");
         let value = render(template).map_err(|error| fail(&key, error))?;
@@ -241,12 +249,28 @@ pub(super) fn render_with(
     Ok(RenderedNode { argv, env, files })
 }
 
-/// Whether the rendered command can be run.
+/// Whether the node in `place` has the program of a command that runs beside it.
+pub(super) fn check_program(layout: &Layout<'_>, place: usize, word: &str) -> Result<(), CommandError> {
+    let spec = layout.spec_of(place).0;
+    if let Some(container) = &spec.container {
+        return container.find(word, spec.env.get("PATH"), &layout.example_facts(place).dir);
+    }
+    let bases = bases(spec, layout.file);
+    let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
+    find_command(word, &bases, std::env::var_os("PATH").as_deref()).map(drop)
+}
+
+/// Whether the rendered command of the node in `place` can be run.
 pub(super) fn check_command(
-    cluster: &ClusterSpec,
+    layout: &Layout<'_>,
+    (place, facts): (usize, &NodeFacts),
     node: &RenderedNode,
-    bases: &[PathBuf],
-) -> Result<(), super::command::CommandError> {
+) -> Result<(), CommandError> {
+    let cluster = layout.spec_of(place).0;
+    if let Some(container) = &cluster.container {
+        return container.find(&node.argv[0], node.env.get("PATH"), &facts.dir);
+    }
+    let bases = bases(cluster, layout.file);
     let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
     let path = node.env.get("PATH").map(OsString::from).or_else(|| std::env::var_os("PATH"));
     let Some(program) = node.argv.first() else { return Ok(()) };

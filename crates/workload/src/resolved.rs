@@ -4,6 +4,7 @@ use std::path::Path;
 
 use toml::{Table as Toml, Value};
 
+use super::sections::image;
 use super::{ClusterSpec, Workload};
 use clients::client::Protocol;
 use config::Table;
@@ -24,6 +25,7 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
 
     let of_groups = document.get_mut("group").and_then(Value::as_array_mut).into_iter().flatten();
     for table in of_groups.filter_map(Value::as_table_mut) {
+        image::anchor(table, workload_dir);
         let name = table.get("name").and_then(Value::as_str);
         let group = workload.groups.iter().find(|group| Some(group.name.as_str()) == name);
         table.extend(
@@ -33,6 +35,9 @@ pub(super) fn resolved(workload: &Workload, root: &Table, workload_dir: &Path) -
                 .map(|(key, value)| (key.to_owned(), value)),
         );
     }
+
+    let of_cluster = document.get_mut("cluster").and_then(Value::as_table_mut);
+    of_cluster.into_iter().for_each(|table| image::anchor(table, workload_dir));
 
     for checker in &workload.checkers {
         let table = document.get_mut("checkers").and_then(|all| all.get_mut(&checker.name)?.as_table_mut());

@@ -124,6 +124,14 @@ pub fn count(rendered: String, total: &mut usize) -> Result<String, TemplateErro
     })
 }
 
+/// A template that renders as `text`.
+pub fn literal(text: &str) -> String {
+    match ["{{", "{%", "{#"].iter().any(|mark| text.contains(mark)) || text.ends_with(['\n', '\r']) {
+        true => format!("{{{{ {} }}}}", serde_json::Value::from(text)),
+        false => text.to_owned(),
+    }
+}
+
 /// The variables that `template` uses.
 pub fn variables(template: &str) -> Result<Vec<String>, TemplateError> {
     within_limits(template, || find_variables(template))

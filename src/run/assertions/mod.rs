@@ -54,7 +54,7 @@ impl AssertionWatch {
         let Some(path) = &node.process.confinement.assertions else { return Ok(()) };
         spec.env
             .insert(ASSERTIONS_VARIABLE.to_owned(), assertions_place(path, &spec.jail).display().to_string());
-        let Some(user) = spec.jail.room.as_ref().and_then(|room| room.user) else { return Ok(()) };
+        let Some(user) = spec.jail.other_user() else { return Ok(()) };
         let outputs = lock(&self.outputs);
         outputs.iter().filter(|output| output.node == spec.id).try_for_each(|output| output.give_to(user))
     }

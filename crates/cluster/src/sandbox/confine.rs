@@ -63,7 +63,7 @@ impl Program<'_> {
         if user.is_some() {
             hidden.extend(places.iter().flat_map(|(source, _)| reach::closed_parents(source)));
         }
-        let room = isolation.rooms.then_some(NodeView { places, shown, hidden, user, offline: false });
+        let room = isolation.rooms.then_some(NodeView { places, shown, hidden, user, ..NodeView::default() });
         Ok((Jail { writable, room, own, limits: self.limits, ..Jail::default() }, temporary))
     }
 }

@@ -28,6 +28,7 @@ pub fn enter(jail: &Jail, group: Option<&Group>, cwd: &Path) -> io::Result<()> {
         namespaces::enter(jail, limits)?;
     }
     if !spaces.is_empty() || jail.is_alone() {
+        let cwd = jail.guest.as_ref().map_or(cwd, |guest| &guest.workdir);
         // The old working directory still refers to the former mount.
         std::env::set_current_dir(cwd)
             .map_err(|error| log::log_error(&format!("cannot start in {}", cwd.display()), error))?;
@@ -36,7 +37,7 @@ pub fn enter(jail: &Jail, group: Option<&Group>, cwd: &Path) -> io::Result<()> {
     if let Some(writable) = &jail.writable {
         files::restrict(writable)?;
     }
-    if jail.writable.is_some() || jail.room.is_some() {
+    if jail.is_distrusted() {
         keys::forbid().map_err(|error| log::log_error("cannot keep it from keys", error))?;
     }
     network::machine::give_up_rights();

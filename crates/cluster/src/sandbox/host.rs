@@ -17,7 +17,7 @@ use super::jail::WRITTEN;
 use super::mounts::{attach, clone_tree, hide, mount_at};
 use super::overlay::{WORK, cover, enter_root};
 use super::writable::{self, Mount};
-use super::{Host, HostConfig, cgroup, common_locks, reboot, separate};
+use super::{Host, HostConfig, cgroup, common_locks, guest, reboot, separate};
 
 /// From linux/sched.h; missing in the nix crate. Linux 5.6.
 const CLONE_NEWTIME: CloneFlags = CloneFlags::from_bits_retain(libc::CLONE_NEWTIME);
@@ -70,6 +70,9 @@ fn mount_all(home: &HostConfig) -> io::Result<Vec<PathBuf>> {
     let mut places = Vec::new();
     for (source, place) in &home.places {
         places.push((clone_tree(source)?, place, source.is_dir()));
+    }
+    if let Some(image) = &home.image {
+        return guest::mount_all(home, image, &places).map(|()| Vec::new());
     }
     if home.reads_only {
         let common = separate::separate(&home.folder.join(WORK), &mounts)?;

@@ -37,6 +37,8 @@ pub struct Jail {
     pub machine: Vec<PathBuf>,
     /// What it sees in further private namespaces; `None`: everything on its machine.
     pub room: Option<NodeView>,
+    /// Who it is, if the mounts of its machine are those of an image. It has no `room` then.
+    pub guest: Option<Guest>,
     /// Its own directories, to which it writes; empty: its working directory.
     pub own: Vec<PathBuf>,
     /// Whether it sees only its own processes. Always the case with a `room`.
@@ -55,8 +57,51 @@ impl Jail {
 
     /// Whether it has its own pid namespace, and therefore two helper processes.
     pub fn is_alone(&self) -> bool {
-        self.alone || self.room.is_some()
+        self.alone || self.has_user_namespace()
     }
+
+    pub fn has_user_namespace(&self) -> bool {
+        self.room.is_some() || self.guest.is_some()
+    }
+
+    /// Whether it is kept from what it could take from others: keys, and the limits of its user.
+    pub fn is_distrusted(&self) -> bool {
+        self.writable.is_some()
+            || self.room.is_some()
+            || self.guest.as_ref().is_some_and(|guest| guest.is_distrusted)
+    }
+
+    /// Its user and group id on this machine; `None`: those of the harness.
+    pub fn other_user(&self) -> Option<u32> {
+        let owner = self.guest.as_ref().map(|guest| guest.owner);
+        self.room
+            .as_ref()
+            .map_or(owner.filter(|owner| *owner != nix::unistd::geteuid().as_raw()), |room| room.user)
+    }
+}
+
+/// A process of an image.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Guest {
+    /// The ids that it has in its own eyes.
+    pub uid: u32,
+    pub gid: u32,
+    /// The one that it has on this machine: the owner of the image's files. Only root can choose another than its own.
+    pub owner: u32,
+    /// Its working directory in the image.
+    pub workdir: PathBuf,
+    pub is_distrusted: bool,
+}
+
+/// The files of a node that runs in an image.
+#[derive(Clone, Debug)]
+pub struct GuestFiles {
+    /// What it sees as `/`, until it changes something.
+    pub root: PathBuf,
+    /// As in [`Guest`].
+    pub owner: u32,
+    /// Folders that are created if the image lacks them.
+    pub folders: Vec<PathBuf>,
 }
 
 /// The subdirectory of a host's folder for files written by the node, under their original paths.
@@ -68,6 +113,8 @@ pub struct HostConfig {
     pub name: String,
     /// Where its writes are stored.
     pub folder: PathBuf,
+    /// With an image it sees that and `places` alone. The four fields below then do not apply.
+    pub image: Option<GuestFiles>,
     /// Whether it only reads what is not in `places`. The three lists below then do not apply.
     pub reads_only: bool,
     /// Directories whose content it sees, and to which it writes privately.
@@ -112,6 +159,8 @@ pub struct NodeView {
     pub user: Option<u32>,
     /// Whether it has a network of its own with only a loopback device, instead of the one in which it is started.
     pub offline: bool,
+    /// Whether it is root of a further user namespace, as an engine must be that builds an image.
+    pub builds_images: bool,
 }
 
 /// An otherwise unused user id for each node, from the range that systemd assigns to services dynamically.

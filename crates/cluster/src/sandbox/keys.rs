@@ -11,14 +11,14 @@
 use std::io;
 
 /// Offsets in `struct seccomp_data` (linux/seccomp.h). On these architectures the lower half of an argument is first.
-const NUMBER: u32 = 0;
-const ARCHITECTURE: u32 = 4;
+pub(super) const NUMBER: u32 = 0;
+pub(super) const ARCHITECTURE: u32 = 4;
 const FIRST_ARGUMENT: u32 = 16;
 
 /// The numbers of system calls on an architecture.
-struct Calls {
+pub(super) struct Calls {
     /// linux/audit.h
-    architecture: u32,
+    pub(super) architecture: u32,
     /// add_key(2), request_key(2), keyctl(2), io_setup(2) and io_uring_setup(2).
     refused: &'static [u32],
     /// socket(2) and socketpair(2), whose first argument is a family.
@@ -46,7 +46,7 @@ const AARCH64: [Calls; 2] = [
         joint: None,
     },
 ];
-const CALLS: &[Calls] = if cfg!(target_arch = "x86_64") {
+pub(super) const CALLS: &[Calls] = if cfg!(target_arch = "x86_64") {
     &X86_64
 } else if cfg!(target_arch = "aarch64") {
     &AARCH64
@@ -70,7 +70,11 @@ pub(super) fn forbid() -> io::Result<()> {
     // SAFETY: without a name, keyctl(2) takes only integers here.
     unsafe { libc::syscall(libc::SYS_keyctl, JOIN_SESSION_KEYRING, 0) };
 
-    let mut program: Vec<_> = CALLS.iter().flat_map(filter).collect();
+    install(CALLS.iter().flat_map(filter).collect())
+}
+
+/// Installs a filter that allows every call for which `program` returns nothing else.
+pub(super) fn install(mut program: Vec<libc::sock_filter>) -> io::Result<()> {
     program.push(step(RETURN, libc::SECCOMP_RET_ALLOW, 0, 0));
     let program = libc::sock_fprog { len: program.len() as u16, filter: program.as_mut_ptr() };
     // SAFETY: `program` points to instructions that live until the call returns.
@@ -80,11 +84,11 @@ pub(super) fn forbid() -> io::Result<()> {
     }
 }
 
-const LOAD: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
-const EQUALS: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K;
-const RETURN: u32 = libc::BPF_RET | libc::BPF_K;
+pub(super) const LOAD: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
+pub(super) const EQUALS: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K;
+pub(super) const RETURN: u32 = libc::BPF_RET | libc::BPF_K;
 
-fn step(code: u32, k: u32, jt: u8, jf: u8) -> libc::sock_filter {
+pub(super) fn step(code: u32, k: u32, jt: u8, jf: u8) -> libc::sock_filter {
     libc::sock_filter { code: code as u16, jt, jf, k }
 }
 

@@ -20,13 +20,12 @@ const LEAST_MEMORY: u64 = 9 << 30;
 
 /// Applies the limits to this process. `grouped`: a control group limits the number of processes.
 pub(super) fn limit(jail: &Jail, grouped: bool) -> io::Result<()> {
-    if jail.writable.is_some() || jail.room.is_some() {
+    if jail.is_distrusted() {
         limit_shared()?;
     }
     let limits = &jail.limits;
     if let Some(processes) = limits.processes.filter(|_| !grouped) {
-        // Nodes with a `Room` already have a user namespace.
-        if jail.room.is_some() || count_alone() {
+        if jail.has_user_namespace() || count_alone() {
             let most = processes + SEEN_ABOVE + HELPERS;
             if counts_by_namespace() || jail.room.as_ref().is_some_and(|room| room.user.is_some()) {
                 lower(Resource::RLIMIT_NPROC, most)?;

@@ -3,6 +3,7 @@
 //! - **A [`NodeView`]**: user, mount, pid and ipc namespaces ([`namespaces`]) in which everything but the node's
 //!   own directory and a private one for temporary files is read-only ([`view`]), and only the node's
 //!   processes are visible.
+//! - **A [`Guest`]**: the same namespaces around an unpacked image ([`guest`]), in which the node sees nothing else.
 //! - **Landlock** (landlock(7), Linux 5.13; signals since ABI 6, Linux 6.12) enforces the same again, and is
 //!   the only protection if the system forbids user namespaces.
 //! - **A network namespace** for the run ([`run_network`]) with only a loopback device.
@@ -34,6 +35,8 @@ pub mod descriptors;
 mod enter;
 #[cfg(target_os = "linux")]
 mod files;
+#[cfg(target_os = "linux")]
+mod guest;
 #[cfg(target_os = "linux")]
 mod host;
 mod isolation;
@@ -73,7 +76,7 @@ pub use confine::Program;
 #[cfg(target_os = "linux")]
 pub use enter::enter;
 pub use isolation::{IN_FORCE, Isolation, is_refusal, protections};
-pub use jail::{Host, HostConfig, Jail, Limits, NodeView, Refusals, spare_user};
+pub use jail::{Guest, GuestFiles, Host, HostConfig, Jail, Limits, NodeView, Refusals, spare_user};
 pub use reach::closed_to_others;
 
 impl Host {

@@ -18,7 +18,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Read as _, Write as _};
-use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
@@ -30,7 +30,7 @@ use nix::unistd::{ForkResult, Gid, Pid, Uid, fork};
 
 use super::descriptors::close_all_but;
 use super::log::log_error;
-use super::{Jail, NodeView, reach, reboot, view};
+use super::{Guest, Jail, NodeView, guest, reach, reboot, view};
 
 /// Upper bound of capability numbers; dropping an unknown capability fails harmlessly.
 const CAPABILITIES: libc::c_ulong = 64;
@@ -45,20 +45,28 @@ type GroupTrees = Vec<(OwnedFd, PathBuf)>;
 /// # Errors
 /// A namespace cannot be set up. In that case this returns in the keeper or the init, which must then exit.
 pub(super) fn enter(jail: &Jail, limits: GroupTrees) -> io::Result<()> {
-    let room = jail.room.as_ref();
+    if let Some(owner) = jail.other_user().filter(|_| jail.guest.is_some()) {
+        // Images log to /dev/stdout, which opens the pipe anew.
+        for output in [io::stdout().as_fd(), io::stderr().as_fd()] {
+            let _ = std::os::unix::fs::fchown(output, Some(owner), Some(owner));
+        }
+    }
     let (mapped, mut map) = io::pipe()?;
     let (status, tell) = io::pipe()?;
     ignore_signals();
-    match fork_into_namespaces(room)? {
+    match fork_into_namespaces(jail)? {
         None => {
             drop((map, status));
             run_init(jail, limits, mapped, tell)
         }
         Some(init) => {
             drop((mapped, tell));
-            if let Err(error) =
-                room.map_or(Ok(()), |room| map_ids(init, room)).and_then(|()| map.write_all(b"m"))
-            {
+            let mapped = match (&jail.room, &jail.guest) {
+                (Some(room), _) => map_ids(init, room),
+                (_, Some(guest)) => map_guest(init, guest, jail.other_user()),
+                (None, None) => Ok(()),
+            };
+            if let Err(error) = mapped.and_then(|()| map.write_all(b"m")) {
                 let _ = kill(init, Signal::SIGKILL);
                 let _ = waitpid(init, None);
                 return Err(log_error("cannot map its user", error));
@@ -70,8 +78,9 @@ pub(super) fn enter(jail: &Jail, limits: GroupTrees) -> io::Result<()> {
 }
 
 /// Forks into new namespaces. Returns the init's pid, or `None` in the init.
-fn fork_into_namespaces(room: Option<&NodeView>) -> io::Result<Option<Pid>> {
-    let more = room.map_or(0, |room| {
+fn fork_into_namespaces(jail: &Jail) -> io::Result<Option<Pid>> {
+    let of_guest = if jail.guest.is_some() { libc::CLONE_NEWUSER } else { 0 };
+    let more = jail.room.as_ref().map_or(of_guest, |room| {
         libc::CLONE_NEWUSER | libc::CLONE_NEWIPC | if room.offline { libc::CLONE_NEWNET } else { 0 }
     });
     let flags = i64::from(libc::CLONE_NEWNS | libc::CLONE_NEWPID | more | libc::SIGCHLD);
@@ -109,6 +118,16 @@ fn map_ids(init: Pid, room: &NodeView) -> io::Result<()> {
     fs::write(proc("gid_map"), lines(groups))
 }
 
+/// Maps the only ids of a guest to `other`, or to those of this process.
+fn map_guest(init: Pid, guest: &Guest, other: Option<u32>) -> io::Result<()> {
+    let proc = |file: &str| format!("/proc/{init}/{file}");
+    if other.is_none() {
+        fs::write(proc("setgroups"), "deny")?;
+    }
+    fs::write(proc("uid_map"), format!("{} {} 1", guest.uid, other.unwrap_or(Uid::effective().as_raw())))?;
+    fs::write(proc("gid_map"), format!("{} {} 1", guest.gid, other.unwrap_or(Gid::effective().as_raw())))
+}
+
 /// Runs the init, which forks the node.
 fn run_init(
     jail: &Jail,
@@ -120,6 +139,11 @@ fn run_init(
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     // Fails at the end of the file: the keeper has died.
     mapped.read_exact(&mut [0])?;
+    if let Some(guest) = jail.guest.as_ref().filter(|_| jail.other_user().is_some()) {
+        // The former user has no id here, so it could create no file. The capabilities stay, but the signal does not.
+        become_user(guest.uid, guest.gid)?;
+        nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
+    }
     if room.is_some_and(|room| room.offline) {
         // Build tools such as Gradle talk to their own processes over it.
         network::machine::loopback_up().map_err(|error| log_error("cannot have a loopback device", error))?;
@@ -127,6 +151,9 @@ fn run_init(
     match room {
         Some(room) => view::build(room, &limits)?,
         None => view::show_processes(),
+    }
+    if jail.guest.is_some() && jail.is_distrusted() {
+        view::limit_user(0);
     }
     if let Some(id) = &jail.boot_id {
         reboot::show_boot_id(id).map_err(|error| log_error("cannot have a new boot_id", error))?;
@@ -136,9 +163,12 @@ fn run_init(
         ForkResult::Child => {
             drop(tell);
             restore_signals();
+            if jail.guest.is_some() {
+                return drop_rights().and_then(|()| guest::pretend());
+            }
             let Some(room) = room else { return Ok(()) };
-            room.user.map_or(Ok(()), become_user)?;
-            drop_rights()
+            room.user.map_or(Ok(()), |user| become_user(user, user))?;
+            if room.builds_images { guest::become_builder() } else { drop_rights() }
         }
         ForkResult::Parent { child } => {
             let _ = nix::sys::prctl::set_name(c"init");
@@ -198,8 +228,8 @@ fn exit(code: i32) -> ! {
     unsafe { libc::_exit(code) }
 }
 
-fn become_user(user: u32) -> io::Result<()> {
-    let (uid, gid) = (Uid::from_raw(user), Gid::from_raw(user));
+fn become_user(user: u32, group: u32) -> io::Result<()> {
+    let (uid, gid) = (Uid::from_raw(user), Gid::from_raw(group));
     nix::unistd::setgroups(&[])?;
     nix::unistd::setresgid(gid, gid, gid)?;
     nix::unistd::setresuid(uid, uid, uid)?;

@@ -1,9 +1,10 @@
 //! Covers a directory with an overlay, so that what a node writes there stays its own.
 
-use std::ffi::CStr;
+use std::ffi::{CStr, OsStr};
 use std::fs;
 use std::io;
 use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 
@@ -24,7 +25,7 @@ pub(super) const WORK: &str = "work";
 /// Creates the mount that covers a directory. Without root, overlays fail if something is mounted below the
 /// directory. For temporary directories an empty one is used instead, unless the node needs files in it.
 pub(super) fn cover(place: &Path, home: &HostConfig, number: usize) -> io::Result<OwnedFd> {
-    overlay(place, &home.folder, number).or_else(|error| {
+    overlay(place, place, &home.folder, number).or_else(|error| {
         let is_temporary = ["/tmp", "/var/tmp", "/dev/shm"].iter().any(|name| place == Path::new(name));
         match is_temporary && !home.needed.iter().any(|path| path.starts_with(place)) {
             true => clone_tree(&written(&home.folder, place)),
@@ -38,16 +39,16 @@ fn written(folder: &Path, place: &Path) -> PathBuf {
     folder.join(WRITTEN).join(place.strip_prefix("/").unwrap_or(place))
 }
 
-/// Creates an unattached overlay that shows `place` and stores writes in the node's directory.
-fn overlay(place: &Path, folder: &Path, number: usize) -> io::Result<OwnedFd> {
+/// Creates an unattached overlay that shows `lower` at `place`, and stores writes in the node's directory.
+pub(super) fn overlay(lower: &Path, place: &Path, folder: &Path, number: usize) -> io::Result<OwnedFd> {
     let upper = written(folder, place);
     let work = folder.join(WORK).join(number.to_string());
     fs::create_dir_all(&upper)?;
     fs::create_dir_all(&work)?;
-    let about = place.metadata()?;
+    let about = lower.metadata()?;
     let mut mode = about.mode() & 0o7777;
     // Only root can change the owner.
-    if chown(&upper, Some(about.uid()), Some(about.gid())).is_err() && !writable::may_write(place) {
+    if chown(&upper, Some(about.uid()), Some(about.gid())).is_err() && !writable::may_write(lower) {
         mode &= !0o222;
     }
     fs::set_permissions(&upper, fs::Permissions::from_mode(mode))?;
@@ -55,7 +56,7 @@ fn overlay(place: &Path, folder: &Path, number: usize) -> io::Result<OwnedFd> {
     let made = new_mount(
         c"overlay",
         &[
-            ("lowerdir", Some(place)),
+            ("lowerdir", Some(Path::new(OsStr::from_bytes(&escaped(lower))))),
             ("upperdir", Some(&upper)),
             ("workdir", Some(&work)),
             // The data need not survive a crash of this machine.
@@ -112,4 +113,10 @@ fn configure(context: &OwnedFd, command: libc::c_int, key: &str, value: Option<&
 pub(super) fn enter_root(cover: &OwnedFd) -> io::Result<()> {
     nix::unistd::fchdir(cover)?;
     Ok(nix::unistd::chroot(".")?)
+}
+
+/// A colon separates layers.
+pub(super) fn escaped(path: &Path) -> Vec<u8> {
+    let bytes = path.as_os_str().as_bytes().iter();
+    bytes.flat_map(|byte| [b'\\', *byte].into_iter().skip(usize::from(!b":\\".contains(byte)))).collect()
 }

@@ -15,7 +15,7 @@ use super::mounts::{attach, clone_tree};
 
 /// Has the file `boot_id` (random(4)).
 const RANDOM: &str = "/proc/sys/kernel/random";
-const QUEUES: &str = "/dev/mqueue";
+pub(super) const QUEUES: &str = "/dev/mqueue";
 
 /// Covers the kernel's `boot_id` in the mount namespace of this process.
 pub(super) fn show_boot_id(id: &str) -> io::Result<()> {

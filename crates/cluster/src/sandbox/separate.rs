@@ -8,14 +8,14 @@ use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::mount::{MsFlags, mount};
 
 use super::cgroup;
 use super::mounts::{attach, clone_tree};
-use super::overlay::{enter_root, may_mount_as_root, new_mount};
+use super::overlay::{enter_root, escaped, may_mount_as_root, new_mount};
 use super::writable::{Mount, next_below};
 
 /// Replaces everything that this thread sees. Returns the directories that remain shared. `empty`: a directory that
@@ -101,10 +101,4 @@ fn overlay(place: &Path, empty: &Path) -> io::Result<OwnedFd> {
     let own = (!may_mount_as_root()).then_some(("userxattr", None));
     let options: Vec<_> = [("lowerdir", Some(layers.as_path()))].into_iter().chain(own).collect();
     new_mount(c"overlay", &options)
-}
-
-/// A colon separates layers.
-fn escaped(path: &Path) -> Vec<u8> {
-    let bytes = path.as_os_str().as_bytes().iter();
-    bytes.flat_map(|byte| [b'\\', *byte].into_iter().skip(usize::from(!b":\\".contains(byte)))).collect()
 }

@@ -213,7 +213,7 @@ impl TestFiles {
             hidden: [reach::closed_parents(&base), vec![self.path("hidden")]].concat(),
             shown: vec![(base.clone(), base)],
             user: self.user,
-            offline: false,
+            ..NodeView::default()
         });
         let limits = Limits { processes: Some(PROCESSES.0), file: Some(FILE_BYTES), ..Limits::default() };
         Jail { writable: landlock.0.then(|| vec![own]), room, limits, ..Jail::default() }

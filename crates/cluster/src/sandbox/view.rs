@@ -57,7 +57,9 @@ pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Resul
         mount_at(tree, place, is_dir)
             .map_err(|error| log_error(&format!("cannot put up {}", place.display()), error))
     };
-    show_devices().map_err(|error| log_error("cannot have devices of its own", error))?;
+    devices()
+        .and_then(|devices| show_devices(&devices))
+        .map_err(|error| log_error("cannot have devices of its own", error))?;
     room.hidden.iter().try_for_each(hide)?;
     // Its own /tmp would cover what lies below, so it comes first.
     let others = || room.places.iter().chain(&room.shown).map(|(_, place)| place.as_path());
@@ -88,13 +90,13 @@ pub(super) fn build(room: &NodeView, limits: &[(OwnedFd, PathBuf)]) -> io::Resul
     }
     nix::sys::stat::umask(usual);
     show_processes();
-    // Prevents the node from regaining capabilities in a nested namespace. Best effort: only one of several safeguards.
-    let _ = fs::write("/proc/sys/user/max_user_namespaces", "0");
-    limit_watches();
+    limit_user(u8::from(room.builds_images));
     let sealed = Attributes { set: RDONLY, ..Attributes::default() };
     set(Path::new("/"), libc::AT_RECURSIVE, &sealed)
         .map_err(|error| log_error("cannot make everything read-only", error))?;
-    for (_, place, _) in &trees {
+    // A further user namespace gets its ids there. Only root of this machine could change its settings.
+    let processes = room.builds_images.then_some(Path::new("/proc"));
+    for place in trees.iter().map(|(_, place, _)| *place).chain(processes) {
         let open = Attributes { set: NOSUID | NODEV, clear: RDONLY, ..Attributes::default() };
         set(place, 0, &open)
             .map_err(|error| log_error(&format!("cannot open {}", place.display()), error))?;
@@ -113,13 +115,16 @@ fn leads_there(outer: &Path, inside: &Path) -> io::Result<()> {
     }
 }
 
-/// Replaces /dev by what every program may expect there: disks and the like can be open to a group of the user, which a
-/// process cannot leave without root.
-fn show_devices() -> io::Result<()> {
-    let folder = Path::new("/dev");
+/// The devices that every program may expect, cloned before they are hidden.
+pub(super) fn devices() -> io::Result<Vec<(OwnedFd, &'static Path)>> {
     let devices = files::DEVICES.map(Path::new).into_iter().filter(|device| device.exists());
-    let devices: Vec<_> =
-        devices.map(|device| Ok((clone_tree(device)?, device))).collect::<io::Result<_>>()?;
+    devices.map(|device| Ok((clone_tree(device)?, device))).collect()
+}
+
+/// Replaces /dev by one with only these: disks and the like can be open to a group of the user, which a process cannot leave
+/// without root.
+pub(super) fn show_devices(devices: &[(OwnedFd, &Path)]) -> io::Result<()> {
+    let folder = Path::new("/dev");
     hide(folder)?;
     devices.iter().try_for_each(|(tree, device)| mount_at(tree, device, false))?;
     for (link, to) in [("fd", "fd"), ("stdin", "fd/0"), ("stdout", "fd/1"), ("stderr", "fd/2")] {
@@ -128,10 +133,13 @@ fn show_devices() -> io::Result<()> {
     Ok(())
 }
 
-/// Limits how many files the node can watch: the user's limits also apply to the harness and to all other nodes.
-fn limit_watches() {
+/// Limits how many further user `namespaces` the node can have, and how many files it can watch: the user's limits also apply to
+/// the harness and to all other nodes.
+pub(super) fn limit_user(namespaces: u8) {
     /// A node's share of each limit.
     const SHARE: u64 = 8;
+    // In a nested namespace it would regain capabilities. Best effort: only one of several safeguards.
+    let _ = fs::write("/proc/sys/user/max_user_namespaces", namespaces.to_string());
     for (of_all, own) in [
         ("inotify/max_user_instances", "max_inotify_instances"),
         ("inotify/max_user_watches", "max_inotify_watches"),

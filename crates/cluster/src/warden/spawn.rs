@@ -42,6 +42,10 @@ pub(super) fn spawn(
     }
     let [stdin, stdout, stderr] = stdio.map(Stdio::from);
     let mut command = Command::new(program);
+    if confinement.jail.guest.is_some() {
+        // An image brings its own environment.
+        command.env_clear();
+    }
     command.args(arguments).envs(env.iter().map(|(name, value)| (name, value))).current_dir(cwd);
     command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
     let handover = if guarded { guard::Handover::new() } else { None };

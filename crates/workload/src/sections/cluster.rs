@@ -7,7 +7,10 @@ use std::time::Duration;
 use regex::Regex;
 use serde_json::json;
 
-use super::{is_plain_name, plain_name_schema, provision, size_schema, text_schema, truth_schema};
+use super::{
+    each_node, image, is_plain_name, names_schema, plain_name_schema, provision, size_schema, text_schema,
+    truth_schema,
+};
 use crate::fault::kinds::duration_schema;
 use crate::fault::target;
 use crate::vars::text_of;
@@ -19,7 +22,7 @@ use histories::history::{Durability, Tie};
 use tracer::FileSystem;
 
 /// The most nodes of a cluster: each ordered pair has a proxy.
-pub(super) const MAX_NODES: usize = 64;
+pub(crate) const MAX_NODES: usize = 64;
 /// The values of `keep-data`.
 const KEEP_DATA: [&str; 2] = ["always", "on-failure"];
 
@@ -29,7 +32,35 @@ pub(crate) const KEYS: &[Key] = &[
         item["not"] = json!({ "enum": reserved() });
         json!({ "type": "array", "minItems": 1, "maxItems": MAX_NODES, "uniqueItems": true, "items": item })
     }),
-    key("command", "the command that starts a node: a template, split into words as in a shell", text_schema),
+    key("command", "the command that starts a node: a template, split into words as in a shell. With an image it follows \
+         `entrypoint`, and may be left out", text_schema),
+    key(
+        "image",
+        "an image in which the nodes run: its name for podman or Docker, or the path of a file that `save` has written",
+        text_schema,
+    ),
+    key(
+        "build",
+        "a folder with a Dockerfile, relative to the workload file, in whose image the nodes run; or a table with \
+         `context`, `dockerfile`, `args` and `target`",
+        image::build_schema,
+    ),
+    key("entrypoint", "the words before those of `command` (default: the image's)", names_schema),
+    key("user", "the user of the image as whom the nodes run (default: the image's)", || json!({ "type": ["string", "integer"] })),
+    key("workdir", "the folder of the image in which the nodes start (default: the image's)", text_schema),
+    key(
+        "volumes",
+        "what is added to the image: `/PLACE` is a folder, `./PATH:/PLACE` a copy for each node, and `NAME:/PLACE` one folder \
+         for all nodes that name it",
+        names_schema,
+    ),
+    key("names", "a node's host name, and further names by which the others find it besides its id", names_schema),
+    key(
+        "node",
+        "a table for each node that differs, by its id, with its own `command`, `env`, `ports`, `after`, `ready`, `names` or \
+         keys of an image",
+        each_node::schema,
+    ),
     key(
         "env",
         "environment variables of a node: templates",
@@ -48,7 +79,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "after",
-        "the groups whose nodes must be ready before these are first started",
+        "the groups and nodes that must be ready before these are first started",
         || json!({ "type": "array", "items": { "type": "string" } }),
     ),
     key(
@@ -287,8 +318,17 @@ pub(crate) fn cluster(
     workload_dir: &Path,
     vars: Option<&BTreeMap<String, String>>,
 ) -> Option<ClusterSpec> {
-    let command = section.required("command", "command = \"{{ node }} --id {{ id }} --port {{ port }}\"");
-    let command = command.and_then(|field| field.text().map(str::to_owned));
+    // Its nodes are then read one by one, and may get what is missing here from their own tables.
+    let is_partial = section.field("node").is_some();
+    let (container, of_image) =
+        (!is_partial).then(|| image::container(section, workload_dir)).flatten().unzip();
+    let lacks_image = !is_partial && container.is_none() && image::field(section).is_some();
+    let command = match section.field("command") {
+        None if is_partial || image::field(section).is_some() => Some(of_image.unwrap_or_default()),
+        _ => section
+            .required("command", "command = \"{{ node }} --id {{ id }} --port {{ port }}\"")
+            .and_then(|field| field.text().map(str::to_owned)),
+    };
     let truth = |name: &str| section.field(name).and_then(|field| field.truth()).unwrap_or_default();
     let (host_network, same_port) = (truth("host-network"), truth("same-port"));
     if let Some(field) = section.field("same-port").filter(|_| host_network && same_port) {
@@ -378,13 +418,32 @@ pub(crate) fn cluster(
         log_limit,
         forbid_in_log: section.field("forbid-in-log").and_then(|field| patterns(&field)).unwrap_or_default(),
         limits,
+        container,
+        names: section.field("names").and_then(|field| host_names(&field)).unwrap_or_default(),
+        each: Vec::new(),
         // Last, so that the other keys are validated too.
         nodes: nodes?,
-        command: command?,
+        command: command.filter(|_| !lacks_image)?,
     })
 }
 
-fn env(field: &Field<'_>) -> Option<BTreeMap<String, String>> {
+fn host_names(field: &Field<'_>) -> Option<Vec<String>> {
+    /// The limit of sethostname(2).
+    const LONGEST: usize = 64;
+    let name = |item: &Field<'_>| {
+        let name = item.text()?;
+        if !is_plain_name(name) || name.len() > LONGEST {
+            item.fail(
+                format!("is {name:?}"),
+                format!("expected at most {LONGEST} letters, digits, -, _ and ."),
+            );
+        }
+        Some(name.to_owned())
+    };
+    field.items("host names")?.iter().map(name).collect()
+}
+
+pub(super) fn env(field: &Field<'_>) -> Option<BTreeMap<String, String>> {
     let mut env = BTreeMap::new();
     let mut is_valid = true;
     for (entry, value) in field.entries("a table of variables")? {

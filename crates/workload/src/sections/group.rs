@@ -9,13 +9,20 @@ use serde_json::json;
 use super::{cluster, is_plain_name, plain_name_schema, truth_schema};
 use crate::fault::roster::{CLUSTER, Roster};
 use crate::fault::target::WORDS;
-use crate::{ClusterSpec, Group, Layout};
+use crate::{Group, Layout};
 use config::{Field, Key, Section, Table, Val, did_you_mean, key, list, table_schema};
 
 /// The keys of `[cluster]` that concern a node.
-const OF_NODES: [&str; 14] = [
+const OF_NODES: [&str; 21] = [
     "nodes",
     "command",
+    "image",
+    "build",
+    "entrypoint",
+    "user",
+    "workdir",
+    "volumes",
+    "names",
     "env",
     "port",
     "ports",
@@ -48,7 +55,7 @@ fn keys() -> Vec<Key> {
 }
 
 pub(crate) fn schema() -> Json {
-    json!({ "type": "array", "items": table_schema(&keys(), &["name", "nodes", "command"]) })
+    json!({ "type": "array", "items": table_schema(&keys(), &["name", "nodes"]) })
 }
 
 /// Gives each group the defaults that it takes from `[cluster]`.
@@ -137,39 +144,38 @@ pub(crate) fn roster(nodes: &[String], groups: &[Group]) -> Roster {
     roster
 }
 
-/// Reports what is wrong with `after` and with the ports of `spec`, which `section` declares.
-pub(crate) fn check(section: &Section<'_>, spec: &ClusterSpec, layout: &Layout<'_>) {
-    let names: Vec<&str> = layout.roster.groups.iter().map(|(name, _)| name.as_str()).collect();
-    let after =
-        |name: &str| names.iter().zip(layout.specs()).find(|(own, _)| **own == name).map(|(_, spec)| spec);
+/// Reports what is wrong with `after` and with the ports of the nodes in `places`, which `section` declares.
+pub(crate) fn check(section: &Section<'_>, places: &[usize], layout: &Layout<'_>) {
+    let roster = layout.roster;
+    let groups: Vec<&str> = roster.groups.iter().map(|(name, _)| name.as_str()).collect();
+    let place_of = |node: &String| roster.iter().position(|id| id == node);
     for item in section.field("after").and_then(|field| field.items("groups")).unwrap_or_default() {
-        let Some(name) = item.text() else { continue };
-        let Some(first) = after(name) else {
-            let known = if names.is_empty() {
+        let Some(name) = item.text().map(str::to_owned) else { continue };
+        let named = roster.group(&name).unwrap_or(std::slice::from_ref(&name));
+        let mut earlier: Vec<usize> = named.iter().filter_map(place_of).collect();
+        if earlier.is_empty() {
+            let known = if groups.is_empty() {
                 "expected a [[group]] of that name".to_owned()
             } else {
-                format!("the groups are {}", list(&names, "and"))
+                format!("the groups are {}", list(&groups, "and"))
             };
+            let names = groups.iter().copied().chain(roster.iter().map(String::as_str));
             item.fail(
                 format!("names a group that does not exist: {name:?}"),
-                did_you_mean(name, names.iter().copied(), &known),
+                did_you_mean(&name, names, &known),
             );
-            continue;
-        };
-        let mut earlier = vec![first];
-        for _ in 0..names.len() {
-            let more: Vec<_> =
-                earlier.iter().flat_map(|spec| &spec.after).filter_map(|name| after(name)).collect();
-            earlier.extend(more);
-            earlier.sort_by_key(|spec| &spec.nodes);
-            earlier.dedup_by_key(|spec| &spec.nodes);
         }
-        if earlier.iter().any(|other| other.nodes == spec.nodes) {
+        for _ in 0..roster.len() {
+            let more = earlier.iter().flat_map(|place| layout.earlier(*place)).filter_map(place_of);
+            earlier = histories::sorted(more.chain(earlier.iter().copied()));
+        }
+        if earlier.iter().any(|place| places.contains(place)) {
             item.fail(format!("waits for {name}, which waits for these nodes"), "expected no circle");
         }
     }
     let Some(field) = section.field("ports") else { return };
-    for place in (0..layout.roster.len()).filter(|place| spec.nodes.contains(&layout.roster[*place])) {
+    for place in places.iter().copied() {
+        let spec = layout.spec_of(place).0;
         let first = layout.own_port(place);
         let all: Vec<u16> = spec.further_ports(first).map(|(_, port)| port).chain([first]).collect();
         if let Some((name, port)) =

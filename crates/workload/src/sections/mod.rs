@@ -15,8 +15,10 @@ pub(super) mod checkers;
 pub(super) mod client;
 pub(super) mod cluster;
 mod custom;
+pub(super) mod each_node;
 pub(super) mod group;
 pub(super) mod hints;
+pub(super) mod image;
 mod inputs;
 pub(super) mod load;
 pub(super) mod maelstrom;
@@ -32,6 +34,10 @@ pub(super) mod watches;
 
 pub(super) fn text_schema() -> Json {
     json!({ "type": "string" })
+}
+
+pub(super) fn names_schema() -> Json {
+    json!({ "type": "array", "items": { "type": "string" } })
 }
 
 fn truth_schema() -> Json {

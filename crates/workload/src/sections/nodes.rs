@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::each_node::{self, NodeTable};
 use super::templates::Trial;
 use super::{cluster, group, maintenance, needs, setup};
 use crate::fault::ScheduledFault;
@@ -33,7 +34,21 @@ pub(crate) fn nodes<'a>(
     (file, workload_dir): (&Path, &Path),
 ) -> Nodes {
     let ids = cluster::nodes(section);
-    let cluster = cluster::cluster(section, ids.clone(), workload_dir, vars);
+    let mistakes = top.sink().count();
+    let mut cluster = cluster::cluster(section, ids.clone(), workload_dir, vars);
+    let mut tables = Some(Vec::new());
+    if let Some(field) = section.field("node") {
+        // A mistake of the common keys would be told again for each node.
+        let common = root.table("cluster").zip(ids.as_ref()).filter(|_| top.sink().count() == mistakes);
+        tables = common.and_then(|(common, ids)| each_node::tables(&field, common, ids));
+    }
+    let own = tables.iter().flatten();
+    let own: Vec<Section<'_>> = own
+        .map(|NodeTable { path, at, table }| Section::open(path, table, at, cluster::KEYS, top.sink()))
+        .collect();
+    let each = own.iter().map(|own| cluster::cluster(own, ids.clone(), workload_dir, vars));
+    let each: Option<Vec<ClusterSpec>> = tables.as_ref().and_then(|_| each.collect());
+    cluster = cluster.zip(each).map(|(cluster, each)| ClusterSpec { each, ..cluster });
     let decoded = match top.field("group").zip(ids.as_ref()) {
         Some((field, ids)) => group::groups(&field, ids, workload_dir, vars),
         None => Some(Vec::new()),
@@ -63,13 +78,17 @@ pub(crate) fn nodes<'a>(
                 || client.get("protocol").is_some_and(|entry| super::client::is_library(&entry.node.val))
         });
         let trial = Trial { layout, root, is_installed: top.field("needs").is_none(), has_client_program };
-        for (section, spec) in [section].into_iter().chain(&sections).zip(layout.specs()) {
-            trial.nodes(section, spec);
-            group::check(section, spec, &layout);
+        let places =
+            |spec: &ClusterSpec| (0..roster.len()).filter(|at| spec.nodes.contains(&roster[*at])).collect();
+        let declared = [section].into_iter().chain(&sections).zip(layout.specs().map(places));
+        let one_by_one = own.iter().enumerate().map(|(place, section)| (section, vec![place]));
+        for (section, places) in one_by_one.chain(declared.skip(usize::from(!own.is_empty()))) {
+            trial.nodes(section, &places);
+            group::check(section, &places, &layout);
         }
         trial.commands(top);
         steps = top.field("setup").and_then(|field| setup::setup(&field, &layout, trial.is_installed));
-        let needs_networks = !groups.is_empty() || !cluster.fixed_ports.is_empty();
+        let needs_networks = !groups.is_empty() || layout.of_nodes().any(|spec| !spec.fixed_ports.is_empty());
         if let Some(field) = section.field("host-network").filter(|_| cluster.host_network && needs_networks)
         {
             field.fail(

@@ -1,12 +1,10 @@
 //! `[[setup]]`: steps performed once, when all nodes are ready and before the load starts.
 
-use std::path::{Path, PathBuf};
-
 use serde_json::{Value as Json, json};
 
 use super::text_schema;
-use crate::render::{bases, render_step};
-use crate::{Action, Layout, SetupStep, command};
+use crate::render::{check_program, render_step};
+use crate::{Action, Layout, SetupStep};
 use config::{Field, Key, Val, did_you_mean, key, list, table_schema};
 
 const KEYS: &[Key] = &[
@@ -74,10 +72,10 @@ fn step(item: &Field<'_>, layout: &Layout<'_>, is_installed: bool) -> Option<Set
             return None;
         }
     };
-    let bases: Vec<PathBuf> = bases(layout.spec_of(node).0, layout.file);
-    let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
+    // The harness itself sends a request, from outside an image.
     if is_installed
-        && let Err(error) = command::find_command(&argv[0], &bases, std::env::var_os("PATH").as_deref())
+        && matches!(step.action, Action::Run(_))
+        && let Err(error) = check_program(layout, node, &argv[0])
     {
         field.fail_to_run(error.word, error.message, error.hint);
         return None;

@@ -1,11 +1,9 @@
 //! Validates the templates of a workload by rendering them with example values, and looks for the programs that they name.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 
-use crate::command::find_command;
-use crate::render::{bases, check_command, render_command, render_with};
-use crate::{ClusterSpec, Layout, Situation, TemplateError};
+use crate::render::{check_command, check_program, render_command, render_with};
+use crate::{Layout, Situation, TemplateError};
 use config::{Entry, Field, Node, Section, Table, Val};
 
 /// What the templates are rendered with.
@@ -18,22 +16,21 @@ pub(crate) struct Trial<'a> {
 }
 
 impl<'a> Trial<'a> {
-    /// The nodes of `spec`, which `section` declares: at the start, after a join, and as each version.
-    pub fn nodes(&self, section: &Section<'a>, spec: &ClusterSpec) {
+    /// The nodes in `places`, which `section` declares: at the start, after a join, and as each version.
+    pub fn nodes(&self, section: &Section<'a>, places: &[usize]) {
         let (layout, first) = (&self.layout, self.layout.first_situation());
         let as_version = |version: &String| Situation { version: version.clone(), ..first.clone() };
         let mut situations = vec![first.clone()];
         situations.extend(layout.versions.keys().map(as_version));
         situations
             .extend(self.root.get("members").map(|_| Situation { has_joined: true, ..Situation::default() }));
-        let places: Vec<usize> =
-            (0..layout.roster.len()).filter(|place| spec.nodes.contains(&layout.roster[*place])).collect();
-        let Some(command) = section.field("command") else { return };
+        let Some(command) = section.field("command").or_else(|| super::image::field(section)) else { return };
         for (now, place) in situations.iter().flat_map(|now| places.iter().map(move |place| (now, *place))) {
-            match render_with(layout, place, &layout.example_facts(place), now) {
+            let facts = layout.example_facts(place);
+            match render_with(layout, place, &facts, now) {
                 Ok(node) => {
                     if self.is_installed
-                        && let Err(error) = check_command(spec, &node, &bases(spec, layout.file))
+                        && let Err(error) = check_command(layout, (place, &facts), &node)
                     {
                         let culprit = self.variable_with(&command, now, &error.word).unwrap_or(command);
                         return culprit.fail_to_run(error.word, error.message, error.hint);
@@ -104,10 +101,8 @@ impl<'a> Trial<'a> {
             Ok(argv) => argv,
             Err(error) => return fail_in(field, error),
         };
-        let bases = bases(layout.spec_of(place).0, layout.file);
-        let bases: Vec<&Path> = bases.iter().map(PathBuf::as_path).collect();
         if self.is_installed
-            && let Err(error) = find_command(&argv[0], &bases, std::env::var_os("PATH").as_deref())
+            && let Err(error) = check_program(layout, place, &argv[0])
         {
             field.fail_to_run(error.word, error.message, error.hint);
         }

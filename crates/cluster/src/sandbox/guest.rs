@@ -1,0 +1,100 @@
+//! A node whose root is an unpacked image, as in a container.
+//!
+//! Its user namespace has a single id, which needs neither root nor subordinate ids, and that user owns all its files. Calls that
+//! would change an owner or the user succeed without doing anything, so that entry scripts and daemons go on.
+
+use std::fs;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+
+use nix::sched::{CloneFlags, unshare};
+use nix::unistd::{Gid, Uid, setfsgid, setfsuid};
+
+use super::keys::{ARCHITECTURE, CALLS, EQUALS, LOAD, NUMBER, RETURN, install, step};
+use super::mounts::{attach, clone_tree, mount_at};
+use super::overlay::{enter_root, new_mount, overlay};
+use super::{GuestFiles, HostConfig, reboot, view};
+
+/// The calls that only seem to work.
+const PRETENDED: &[libc::c_long] = &[
+    #[cfg(target_arch = "x86_64")]
+    libc::SYS_chown,
+    #[cfg(target_arch = "x86_64")]
+    libc::SYS_lchown,
+    libc::SYS_fchown,
+    libc::SYS_fchownat,
+    libc::SYS_setuid,
+    libc::SYS_setgid,
+    libc::SYS_setreuid,
+    libc::SYS_setregid,
+    libc::SYS_setresuid,
+    libc::SYS_setresgid,
+    libc::SYS_setgroups,
+    libc::SYS_capset,
+];
+
+/// Makes the image the root of this thread, which has a mount namespace of its own. `places`: the cloned sources of those of `home`.
+pub(super) fn mount_all(
+    home: &HostConfig,
+    image: &GuestFiles,
+    places: &[(OwnedFd, &PathBuf, bool)],
+) -> io::Result<()> {
+    // As Docker has it, since the node has no capabilities. It concerns the node's network alone.
+    let _ = fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
+    let (devices, processes) = (view::devices()?, clone_tree(Path::new("/proc"))?);
+    // Some containers do not allow it, and few programs miss it.
+    let system = new_mount(c"sysfs", &[("ro", None)]);
+    let root = overlay(&image.root, Path::new("/"), &home.folder, 0)?;
+    attach(&root, Path::new("/"))?;
+    enter_root(&root)?;
+    // From here on the image's links lead nowhere else. Those of /proc would, so it comes last.
+    nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o022));
+    if Uid::effective().as_raw() != image.owner {
+        setfsgid(Gid::from_raw(image.owner));
+        setfsuid(Uid::from_raw(image.owner));
+    }
+    view::show_devices(&devices)?;
+    let at = |place: &Path, error: io::Error| {
+        io::Error::new(error.kind(), format!("{}: {error}", place.display()))
+    };
+    for (tree, place, is_dir) in places {
+        let real = place.canonicalize().unwrap_or_else(|_| (*place).clone());
+        mount_at(tree, &real, *is_dir).map_err(|error| at(place, error))?;
+    }
+    for folder in image.folders.iter().map(PathBuf::as_path).chain([Path::new(reboot::QUEUES)]) {
+        fs::create_dir_all(folder).map_err(|error| at(folder, error))?;
+    }
+    reboot::show_queues();
+    system.iter().try_for_each(|system| attach(system, Path::new("/sys")))?;
+    // Each start covers it with one that has only the node's processes, which the kernel allows only over a whole one.
+    attach(&processes, Path::new("/proc"))
+}
+
+/// Has [`PRETENDED`] succeed for this process and its descendants. Requires `no_new_privs`.
+pub(super) fn pretend() -> io::Result<()> {
+    let Some(native) = CALLS.first() else { return Ok(()) };
+    let mut program = vec![
+        step(LOAD, ARCHITECTURE, 0, 0),
+        step(EQUALS, native.architecture, 0, 1 + 2 * PRETENDED.len() as u8),
+        step(LOAD, NUMBER, 0, 0),
+    ];
+    // The error number 0 is success.
+    let succeed = step(RETURN, libc::SECCOMP_RET_ERRNO, 0, 0);
+    program.extend(PRETENDED.iter().flat_map(|call| [step(EQUALS, *call as u32, 0, 1), succeed]));
+    install(program)
+}
+
+/// Makes this process root of a further user namespace, in which it may mount what building an image needs. What it sees stays
+/// hidden and read-only: mounts from an outer namespace are locked (mount_namespaces(7)).
+pub(super) fn become_builder() -> io::Result<()> {
+    let (uid, gid) = (Uid::effective(), Gid::effective());
+    // A change of user has closed its files in /proc.
+    nix::sys::prctl::set_dumpable(true)?;
+    unshare(CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWNS)?;
+    fs::write("/proc/self/setgroups", "deny")?;
+    fs::write("/proc/self/uid_map", format!("0 {uid} 1"))?;
+    fs::write("/proc/self/gid_map", format!("0 {gid} 1"))?;
+    nix::sys::prctl::set_no_new_privs()?;
+    pretend()
+}

@@ -1,0 +1,71 @@
+//! Compose files, as Compose itself reads them: `docker compose config --format json` merges files, fills in variables
+//! and `env_file`, and writes each key in its long form.
+
+mod project;
+
+use std::path::{Path, PathBuf};
+
+pub use project::{Dependency, FileUse, Project, Service, Volume};
+
+use crate::Error;
+use crate::tool::{Tool, read_text};
+
+/// Names Compose's command, which may have arguments.
+const VARIABLE: &str = "HARNESS_COMPOSE";
+
+/// The names under which Compose finds a file in a folder, in its order.
+pub const NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+
+/// The Compose file of a folder, with the one that overrides it.
+pub fn files_in(folder: &Path) -> Vec<PathBuf> {
+    let Some(file) = NAMES.iter().map(|name| folder.join(name)).find(|file| file.exists()) else {
+        return Vec::new();
+    };
+    let overrides = ["override.yaml", "override.yml"].map(|end| file.with_extension(end));
+    [file].into_iter().chain(overrides.into_iter().find(|file| file.exists())).collect()
+}
+
+/// The command that prints the project of `files` for [`Project::parse`]. It needs no engine.
+///
+/// # Errors
+/// Compose is not installed, or only its first version, which cannot print JSON.
+pub fn command(files: &[PathBuf]) -> Result<Vec<String>, Error> {
+    let prints_json = |tool: &Tool| {
+        let version = tool.run(&["version", "--short"], "");
+        version.is_ok_and(|[version, _]| !version.starts_with("1."))
+    };
+    let tool = Tool::find(VARIABLE, &["docker compose", "docker-compose"], prints_json).ok_or_else(|| {
+        Error::with_help(
+            "Compose 2 or later reads Compose files, and neither `docker compose` nor `docker-compose` is that here",
+            "install it: `sudo apt-get install docker-compose-v2` on Ubuntu, `sudo apt-get install docker-compose` on \
+             Debian 13, or `conda install -c conda-forge docker-compose`. It needs no daemon",
+        )
+    })?;
+    let named = files.iter().flat_map(|file| ["--file".to_owned(), file.display().to_string()]);
+    Ok(tool.0.into_iter().chain(named).chain(["config", "--format", "json"].map(str::to_owned)).collect())
+}
+
+/// Reads Compose files, and returns Compose's warnings too. A single file that ends in `.json` is taken to be what
+/// [`command`] has printed.
+///
+/// # Errors
+/// Compose is missing, or refuses the files.
+pub fn read(files: &[PathBuf]) -> Result<(Project, Vec<String>), Error> {
+    if let [file] = files
+        && file.extension().is_some_and(|end| end == "json")
+    {
+        let text = read_text(file).map_err(|error| Error::new(format!("{}: {error}", file.display())))?;
+        return Ok((Project::parse(&text)?, Vec::new()));
+    }
+    let [json, said] = Tool(command(files)?).run::<&str>(&[], "Compose refuses the file")?;
+    Ok((Project::parse(&json)?, unset_variables(&said)))
+}
+
+/// Compose's warnings of variables that it has replaced by nothing.
+fn unset_variables(said: &str) -> Vec<String> {
+    let name = |line: &str| {
+        Some(line.split_once("The \\\"")?.1.split_once("\\\" variable is not set")?.0.to_owned())
+    };
+    let names: std::collections::BTreeSet<String> = said.lines().filter_map(name).collect();
+    names.into_iter().map(|name| format!("the variable {name} is not set, so it is empty")).collect()
+}

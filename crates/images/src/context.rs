@@ -1,0 +1,119 @@
+//! What a build depends on, so that it is left out while none of that changes.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::hash::{Hash as _, Hasher};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use crate::Build;
+use crate::tool::read_text;
+
+/// Adds the name, length, mode and times of the Dockerfile and of each file of the context to `hasher`.
+pub(crate) fn stamp(build: &Build, hasher: &mut impl Hasher) -> io::Result<()> {
+    stamp_file(&build.file().metadata()?, hasher);
+    let ignored = ignored(&read_text(&build.context.join(".dockerignore")).unwrap_or_default());
+    let mut folders = vec![build.context.clone()];
+    while let Some(folder) = folders.pop() {
+        // The engine may not need what this user cannot read, and says so if it does.
+        let mut entries: Vec<_> = fs::read_dir(&folder).into_iter().flatten().flatten().collect();
+        entries.sort_by_key(fs::DirEntry::file_name);
+        for entry in entries {
+            let path = entry.path();
+            let name = path.strip_prefix(&build.context).unwrap_or(&path);
+            let Ok(about) = entry.metadata() else { continue };
+            if name == Path::new(".git") || name.to_str().is_some_and(|name| ignored.contains(name)) {
+                continue;
+            }
+            if !about.is_dir() {
+                name.hash(hasher);
+                stamp_file(&about, hasher);
+            } else if !holds_results(&path) {
+                folders.push(path);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The time of the last change of the inode cannot be set back, as that of the content can.
+pub(crate) fn stamp_file(about: &fs::Metadata, hasher: &mut impl Hasher) {
+    (about.len(), about.mode(), about.ino(), about.ctime(), about.ctime_nsec()).hash(hasher);
+}
+
+/// Whether the harness has written this folder. Each run adds to it, usually within the context.
+fn holds_results(folder: &Path) -> bool {
+    let latest = fs::read_link(folder.join("latest"));
+    latest.is_ok_and(|run| run.to_string_lossy().contains("-seed")) || folder.join("hunt.jsonl").exists()
+}
+
+/// The paths that a `.dockerignore` certainly excludes. What patterns exclude only causes a needless build.
+fn ignored(text: &str) -> BTreeSet<String> {
+    let lines = || text.lines().map(str::trim);
+    if lines().any(|line| line.starts_with('!')) {
+        return BTreeSet::new();
+    }
+    lines().filter(|line| !line.starts_with('#')).map(|line| line.trim_matches('/').to_owned()).collect()
+}
+
+/// The images after `FROM` and `--from=` in a Dockerfile, without its own stages.
+pub(crate) fn bases(dockerfile: &str) -> Vec<String> {
+    let (mut bases, mut stages) = (Vec::new(), vec!["scratch".to_owned()]);
+    for line in dockerfile.trim_start_matches('\u{feff}').lines() {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let Some((instruction, rest)) = words.split_first() else { continue };
+        let plain: Vec<&str> = rest.iter().copied().filter(|word| !word.starts_with("--")).collect();
+        let (base, stage) = match instruction.to_ascii_uppercase().as_str() {
+            "FROM" => (plain.first().copied(), plain.get(2)),
+            "COPY" => (rest.iter().find_map(|word| word.strip_prefix("--from=")), None),
+            _ => continue,
+        };
+        let is_image = |base: &&str| {
+            !stages.contains(&base.to_lowercase()) && !base.contains('$') && base.parse::<u32>().is_err()
+        };
+        bases.extend(base.filter(is_image).map(str::to_owned).filter(|base| !bases.contains(base)));
+        stages.extend(stage.map(|stage| stage.to_lowercase()));
+    }
+    bases
+}
+
+#[cfg(test)]
+mod tests {
+    use std::hash::DefaultHasher;
+
+    use super::*;
+
+    #[test]
+    fn stages_are_no_base_images() {
+        let text = "FROM --platform=linux/amd64 golang:1.22 AS Build\r\nfrom scratch\nCOPY --from=build /a /a\n\
+                    COPY --from=0 /a /a\nCOPY --from=tools:1 /b /b\nFROM $BASE\nFROM golang:1.22";
+        assert_eq!(bases(text), ["golang:1.22", "tools:1"]);
+    }
+
+    #[test]
+    fn a_change_of_the_sources_is_noticed_and_a_further_run_is_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let build = Build { context: folder.path().to_owned(), ..Build::default() };
+        let write = |name: &str, text: &str| {
+            let path = folder.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        };
+        let stamped = || {
+            let mut hasher = DefaultHasher::new();
+            stamp(&build, &mut hasher).unwrap();
+            hasher.finish()
+        };
+        write("Dockerfile", "FROM scratch");
+        write(".dockerignore", "/target/\n");
+        write("results/store.go", "a package of the user");
+        let first = stamped();
+        write("target/big", "");
+        write("results/outage/1-seed1/history.jsonl", "");
+        std::os::unix::fs::symlink("1-seed1", folder.path().join("results/outage/latest")).unwrap();
+        assert_eq!(stamped(), first);
+        write("results/store.go", "mended");
+        assert_ne!(stamped(), first);
+    }
+}

@@ -40,8 +40,13 @@ pub(super) struct Candidate {
 
 /// The files by which the program's folder is recognised: the required ones, or else those that the commands name.
 pub(super) fn landmarks(rules: &SubmissionRules) -> Vec<PathBuf> {
+    let of_compose = rules.compose.as_ref().map(|compose| match &compose.file {
+        Some(file) => vec![file.clone()],
+        None => crate::images::compose::NAMES.map(str::to_owned).into(),
+    });
     let names = match &rules.build {
         _ if !rules.requires.is_empty() => rules.requires.clone(),
+        _ if of_compose.is_some() => of_compose.unwrap_or_default(),
         // What the nodes' command names may not exist before the build.
         Some(build) => {
             let words = shell_words::split(build).unwrap_or_default();

@@ -8,6 +8,7 @@
 pub mod blame;
 pub mod child;
 pub mod class;
+pub mod compose;
 pub mod discover;
 mod fingerprint;
 mod grading;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
-use super::rubric::{CheckPoints, Credit, DIR, Rubric, RubricItem, SubmissionRules};
+use super::rubric::{CheckPoints, ComposeRules, Credit, DIR, Rubric, RubricItem, SubmissionRules};
 use crate::document::units::{show_duration, size};
 use crate::document::{
     self, Field, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list,
@@ -110,12 +110,8 @@ fn named(field: &Field<'_>) -> Option<String> {
 }
 
 fn submission(section: &Section<'_>) -> Option<SubmissionRules> {
-    let node = section.required("node", "node = \"python3 {{ dir }}/node.py\"")?;
-    let text = node.text()?;
-    if !text.contains(DIR) {
-        node.fail(format!("is {text:?}"), format!("expected a command with {DIR}, the submission's folder"));
-        return None;
-    }
+    let compose = compose(section)?;
+    let node = if compose.is_some() { String::new() } else { node(section)? };
     let requires = match section.field("requires") {
         None => Vec::new(),
         Some(field) => {
@@ -128,15 +124,16 @@ fn submission(section: &Section<'_>) -> Option<SubmissionRules> {
         None => None,
         Some(field) => Some(command(&field)?),
     };
-    let build_timeout =
-        section.field("build-timeout").map_or(Some(Duration::from_secs(60)), |field| time_limit(&field))?;
+    let usual = Duration::from_secs(if compose.is_some() { 600 } else { 60 });
+    let build_timeout = section.field("build-timeout").map_or(Some(usual), |field| time_limit(&field))?;
     let build_network = section.field("build-network").map_or(Some(false), |field| field.truth())?;
     let env = section.field("env").map_or(Some(BTreeMap::new()), |field| texts(&field))?;
     let limits = section.field("limits").map_or(Some(Vec::new()), |field| assignments(&field))?;
     let limits = limits.into_iter().map(|limit| format!("cluster.limits.{limit}")).collect();
     let max_size = section.field("max-size").map_or(Some(50 << 20), |field| field.unit(size, "50MiB"))?;
     Some(SubmissionRules {
-        node: text.to_owned(),
+        node,
+        compose,
         requires,
         build,
         build_timeout,
@@ -145,6 +142,29 @@ fn submission(section: &Section<'_>) -> Option<SubmissionRules> {
         limits,
         max_size,
     })
+}
+
+fn node(section: &Section<'_>) -> Option<String> {
+    let node = section.required("node", "node = \"python3 {{ dir }}/node.py\"")?;
+    let text = node.text()?;
+    if !text.contains(DIR) {
+        node.fail(format!("is {text:?}"), format!("expected a command with {DIR}, the submission's folder"));
+        return None;
+    }
+    Some(text.to_owned())
+}
+
+/// `Some(None)`: the rubric does not ask for a Compose file.
+fn compose(section: &Section<'_>) -> Option<Option<ComposeRules>> {
+    let Some(field) = section.field("compose").filter(|field| !matches!(field.node.val, Val::Bool(false))) else {
+        section.field("images").iter().for_each(|images| images.fail("is for Compose files", "expected compose = true"));
+        return Some(None);
+    };
+    section.field("node").iter().for_each(|node| node.fail("cannot be combined with `compose`", "expected one of them"));
+    let file = if let Val::Bool(_) = field.node.val { None } else { Some(required_file(&field)?) };
+    let images = section.field("images").map_or(Some(Vec::new()), |images| images.items("names of images"))?;
+    let images = images.iter().map(|image| image.text().map(str::to_owned)).collect::<Option<_>>()?;
+    Some(Some(ComposeRules { file, images }))
 }
 
 fn required_file(field: &Field<'_>) -> Option<String> {
@@ -297,7 +317,8 @@ fn loaded(
     for (key, changes) in [("vars", vars), ("set", set)] {
         let before = overrides.clone();
         let changed = if key == "set" { &mut overrides.sets } else { &mut overrides.vars };
-        changed.extend(changes.iter().cloned());
+        // These concern the services of a submission.
+        changed.extend(changes.iter().filter(|change| !change.starts_with("compose.")).cloned());
         match Workload::load(file, &overrides) {
             Ok(changed) => parsed = changed,
             Err(problems) => {

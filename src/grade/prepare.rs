@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 pub use super::intake::fingerprint;
+use super::compose::{self, Preparation};
 use super::intake::{self, Refusal};
 pub use super::layout::node_command;
 use super::record::Prepared;
@@ -90,20 +91,31 @@ pub fn prepare(
         Err(Refusal::Machine(error)) => return Err(error),
         Err(Refusal::Submission(why)) => (prepared.refused, prepared.review) = (Some(why), true),
     }
-    if let (None, Some(command)) = (&prepared.refused, &rules.build) {
+    if prepared.refused.is_none() && (rules.build.is_some() || rules.compose.is_some()) {
         let temporary = work.join(TEMPORARY);
         fs::create_dir_all(&temporary)?;
         // Read via this descriptor, not via its name, which the build could replace.
         let mut log =
             File::options().read(true).append(true).create_new(true).open(work.join("build.log"))?;
+        let command = rules.build.as_deref().unwrap_or_default();
         let jail = jail(&dir, &temporary, (command, rules), build_isolation)?;
         let is_offline = jail.0.room.as_ref().is_some_and(|room| room.offline);
         let mut kept = build_isolation.isolation.protections();
         kept.extend(is_offline.then_some("network"));
         prepared.isolation = if kept.is_empty() { "none".to_owned() } else { kept.join(" ") };
-        let built = start(command, (&dir, rules), jail, &log)?
-            .and_then(|child| wait(child, command, (&dir, &temporary), rules, &log, stop))
-            .and_then(|()| check_build(&dir));
+        let mut built = Ok(());
+        if rules.build.is_some() {
+            built = start(command, (&dir, rules), jail, &log)?
+                .and_then(|child| wait(child, command, (&dir, &temporary), rules, &log, stop))
+                .and_then(|()| check_build(&dir));
+        }
+        if let Some(offered) = rules.compose.as_ref().filter(|_| built.is_ok()) {
+            // The harness will write there, so it must have no link that the build has left.
+            let temporary = &temporary.join("compose");
+            fs::create_dir(temporary)?;
+            let preparation = Preparation { dir: &dir, temporary, rules, isolation: build_isolation, log: &log, stop };
+            built = preparation.perform(offered)?;
+        }
         // Files that cannot be removed must not abort the grading of others.
         let remove = |path| {
             tree::remove(path).map_err(|error| format!("what the build has left cannot be removed: {error}"))
@@ -119,7 +131,7 @@ pub fn prepare(
 }
 
 /// Checks that the result of a build can be copied to the nodes, and that its folder has not been replaced.
-fn check_build(dir: &Path) -> Result<(), String> {
+pub(super) fn check_build(dir: &Path) -> Result<(), String> {
     let is_there = dir.canonicalize().is_ok_and(|real| real == *dir);
     if !is_there {
         return Err("the build has put something else in the place of its folder".to_owned());
@@ -133,7 +145,7 @@ fn check_build(dir: &Path) -> Result<(), String> {
 ///
 /// # Errors
 /// Something the build needs is not accessible on this machine.
-fn jail(
+pub(super) fn jail(
     dir: &Path,
     temporary: &Path,
     (command, rules): (&str, &SubmissionRules),
@@ -167,7 +179,7 @@ fn jail(
 ///
 /// # Errors
 /// It cannot be isolated, for which the submission is not to blame.
-fn start(
+pub(super) fn start(
     command: &str,
     (dir, rules): (&Path, &SubmissionRules),
     (jail, own_temporary): (Jail, PathBuf),
@@ -205,7 +217,7 @@ fn start(
 }
 
 /// Waits for the build, and kills all processes that it leaves behind.
-fn wait(
+pub(super) fn wait(
     mut child: Child,
     command: &str,
     (dir, temporary): (&Path, &Path),
@@ -277,7 +289,7 @@ fn hint(log: &[String], is_offline: bool) -> &'static str {
 }
 
 /// The last lines of a file.
-fn tail(file: &mut File) -> io::Result<Vec<String>> {
+pub(super) fn tail(file: &mut File) -> io::Result<Vec<String>> {
     let mut text = Vec::new();
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
     file.take(TAIL_BYTES).read_to_end(&mut text)?;
@@ -287,17 +299,26 @@ fn tail(file: &mut File) -> io::Result<Vec<String>> {
     Ok(last.iter().map(|line| line.chars().take(300).collect()).collect())
 }
 
+/// The setting that gives a run the submission in `dir`.
+pub(super) fn own_setting(rules: &SubmissionRules, dir: &Path) -> String {
+    match rules.compose {
+        Some(_) => compose::setting(dir),
+        // Encoded as a TOML string, as paths can contain any characters.
+        None => format!("cluster.copy={}", toml::Value::from(dir.display().to_string())),
+    }
+}
+
 /// Why a workload of the rubric cannot start a node of the submission in `dir`; `None`: all can.
 ///
 /// # Errors
 /// The cause is not in the submission: the rubric's command does not work on this machine.
 pub fn cannot_start(rubric: &Rubric, dir: &Path) -> Result<Option<String>, String> {
-    let copy = format!("cluster.copy={}", toml::Value::from(dir.display().to_string()));
+    let own = own_setting(&rubric.submission, dir);
     for item in &rubric.items {
         let overrides = Overrides {
-            node: Some(node_command(&rubric.submission)),
+            node: rubric.submission.compose.is_none().then(|| node_command(&rubric.submission)),
             vars: item.vars.clone(),
-            sets: [&rubric.submission.limits, &item.set, std::slice::from_ref(&copy)].concat(),
+            sets: [&rubric.submission.limits, &item.set, std::slice::from_ref(&own)].concat(),
             ..Overrides::default()
         };
         let Err(errors) = Workload::load(&item.workload, &overrides) else { continue };
@@ -307,6 +328,11 @@ pub fn cannot_start(rubric: &Rubric, dir: &Path) -> Result<Option<String>, Strin
             "" => what.replace(OWN_FILE, "./"),
             label => format!("{what}; {label}").replace(OWN_FILE, "./"),
         };
+        // The rubric's own part was checked when it was read.
+        if rubric.submission.compose.is_some() {
+            let why = problem.to_string().replace(&format!("{}/", dir.display()), "./");
+            return Ok(Some(why.trim_start_matches("compose.json: ").to_owned()));
+        }
         // Files of the submission are relative to its folder; programs are looked up in PATH.
         return match problem.unrunnable.as_deref() {
             Some((word, why)) if word.starts_with("./") => Ok(Some(told(why))),
@@ -325,6 +351,7 @@ mod tests {
     fn rules() -> SubmissionRules {
         SubmissionRules {
             node: String::new(),
+compose: None,
             requires: Vec::new(),
             build: None,
             build_timeout: Duration::from_secs(60),

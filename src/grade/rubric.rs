@@ -26,7 +26,10 @@ pub struct Rubric {
 #[derive(Clone, Debug, PartialEq)]
 pub struct SubmissionRules {
     /// The command that starts a node, used for `{{ node }}` in workloads, with [`DIR`] for the submission's folder.
+    /// Empty with `compose`.
     pub node: String,
+    /// Set if the submission's Compose file starts its nodes.
+    pub compose: Option<ComposeRules>,
     /// Required files, relative to the submission's folder.
     pub requires: Vec<String>,
     /// A build command, run once in the submission's folder.
@@ -41,6 +44,14 @@ pub struct SubmissionRules {
     pub limits: Vec<String>,
     /// Maximum unpacked size, bytes.
     pub max_size: u64,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ComposeRules {
+    /// Relative to the submission's folder; `None`: as Compose finds it.
+    pub file: Option<String>,
+    /// The images of this machine that a submission may use and build on.
+    pub images: Vec<String>,
 }
 
 /// A workload and its points.

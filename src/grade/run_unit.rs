@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use super::prepare::own_setting;
 use super::record::UnitId;
 use super::rubric::{Rubric, RubricItem};
 use crate::document::{self, Problems, built_in};
@@ -49,8 +50,10 @@ impl Unit<'_> {
     /// The arguments after `run WORKLOAD`, with those settings for which `keep` is true.
     fn arguments(&self, node: &str, keep: impl Fn(&str) -> bool) -> Vec<String> {
         let sets = self.rubric.submission.limits.iter().chain(&self.item.set).filter(|set| keep(set));
-        let flags = [("--node", node.to_owned()), ("--seed", self.seed().to_string())]
+        let node = self.rubric.submission.compose.is_none().then(|| ("--node", node.to_owned()));
+        let flags = node
             .into_iter()
+            .chain([("--seed", self.seed().to_string())])
             .chain(sets.map(|set| ("--set", set.clone())))
             .chain(self.item.vars.iter().map(|var| ("--var", var.clone())));
         flags.flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
@@ -92,8 +95,14 @@ impl Unit<'_> {
         let mut words = vec!["harness".to_owned(), "run".to_owned(), workload];
         words.extend(self.arguments(&self.node.replace(OWN_FILE, "./"), keep));
         words.extend(protocol.into_iter().flat_map(|file| ["--protocol".to_owned(), file]));
-        // As in the grading, each node starts in a copy of the folder.
-        lines.push(format!("{} --set cluster.copy=\"$PWD\"", shell_words::join(words)));
+        lines.push(match &self.rubric.submission.compose {
+            Some(compose) => {
+                words.extend(["--compose", compose.file.as_deref().unwrap_or(".")].map(str::to_owned));
+                shell_words::join(words)
+            }
+            // As in the grading, each node starts in a copy of the folder.
+            None => format!("{} --set cluster.copy=\"$PWD\"", shell_words::join(words)),
+        });
         Ok(lines.join("\n"))
     }
 }
@@ -134,10 +143,7 @@ pub fn run(
         "--isolation",
         unit.isolation,
     ]);
-    // Encoded as a TOML string, as paths can contain any characters.
-    command
-        .arg("--set")
-        .arg(format!("cluster.copy={}", toml::Value::from(unit.folder.display().to_string())));
+    command.arg("--set").arg(own_setting(&unit.rubric.submission, unit.folder));
     for (name, value) in &unit.rubric.submission.env {
         command.arg("--set").arg(format!("cluster.env.{name}={}", toml::Value::from(value.as_str())));
     }

@@ -21,12 +21,13 @@ pub(super) fn prepare(
 ) -> io::Result<(Jail, HostConfig)> {
     let Container { image, user, workdir, volumes, .. } = container;
     let (dir, machine) = (process.dir.canonicalize()?, machine(process, folder)?);
+    let owner = Some(image.owner).filter(|owner| *owner != nix::unistd::geteuid().as_raw());
     let is_distrusted = options.isolation.is_some();
     let guest =
-        Guest { uid: user.uid, gid: user.gid, owner: image.owner, workdir: workdir.clone(), is_distrusted };
+        Guest { uid: user.uid, gid: user.gid, owner, workdir: workdir.clone(), is_distrusted };
     let own = vec![dir.clone(), machine.clone()];
     let jail = Jail { guest: Some(guest), own, limits: process.confinement.limits, ..Jail::default() };
-    let give = |path: &Path| jail.other_user().map_or(Ok(()), |user| reach::chown_all(path, user));
+    let give = |path: &Path| owner.map_or(Ok(()), |user| reach::chown_all(path, user));
     let copy = |from: &Path, to: &Path| {
         if !from.is_dir() {
             return fs::copy(from, to).map(drop);
@@ -77,7 +78,7 @@ pub(super) fn prepare(
     places.extend(
         process.confinement.assertions.iter().map(|file| (file.clone(), assertions_place(file, &jail))),
     );
-    let image = Some(GuestFiles { root: image.root.clone(), owner: image.owner, folders });
+    let image = Some(GuestFiles { root: image.root.clone(), owner, folders });
     Ok((jail, HostConfig { folder: machine, places, image, ..HostConfig::default() }))
 }
 

@@ -43,7 +43,7 @@ mod template;
 pub mod title;
 mod vars;
 
-pub use command::{CommandError, OWN_FILE, find_command, resolve};
+pub use command::{CommandError, OWN_FILE, Unresolved, find_command, resolve};
 pub use container::{Container, Content, Volume};
 pub use layout::{Layout, NodeFacts, PeerFacts, Situation};
 pub use plain::PlainWorkload;

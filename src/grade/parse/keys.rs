@@ -39,7 +39,7 @@ pub(super) const TOP: &[Key] = &[
     key("repeats", "how often each item is run, unless it says otherwise (default 1)", repeats),
     key("timeout", "how long a run may take, unless its item says otherwise (default 5m)", duration),
     key("submission", "what is asked of a submission, and how it starts", || {
-        table_schema(SUBMISSION, &["node"])
+        table_schema(SUBMISSION, &[])
     }),
     key(
         "item",
@@ -50,9 +50,19 @@ pub(super) const TOP: &[Key] = &[
 
 pub(super) const SUBMISSION: &[Key] = &[
     key("node", "how a node starts; {{ dir }} is the submission's folder", text),
+    key(
+        "compose",
+        "instead of `node`: true if the submission's Compose file starts the nodes, or the path of that file",
+        || json!({ "type": ["boolean", "string"] }),
+    ),
+    key(
+        "images",
+        "with `compose`: the images that a submission may use and build on",
+        || json!({ "type": "array", "items": { "type": "string" } }),
+    ),
     key("requires", "files that must be there", || json!({ "type": "array", "items": { "type": "string" } })),
     key("build", "a command that is run once in the submission's folder", text),
-    key("build-timeout", "how long the build may take (default 60s)", duration),
+    key("build-timeout", "how long the build may take (default 60s, and 10m for each image of `compose`)", duration),
     key(
         "build-network",
         "whether the build may use the network (default false)",

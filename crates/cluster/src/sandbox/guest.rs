@@ -50,9 +50,9 @@ pub(super) fn mount_all(
     enter_root(&root)?;
     // From here on the image's links lead nowhere else. Those of /proc would, so it comes last.
     nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o022));
-    if Uid::effective().as_raw() != image.owner {
-        setfsgid(Gid::from_raw(image.owner));
-        setfsuid(Uid::from_raw(image.owner));
+    if let Some(owner) = image.owner {
+        setfsgid(Gid::from_raw(owner));
+        setfsuid(Uid::from_raw(owner));
     }
     view::show_devices(&devices)?;
     let at = |place: &Path, error: io::Error| {

@@ -73,10 +73,7 @@ impl Jail {
 
     /// Its user and group id on this machine; `None`: those of the harness.
     pub fn other_user(&self) -> Option<u32> {
-        let owner = self.guest.as_ref().map(|guest| guest.owner);
-        self.room
-            .as_ref()
-            .map_or(owner.filter(|owner| *owner != nix::unistd::geteuid().as_raw()), |room| room.user)
+        self.room.as_ref().and_then(|room| room.user).or(self.guest.as_ref().and_then(|guest| guest.owner))
     }
 }
 
@@ -86,8 +83,8 @@ pub struct Guest {
     /// The ids that it has in its own eyes.
     pub uid: u32,
     pub gid: u32,
-    /// The one that it has on this machine: the owner of the image's files. Only root can choose another than its own.
-    pub owner: u32,
+    /// The one that it has on this machine: the owner of the image's files. `None`: that of the harness, as it must be without root.
+    pub owner: Option<u32>,
     /// Its working directory in the image.
     pub workdir: PathBuf,
     pub is_distrusted: bool,
@@ -99,7 +96,7 @@ pub struct GuestFiles {
     /// What it sees as `/`, until it changes something.
     pub root: PathBuf,
     /// As in [`Guest`].
-    pub owner: u32,
+    pub owner: Option<u32>,
     /// Folders that are created if the image lacks them.
     pub folders: Vec<PathBuf>,
 }

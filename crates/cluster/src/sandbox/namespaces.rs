@@ -45,7 +45,7 @@ type GroupTrees = Vec<(OwnedFd, PathBuf)>;
 /// # Errors
 /// A namespace cannot be set up. In that case this returns in the keeper or the init, which must then exit.
 pub(super) fn enter(jail: &Jail, limits: GroupTrees) -> io::Result<()> {
-    if let Some(owner) = jail.other_user().filter(|_| jail.guest.is_some()) {
+    if let Some(owner) = jail.guest.as_ref().and_then(|guest| guest.owner) {
         // Images log to /dev/stdout, which opens the pipe anew.
         for output in [io::stdout().as_fd(), io::stderr().as_fd()] {
             let _ = std::os::unix::fs::fchown(output, Some(owner), Some(owner));
@@ -63,7 +63,7 @@ pub(super) fn enter(jail: &Jail, limits: GroupTrees) -> io::Result<()> {
             drop((mapped, tell));
             let mapped = match (&jail.room, &jail.guest) {
                 (Some(room), _) => map_ids(init, room),
-                (_, Some(guest)) => map_guest(init, guest, jail.other_user()),
+                (_, Some(guest)) => map_guest(init, guest),
                 (None, None) => Ok(()),
             };
             if let Err(error) = mapped.and_then(|()| map.write_all(b"m")) {
@@ -118,8 +118,9 @@ fn map_ids(init: Pid, room: &NodeView) -> io::Result<()> {
     fs::write(proc("gid_map"), lines(groups))
 }
 
-/// Maps the only ids of a guest to `other`, or to those of this process.
-fn map_guest(init: Pid, guest: &Guest, other: Option<u32>) -> io::Result<()> {
+/// Maps the only ids of a guest.
+fn map_guest(init: Pid, guest: &Guest) -> io::Result<()> {
+    let other = guest.owner;
     let proc = |file: &str| format!("/proc/{init}/{file}");
     if other.is_none() {
         fs::write(proc("setgroups"), "deny")?;
@@ -139,7 +140,7 @@ fn run_init(
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     // Fails at the end of the file: the keeper has died.
     mapped.read_exact(&mut [0])?;
-    if let Some(guest) = jail.guest.as_ref().filter(|_| jail.other_user().is_some()) {
+    if let Some(guest) = jail.guest.as_ref().filter(|guest| guest.owner.is_some()) {
         // The former user has no id here, so it could create no file. The capabilities stay, but the signal does not.
         become_user(guest.uid, guest.gid)?;
         nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;

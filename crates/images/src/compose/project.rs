@@ -15,8 +15,6 @@ pub struct Project {
     pub services: BTreeMap<String, Service>,
     pub secrets: BTreeMap<String, FileSource>,
     pub configs: BTreeMap<String, FileSource>,
-    /// Named volumes, with their options.
-    pub volumes: BTreeMap<String, Json>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -201,14 +201,13 @@ fn volumes(project: &Project, name: &str, started: &[&str]) -> Result<Vec<String
         };
         let source = match (volume.kind.as_str(), volume.source.as_deref()) {
             // An engine creates a folder that is missing.
-            ("bind", Some(path)) => Path::new(path).exists().then_some(path),
-            ("volume", Some(name)) => (users(name) > 1).then_some(name),
+            ("bind", Some(path)) => Path::new(path).exists().then(|| path.to_owned()),
+            // With the prefix, no name can be taken for a path.
+            ("volume", Some(name)) => (users(name) > 1).then(|| format!("volume-{name}")),
             ("volume" | "tmpfs", _) => None,
             (kind, _) => return Err(Error::new(format!("a volume of the type `{kind}` is not supported"))),
         };
-        volumes.push(
-            source.map_or_else(|| volume.target.clone(), |source| format!("{source}:{}", volume.target)),
-        );
+                volumes.push(mount(source, &volume.target)?);
     }
     let files =
         [(&service.secrets, &project.secrets, "/run/secrets"), (&service.configs, &project.configs, "/")];
@@ -216,12 +215,21 @@ fn volumes(project: &Project, name: &str, started: &[&str]) -> Result<Vec<String
         for used in uses {
             let file = sources.get(&used.source).and_then(|source| source.file.as_ref());
             let file = file
-                .ok_or_else(|| Error::with_help(format!("{} is no file", used.source), "give it `file`"))?;
+                .ok_or_else(|| Error::with_help(format!("{} is no file", used.source), "give it `file`, with a path in the project"))?;
             let place = Path::new(folder).join(used.target.as_ref().unwrap_or(&used.source));
-            volumes.push(format!("{}:{}", file.display(), place.display()));
+            volumes.push(mount(Some(file.display().to_string()), &place.to_string_lossy())?);
         }
     }
     Ok(volumes)
+}
+
+/// An item of `volumes` in a workload.
+fn mount(source: Option<String>, place: &str) -> Result<String, Error> {
+    // A part of it would be read as the source.
+    if !place.starts_with('/') || place.contains(':') {
+        return Err(Error::with_help(format!("it mounts something at {place:?}"), "expected an absolute path without a colon"));
+    }
+    Ok(source.map_or_else(|| place.to_owned(), |source| format!("{source}:{place}")))
 }
 
 fn health_check(service: &Service, image: &Image) -> Option<Vec<String>> {

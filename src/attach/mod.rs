@@ -43,6 +43,7 @@ use crate::run::folder::Folder;
 use crate::run::options::Options;
 use crate::run::setup;
 use crate::run::system::{SetupError, System};
+use crate::run::undeclared::Undeclared;
 use crate::workload::Workload;
 
 use limit::Limit;
@@ -63,6 +64,16 @@ pub fn attempt(
     within: Duration,
     progress: &Progress,
 ) -> Result<TryOutcome, String> {
+    attempt_once(workload, options, (within, progress), true)
+}
+
+/// `may_add_links`: whether nodes in images are started anew if they listen on undeclared ports, as they are in a run.
+fn attempt_once(
+    workload: &Workload,
+    options: &Options,
+    (within, progress): (Duration, &Progress),
+    may_add_links: bool,
+) -> Result<TryOutcome, String> {
     progress.tell("the nodes are started".to_owned());
     let folder = Folder::create(&options.results, &workload.name, workload.seed, &[], SystemTime::now());
     let folder = folder.map_err(|error| error.to_string())?;
@@ -81,6 +92,13 @@ pub fn attempt(
     };
     let mut attempt = TryOutcome::default();
     let started = start::all(workload, &system, options);
+    let undeclared = Undeclared::find(&system.shared);
+    if let Some(sentence) = undeclared.sentence().filter(|_| may_add_links) {
+        end(system.system)?;
+        let mut again = attempt_once(&undeclared.declared_in(workload), options, (within, progress), false)?;
+        again.notes.push(format!("{sentence}; it got links."));
+        return Ok(again);
+    }
     system.begin();
     // Starts recording the traffic between nodes.
     system.shared.network.tap(|_, _, _| {});

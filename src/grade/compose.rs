@@ -21,6 +21,9 @@ use crate::workload::{Unresolved, find_command, resolve};
 /// The most images that are built for one submission.
 const MOST_BUILDS: usize = 8;
 
+/// The temporary file with a setting for apt.
+const APT: &str = "apt.conf";
+
 /// What a run gets instead of `--node`, for the submission in `dir`.
 pub(super) fn setting(dir: &Path) -> String {
     format!("compose.file={}", toml::Value::from(project_file(dir).display().to_string()))
@@ -31,24 +34,48 @@ fn project_file(dir: &Path) -> PathBuf {
     dir.with_file_name("compose.json")
 }
 
-/// Checks that such submissions can be graded here, and gets the images that the rubric offers.
+/// Gets the images that the rubric offers, and prepares a submission without mistakes: if that fails, no student is to blame.
 ///
 /// # Errors
 /// What this machine lacks.
-pub fn check_machine(rules: &ComposeRules, isolation: &crate::sandbox::Isolation) -> Result<(), String> {
-    if !isolation.rooms || isolation.root {
-        return Err(format!("a submission's images are built only in namespaces of their own: {}", isolation.missing_namespaces()));
+pub fn check_machine(rules: &SubmissionRules, isolation: &BuildIsolation<'_>) -> Result<(), String> {
+    let Some(offered) = &rules.compose else { return Ok(()) };
+    if !isolation.isolation.rooms {
+        let why = isolation.isolation.missing_namespaces();
+        return Err(format!("a submission's images are built only in namespaces of their own: {why}"));
     }
     compose::command(&[]).map_err(|error| error.to_string())?;
     podman().map_err(|error| error.to_string())?;
-    let fetch = |name: &String| Engine::find()?.fetch(name).map(drop);
-    rules.images.iter().try_for_each(fetch).map_err(|error| error.to_string())
+    let obtain =
+        |name: &String| images::obtain(&Source::Name(name.clone())).map_err(|error| error.to_string());
+    let all = offered.images.iter().map(obtain).collect::<Result<Vec<_>, _>>()?;
+    let base = offered.images.iter().zip(all).find(|(_, image)| image.find(Path::new("/bin/sh")).is_some());
+    let dockerfile =
+        base.map_or("FROM scratch\nCOPY . /\n".to_owned(), |(name, _)| format!("FROM {name}\nRUN :\n"));
+    let trial = || {
+        let work = tempfile::tempdir()?;
+        let top = work.path().canonicalize()?;
+        let (dir, temporary) = (&top.join("code"), &top.join("tmp"));
+        fs::create_dir(dir)?;
+        fs::write(dir.join("Dockerfile"), &dockerfile)?;
+        fs::write(dir.join("compose.yaml"), "services: { node: { build: . } }")?;
+        let mut log = File::options().read(true).append(true).create_new(true).open(top.join("log"))?;
+        let preparation = Preparation { dir, temporary, rules, isolation, log: &log, stop: &|| false };
+        let outcome = preparation.perform(&ComposeRules { file: None, ..offered.clone() });
+        let said = prepare::tail(&mut log)?.join("\n  ");
+        tree::remove(temporary)?;
+        outcome?.map_err(|why| io::Error::other(format!("{why}\n  {said}")))
+    };
+    trial().map_err(|error| {
+        format!("not even a correct Compose file can be built in the jail of a build: {error}")
+    })
 }
 
 /// Docker builds in its daemon, which no jail confines.
 fn podman() -> io::Result<PathBuf> {
-    find_command("podman", &[], std::env::var_os("PATH").as_deref())
-        .map_err(|_| io::Error::other(format!("only podman can build a submission's images in a jail; {HOW_TO_INSTALL}")))
+    find_command("podman", &[], std::env::var_os("PATH").as_deref()).map_err(|_| {
+        io::Error::other(format!("only podman can build a submission's images in a jail; {HOW_TO_INSTALL}"))
+    })
 }
 
 /// The preparation of one submission.
@@ -74,13 +101,16 @@ impl Preparation<'_> {
             Err(why) => return Ok(Err(why)),
         };
         for service in project.services.values_mut() {
-            service.unavailable = service.build.as_ref().and_then(|it| check_context(&it.build, self.dir).err());
+            service.unavailable =
+                service.build.as_ref().and_then(|it| check_context(&it.build, self.dir).err());
         }
+        // apt checks that it has become its own user, and a build has only one.
+        fs::write(self.own(APT), "APT::Sandbox::User \"root\";\n")?;
+        self.load_bases(&project, offered)?;
         let mut built: HashMap<Build, PathBuf> = HashMap::new();
         for service in project.services.values_mut() {
             let name = service.image.take().unwrap_or_default();
-            let is_offered = |known: &&String| known.trim_end_matches(":latest") == name.trim_end_matches(":latest");
-            let folder = match (&service.build, offered.images.iter().find(is_offered)) {
+            let folder = match (&service.build, offered.images.iter().find(|known| is_same(known, &name))) {
                 _ if service.unavailable.is_some() => continue,
                 (Some(build), _) if built.contains_key(&build.build) => built[&build.build].clone(),
                 (Some(_), _) if built.len() == MOST_BUILDS => {
@@ -110,16 +140,22 @@ impl Preparation<'_> {
     }
 
     fn read(&self, offered: &ComposeRules) -> Outcome<Project> {
-        let files = offered.file.as_ref().map_or_else(|| compose::files_in(self.dir), |file| vec![self.dir.join(file)]);
-        if files.is_empty() || !files.iter().all(|file| inside(self.dir, file).is_ok_and(|file| file.is_file())) {
+        let files = offered
+            .file
+            .as_ref()
+            .map_or_else(|| compose::files_in(self.dir), |file| vec![self.dir.join(file)]);
+        if files.is_empty()
+            || !files.iter().all(|file| inside(self.dir, file).is_ok_and(|file| file.is_file()))
+        {
             let names = offered.file.clone().unwrap_or_else(|| list(&compose::NAMES, "or"));
             return Ok(Err(format!("it has no {names}")));
         }
         let mut words = compose::command(&files).map_err(io::Error::other)?;
         let path = std::env::var_os("PATH");
-        let found = find_command(&words[0], &[], path.as_deref()).map_err(|error| io::Error::other(error.message))?;
+        let found =
+            find_command(&words[0], &[], path.as_deref()).map_err(|error| io::Error::other(error.message))?;
         words[0] = found.display().to_string();
-        let (mut jail, seen) = self.jail(&words)?;
+        let (mut jail, seen) = self.jail(&words[0])?;
         if let Some(room) = &mut jail.room {
             // `env_file`, `include` and `extends` can name any file, and `include` a URL.
             room.offline = true;
@@ -128,56 +164,64 @@ impl Preparation<'_> {
         // Each variable of its environment could be written into the project.
         let mut command = vec!["env".to_owned(), "-i".to_owned()];
         command.extend(self.rules.env.iter().map(|(name, value)| format!("{name}={value}")));
-        command.extend(words.into_iter().chain(["--output".to_owned(), seen.join("project").display().to_string()]));
+        command.extend(
+            words.into_iter().chain(["--output".to_owned(), seen.join("project").display().to_string()]),
+        );
         if self.run(&command, "docker compose config", (jail, seen))?.is_err() {
             return Ok(Err("Compose refuses its file".to_owned()));
         }
         let mut text = String::new();
-        let read = tree::open(&self.own("project")).and_then(|file| file.take(MAX_FILE_BYTES).read_to_string(&mut text));
-        Ok(read.map_err(|error| error.to_string()).and_then(|_| Project::parse(&text).map_err(|error| error.what)))
+        let read = tree::open(&self.own("project"))
+            .and_then(|file| file.take(MAX_FILE_BYTES).read_to_string(&mut text));
+        Ok(read
+            .map_err(|error| error.to_string())
+            .and_then(|_| Project::parse(&text).map_err(|error| error.what)))
+    }
+
+    /// Gives the builds a store of their own with the offered images that they name: the grader's other images may be private.
+    /// Nothing of the submission has run yet, so the temporary folder can be trusted.
+    fn load_bases(&self, project: &Project, offered: &ComposeRules) -> io::Result<()> {
+        let builds = project.services.values().filter(|service| service.unavailable.is_none());
+        let bases: Vec<String> =
+            builds.flat_map(|service| &service.build).flat_map(|it| it.build.bases()).collect();
+        let is_named = |name: &&String| bases.iter().any(|base| base.contains('$') || is_same(name, base));
+        let file = self.own("base.tar");
+        for name in offered.images.iter().filter(is_named) {
+            Engine::find().and_then(|engine| engine.save(name, &file)).map_err(io::Error::other)?;
+            let loaded = self.podman(&["load", "--quiet", "--input"], Some("base.tar"), "podman load")?;
+            fs::remove_file(&file)?;
+            if let Some(why) = loaded.err().filter(|_| !(self.stop)()) {
+                return Err(io::Error::other(why));
+            }
+        }
+        Ok(())
     }
 
     /// Builds and unpacks the image with this number, and returns its folder.
     fn build(&self, build: &Build, number: usize, offered: &ComposeRules) -> Outcome<PathBuf> {
-        let (mut jail, seen) = self.jail(&[podman()?.display().to_string()])?;
-        jail.room.iter_mut().for_each(|room| room.builds_images = true);
-        // Landlock forbids mounts. The view keeps the same places read-only.
-        jail.writable = None;
-        let at = |name: &str| seen.join(name).display().to_string();
-        let podman = |more: Vec<String>| {
-            let (home, store, run) = (format!("HOME={}", at("")), at("store"), at("run"));
-            let runtime = format!("XDG_RUNTIME_DIR={run}");
-            let words = ["env", &home, &runtime, "_CONTAINERS_USERNS_CONFIGURED=done", "podman", "--root", &store, "--runroot", &run];
-            let options = ["--tmpdir", &run, "--cgroup-manager=cgroupfs", "--events-backend=none", "--storage-driver=overlay"];
-            words.into_iter().chain(options).map(str::to_owned).chain(more).collect::<Vec<_>>()
-        };
-        let mut steps = Vec::new();
-        if number == 0 {
-            // The grader's other images may be private, so the build gets a store of its own.
-            for (number, name) in offered.images.iter().enumerate() {
-                let file = format!("base-{number}.tar");
-                Engine::find().and_then(|engine| engine.save(name, &self.own(&file))).map_err(io::Error::other)?;
-                fs::set_permissions(self.own(&file), std::os::unix::fs::PermissionsExt::from_mode(0o644))?;
-                steps.push(podman(["load", "--quiet", "--input", &at(&file)].map(str::to_owned).into()));
-            }
-        }
-        let (tag, saved) = (format!("submission-{number}"), format!("image-{number}.tar"));
-        let mut building: Vec<String> = build.arguments(&tag).iter().map(|word| word.display().to_string()).collect();
+        let (tag, saved) = (format!("localhost/submission-{number}"), format!("image-{number}.tar"));
+        let arguments: Vec<String> =
+            build.arguments(&tag).iter().map(|word| word.display().to_string()).collect();
+        let mut arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let pull = if self.rules.build_network { "--pull=missing" } else { "--pull=never" };
-        building.splice(1..1, ["--isolation=chroot", "--network=host", "--format=docker", "--layers=false", pull].map(str::to_owned));
-        steps.extend([podman(building), podman(["save", "--quiet", "--output", &at(&saved), &tag].map(str::to_owned).into())]);
-        let shown = format!("podman build {}", build.file().strip_prefix(self.dir).unwrap_or(&build.file()).display());
-        let loads = steps.len() - 2;
-        for (at, step) in steps.iter().enumerate() {
-            match self.run(step, &shown, (jail.clone(), seen.clone()))? {
-                Ok(()) => {}
-                // Nothing of the submission has run yet.
-                Err(why) if at < loads && !(self.stop)() => {
-                    let said = prepare::tail(&mut self.log.try_clone()?)?.join("\n");
-                    return Err(io::Error::other(format!("podman does not work in the jail of a build: {why}\n{said}")));
-                }
-                Err(why) => return Ok(Err(format!("{why}; it can build on {}", offer(offered)))),
-            }
+        let apt =
+            format!("--volume={}:/etc/apt/apt.conf.d/00-one-user:ro", self.jail("")?.1.join(APT).display());
+        // The jail is the isolation, and has the only network.
+        arguments.splice(
+            1..1,
+            ["--isolation=chroot", "--network=host", "--format=docker", "--layers=false", pull, &apt],
+        );
+        let file = build.file();
+        let shown = format!("podman build --file {}", file.strip_prefix(self.dir).unwrap_or(&file).display());
+        if let Err(why) = self.podman(&arguments, None, &shown)? {
+            let lacks = |base: &String| !offered.images.iter().any(|name| is_same(name, base));
+            let base =
+                check_context(build, self.dir).ok().and_then(|()| build.bases().into_iter().find(lacks));
+            let hint = base.map(|base| format!("; {base} is not among {}", offer(offered)));
+            return Ok(Err(why + &hint.filter(|_| !self.rules.build_network).unwrap_or_default()));
+        }
+        if let Err(why) = self.podman(&["save", "--quiet", &tag, "--output"], Some(&saved), "podman save")? {
+            return Ok(Err(why));
         }
         let (file, folder) = (self.own(&saved), self.dir.with_file_name(format!("image-{number}")));
         if !file.symlink_metadata().is_ok_and(|about| about.is_file()) {
@@ -186,9 +230,36 @@ impl Preparation<'_> {
         Ok(archive::unpack(&file, &folder).map(|()| folder).map_err(|error| error.what))
     }
 
+    /// Runs podman in the jail. The path of the temporary `file` is its last argument.
+    fn podman(&self, arguments: &[&str], file: Option<&str>, shown: &str) -> Outcome<()> {
+        let program = podman()?.display().to_string();
+        let (mut jail, seen) = self.jail(&program)?;
+        jail.room.iter_mut().for_each(|room| room.builds_images = true);
+        // Landlock forbids mounts. The view keeps the same places read-only.
+        jail.writable = None;
+        let at = |name: &str| seen.join(name).display().to_string();
+        let (home, runtime) = (format!("HOME={}", at("")), format!("XDG_RUNTIME_DIR={}", at("")));
+        // It is in a user namespace already, and has to keep its files as an ordinary user does.
+        let rootless = [
+            "_CONTAINERS_USERNS_CONFIGURED=done",
+            "_CONTAINERS_ROOTLESS_UID=1",
+            "_CONTAINERS_ROOTLESS_GID=1",
+        ];
+        let options = [
+            "--root",
+            &at("store"),
+            "--cgroup-manager=cgroupfs",
+            "--events-backend=none",
+            "--storage-driver=overlay",
+        ];
+        let words = [&["env", &home, &runtime][..], &rootless, &[&program], &options, arguments].concat();
+        let words: Vec<String> = words.into_iter().map(str::to_owned).chain(file.map(at)).collect();
+        self.run(&words, shown, (jail, seen))
+    }
+
     /// The jail for this program, and the path at which it sees its temporary files.
-    fn jail(&self, words: &[String]) -> io::Result<(Jail, PathBuf)> {
-        prepare::jail(self.dir, self.temporary, (&shell_words::join(&words[..1]), self.rules), self.isolation)
+    fn jail(&self, program: &str) -> io::Result<(Jail, PathBuf)> {
+        prepare::jail(self.dir, self.temporary, (&shell_words::quote(program), self.rules), self.isolation)
     }
 
     /// The temporary file of that name, as this process sees it.
@@ -202,6 +273,14 @@ impl Preparation<'_> {
         let places = (self.dir, self.temporary);
         Ok(started.and_then(|child| prepare::wait(child, shown, places, self.rules, self.log, self.stop)))
     }
+}
+
+/// Whether `written` names the image `offered`, perhaps with its registry.
+fn is_same(offered: &str, written: &str) -> bool {
+    let [offered, written] = [offered, written].map(|name| name.trim_end_matches(":latest"));
+    written == offered
+        || written.ends_with(&format!("/{offered}"))
+        || offered.ends_with(&format!("/{written}"))
 }
 
 fn offer(rules: &ComposeRules) -> String {
@@ -237,7 +316,9 @@ fn confine_mounts(project: &mut Project, dir: &Path) {
                 Ok(path) => volume.source = Some(path.display().to_string()),
                 // An engine would create it.
                 Err(Unresolved::Nothing) => volume.kind = "volume".to_owned(),
-                Err(Unresolved::Outside) => *unavailable = Some(format!("what it mounts at {} {LEADS_OUT}", volume.target)),
+                Err(Unresolved::Outside) => {
+                    *unavailable = Some(format!("what it mounts at {} {LEADS_OUT}", volume.target))
+                }
             }
         }
     }

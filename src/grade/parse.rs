@@ -156,13 +156,21 @@ fn node(section: &Section<'_>) -> Option<String> {
 
 /// `Some(None)`: the rubric does not ask for a Compose file.
 fn compose(section: &Section<'_>) -> Option<Option<ComposeRules>> {
-    let Some(field) = section.field("compose").filter(|field| !matches!(field.node.val, Val::Bool(false))) else {
-        section.field("images").iter().for_each(|images| images.fail("is for Compose files", "expected compose = true"));
+    let Some(field) = section.field("compose").filter(|field| !matches!(field.node.val, Val::Bool(false)))
+    else {
+        section
+            .field("images")
+            .iter()
+            .for_each(|images| images.fail("is for Compose files", "expected compose = true"));
         return Some(None);
     };
-    section.field("node").iter().for_each(|node| node.fail("cannot be combined with `compose`", "expected one of them"));
+    section
+        .field("node")
+        .iter()
+        .for_each(|node| node.fail("cannot be combined with `compose`", "expected one of them"));
     let file = if let Val::Bool(_) = field.node.val { None } else { Some(required_file(&field)?) };
-    let images = section.field("images").map_or(Some(Vec::new()), |images| images.items("names of images"))?;
+    let images =
+        section.field("images").map_or(Some(Vec::new()), |images| images.items("names of images"))?;
     let images = images.iter().map(|image| image.text().map(str::to_owned)).collect::<Option<_>>()?;
     Some(Some(ComposeRules { file, images }))
 }

@@ -62,7 +62,12 @@ fn of_item(rubric: &Rubric, item: &RubricItem, version: &str) -> String {
 pub(super) fn of_rules(rules: &SubmissionRules) -> String {
     let mut parts = vec![rules.node.clone(), rules.max_size.to_string()];
     parts.extend(rules.build.iter().map(|build| format!("build {build}")));
-    parts.extend(rules.compose.iter().map(|it| format!("compose {} {}", it.file.as_deref().unwrap_or(""), it.images.join(" "))));
+    parts.extend(
+        rules
+            .compose
+            .iter()
+            .map(|it| format!("compose {} {}", it.file.as_deref().unwrap_or(""), it.images.join(" "))),
+    );
     parts.extend(rules.build_network.then(|| "build-network".to_owned()));
     parts.extend(rules.requires.iter().map(|file| format!("requires {file}")));
     parts.extend(rules.env.iter().map(|(name, value)| format!("env {name}={value}")));

@@ -8,8 +8,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-pub use super::intake::fingerprint;
 use super::compose::{self, Preparation};
+pub use super::intake::fingerprint;
 use super::intake::{self, Refusal};
 pub use super::layout::node_command;
 use super::record::Prepared;
@@ -113,7 +113,8 @@ pub fn prepare(
             // The harness will write there, so it must have no link that the build has left.
             let temporary = &temporary.join("compose");
             fs::create_dir(temporary)?;
-            let preparation = Preparation { dir: &dir, temporary, rules, isolation: build_isolation, log: &log, stop };
+            let preparation =
+                Preparation { dir: &dir, temporary, rules, isolation: build_isolation, log: &log, stop };
             built = preparation.perform(offered)?;
         }
         // Files that cannot be removed must not abort the grading of others.
@@ -351,7 +352,7 @@ mod tests {
     fn rules() -> SubmissionRules {
         SubmissionRules {
             node: String::new(),
-compose: None,
+            compose: None,
             requires: Vec::new(),
             build: None,
             build_timeout: Duration::from_secs(60),

@@ -244,7 +244,7 @@ mod tests {
         };
         let submission = SubmissionRules {
             node: "{{ dir }}/node".into(),
-compose: None,
+            compose: None,
             requires: Vec::new(),
             build: None,
             build_timeout: Duration::from_secs(60),

@@ -23,8 +23,7 @@ pub(super) fn prepare(
     let (dir, machine) = (process.dir.canonicalize()?, machine(process, folder)?);
     let owner = Some(image.owner).filter(|owner| *owner != nix::unistd::geteuid().as_raw());
     let is_distrusted = options.isolation.is_some();
-    let guest =
-        Guest { uid: user.uid, gid: user.gid, owner, workdir: workdir.clone(), is_distrusted };
+    let guest = Guest { uid: user.uid, gid: user.gid, owner, workdir: workdir.clone(), is_distrusted };
     let own = vec![dir.clone(), machine.clone()];
     let jail = Jail { guest: Some(guest), own, limits: process.confinement.limits, ..Jail::default() };
     let give = |path: &Path| owner.map_or(Ok(()), |user| reach::chown_all(path, user));

@@ -40,6 +40,6 @@ pub mod steps;
 mod suspended;
 pub mod system;
 pub mod time_limit;
-mod undeclared;
+pub mod undeclared;
 mod wipe;
 pub mod world;

@@ -21,7 +21,7 @@ const MOST_OF_A_NODE: usize = 16;
 
 /// The ports without links, by node.
 #[derive(Debug, Default)]
-pub(super) struct Undeclared(BTreeMap<String, Vec<u16>>);
+pub struct Undeclared(BTreeMap<String, Vec<u16>>);
 
 impl Undeclared {
     pub fn find(shared: &RunContext) -> Self {

@@ -69,9 +69,7 @@ pub(crate) fn bases(dockerfile: &str) -> Vec<String> {
             "COPY" => (rest.iter().find_map(|word| word.strip_prefix("--from=")), None),
             _ => continue,
         };
-        let is_image = |base: &&str| {
-            !stages.contains(&base.to_lowercase()) && !base.contains('$') && base.parse::<u32>().is_err()
-        };
+        let is_image = |base: &&str| !stages.contains(&base.to_lowercase()) && base.parse::<u32>().is_err();
         bases.extend(base.filter(is_image).map(str::to_owned).filter(|base| !bases.contains(base)));
         stages.extend(stage.map(|stage| stage.to_lowercase()));
     }
@@ -88,7 +86,7 @@ mod tests {
     fn stages_are_no_base_images() {
         let text = "FROM --platform=linux/amd64 golang:1.22 AS Build\r\nfrom scratch\nCOPY --from=build /a /a\n\
                     COPY --from=0 /a /a\nCOPY --from=tools:1 /b /b\nFROM $BASE\nFROM golang:1.22";
-        assert_eq!(bases(text), ["golang:1.22", "tools:1"]);
+        assert_eq!(bases(text), ["golang:1.22", "tools:1", "$BASE"]);
     }
 
     #[test]

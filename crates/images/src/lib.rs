@@ -88,7 +88,7 @@ impl Build {
         words
     }
 
-    /// The names of the images that it builds on, as far as the Dockerfile spells them out.
+    /// The names of the images that it builds on, as the Dockerfile spells them, perhaps with a variable.
     pub fn bases(&self) -> Vec<String> {
         context::bases(&tool::read_text(&self.file()).unwrap_or_default())
     }

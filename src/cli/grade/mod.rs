@@ -214,9 +214,8 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
             isolation.missing_namespaces()
         )));
     }
-    if let Some(rules) = &rubric.submission.compose {
-        crate::grade::compose::check_machine(rules, &isolation).map_err(broken)?;
-    }
+    let jail = BuildIsolation { isolation: &isolation, hidden: &[], own_network };
+    crate::grade::compose::check_machine(&rubric.submission, &jail).map_err(broken)?;
     warn(&isolation, own_network);
     std::fs::create_dir_all(out).map_err(|error| broken(format!("{}: {error}", out.display())))?;
     let jobs = jobs(args, rubric, own_network);

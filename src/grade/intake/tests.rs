@@ -20,7 +20,7 @@ fn files(entries: &[(&str, &[u8])]) -> Files {
 fn rules(requires: &[&str]) -> SubmissionRules {
     SubmissionRules {
         node: "python3 {{ dir }}/node.py".to_owned(),
-compose: None,
+        compose: None,
         requires: requires.iter().map(|file| (*file).to_owned()).collect(),
         build: None,
         build_timeout: Duration::from_secs(60),

@@ -32,7 +32,7 @@ fn rubric() -> Rubric {
     ];
     let submission = SubmissionRules {
         node: "python3 {{ dir }}/node.py".into(),
-compose: None,
+        compose: None,
         requires: Vec::new(),
         build: None,
         build_timeout: Duration::from_secs(60),

@@ -38,9 +38,7 @@ pub(super) const TOP: &[Key] = &[
     ),
     key("repeats", "how often each item is run, unless it says otherwise (default 1)", repeats),
     key("timeout", "how long a run may take, unless its item says otherwise (default 5m)", duration),
-    key("submission", "what is asked of a submission, and how it starts", || {
-        table_schema(SUBMISSION, &[])
-    }),
+    key("submission", "what is asked of a submission, and how it starts", || table_schema(SUBMISSION, &[])),
     key(
         "item",
         "a workload and its points",
@@ -62,7 +60,11 @@ pub(super) const SUBMISSION: &[Key] = &[
     ),
     key("requires", "files that must be there", || json!({ "type": "array", "items": { "type": "string" } })),
     key("build", "a command that is run once in the submission's folder", text),
-    key("build-timeout", "how long the build may take (default 60s, and 10m for each image of `compose`)", duration),
+    key(
+        "build-timeout",
+        "how long the build may take (default 60s, and 10m for each image of `compose`)",
+        duration,
+    ),
     key(
         "build-network",
         "whether the build may use the network (default false)",

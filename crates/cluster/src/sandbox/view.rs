@@ -140,6 +140,8 @@ pub(super) fn limit_user(namespaces: u8) {
     const SHARE: u64 = 8;
     // In a nested namespace it would regain capabilities. Best effort: only one of several safeguards.
     let _ = fs::write("/proc/sys/user/max_user_namespaces", namespaces.to_string());
+    // With one it could mount the control group that it shares with the harness.
+    let _ = fs::write("/proc/sys/user/max_cgroup_namespaces", "0");
     for (of_all, own) in [
         ("inotify/max_user_instances", "max_inotify_instances"),
         ("inotify/max_user_watches", "max_inotify_watches"),

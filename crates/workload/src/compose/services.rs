@@ -207,15 +207,19 @@ fn volumes(project: &Project, name: &str, started: &[&str]) -> Result<Vec<String
             ("volume" | "tmpfs", _) => None,
             (kind, _) => return Err(Error::new(format!("a volume of the type `{kind}` is not supported"))),
         };
-                volumes.push(mount(source, &volume.target)?);
+        volumes.push(mount(source, &volume.target)?);
     }
     let files =
         [(&service.secrets, &project.secrets, "/run/secrets"), (&service.configs, &project.configs, "/")];
     for (uses, sources, folder) in files {
         for used in uses {
             let file = sources.get(&used.source).and_then(|source| source.file.as_ref());
-            let file = file
-                .ok_or_else(|| Error::with_help(format!("{} is no file", used.source), "give it `file`, with a path in the project"))?;
+            let file = file.ok_or_else(|| {
+                Error::with_help(
+                    format!("{} is no file", used.source),
+                    "give it `file`, with a path in the project",
+                )
+            })?;
             let place = Path::new(folder).join(used.target.as_ref().unwrap_or(&used.source));
             volumes.push(mount(Some(file.display().to_string()), &place.to_string_lossy())?);
         }
@@ -227,7 +231,10 @@ fn volumes(project: &Project, name: &str, started: &[&str]) -> Result<Vec<String
 fn mount(source: Option<String>, place: &str) -> Result<String, Error> {
     // A part of it would be read as the source.
     if !place.starts_with('/') || place.contains(':') {
-        return Err(Error::with_help(format!("it mounts something at {place:?}"), "expected an absolute path without a colon"));
+        return Err(Error::with_help(
+            format!("it mounts something at {place:?}"),
+            "expected an absolute path without a colon",
+        ));
     }
     Ok(source.map_or_else(|| place.to_owned(), |source| format!("{source}:{place}")))
 }

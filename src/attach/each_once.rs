@@ -27,7 +27,7 @@ pub(super) fn perform(
     }
     // Maelstrom's keys are numbers.
     let key = if workload.client.maelstrom.is_some() { "k1" } else { "try" };
-    let (load, key) = (workload.load.kind, Arc::from(key));
+    let (load, key) = (workload.load.kind, system.plan.prefixed(key));
     let mut trial = Trial { workload, system, rows: &mut attempt.rows };
     for invoke in (load.setup)(&[Arc::clone(&key)]) {
         trial.at_any_node(&invoke)?;
@@ -40,7 +40,7 @@ pub(super) fn perform(
     // Small values would go to other keys than this one, or let a compare-and-set guess.
     let inputs =
         if load.has_transactions() || load.replica == Replica::Values { Inputs::default() } else { inputs };
-    let mut generator = (load.generator)(&Settings { size, style, inputs, ..Settings::default() });
+    let mut generator = (load.generator)(&Settings { size, style, inputs, ..defaults(workload, system) });
     let mut added = Vec::new();
     for (number, op) in (FIRST_VALUE as u64..).zip(mix) {
         let invoke = generator.next(Turn::new(op, Arc::clone(&key), number));
@@ -95,6 +95,14 @@ pub(super) fn perform(
     Ok(())
 }
 
+/// In a cluster that already runs, the keys that a generator draws by itself must be those of this attempt too.
+fn defaults(workload: &Workload, system: &Running) -> Settings {
+    match workload.runs_already() {
+        true => Settings { common: system.plan.common(), ..Settings::default() },
+        false => Settings::default(),
+    }
+}
+
 /// Performs one operation at some node.
 pub(super) fn perform_one(
     workload: &Workload,
@@ -143,8 +151,8 @@ impl Trial<'_> {
     /// The operations of a custom load on its first key. The harness cannot tell whether an answer is right, nor whether a
     /// change had to succeed after those before it.
     fn custom(&mut self) -> Result<(), Obstacle> {
-        let (load, key) = (&self.workload.load, Arc::<str>::from("k1"));
-        let settings = Settings { seed: self.workload.seed, ..Settings::default() };
+        let (load, key) = (&self.workload.load, self.system.plan.prefixed("k1"));
+        let settings = Settings { seed: self.workload.seed, ..defaults(self.workload, self.system) };
         let (mut generator, keys) = (load.kind.generator_of(&settings), [Arc::clone(&key)]);
         for invoke in load.kind.setup_of(&settings, &keys) {
             generator.completed(&invoke, Outcome::Ok, &self.at_any_node(&invoke)?.value);

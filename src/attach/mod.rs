@@ -41,8 +41,8 @@ use std::time::{Duration, SystemTime};
 use crate::loads::Replica;
 use crate::run::folder::Folder;
 use crate::run::options::Options;
-use crate::run::setup;
 use crate::run::system::{SetupError, System};
+use crate::run::{at, setup};
 use crate::workload::Workload;
 
 use limit::Limit;
@@ -80,7 +80,10 @@ pub fn attempt(
         limit: Limit::new(within, options.interrupt.clone(), progress.clone()),
     };
     let mut attempt = TryOutcome::default();
-    let started = start::all(workload, &system, options);
+    let started = match workload.runs_already() {
+        true => at::join(&system).map_err(|failure| Obstacle::new(failure.what)),
+        false => start::all(workload, &system, options),
+    };
     system.begin();
     // Starts recording the traffic between nodes.
     system.shared.network.tap(|_, _, _| {});
@@ -92,6 +95,10 @@ pub fn attempt(
         (Ok(()), None) if system.shared.targets.protocol().is_program() => {
             attempt.obstacle = program::perform(workload, &system, options, &mut attempt).err();
         }
+        // The searches for another protocol send guessed requests, which could change what the cluster holds.
+        (Ok(()), None) if workload.runs_already() => {
+            attempt.obstacle = each_once::perform(workload, &system, &mut attempt).err();
+        }
         (Ok(()), None) => match workload.load.kind.replica {
             Replica::Answers | Replica::Drained | Replica::Nothing => {
                 attempt.obstacle = each_once::perform(workload, &system, &mut attempt).err()
@@ -101,7 +108,8 @@ pub fn attempt(
             Replica::Logs => attempt.obstacle = messages::log(workload, &system, &mut attempt).err(),
         },
     }
-    if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| system.shared.routing.is_none()) {
+    let has_links = system.shared.routing.is_none() && !workload.runs_already();
+    if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| has_links) {
         let is_open = obstacle.sets.is_empty() && workload.load.kind.replica != Replica::Deliveries;
         if let Some(unlinked) = is_open.then(|| start::unlinked(workload, &system)).flatten() {
             *obstacle = unlinked;

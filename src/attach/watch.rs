@@ -1,6 +1,5 @@
 //! Tries the watchers of a client program: one subscribes at each node and has to get two writes, and one resumes between these.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::ask::meaning;
@@ -34,7 +33,7 @@ pub(super) fn perform(
     // What the first watcher got.
     let mut events = Vec::new();
     for number in (FIRST_VALUE as u64 + 100..).take(2) {
-        let invoke = generator.next(Turn::new(change, Arc::from(KEY), number));
+        let invoke = generator.next(Turn::new(change, system.plan.prefixed(KEY), number));
         each_once::perform_one(workload, system, rows, &invoke)?;
         generator.completed(&invoke, Outcome::Ok, &Value::Nil);
         let value = change.written(&invoke.input).unwrap_or_default();
@@ -85,7 +84,8 @@ impl<'s> Watcher<'s> {
         // There are at least as many subscribers as nodes, each with a process of its own.
         let watcher = system.plan.subscribers().first + place as u64;
         let input = Watch { watcher, after, is_compacted: false }.to_value();
-        let request = Request { process: Some(watcher), ..Request::new(f, KEY, &input) };
+        let key = system.plan.prefixed(KEY);
+        let request = Request { process: Some(watcher), ..Request::new(f, &key, &input) };
         let (time_limit, timeout) = (system.allow(WITHIN), client.timeout());
         let (answer, exchange) = loop {
             let (answer, exchange) = system.runtime.block_on(client.perform_openly(&request, timeout));

@@ -63,7 +63,8 @@ pub struct CrashArgs {
 
 /// Runs `harness crash`. The exit codes are those of `harness run`.
 pub fn main(args: &CrashArgs) -> ExitCode {
-    let overrides = Overrides { ignores_faults: true, ..args.overrides.overrides() };
+    let overrides =
+        Overrides { ignores_faults: true, started_by: Some("crash"), ..args.overrides.overrides() };
     let workload = match Workload::load(&names::workload(&args.file), &overrides) {
         Ok(workload) => workload,
         Err(errors) => {
@@ -112,9 +113,7 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Result<u8, (u8, String)> {
         errors: args.errors,
         fail_fast: args.fail_fast,
         has_seed: args.overrides.seed.is_some(),
-        jobs: args
-            .jobs
-            .map_or_else(|| 1 + std::thread::available_parallelism().map_or(1, usize::from), usize::from),
+        jobs: args.jobs.map_or_else(|| 1 + crate::runner::allowance::cpus(), usize::from),
         rerun: command(words.chain(args.errors.then(|| "--errors".to_owned())).collect()),
     };
     if !is_recordable {

@@ -21,7 +21,7 @@ use crate::runner::progress::Board;
 use crate::search::hunt::{Options, Source, Subject, hunt};
 use crate::search::trial::Trials;
 use crate::search::{paths, source};
-use crate::workload::{Workload, title};
+use crate::workload::{Overrides, Workload, title};
 
 /// Try aimed schedules of faults until something breaks, and shrink it
 #[derive(Args, Clone, Debug)]
@@ -66,7 +66,8 @@ fn time_or_zero(text: &str) -> Result<Duration, String> {
 
 /// Runs `harness hunt`. The exit codes are those of `harness run`.
 pub fn main(args: &HuntArgs) -> ExitCode {
-    let workload = match Workload::load(&names::workload(&args.file), &args.overrides.overrides()) {
+    let overrides = Overrides { started_by: Some("hunt"), ..args.overrides.overrides() };
+    let workload = match Workload::load(&names::workload(&args.file), &overrides) {
         Ok(workload) => workload,
         Err(errors) => {
             show_errors(&errors);

@@ -54,7 +54,7 @@ pub struct LabArgs {
 /// Runs `harness lab` until it is interrupted.
 pub fn main(args: &LabArgs) -> ExitCode {
     let tour = args.tour.as_deref().and_then(Tour::find);
-    let overrides = args.overrides.overrides();
+    let overrides = Overrides { started_by: Some("lab"), ..args.overrides.overrides() };
     let loaded = match (&args.file, tour) {
         (Some(file), _) => Workload::load_cells(&super::names::workload(file), &overrides)
             .map(|cells| cells.list.into_iter().next()),

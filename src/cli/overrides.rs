@@ -19,6 +19,9 @@ pub struct OverrideArgs {
     /// Use this protocol: short for --set client.protocol=…, but relative to the current directory
     #[arg(long, value_name = "NAME|FILE")]
     pub protocol: Option<String>,
+    /// Use a cluster that already runs, and start no node: short for --set cluster.at=…
+    #[arg(long, value_name = "ID=HOST:PORT,…", value_parser = addresses)]
+    pub at: Option<String>,
     /// Remove a key of the workload: cluster.elect-within, fault.1
     #[arg(long = "unset", value_name = "PATH")]
     pub unsets: Vec<String>,
@@ -42,11 +45,27 @@ impl OverrideArgs {
             node: self.node.clone(),
             vars: self.vars.clone(),
             unsets: self.unsets.clone(),
-            sets: protocol.chain(self.sets.iter().cloned()).collect(),
+            sets: protocol
+                .chain(self.at.iter().map(|table| format!("cluster.at={table}")))
+                .chain(self.sets.iter().cloned())
+                .collect(),
             seed: self.seed,
             ..Overrides::default()
         }
     }
+}
+
+/// The value of `--at` as a table of TOML. The workload's reader checks the ids and the addresses.
+fn addresses(text: &str) -> Result<String, String> {
+    let mut table = toml::Table::new();
+    for pair in text.split(',') {
+        let (id, address) =
+            pair.split_once('=').ok_or("expected an id before each address, as in A=db1:5432,B=db2:5432")?;
+        if table.insert(id.trim().to_owned(), address.trim().into()).is_some() {
+            return Err("expected each id once".to_owned());
+        }
+    }
+    Ok(toml::Value::Table(table).to_string())
 }
 
 /// The flags for `overrides`, without the seed.

@@ -119,7 +119,7 @@ fn load(args: &ShrinkArgs) -> Result<Failure, String> {
     let results = Results::read(folder).map_err(|error| error.to_string())?;
     let kind = chosen(&results, args.violation.as_deref()).map_err(|why| format!("{shown}: {why}"))?;
     let (node, vars, sets) = (args.node.clone(), args.vars.clone(), args.sets.clone());
-    let overrides = Overrides { node, vars, sets, ..Overrides::default() };
+    let overrides = Overrides { node, vars, sets, started_by: Some("shrink"), ..Overrides::default() };
     let workload = source::of_run(&text, folder, &results, &overrides).map_err(|errors| {
         show_errors(&errors);
         "the workload of that run is not valid here; `--node`, `--var` and `--set` change it".to_owned()

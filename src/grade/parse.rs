@@ -280,7 +280,7 @@ fn loaded(
     vars: &[String],
 ) -> Option<(Workload, bool)> {
     let node = Some("{{ harness }} node lww".to_owned());
-    let mut overrides = Overrides { node, ..Overrides::default() };
+    let mut overrides = Overrides { node, started_by: Some("grade"), ..Overrides::default() };
     let mut parsed = match Workload::load(file, &overrides) {
         Ok(parsed) => parsed,
         Err(problems) => {

@@ -14,7 +14,7 @@ use crate::fault::world::CommandEnd;
 use crate::workload::{RenderedNode, Situation, render_command, render_node_in};
 
 /// How many of a command's last lines are its evidence.
-const OUTPUT_LINES: usize = 5;
+pub(super) const OUTPUT_LINES: usize = 5;
 
 /// What a node's further process is for.
 #[derive(Clone, Copy, Debug)]

@@ -9,7 +9,7 @@ pub use super::options::Options;
 use super::outcome::Outcome;
 pub use super::phases::Control;
 use super::phases::{self, Running};
-use super::{conclude, plan};
+use super::{at, conclude, plan};
 use crate::report::results::Results;
 use crate::workload::Workload;
 
@@ -54,6 +54,9 @@ pub fn run_controlled(
         running.main(control, &mut outcome);
         let ending = running.heal_and_settle(&mut outcome);
         running.shut_down(ending, &mut outcome);
+    }
+    if workload.runs_already() {
+        at::forget_links(&folder)?;
     }
     conclude::inspect_folder(&folder, &mut outcome);
 

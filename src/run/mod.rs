@@ -1,11 +1,13 @@
 //! One run, start to end: set up, main, heal, settle, shut down, check, report.
 
 mod assertions;
+pub mod at;
 mod bring_up;
 pub mod bypass;
 mod commands;
 mod conclude;
 pub mod context;
+mod direct;
 mod elect;
 pub mod engine;
 mod first_messages;

@@ -8,6 +8,7 @@ use tokio::task::JoinHandle;
 
 use super::commands::Purpose;
 use super::context::RunContext;
+use super::direct::DirectCommands;
 use super::provision;
 use crate::fault::command::Command;
 use crate::fault::world::{CommandEnd, Operator};
@@ -53,11 +54,14 @@ pub(super) struct RealOperator {
     shared: Arc<RunContext>,
     /// The requests to the client program that are under way, by node.
     requests: BTreeMap<String, JoinHandle<(Outcome, Option<String>)>>,
+    /// In the place of [`RunContext::commands`], for a cluster that already runs.
+    direct: Option<DirectCommands>,
 }
 
 impl RealOperator {
     pub(super) fn new(shared: &Arc<RunContext>) -> Self {
-        Self { shared: Arc::clone(shared), requests: BTreeMap::new() }
+        let direct = (!shared.plan.at.is_empty()).then(DirectCommands::default);
+        Self { shared: Arc::clone(shared), requests: BTreeMap::new(), direct }
     }
 
     /// Writes the `files` of a node that is down as its templates make them now, if they are `wanted` by name and text.
@@ -87,13 +91,19 @@ impl Operator for RealOperator {
             return Ok(());
         }
         let argv = situations.words(plan, node, &command.text, subject)?;
+        if let Some((direct, place)) = self.direct.as_mut().zip(plan.place_of(node)) {
+            return direct.begin(&plan.nodes[place].process, &argv);
+        }
         let env = situations.render_anew(plan, node)?.map(|now| now.env).unwrap_or_default();
         commands.as_ref().ok_or("the workload has no commands")?.begin(node, Purpose::Fault, argv, env)
     }
 
     fn outcome(&mut self, node: &str) -> Option<CommandEnd> {
         if !self.requests.contains_key(node) {
-            return self.shared.commands.as_ref()?.outcome(node, Purpose::Fault);
+            return match &mut self.direct {
+                Some(direct) => direct.outcome(node),
+                None => self.shared.commands.as_ref()?.outcome(node, Purpose::Fault),
+            };
         }
         self.requests.get(node).filter(|request| request.is_finished())?;
         let (outcome, error) =
@@ -107,9 +117,12 @@ impl Operator for RealOperator {
     }
 
     fn abort(&mut self, node: &str) {
-        match self.requests.get(node) {
-            Some(request) => request.abort(),
-            None => self.shared.commands.iter().for_each(|commands| commands.abort(node, Purpose::Fault)),
+        match (self.requests.get(node), &self.direct) {
+            (Some(request), _) => request.abort(),
+            (None, Some(direct)) => direct.abort(node),
+            (None, None) => {
+                self.shared.commands.iter().for_each(|commands| commands.abort(node, Purpose::Fault))
+            }
         }
     }
 

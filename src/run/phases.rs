@@ -200,6 +200,11 @@ impl<'a> Running<'a> {
     pub fn heal_and_settle(&self, outcome: &mut Outcome) -> Ending {
         let stage = self.stage();
         if stage.is_cut_short() {
+            // Such a cluster outlives the run, and so would its faults.
+            if stage.workload.runs_already() {
+                stage.shared.phase(Phase::Heal);
+                stage.heal().unwrap_or_else(|why| outcome.fail(why));
+            }
             return Ending::CutShort;
         }
         match stage.heal_and_settle() {

@@ -41,6 +41,8 @@ pub struct ClusterPlan {
     /// The ids of `nodes`.
     pub ids: Vec<String>,
     pub nodes: Vec<NodePlan>,
+    /// The host and the port of each, if they run already. None is started then.
+    pub at: Vec<(String, u16)>,
     /// How many of them, from the first on, may get clients.
     pub with_clients: usize,
     /// What is needed to render a node's templates again, if that or a command of the user may be asked for.
@@ -178,7 +180,8 @@ impl ClusterPlan {
             let host = addresses.hosts.iter().find(|(own, _)| own == id).map_or(SHARED_HOST, |own| own.1);
             let (peers, links) = peers(workload, id, roster, addresses)?;
             let ports = workload.layout().spec_of(place).0.further_ports(port).collect();
-            let facts = NodeFacts { host: host.to_string(), port, ports, dir, peers };
+            let host = cluster.at.get(place).map_or_else(|| host.to_string(), |(host, _)| host.clone());
+            let facts = NodeFacts { host, port, ports, dir, peers };
             nodes.push(node(workload, folder, place, &facts, links)?);
             all_facts.push(facts);
         }
@@ -193,6 +196,7 @@ impl ClusterPlan {
         }
         Ok(Self {
             ids: roster.nodes.clone(),
+            at: cluster.at.clone(),
             with_clients: roster.with_clients,
             later: needs_operator(workload).then(|| (workload.clone(), all_facts)),
             nodes,
@@ -230,10 +234,12 @@ fn declared_parent(workload: &Workload) -> Option<PathBuf> {
     workload.cluster.dir.as_ref().map(|dir| std::path::absolute(dir).unwrap_or_else(|_| dir.clone()))
 }
 
-/// The first port of the node in `place`, and its further ones. A node behind the router has none.
+/// The first port of the node in `place`, and its further ones. A node behind the router has none, and no
+/// link leads to one that runs already.
 pub(super) fn all_ports(workload: &Workload, place: usize, first: u16) -> Vec<u16> {
     let further = workload.layout().spec_of(place).0.further_ports(first).map(|(_, port)| port);
-    [first].into_iter().chain(further).filter(|_| workload.client.maelstrom.is_none()).collect()
+    let is_linked = workload.client.maelstrom.is_none() && !workload.runs_already();
+    [first].into_iter().chain(further).filter(|_| is_linked).collect()
 }
 
 /// The others of the first nodes `ids` as `from` reaches them, and the addresses of all these links.
@@ -247,6 +253,11 @@ fn peers(
     for (place, (id, first)) in
         ids.iter().zip(&addresses.ports).enumerate().filter(|(_, (id, _))| *id != from)
     {
+        if let Some((host, port)) = workload.cluster.at.get(place).cloned() {
+            let ports = workload.cluster.further_ports(port).collect();
+            peers.push(PeerFacts { id: id.clone(), host, port, ports });
+            continue;
+        }
         let link = |port| match workload.client.maelstrom {
             Some(_) => Ok(SocketAddr::from((SHARED_HOST, 0))),
             None => (addresses.link)(from, id, port),

@@ -85,6 +85,9 @@ pub(super) fn prepare(
     events: Sender<NodeEvent>,
 ) -> Result<Nodes, SetupError> {
     let (plan, mut hosts, mut specs) = (around.plan, Hosts::default(), Vec::new());
+    if !plan.at.is_empty() {
+        return without_nodes(around, events);
+    }
     let assertions = AssertionWatch::start(&plan.nodes, around.recorder).map_err(SetupError::Folder)?;
     for (place, node) in plan.nodes.iter().enumerate() {
         if node.may_be_wiped {
@@ -137,6 +140,19 @@ pub(super) fn prepare(
         forbid_in_log(node, &cluster, around.recorder);
     }
     Ok(Nodes { assertions, cluster, commands, machines, hosts, notes })
+}
+
+/// For a cluster that already runs: only the directories, in which the user's commands run.
+fn without_nodes(around: &Surroundings<'_>, events: Sender<NodeEvent>) -> Result<Nodes, SetupError> {
+    around.plan.nodes.iter().try_for_each(|node| fill_directory(node, around.options))?;
+    Ok(Nodes {
+        assertions: AssertionWatch::start(&[], around.recorder).map_err(SetupError::Folder)?,
+        cluster: around.launch(Vec::new(), events)?,
+        commands: None,
+        machines: NodeMachines::prepare(&[], &mut [], around.folder).map_err(SetupError::harness)?,
+        hosts: Hosts::default(),
+        notes: Vec::new(),
+    })
 }
 
 /// The directory must exist.

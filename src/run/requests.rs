@@ -21,7 +21,8 @@ pub(super) fn start(
     let clients = (0..nodes.len()).filter_map(|place| ManualClient::new(targets, plan, place));
     let clients: Arc<[Mutex<ManualClient>]> = clients.map(Mutex::new).collect();
     let mut tasks = JoinSet::new();
-    for ScheduledRequest { at, node, request } in requests.iter().cloned() {
+    for ScheduledRequest { at, node, mut request } in requests.iter().cloned() {
+        request.key = plan.prefixed(&request.key);
         let (targets, clients) = (Arc::clone(targets), Arc::clone(&clients));
         let named = nodes.iter().position(|id| *id == node);
         let send = async move {

@@ -20,7 +20,7 @@ use super::processes::{self, Nodes, Surroundings};
 use super::routed::Routing;
 use super::suspended::SuspensionWatch;
 pub use super::system::{SetupError, System};
-use super::{elect, libraries, operator, programs, starved};
+use super::{at, elect, libraries, operator, programs, starved};
 use crate::client::program::{Library, Programs};
 use crate::client::{Address, Console, NodeRoute, Protocol, Transport};
 use crate::cluster::files;
@@ -35,7 +35,7 @@ use crate::network::{self, Addressing, Endpoint, LinkProblem, Network};
 use crate::report::progress::{Progress, RunEvent};
 use crate::report::results::Failure;
 use crate::traffic::TrafficLog;
-use crate::workload::Workload;
+use crate::workload::{Workload, authority};
 
 /// Starts the system. On failure, all started processes have been ended.
 ///
@@ -100,6 +100,10 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         programs::start(&system, options).map_err(SetupError::System)?;
         elect::watch(options, &mut system).map(|()| system)
     };
+    if workload.runs_already() {
+        let system = assemble(workload, options, folder, &recorder, (Addressing::Ports, None))?;
+        return at::joined(system).and_then(watched);
+    }
     let system = attempt(Addressing::default())?;
     let conflict = |trouble: &LinkProblem| matches!(trouble, LinkProblem::WildcardConflict { .. });
     let Some(trouble) = system.shared.network.link_problems().into_iter().find(conflict) else {
@@ -158,6 +162,9 @@ fn assemble(
     let count = u16::try_from(ids.len()).map_err(SetupError::harness)?;
     let offsets: Vec<u16> = workload.cluster.ports.iter().map(|(_, offset)| *offset).collect();
     let ports = match machines {
+        _ if workload.runs_already() => {
+            PortBlock::unshared(workload.cluster.at.iter().map(|(_, port)| *port).collect())
+        }
         Some(_) => PortBlock::unshared((0..ids.len()).map(|place| layout.own_port(place)).collect()),
         None if !workload.groups.is_empty() || !workload.cluster.fixed_ports.is_empty() => {
             let why = format!(
@@ -193,6 +200,7 @@ fn assemble(
         network::Options { seed: workload.seed, machines, addressing, routed, ..network::Options::default() };
     let network = Network::start(&endpoints, &network_options).map_err(SetupError::harness)?;
     let load = Plan::new(&workload.load, workload.seed, workload.roster.with_clients);
+    let load = if workload.runs_already() { load.with_prefix(&at::fresh_prefix()) } else { load };
     let load = Arc::new(load.with_status_probes(workload.client.probe.is_some()));
     // A command may name one by a relative path, which is made absolute only if it exists.
     directories(workload, folder).iter().try_for_each(std::fs::create_dir_all).map_err(SetupError::Folder)?;
@@ -211,6 +219,9 @@ fn assemble(
     let routing = routing.map_err(SetupError::Folder)?;
     let targets =
         targets(workload, protocol, &around, &ports, (programs.as_ref(), routing.as_ref()), runtime.handle());
+    if workload.runs_already() {
+        targets.keep_to(load.prefixed(""));
+    }
     let main = workload.load.duration;
     let progress = Progress::new(options.progress, counters(targets.live()), main, recorder.clock());
     progress.event(&RunEvent::Phase(Phase::Setup));
@@ -347,6 +358,7 @@ pub(super) fn record_contract(
         workload.client.maelstrom.as_ref().map(|spec| spec.goals).filter(|it| *it != Default::default());
     declared.maelstrom = workload.client.maelstrom.as_ref().map(|spec| spec.dialect.name().to_owned());
     declared.crash_state = is_crash_state;
+    declared.ran_already = workload.runs_already();
     declared.from_flags = workload.is_from_flags;
     declared.client_program = protocol.is_program();
     declared.checkers.clone_from(&workload.checkers);
@@ -393,6 +405,9 @@ fn targets(
         }
         if let Some(routing) = routing {
             return (id.clone(), NodeRoute::Routed(Arc::clone(&routing.nodes), place));
+        }
+        if let Some((host, _)) = plan.at.get(place) {
+            return (id.clone(), NodeRoute::Net(Address::named(&authority(host, port), port)));
         }
         let way = match protocol.transport() {
             Transport::Stdio => {

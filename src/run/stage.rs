@@ -10,6 +10,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
+use super::at;
 use super::context::RunContext;
 use super::folder::Folder;
 use super::options::Options;
@@ -65,9 +66,11 @@ impl Stage<'_> {
     }
 
     /// Ends every fault, and waits until every node that was down has been started.
-    fn heal(&self) -> Result<(), &'static str> {
+    pub(super) fn heal(&self) -> Result<(), &'static str> {
         let (done, healed) = mpsc::channel();
         let heal_by = Instant::now() + HEAL_WITHIN;
+        // Commands have time limits of their own.
+        let has_nodes = !self.workload.runs_already();
         let _ = self.nemesis.send(Message::Heal(done));
         loop {
             match healed.recv_timeout(WATCH_POLL) {
@@ -79,7 +82,9 @@ impl Stage<'_> {
                     return Err("the fault injector is gone: faults could not be lifted");
                 }
                 // Without the warden no more exits are reported.
-                Err(RecvTimeoutError::Timeout) if self.is_lost() || Instant::now() >= heal_by => {
+                Err(RecvTimeoutError::Timeout)
+                    if has_nodes && (self.is_lost() || Instant::now() >= heal_by) =>
+                {
                     return Err("a node that was killed did not end, so it could not be started again");
                 }
                 Err(RecvTimeoutError::Timeout) => {}
@@ -127,10 +132,14 @@ impl Stage<'_> {
     ///
     /// # Errors
     /// Why the faults could not be lifted.
-    pub(super) fn heal_and_settle(&self) -> Result<bool, &'static str> {
+    pub(super) fn heal_and_settle(&self) -> Result<bool, String> {
         let shared = self.shared;
         shared.phase(Phase::Heal);
         self.heal()?;
+        if self.workload.runs_already() {
+            at::note_outages(shared, &self.workload.faults, self.epoch);
+            at::await_nodes(shared, "after the load").map_err(|failure| failure.what)?;
+        }
         let mut healed = Instant::now();
         let mut is_whole = self.await_nodes();
         if is_whole && let Some(node) = self.refuses_damage() {
@@ -167,7 +176,7 @@ impl Stage<'_> {
         match settled {
             Ok(true) => Ok(length),
             Ok(false) => Err("the run is ending".to_owned()),
-            Err(why) => Err(why.to_owned()),
+            Err(why) => Err(why),
         }
     }
 }

@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 use nix::sys::statvfs::statvfs;
 use serde::{Deserialize, Serialize};
 
+use super::allowance::{self, Allowance};
+
 /// Duration of each sleep.
 const NAP: Duration = Duration::from_millis(10);
 /// Wake-ups that are at least this late are counted: ten times the maximum on a healthy machine.
@@ -82,7 +84,7 @@ struct Window {
     full: u32,
 }
 
-/// Available memory, and free space on the disk, bytes; `None`: unknown.
+/// Available memory under the limits of the container or job, and free space on the disk, bytes; `None`: unknown.
 #[derive(Clone, Copy, Debug, Default)]
 struct Space {
     memory: Option<u64>,
@@ -92,7 +94,7 @@ struct Space {
 impl Space {
     fn now(folder: &Path) -> Self {
         let disk = statvfs(folder).ok().map(|disk| disk.blocks_available() * disk.fragment_size());
-        Space { memory: available(), disk }
+        Space { memory: Allowance::here().memory_left(), disk }
     }
 
     fn least(self, other: Space) -> Self {
@@ -183,7 +185,7 @@ impl HostSamples {
 
     fn watch(&self, folder: &Path) {
         let mut looked = Instant::now();
-        let cpus = std::thread::available_parallelism().map_or(1.0, |cpus| cpus.get() as f64);
+        let cpus = allowance::cpus() as f64;
         let (mut usage, mut is_late) = (Usage::now(), false);
         let mut windows = self.lock();
         while !windows.stopped {
@@ -270,16 +272,15 @@ impl MonitoredPeriod<'_> {
 struct Usage {
     /// The sum over the CPUs on which it may run, ticks.
     cpus: Option<Cpu>,
-    /// The CPU time that its container has used, divided by the CPUs of its quota, seconds.
+    /// The CPU time that its container or job has used, divided by the CPUs of its quota, seconds.
     quota_s: Option<f64>,
 }
 
 impl Usage {
     fn now() -> Self {
-        let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
         Usage {
-            cpus: Self::of_cpus(&read("/proc/stat"), may_use_cpu()),
-            quota_s: Self::of_quota(&read("/sys/fs/cgroup/cpu.max"), &read("/sys/fs/cgroup/cpu.stat")),
+            cpus: Self::of_cpus(&fs::read_to_string("/proc/stat").unwrap_or_default(), may_use_cpu()),
+            quota_s: Allowance::here().quota_used_s(),
         }
     }
 
@@ -288,13 +289,6 @@ impl Usage {
         let own = lines.filter(|(number, _)| number.parse().is_ok_and(&may_use));
         own.filter_map(|(_, fields)| Cpu::of_fields(fields, 1.0))
             .reduce(|sum, cpu| Cpu { busy: sum.busy + cpu.busy, total: sum.total + cpu.total })
-    }
-
-    /// Parses `cpu.max` and `cpu.stat` of a control group of version 2; `None`: it has no quota.
-    fn of_quota(max: &str, stat: &str) -> Option<f64> {
-        let (quota, period) = max.trim().split_once(' ')?;
-        let used_us: f64 = stat.lines().find_map(|line| line.strip_prefix("usage_usec "))?.parse().ok()?;
-        Some(used_us / 1e6 * period.parse::<f64>().ok()? / quota.parse::<f64>().ok()?)
     }
 
     /// The share that was in use; `None`: unknown.
@@ -356,14 +350,6 @@ fn memory_kills() -> Option<u64> {
     text.lines().find_map(|line| line.strip_prefix("oom_kill "))?.trim().parse().ok()
 }
 
-/// MemAvailable in /proc/meminfo, bytes.
-fn available() -> Option<u64> {
-    let text = fs::read_to_string("/proc/meminfo").ok()?;
-    let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    let kib: u64 = line.trim().trim_end_matches("kB").trim().parse().ok()?;
-    Some(kib << 10)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -404,18 +390,15 @@ mod tests {
 
     #[test]
     fn the_load_is_that_of_the_allowed_cpus_or_of_the_quota() {
-        let at = |stat: &str, max: &str, used_us: u64| Usage {
-            cpus: Usage::of_cpus(stat, |cpu| cpu == 1),
-            quota_s: Usage::of_quota(max, &format!("usage_usec {used_us}\nuser_usec 1\n")),
-        };
+        let at = |stat: &str, quota_s| Usage { cpus: Usage::of_cpus(stat, |cpu| cpu == 1), quota_s };
         let before = "cpu  0 0 0 0 0\ncpu0 0 0 0 0 0\ncpu1 0 0 0 0 0\n";
         let after = "cpu  125 0 0 75 0\ncpu0 100 0 0 0 0\ncpu1 25 0 0 75 0\n";
         let busy =
-            |after, max| at(after, max, 250_000).busy_since(at(before, max, 0), Duration::from_secs(1));
-        assert_eq!(busy(after, "max 100000\n"), Some(0.25));
-        assert_eq!(busy(after, "50000 100000\n"), Some(0.5));
+            |after, used_s| at(after, used_s).busy_since(at(before, Some(0.0)), Duration::from_secs(1));
+        assert_eq!(busy(after, None), Some(0.25));
+        assert_eq!(busy(after, Some(0.5)), Some(0.5));
         // Some sandboxes report only zeroes.
-        assert_eq!(busy(before, ""), None);
+        assert_eq!(busy(before, None), None);
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! so far. [`run`] decides when there is room for it. Runs that overlap each need a [`process`] of their own, which ends
 //! with this one however that ends.
 
+pub mod allowance;
 pub mod host;
 pub mod own_network;
 pub mod process;

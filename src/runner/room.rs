@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use super::allowance;
 use super::host::{CurrentLoad, HostWatch};
 
 /// The share of CPU time up to which runs are added. The rest is for bursts, as when a partition heals.
@@ -44,12 +45,12 @@ impl Capacity<'_> {
 
 /// The default for a fixed number of concurrent runs: two for each CPU, as a small cluster is idle most of the time.
 pub fn default_jobs() -> usize {
-    2 * std::thread::available_parallelism().map_or(1, usize::from)
+    2 * allowance::cpus()
 }
 
 /// Maximum number of concurrent runs, however low the load.
 pub fn most_jobs() -> usize {
-    std::thread::available_parallelism().map_or(1, |cpus| (6 * cpus.get()).min(256))
+    (6 * allowance::cpus()).min(256)
 }
 
 /// Whether another run fits beside the `warm` ones, which the load includes, and the `cold` ones, which it may not yet.

@@ -46,7 +46,7 @@ def perform(request: Json) -> Json:
         commands.sadd(request["key"], request["value"])
     else:
         # A read may show what only the primary has. The replicas have all that once they confirm a later write.
-        commands.smembers(request["key"]).incr("reads")
+        commands.smembers(request["key"]).incr(f"{request['key']}/reads")
     result, *_, copies = commands.wait(replicas, 300).execute()
     if copies < replicas:
         return {"type": "info", "error": f"{copies} replicas have confirmed it"}

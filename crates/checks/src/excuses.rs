@@ -138,7 +138,7 @@ fn ops<'h>(history: &'h History, violation: &'h Violation) -> impl Iterator<Item
 }
 
 /// Without the violations that have an `excuse`. If none is left, the first excuse is why the result is `unknown`.
-fn without(mut result: CheckResult, excuse: impl Fn(&Violation) -> Option<String>) -> CheckResult {
+pub(crate) fn without(mut result: CheckResult, excuse: impl Fn(&Violation) -> Option<String>) -> CheckResult {
     let Some(reason) = result.violations.iter().find_map(&excuse) else { return result };
     result.violations.retain(|violation| excuse(violation).is_none());
     result.violations_total = result.violations.len() as u64;

@@ -8,6 +8,7 @@ use crate::facts::{failover, final_answers};
 use crate::plain::PlainCheck;
 use crate::{
     Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic, levels, seen,
+    unobserved,
 };
 use histories::history::calls::Calls;
 use histories::history::{History, Outcome};
@@ -28,10 +29,15 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
     let decoded = DecodedHistory::new(run);
     let understood = decoded.of(run);
     let hides_nodes = failover::hides_nodes(history);
+    let blind = |check| unobserved::why_blind(check, history.contract.write_quorum);
     let made = |(name, mode): (&str, CheckMode)| {
         let is_used =
             |spec: &&OpSpec| history.ops.iter().any(|op| *op.f == *spec.name && op.outcome != Outcome::Fail);
         let result = match (crate::find(name), run.load.unknown_to(name).find(is_used)) {
+            (Some(check), _) if run.ran_already && blind(check).is_some() => CheckResult::unknown(format!(
+                "it cannot judge a cluster that ran already, as it {}",
+                blind(check).unwrap_or_default()
+            )),
             (Some(check), _) if hides_nodes && check.needs_nodes() => {
                 CheckResult::unknown(failover::WHY_UNKNOWN)
             }
@@ -50,7 +56,13 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
             (Some(check), None) => catch_panic(name, || {
                 let result = session_view.confirm(check, understood.judge(check));
                 let result = crate::excuses::apply(run, check, result);
-                with_observed_causes(run, seen::earned(run, check, saw_the_end(run, check, result)))
+                let result = seen::earned(run, check, saw_the_end(run, check, result));
+                match run.ran_already {
+                    true => unobserved::apply(run, check, result, |other| {
+                        saw_the_end(other, check, DecodedHistory::new(other).of(other).judge(check))
+                    }),
+                    false => with_observed_causes(run, result),
+                }
             })
             .unwrap_or_else(CheckResult::unknown),
             (None, _) => CheckResult::unknown(crate::unchecked::reason(name)),

@@ -28,6 +28,7 @@ mod setup;
 pub mod start;
 mod stops;
 mod unchecked;
+pub mod unobserved;
 
 use std::collections::BTreeMap;
 

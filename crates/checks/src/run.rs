@@ -44,6 +44,8 @@ pub struct Run<'h> {
     pub setup: Setup,
     /// Whether it is one state of `harness crash`: a single node, which was read and written once more after its recovery.
     pub is_crash_state: bool,
+    /// Whether the cluster ran already; the harness then saw nothing but its answers.
+    pub ran_already: bool,
     /// What watchers are promised, if the run had any.
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
@@ -88,6 +90,7 @@ impl<'h> Run<'h> {
             delivery: observed.declared.delivery.as_deref().and_then(Promise::from_name),
             watched: observed.watched,
             is_crash_state: observed.declared.crash_state,
+            ran_already: observed.declared.ran_already,
             ..Self::of(history, load, *goals)
         }
     }
@@ -125,6 +128,7 @@ impl<'h> Run<'h> {
             shards: &[],
             setup: Setup::default(),
             is_crash_state: false,
+            ran_already: false,
             delivery: None,
             watched: None,
             facts: OnceCell::new(),

@@ -43,23 +43,21 @@ pub fn unserved(run: &Run) -> Vec<String> {
     let mut sentences = match history.asked.get("served").map(|mode| CheckMode::from_name(mode)) {
         None => mostly_refused(run, stops),
         Some(Some(CheckMode::Optional)) => BTreeMap::new(),
-        Some(Some(CheckMode::Required)) => return gave_up(history, run.load, stops).into_iter().collect(),
+        Some(Some(CheckMode::Required)) => return gave_up(run, stops).into_iter().collect(),
         Some(_) => return Vec::new(),
     };
     for (f, sentence) in never_succeeded(history) {
         sentences.entry(f).or_insert(sentence);
     }
     if sentences.is_empty() {
-        return gave_up(history, run.load, stops)
-            .or_else(|| never_back(history, run.load))
-            .into_iter()
-            .collect();
+        return gave_up(run, stops).or_else(|| never_back(history, run.load)).into_iter().collect();
     }
     sentences.into_values().collect()
 }
 
 /// Says so if all nodes ran and refused everything from some moment on. A few early answers must not earn the verdict.
-fn gave_up(history: &History, kind: &Load, stops: &[Stop]) -> Option<String> {
+fn gave_up(run: &Run, stops: &[Stop]) -> Option<String> {
+    let (history, kind) = (run.history, run.load);
     let load = || history.ops.iter().filter(|op| op.is_load());
     let served_ns = load().filter(|op| op.is_ok()).map(Op::end_ns).max()?;
     let elect_ns = history.contract.elect_within_ms.map_or(0, |ms| ms.saturating_mul(1_000_000));
@@ -75,10 +73,9 @@ fn gave_up(history: &History, kind: &Load, stops: &[Stop]) -> Option<String> {
     let has_lasted = refused.last()?.invoked_ns - refused.first()?.invoked_ns >= GRACE_NS;
     (has_lasted && refused.len() >= MIN_OPERATIONS).then(|| {
         let error = commonest_error(&refused).map(|error| format!(" ({error})")).unwrap_or_default();
-        format!(
-            "no operation succeeded after {}{error}, although all nodes ran and no fault was in force",
-            at(served_ns)
-        )
+        let although =
+            if run.ran_already { "" } else { ", although all nodes ran and no fault was in force" };
+        format!("no operation succeeded after {}{error}{although}", at(served_ns))
     })
 }
 

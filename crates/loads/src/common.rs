@@ -26,6 +26,8 @@ pub(crate) struct Shared {
     /// The number of keys that have been in use.
     made: u64,
     is_drawn_from: bool,
+    /// What all keys begin with.
+    prefix: Arc<str>,
     /// By key: the values of acknowledged writes, or the offsets of acknowledged messages.
     pub acknowledged: BTreeMap<Arc<str>, Vec<Value>>,
     /// The highest acknowledged offset of each log that nobody has polled that far.
@@ -46,15 +48,20 @@ pub(crate) struct Commits {
 impl Common {
     /// With `keys` keys in use at a time.
     pub fn new(keys: u32) -> Self {
+        Self::with_prefix(keys, "")
+    }
+
+    /// The same with keys that begin with `prefix`.
+    pub fn with_prefix(keys: u32, prefix: &str) -> Self {
         let made = u64::from(keys.clamp(1, MAX_LIVE_KEYS));
-        let live = (0..made).map(|number| (key(number), 0)).collect();
-        Self(Mutex::new(Shared { live, made, ..Shared::default() }))
+        let live = (0..made).map(|number| (key(prefix, number), 0)).collect();
+        Self(Mutex::new(Shared { live, made, prefix: prefix.into(), ..Shared::default() }))
     }
 
     /// All keys that clients may have drawn from here; `None` if they use those of the schedule.
     pub fn keys(&self) -> Option<Vec<Arc<str>>> {
         let shared = self.lock();
-        shared.is_drawn_from.then(|| (0..shared.made).map(key).collect())
+        shared.is_drawn_from.then(|| (0..shared.made).map(|number| key(&shared.prefix, number)).collect())
     }
 
     /// Takes these steps for those of a transaction that was acknowledged.
@@ -88,7 +95,7 @@ impl Shared {
         self.live[place].1 += 1;
         let (written, count) = self.live[place].clone();
         if count >= most {
-            self.live[place] = (key(self.made), 0);
+            self.live[place] = (key(&self.prefix, self.made), 0);
             self.made += 1;
         }
         (written, Value::int(count.into()))
@@ -101,8 +108,8 @@ impl Shared {
     }
 }
 
-fn key(number: u64) -> Arc<str> {
-    format!("k{number}").into()
+fn key(prefix: &str, number: u64) -> Arc<str> {
+    format!("{prefix}k{number}").into()
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ pub mod broadcast;
 mod common;
 mod counter;
 pub mod custom;
-mod echo;
+pub mod echo;
 mod generator;
 mod inputs;
 mod kafka;

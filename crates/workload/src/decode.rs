@@ -145,7 +145,15 @@ pub(super) fn decode_changed(
         // It need not be there.
         let _ = config::unset(&mut root, name);
     }
+    if let Some(refusal) = overrides.started_by.and_then(|command| sections::at::refuse(&root, command)) {
+        return Err(WorkloadErrors { source, list: vec![refusal] });
+    }
+    let runs_already = sections::at::replace_nodes(&mut root);
     let now = ids(&root);
+    let leader = root.table_mut("cluster").and_then(|cluster| cluster.get_mut("leader"));
+    if let Some(leader) = leader.filter(|_| runs_already && !now.is_empty()) {
+        rename(leader, &before, &now);
+    }
     if let Some(fault) = root.get_mut("fault").filter(|_| !now.is_empty()) {
         rename(fault, &before, &now);
     }
@@ -431,6 +439,9 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         warnings,
         resolved: String::new(),
     };
+    if let Some(protocol) = protocol.filter(|_| workload.runs_already() && sink.count() == 0) {
+        sections::at::check(&top, &workload, protocol);
+    }
     if workload.does(Harm::LosesUnsynced) {
         workload.imply_recovery(CheckMode::Required);
     }

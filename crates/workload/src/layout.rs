@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use minijinja::Value;
 
-use super::{ClusterSpec, Group, Workload};
+use super::{ClusterSpec, Group, Workload, authority};
 use crate::fault::roster::Roster;
 
 /// The first port of the first node, where nodes have networks of their own and the workload names none.
@@ -125,7 +125,7 @@ impl<'a> Layout<'a> {
         let is_own = |node: &String| self.groups.is_empty() || spec.nodes.contains(node);
         let peers = those(&|node| is_own(node) && *node != id);
         let joined = |before: &str| {
-            let each = peers.iter().map(|peer| format!("{before}{}:{}", peer.host, peer.port));
+            let each = peers.iter().map(|peer| format!("{before}{}", authority(&peer.host, peer.port)));
             Value::from(each.collect::<Vec<_>>().join(","))
         };
         let group = |(name, nodes): &(String, Vec<String>)| {
@@ -168,6 +168,6 @@ fn described(peer: &PeerFacts) -> Value {
         ("host", Value::from(peer.host.clone())),
         ("port", Value::from(peer.port)),
         ("ports", Value::from(peer.ports.clone())),
-        ("url", Value::from(format!("http://{}:{}", peer.host, peer.port))),
+        ("url", Value::from(format!("http://{}", authority(&peer.host, peer.port)))),
     ]))
 }

@@ -45,6 +45,7 @@ pub use command::{CommandError, OWN_FILE, find_command, resolve};
 pub use layout::{Layout, NodeFacts, PeerFacts, Situation};
 pub use plain::PlainWorkload;
 pub use render::{RenderError, RenderedNode, render_command, render_node, render_node_in, render_setup};
+pub use sections::at::authority;
 pub use sections::client::ELECTION_PROBE;
 pub use template::TemplateError;
 
@@ -71,6 +72,8 @@ pub struct Overrides {
     pub cell: Vec<(String, String)>,
     /// Whether `[[fault]]`, `[chaos]` and `[[request]]` are left out, whatever they say.
     pub ignores_faults: bool,
+    /// The subcommand, if it has to start the nodes by itself, and so refuses `cluster.at`.
+    pub started_by: Option<&'static str>,
 }
 
 /// A variable of `[matrix]` and its values.
@@ -83,6 +86,11 @@ pub struct Axis {
 }
 
 impl Workload {
+    /// Whether its cluster runs already, so that no node is started.
+    pub fn runs_already(&self) -> bool {
+        !self.cluster.at.is_empty()
+    }
+
     /// Whether one of its faults does this to a machine.
     pub fn does(&self, harm: Harm) -> bool {
         self.faults.iter().any(|fault| Harm::of(fault.f) == Some(harm))
@@ -131,7 +139,8 @@ impl Workload {
     /// Adds the user's checkers, the checks of every run, and the one that `forbid-in-log` asks for, unless the file gives them a mode.
     fn imply_checks(&mut self) {
         let own = self.checkers.iter().map(|checker| (&*checker.name, CheckMode::Required));
-        let always = checks::CHECKS.iter().filter(|check| check.is_of_every_run);
+        let is_observed = !self.runs_already();
+        let always = checks::CHECKS.iter().filter(|check| check.is_of_every_run && is_observed);
         let searched = self.layout().specs().any(|spec| !spec.forbid_in_log.is_empty());
         let of_logs = searched.then_some((checks::FORBIDDEN_LINES.name, CheckMode::Required));
         for (implied, mode) in own.chain(always.map(|check| (check.name, CheckMode::Optional))).chain(of_logs)
@@ -271,6 +280,8 @@ pub struct ClusterSpec {
     pub nodes: Vec<String>,
     /// `command`: a template, rendered for each node and split into words as in a shell.
     pub command: String,
+    /// `at`: the host and the port of each node, if they run already. `command` is then empty.
+    pub at: Vec<(String, u16)>,
     /// `env`: templates.
     pub env: BTreeMap<String, String>,
     /// `port`: the first node's port; the others have the next ones. `None`: free ports are chosen.

@@ -213,7 +213,8 @@ pub(super) fn render_with(
     let bad = |message: String, hint: &str| TemplateError { message, hint: hint.to_owned(), range: None };
     let mut values = values(layout, place, facts, now);
     let text = template::render(&cluster.command, &values).map_err(|error| fail("cluster.command", error))?;
-    let argv = words(&text).map_err(|error| fail("cluster.command", error))?;
+    let argv = if cluster.at.is_empty() { words(&text) } else { Ok(Vec::new()) };
+    let argv = argv.map_err(|error| fail("cluster.command", error))?;
     // Quoted only in the command, which is split into words.
     values.insert("dir".to_owned(), Value::from(facts.dir.display().to_string()));
     values.insert("harness".to_owned(), Value::from(harness_path()));
@@ -267,7 +268,8 @@ pub(super) fn harness_word() -> String {
 impl Workload {
     /// Whether `vars.node` starts one of the nodes that are part of this program.
     pub fn runs_bundled_nodes(&self) -> bool {
-        self.vars.get("node").is_some_and(|command| command.starts_with(&(harness_word() + " node ")))
+        let is_bundled = |command: &String| command.starts_with(&(harness_word() + " node "));
+        !self.runs_already() && self.vars.get("node").is_some_and(is_bundled)
     }
 }
 

@@ -48,6 +48,11 @@ pub fn main(args: &RunArgs) -> ExitCode {
     if !shown.is_empty() {
         return ExitCode::from(EXIT_USAGE);
     }
+    let runs_already = workloads.iter().flat_map(|cells| &cells.list).any(|(_, it)| it.runs_already());
+    if runs_already && (args.require_isolation || args.isolation != IsolationMode::None) {
+        eprintln!("error: a cluster that already runs cannot be isolated; leave out the flags for isolation");
+        return ExitCode::from(EXIT_USAGE);
+    }
     // Workloads with the same fixed ports cannot run in parallel, unless each run has its own network.
     let share_ports = || {
         let clusters = workloads.iter().flat_map(|cells| &cells.list).map(|(_, workload)| &workload.cluster);
@@ -56,6 +61,8 @@ pub fn main(args: &RunArgs) -> ExitCode {
             || !fixed.is_empty() && !own_network::is_available().unwrap_or(false)
     };
     let jobs = match args.jobs {
+        // Each run would meet the faults of the others.
+        _ if runs_already => 1,
         Some(jobs) => usize::from(jobs),
         None if workloads.len() > 1 && share_ports() => 1,
         None => runner::default_jobs(),

@@ -34,7 +34,8 @@ pub(super) async fn settle(
     shards: &[Vec<String>],
 ) -> Option<Settled> {
     let mut probers = waiting.probers();
-    let has_others = waiting.shared.plan.ids.len() > 1;
+    // Only links show whether nodes ask each other.
+    let has_others = waiting.shared.plan.ids.len() > 1 && waiting.shared.plan.at.is_empty();
     let mut asks_others = has_others && ask_others(waiting.shared, &mut probers, Prober::look).await;
     let reads_ask_others =
         asks_others || has_others && ask_others(waiting.shared, &mut probers, Prober::read_each).await;

@@ -26,8 +26,10 @@ mod transactions;
 mod watch;
 mod writes_follow_reads;
 
+pub(crate) use durability::DURABILITY;
 pub use forbidden_lines::FORBIDDEN_LINES;
 pub use recovery::RECOVERY;
+pub(crate) use served::ALWAYS_SERVED;
 pub use watch::{Owed, watchers_owed};
 
 use std::sync::LazyLock;

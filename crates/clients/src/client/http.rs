@@ -48,6 +48,8 @@ pub struct Address {
     places: Arc<[Site]>,
     /// The number of the candidate that works, from 1; 0: not known yet.
     known: Arc<AtomicUsize>,
+    /// If set, this `host:port` takes the place of the candidates.
+    name: Option<Arc<str>>,
 }
 
 impl From<SocketAddr> for Address {
@@ -60,7 +62,22 @@ impl From<SocketAddr> for Address {
 
 impl Address {
     fn new(places: impl Iterator<Item = Site>) -> Self {
-        Self { places: places.collect(), known: Arc::default() }
+        Self { places: places.collect(), known: Arc::default(), name: None }
+    }
+
+    /// The address of a node on any machine. `name` is `host:port`. It is resolved for each connection, as a node that was
+    /// started again may have moved.
+    pub fn named(name: &str, port: u16) -> Self {
+        Self { name: Some(name.into()), ..Self::from(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))) }
+    }
+
+    /// As in [`Address::named`].
+    pub fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    fn shown(&self) -> String {
+        self.name().map_or_else(|| self.places[0].address.to_string(), str::to_owned)
     }
 
     /// The address of a node with a private network. Clients connect from inside it, so that they reach any address
@@ -89,7 +106,7 @@ impl Address {
     }
 
     fn unreachable(&self, error: &io::Error) -> RequestError {
-        let address = self.places[0].address;
+        let address = self.shown();
         match error.kind() {
             io::ErrorKind::ConnectionRefused => {
                 RequestError::Refused(format!("connection refused by {address}"))
@@ -99,6 +116,18 @@ impl Address {
     }
 
     async fn connect(&self) -> io::Result<TcpStream> {
+        if let Some(name) = self.name() {
+            let mut opened = Err(io::ErrorKind::AddrNotAvailable.into());
+            for address in tokio::net::lookup_host(name).await? {
+                // A refusal tells more than the failure of an address that this machine cannot use.
+                match (open(&address.into()).await, &opened) {
+                    (Ok(stream), _) => return Ok(stream),
+                    (_, Err(error)) if io::Error::kind(error) == io::ErrorKind::ConnectionRefused => {}
+                    (failed, _) => opened = failed,
+                }
+            }
+            return opened;
+        }
         if let Some(known) = self.known.load(Ordering::Relaxed).checked_sub(1) {
             return open(&self.places[known]).await;
         }
@@ -177,7 +206,7 @@ pub(super) struct Http {
 impl Http {
     pub fn new(address: Address, keep_alive: bool, is_tls: bool) -> Self {
         Self {
-            host: address.places[0].address.to_string(),
+            host: address.shown(),
             address,
             keep_alive,
             is_tls,

@@ -274,6 +274,23 @@ impl Protocol {
         self.has_snapshot() || self.local_read().is_some()
     }
 
+    /// Whether it has a request that a node is meant to answer from its own copy. A plain read may be passed on to others.
+    pub fn declares_own_copy(&self) -> bool {
+        self.has_snapshot() || self.local_read().is_some_and(|read| read != register::READ.name)
+    }
+
+    /// An operation with a key whose request does not contain it, so that all keys are one object.
+    pub fn omits_key(&self, subscribes: bool) -> Option<&'static str> {
+        let has_key = |operation: &&Operation| match operation.spec {
+            Some(op) => op.has_key,
+            None => subscribes && operation.purpose == Purpose::Subscribe,
+        };
+        let mut keyed = self.operations.iter().filter(|_| !self.is_program).filter(has_key);
+        keyed
+            .find(|operation| !operation.templates().any(Template::names_key))
+            .map(|operation| operation.name)
+    }
+
     /// Whether the operation `name` changes the store, so that a client process ends after an unknown outcome.
     pub fn mutates(&self, name: &str) -> bool {
         self.operation(name).is_some_and(|operation| operation.purpose.mutates())

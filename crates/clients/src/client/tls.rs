@@ -1,6 +1,6 @@
 //! TLS for clients of HTTPS nodes, with the cargo feature `https`.
 //!
-//! Certificates are not verified: the harness started the node itself, on this machine, and its certificate is usually
+//! Certificates are not verified: the harness usually started the node itself, on this machine, and its certificate is
 //! self-signed.
 
 use std::io;

@@ -64,6 +64,8 @@ pub struct Plan {
     /// How many turns all clients have taken, where [`Plan::common_time`] counts them.
     turns: Arc<AtomicU64>,
     common: Arc<Common>,
+    /// What all keys begin with.
+    prefix: Arc<str>,
 }
 
 impl Plan {
@@ -98,6 +100,7 @@ impl Plan {
             is_long: spec.duration > LONG,
             turns: Arc::default(),
             common: Arc::new(Common::new(spec.keys)),
+            prefix: Arc::default(),
         };
         let each = nodes as u64 * u64::from(spec.subscribers);
         let slots = (0..plan.keys).take_while(|_| each > 0);
@@ -140,6 +143,16 @@ impl Plan {
     /// Sets whether there are processes for status probes.
     pub fn with_status_probes(self, status_probes: bool) -> Self {
         Self { status_probes, ..self }
+    }
+
+    /// Lets all keys begin with `prefix`, which keeps them apart from those that a cluster has already.
+    pub fn with_prefix(self, prefix: &str) -> Self {
+        Self { common: Arc::new(Common::with_prefix(self.spec.keys, prefix)), prefix: prefix.into(), ..self }
+    }
+
+    /// The key of this run for `name`.
+    pub fn prefixed(&self, name: &str) -> Arc<str> {
+        format!("{}{name}", self.prefix).into()
     }
 
     /// The style of transactions.
@@ -205,6 +218,11 @@ impl Plan {
         } else {
             UNSCHEDULED_PERIOD
         }
+    }
+
+    /// What its generators have in common.
+    pub fn common(&self) -> Arc<Common> {
+        Arc::clone(&self.common)
     }
 
     fn settings(&self, client: u32) -> Settings {
@@ -296,7 +314,7 @@ impl Plan {
     fn own_key(&self, group: u32, number: u64) -> Arc<str> {
         let groups = u64::from(self.clients.div_ceil(self.burst));
         let place = number * groups + u64::from(group);
-        format!("w{}", if self.is_long { place % LONG_KEYS } else { place } + 1).into()
+        format!("{}w{}", self.prefix, if self.is_long { place % LONG_KEYS } else { place } + 1).into()
     }
 
     fn offset(&self, first_of_burst: u32) -> Duration {
@@ -340,7 +358,7 @@ impl Plan {
 
     fn key(&self, era: u64, slot: u64) -> Arc<str> {
         let era = if self.is_long { era % self.long_eras() } else { era };
-        format!("k{}", era * self.keys + slot + 1).into()
+        format!("{}k{}", self.prefix, era * self.keys + slot + 1).into()
     }
 }
 

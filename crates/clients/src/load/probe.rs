@@ -157,8 +157,10 @@ impl Prober {
         let mut answer = None;
         if protocol.has_snapshot() {
             let timeout = self.targets.timeout.saturating_mul(1 + (keys.len() / KEYS_PER_TIMEOUT) as u32);
-            answer =
-                Some(self.client.invoke(&Request::new("snapshot", "", &Value::Nil), timeout, None).await);
+            let mut state =
+                self.client.invoke(&Request::new("snapshot", "", &Value::Nil), timeout, None).await;
+            self.targets.prefix.get().into_iter().for_each(|prefix| keep_own(&mut state, prefix));
+            answer = Some(state);
         }
         drop(permit);
         match (answer, protocol.local_read()) {
@@ -251,4 +253,17 @@ impl Prober {
             by_key(told.into_iter().filter_map(|(name, members)| Some((name.into(), members?))).collect());
         Answer { fields, ..Answer::held(held) }
     }
+}
+
+/// Removes from a snapshot the keys of others. A store may put something before the `prefix`, as in `/kv/`.
+fn keep_own(state: &mut Answer, prefix: &str) {
+    if let Some(held) = state.snapshot.as_mut().map(Arc::make_mut) {
+        held.retain(|key, _| key.contains(prefix));
+    }
+    state.fields = state.fields.take().and_then(|text| {
+        let mut fields: serde_json::Map<_, _> = serde_json::from_str(&text).ok()?;
+        let entries = fields.get_mut("entries")?.as_object_mut()?;
+        entries.retain(|key, _| key.contains(prefix));
+        (!entries.is_empty()).then(|| serde_json::Value::Object(fields).to_string())
+    });
 }

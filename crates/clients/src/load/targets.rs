@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -33,6 +33,8 @@ pub struct Targets {
     /// Keys of a [`ManualClient`](super::ManualClient), which are not in the plan.
     manual_keys: Mutex<BTreeSet<Arc<str>>>,
     pub(super) timeout: Duration,
+    /// Set if the nodes hold other data too: what the keys of this run begin with.
+    pub(super) prefix: OnceLock<Arc<str>>,
 }
 
 #[derive(Debug)]
@@ -78,7 +80,13 @@ impl Targets {
             written: WrittenValues::default(),
             manual_keys: Mutex::default(),
             timeout,
+            prefix: OnceLock::new(),
         })
+    }
+
+    /// Leaves all keys without `prefix` out of the nodes' snapshots.
+    pub fn keep_to(&self, prefix: Arc<str>) {
+        self.prefix.get_or_init(|| prefix);
     }
 
     /// The clients' protocol.
@@ -96,8 +104,8 @@ impl Targets {
         &self.leaders
     }
 
-    /// The index of the node that an answer names: by its id, or by a URL or address with its port. The host is ignored,
-    /// as nodes know each other by the addresses of links.
+    /// The index of the node that an answer names: by its id, or by a URL or address with its port. The host counts only among
+    /// nodes that were given by their addresses, as others know each other by those of links.
     pub fn place_of(&self, hint: &str) -> Option<usize> {
         let hint = hint.trim();
         if let Some(place) = self.list.iter().position(|target| *target.id == *hint) {
@@ -106,8 +114,13 @@ impl Targets {
         let authority = hint.split_once("://").map_or(hint, |(_, rest)| rest);
         let authority = authority.split(['/', '?', '#']).next().unwrap_or_default();
         let port: u16 = authority.rsplit_once(':')?.1.parse().ok()?;
-        let at = |target: &Target| matches!(&target.way, NodeRoute::Net(address) if address.port() == port);
-        self.list.iter().position(at)
+        let at = self.list.iter().enumerate().filter_map(|(place, target)| match &target.way {
+            NodeRoute::Net(address) if address.port() == port => Some((place, address)),
+            _ => None,
+        });
+        let at: Vec<_> = at.collect();
+        let is_meant = |name: &str| at.len() == 1 || name.eq_ignore_ascii_case(authority);
+        at.iter().find(|(_, address)| address.name().is_none_or(is_meant)).map(|(place, _)| *place)
     }
 
     /// Whether the node with index `place` is a member. Others get no operations and no probes.

@@ -125,6 +125,10 @@ pub struct Declared {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub crash_state: bool,
+    /// Whether the cluster ran already, so that the history has nothing of its processes and links.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ran_already: bool,
     /// Whether a client program performed the operations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub client_program: bool,

@@ -31,6 +31,11 @@ pub(crate) const KEYS: &[Key] = &[
     }),
     key("command", "the command that starts a node: a template, split into words as in a shell", text_schema),
     key(
+        "at",
+        "the `host:port` of each node of a cluster that already runs, by its id: these replace `nodes`, and none is started",
+        super::at::schema,
+    ),
+    key(
         "env",
         "environment variables of a node: templates",
         || json!({ "type": "object", "additionalProperties": { "type": ["string", "number", "boolean"] } }),
@@ -287,8 +292,11 @@ pub(crate) fn cluster(
     workload_dir: &Path,
     vars: Option<&BTreeMap<String, String>>,
 ) -> Option<ClusterSpec> {
-    let command = section.required("command", "command = \"{{ node }} --id {{ id }} --port {{ port }}\"");
-    let command = command.and_then(|field| field.text().map(str::to_owned));
+    let at = section.field("at").map(|field| super::at::addresses(&field));
+    let command = at.as_ref().map(|_| String::new()).or_else(|| {
+        let command = section.required("command", "command = \"{{ node }} --id {{ id }} --port {{ port }}\"");
+        command.and_then(|field| field.text().map(str::to_owned))
+    });
     let truth = |name: &str| section.field(name).and_then(|field| field.truth()).unwrap_or_default();
     let (host_network, same_port) = (truth("host-network"), truth("same-port"));
     if let Some(field) = section.field("same-port").filter(|_| host_network && same_port) {
@@ -351,7 +359,7 @@ pub(crate) fn cluster(
         file_system: word("file-system", &FileSystem::NAMES)
             .and_then(FileSystem::from_name)
             .unwrap_or_default(),
-        host_network,
+        host_network: host_network || at.is_some(),
         same_port,
         own_ports,
         shared: shared.unwrap_or_default(),
@@ -379,6 +387,7 @@ pub(crate) fn cluster(
         forbid_in_log: section.field("forbid-in-log").and_then(|field| patterns(&field)).unwrap_or_default(),
         limits,
         // Last, so that the other keys are validated too.
+        at: at.unwrap_or(Some(Vec::new()))?,
         nodes: nodes?,
         command: command?,
     })

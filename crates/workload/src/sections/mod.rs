@@ -11,6 +11,7 @@ use clients::load::LoadSpec;
 use config::{Field, Key, Section, key, list};
 use loads::{Replica, Values};
 
+pub(super) mod at;
 pub(super) mod checkers;
 pub(super) mod client;
 pub(super) mod cluster;

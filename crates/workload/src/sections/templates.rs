@@ -139,7 +139,7 @@ fn fail_in(field: &Field<'_>, error: TemplateError) {
     field.sink.fail(&at, format!("`{}` {}", field.path, error.message), error.hint, None);
 }
 
-fn entry_field<'a>(field: &Field<'a>, name: &str) -> Option<Field<'a>> {
+pub(super) fn entry_field<'a>(field: &Field<'a>, name: &str) -> Option<Field<'a>> {
     let Node { val: Val::Table(table), .. } = field.node else { return None };
     let Entry { node, .. } = table.get(name)?;
     Some(Field { path: format!("{}.{name}", field.path), node, sink: field.sink })

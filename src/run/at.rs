@@ -1,0 +1,153 @@
+//! A cluster that already runs (`cluster.at`): waiting for its nodes, and keeping the run apart from its data.
+
+use std::hash::{BuildHasher as _, Hasher as _, RandomState};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+use super::context::RunContext;
+use super::folder::Folder;
+use super::system::{SetupError, System};
+use crate::client::Answer;
+use crate::fault::ScheduledFault;
+use crate::history::{Outcome, Value};
+use crate::load::Prober;
+use crate::report::progress::RunEvent;
+use crate::report::results::Failure;
+use crate::workload::authority;
+
+/// The pause before a node is asked again.
+const POLL: Duration = Duration::from_millis(100);
+/// How long one attempt to connect may take.
+const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+
+/// What all keys of one run begin with. It does not come from the seed, as runs with the same seed meet the same data.
+pub(super) fn fresh_prefix() -> String {
+    format!("h{:010x}_", RandomState::new().build_hasher().finish() >> 24)
+}
+
+/// Waits until every node answers, and makes sure that the run will see only its own data.
+///
+/// # Errors
+/// A node does not answer, or shows what the run has not written.
+pub fn join(system: &System) -> Result<(), Failure> {
+    let System { shared, runtime, .. } = system;
+    let began = Instant::now();
+    await_nodes(shared, "before the load")?;
+    for (place, node) in shared.plan.ids.iter().enumerate().take_while(|_| !shared.interrupt.asked()) {
+        let what = runtime.block_on(foreign_data(system, place));
+        what.map_or(Ok(()), |what| {
+            Err(Failure { what: format!("node {node} {what}"), ..Failure::default() })
+        })?;
+        shared.progress.event(&RunEvent::NodeReady { node: node.clone(), after: began.elapsed() });
+    }
+    Ok(())
+}
+
+/// The system of a run, once it can take the load.
+pub(super) fn joined(mut system: System) -> Result<System, SetupError> {
+    if let Err(failure) = join(&system) {
+        let mistake = system.shared.programs.as_ref().and_then(|all| all.conclude());
+        return Err(SetupError::System(mistake.map_or(failure, super::programs::failure)));
+    }
+    // Their processes are not known.
+    system.nodes = system.shared.plan.ids.iter().map(|id| (id.clone(), 0)).collect();
+    system.notes.push(format!(
+        "the cluster ran already, so its processes, logs and messages were not seen, and no causes are given. All keys of this run \
+         begin with {} and are still there",
+        system.plan.prefixed("")
+    ));
+    Ok(system)
+}
+
+/// Waits until each node takes connections and is ready, or the run is cut short. `when`: for the message.
+pub(super) fn await_nodes(shared: &RunContext, when: &str) -> Result<(), Failure> {
+    let until = Instant::now() + shared.ready_within;
+    let is_cut_short = || shared.interrupt.asked() || shared.is_program_broken();
+    // First all ports: a client program may connect to every node when it starts.
+    for is_asked in [false, true] {
+        for (place, (host, port)) in shared.plan.at.iter().enumerate() {
+            let mut prober = Prober::new(&shared.targets, shared.clients, place).filter(|_| is_asked);
+            let mut ask = async || match &mut prober {
+                Some(prober) => prober.ready().await,
+                None => match timeout(CONNECT_WITHIN, TcpStream::connect((host.as_str(), *port))).await {
+                    Ok(connected) => connected.map(drop).map_err(|error| error.to_string()),
+                    Err(_) => Err("no answer to the attempt to connect".to_owned()),
+                },
+            };
+            let waited = shared.runtime.block_on(async {
+                loop {
+                    match ask().await {
+                        Err(_) if Instant::now() < until && !is_cut_short() => sleep(POLL).await,
+                        answer => return answer,
+                    }
+                }
+            });
+            if let Err(why) = waited
+                && !shared.interrupt.asked()
+            {
+                let what = format!(
+                    "node {} at {} was not ready {when}, within {}: {why}; to wait longer: {}",
+                    shared.plan.ids[place],
+                    authority(host, *port),
+                    humantime::format_duration(shared.ready_within),
+                    shared.plan.longer_ready_within
+                );
+                return Err(Failure { what, ..Failure::default() });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// How the data that the node in `place` holds would get into the run, if it would.
+async fn foreign_data(System { shared, plan, .. }: &System, place: usize) -> Option<String> {
+    let mut prober = Prober::new(&shared.targets, shared.clients, place)?;
+    let keys = [plan.prefixed("unwritten")];
+    // Nothing but this tells that a client program ignores the keys.
+    for read in plan.final_ops(&keys).iter().filter(|read| read.op.has_key && !read.op.mutates()) {
+        if shows_something(&prober.look_by(read).await) {
+            return Some(format!(
+                "shows data for `{}` of {}, which nobody has written, so the run cannot be kept apart from what is there",
+                read.op.name, read.key
+            ));
+        }
+    }
+    let state = match shared.targets.protocol().has_snapshot() {
+        true => prober.look(&keys).await,
+        false => return None,
+    };
+    // It would count against the node in the end.
+    (state.outcome != Outcome::Ok && (state.raw.is_some() || !state.answered)).then(|| {
+        format!(
+            "does not show what it holds ({}); without `[snapshot]` in the protocol file, only the keys of the run are read",
+            state.error.unwrap_or_default()
+        )
+    })
+}
+
+fn shows_something(answer: &Answer) -> bool {
+    // Stores have many ways to say that there is nothing.
+    let is_nothing =
+        |value: &Value| value.is_nil() || ["", "0", "[]", "{}", "false"].contains(&&*value.plain());
+    answer.outcome == Outcome::Ok
+        && (!is_nothing(&answer.value) || answer.entries.as_deref().is_some_and(|log| !log.is_empty()))
+}
+
+/// Takes each fault for an outage, so that nodes which retry less and less often get their time to catch up.
+pub(super) fn note_outages(shared: &Arc<RunContext>, faults: &[ScheduledFault], epoch: Instant) {
+    let now = Instant::now();
+    for fault in faults.iter().filter(|fault| epoch + fault.at < now) {
+        // Any node will do: the latest retry of all counts.
+        let node = [shared.plan.ids[0].as_str()];
+        shared.outages.note(&node, false, epoch + fault.at);
+        shared.outages.note(&node, true, fault.until.map_or(now, |until| now.min(epoch + until)));
+    }
+}
+
+/// Removes the empty records of the links, from which checks would conclude that the nodes sent each other nothing.
+pub(super) fn forget_links(folder: &Folder) -> std::io::Result<()> {
+    [folder.sent(), folder.messages()].iter().filter(|file| file.exists()).try_for_each(std::fs::remove_file)
+}

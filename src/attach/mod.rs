@@ -63,7 +63,8 @@ pub fn attempt(
     within: Duration,
     progress: &Progress,
 ) -> Result<TryOutcome, String> {
-    progress.tell("the nodes are started".to_owned());
+    let doing = if workload.runs_already() { "awaited" } else { "started" };
+    progress.tell(format!("the nodes are {doing}"));
     let folder = Folder::create(&options.results, &workload.name, workload.seed, &[], SystemTime::now());
     let folder = folder.map_err(|error| error.to_string())?;
     let system = setup::unstarted(workload, options, &folder).map_err(|error| match error {

@@ -50,8 +50,12 @@ const MAX_LINES: usize = 5;
 /// Runs `harness try`. Repeats the attempt with changed settings if it suggests some.
 pub fn main(args: &TryArgs) -> ExitCode {
     let args = &TryArgs { file: super::names::workload(&args.file), ..args.clone() };
+    let is_elsewhere = args.overrides.at.is_some()
+        || Workload::load(&args.file, &args.overrides.overrides()).is_ok_and(|it| it.runs_already());
     // Before there is a second thread, as for a run.
-    let _ = machine::prepare();
+    if !is_elsewhere {
+        let _ = machine::prepare();
+    }
     let interrupt = match Interrupt::install() {
         Ok(interrupt) => interrupt,
         Err(error) => return broken(&format!("cannot listen for signals: {error}")),

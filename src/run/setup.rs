@@ -224,7 +224,9 @@ fn assemble(
     }
     let main = workload.load.duration;
     let progress = Progress::new(options.progress, counters(targets.live()), main, recorder.clock());
-    progress.event(&RunEvent::Phase(Phase::Setup));
+    if !workload.runs_already() {
+        progress.event(&RunEvent::Phase(Phase::Setup));
+    }
     let (outbox, events) = mpsc::channel();
     let Nodes { assertions, cluster, commands, machines, hosts, notes } =
         processes::prepare(&around, &targets, outbox)?;

@@ -165,7 +165,10 @@ impl Reader {
                 observed.watched = harness::watched(line);
                 Ok(())
             }
-            (Process::Nemesis, _) if &*line.f == "run" => {
+            // The fault of that name declares nothing.
+            (Process::Nemesis, _)
+                if &*line.f == "run" && line.members.value.to_json().get("fault").is_none() =>
+            {
                 observed.declared = harness::declared(line);
                 operations.is_custom = observed.declared.load.as_deref() == Some(super::CUSTOM_LOAD);
                 harness::add(history, names, line)

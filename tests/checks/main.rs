@@ -62,6 +62,7 @@ mod stops;
 mod tiers;
 mod topics;
 mod trace;
+mod unobserved;
 mod unreplicated;
 mod versions_shown;
 mod watches;

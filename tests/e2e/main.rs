@@ -9,6 +9,7 @@ mod all_languages;
 mod archive;
 mod as_root;
 mod assertions;
+mod at;
 mod attacks;
 mod browser;
 mod bundled;

@@ -1,5 +1,6 @@
 //! Workload files: parsing, errors and agreement with the schema.
 
+mod at;
 mod built_in;
 mod checkers;
 mod clusters;

@@ -212,9 +212,11 @@ fn sentence(run: &Run, f: &str, nodes: &BTreeMap<&str, Vec<&Op>>) -> Option<Stri
             format!("; if this is correct because another node is the leader, {advice}")
         }
     };
+    // What a command has done to a cluster that ran already may outlast it.
+    let although = if run.ran_already { "" } else { ", although no fault was in force" };
     (!names.is_empty()).then(|| {
         format!(
-            "{} did not serve {bad} of {all} operations `{f}`{error}, although no fault was in force: a node that refuses everything \
+            "{} did not serve {bad} of {all} operations `{f}`{error}{although}: a node that refuses everything \
              violates no check{leader}",
             list(&names)
         )

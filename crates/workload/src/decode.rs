@@ -439,7 +439,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         warnings,
         resolved: String::new(),
     };
-    if let Some(protocol) = protocol.filter(|_| workload.runs_already() && sink.count() == 0) {
+    if let Some(protocol) = protocol.filter(|_| workload.runs_already()) {
         sections::at::check(&top, &workload, protocol);
     }
     if workload.does(Harm::LosesUnsynced) {

@@ -9,7 +9,7 @@ use crate::Workload;
 use crate::fault::when::When;
 use checks::Measures;
 use clients::client::{Protocol, Transport};
-use config::{Entry, Field, Node, Problem, Section, Table, Val};
+use config::{Entry, Field, Node, Problem, Section, Table, Val, built_in};
 use histories::history::Maintenance;
 use loads::{OpSpec, Replica, Shape};
 
@@ -156,6 +156,8 @@ fn find<'a>(top: &Section<'a>, path: &str) -> Option<Field<'a>> {
 fn faults<'a>(top: &Section<'a>) -> Vec<Unfit<'a>> {
     const EXPECTED: &str = "expected a command of your own: run = { command = \"…\", undo = \"…\" }";
     let is_command = |name: &str| Maintenance::of(name) == Some(Maintenance::Command);
+    // Its commands compact or move all data, and the user has not chosen them.
+    let is_built_in = built_in::workloads().any(|(_, text)| text == top.sink().source.text);
     let mut unfit = Vec::new();
     let tables = top.field("fault").and_then(|field| field.items("tables")).unwrap_or_default();
     for (place, table) in tables.iter().enumerate() {
@@ -167,6 +169,11 @@ fn faults<'a>(top: &Section<'a>) -> Vec<Unfit<'a>> {
                 name if crate::fault::kinds::find(name).is_some() && !is_command(name) => {
                     Some(Unfit::new(field, "needs nodes that the harness has started", EXPECTED))
                 }
+                name if is_command(name) && is_built_in && field.node.at.flag.is_none() => Some(Unfit::new(
+                    field,
+                    "is a built-in command, made for a cluster without other data",
+                    EXPECTED,
+                )),
                 _ => None,
             }
         });

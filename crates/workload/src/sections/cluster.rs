@@ -307,7 +307,8 @@ pub(crate) fn cluster(
         let other = if same_port { "same-port" } else { "host-network" };
         field.fail(format!("is a list, which cannot be combined with {other}"), "expected one port");
     }
-    let successive = if same_port || listed.is_some() { 1 } else { nodes.as_ref().map_or(1, Vec::len) };
+    let successive =
+        if same_port || listed.is_some() || at.is_some() { 1 } else { nodes.as_ref().map_or(1, Vec::len) };
     let (ports, fixed_ports) = provision::ports(section, successive).unzip();
     let files = provision::files(section, workload_dir);
     let shared = provision::shared(section, workload_dir);

@@ -23,6 +23,9 @@ pub(super) fn start(
     let mut tasks = JoinSet::new();
     for ScheduledRequest { at, node, mut request } in requests.iter().cloned() {
         request.key = plan.prefixed(&request.key);
+        if request.op.sends() {
+            request.value = plan.common().own_message(request.value);
+        }
         let (targets, clients) = (Arc::clone(targets), Arc::clone(&clients));
         let named = nodes.iter().position(|id| *id == node);
         let send = async move {

@@ -57,18 +57,17 @@ fn a_refusal_names_the_flags_with_which_the_workload_runs() {
 fn what_cannot_be_reached_or_kept_apart_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let protocol = folder.path().join("one.toml");
-    std::fs::write(
-        &protocol,
-        "kind = 'counter'\nadd = { path = '/', body = '{{ value }}' }\nread = { path = '/', value = '' }",
-    )
-    .unwrap();
-    let one_counter = format!("client.protocol={}", protocol.display());
+    let text = "publish = { path = '/', body = '{{ value }}' }\nhistory = { path = '/', entries = '/log', value = '' }";
+    std::fs::write(&protocol, text).unwrap();
+    let one_log = format!("client={{ protocol = '{}' }}", protocol.display());
+    let sets = [&*one_log, "load={ kind = 'log', keys = 1 }", "checks={ log = 'required' }"];
+    let errors = load("concurrent", &[], &sets).unwrap_err();
+    assert!(errors.contains("`[publish]` of the protocol one does not send the key"), "{errors}");
     let request = r#"request=[{ at = '1s', node = 'x', f = 'txn', value = '[["append", "a", "b"]]' }]"#;
     for (name, set, said) in [
         ("maelstrom/echo", "seed=1", "standard input"),
         ("broadcast/concurrent", "seed=1", "standard input"),
         ("quorum/unique-ids", "seed=1", "`generate` has no key"),
-        ("quorum/counter", &one_counter, "`[add]` of the protocol one does not send the key"),
         ("quorum/txn", request, "has an operation without a `key`"),
         ("concurrent", "checks.crashes=optional", "judges processes or logs"),
         ("concurrent", "cluster.forbid-in-log=['panic']", "needs logs"),

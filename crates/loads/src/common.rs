@@ -13,6 +13,8 @@ use crate::custom::Earlier;
 pub const LIVE_KEYS: u32 = 10;
 /// Each key is half as likely as the next, so no more than these would ever be drawn.
 const MAX_LIVE_KEYS: u32 = 32;
+/// Unique numbers still fit 32 bits, and those that count up do not meet those that count down.
+const MAX_SHIFT: u64 = 900_000_000;
 
 #[derive(Debug)]
 pub struct Common(Mutex<Shared>);
@@ -56,6 +58,22 @@ impl Common {
         let made = u64::from(keys.clamp(1, MAX_LIVE_KEYS));
         let live = (0..made).map(|number| (key(prefix, number), 0)).collect();
         Self(Mutex::new(Shared { live, made, prefix: prefix.into(), ..Shared::default() }))
+    }
+
+    /// `message` as one of this run. A log may take it for an id that holds in all topics.
+    pub fn own_message(&self, message: Value) -> Value {
+        match &*self.lock().prefix {
+            "" => message,
+            prefix => Value::Text(format!("{prefix}{}", message.plain()).into()),
+        }
+    }
+
+    /// How far the unique numbers of a custom load are moved, as they may be ids that earlier runs have left in the cluster.
+    pub(crate) fn shift(&self) -> i64 {
+        match &*self.lock().prefix {
+            "" => 0,
+            prefix => Rng::new(0, prefix).below(MAX_SHIFT) as i64,
+        }
     }
 
     /// All keys that clients may have drawn from here; `None` if they use those of the schedule.
@@ -125,6 +143,19 @@ mod tests {
             let count = drawn.iter().filter(|drawn| ***drawn == *key).count();
             assert!(count.abs_diff(expected) < 150, "{key}: {count}");
         }
+    }
+
+    #[test]
+    fn a_prefix_keeps_keys_messages_and_numbers_apart() {
+        let own = |prefix| {
+            let common = Common::with_prefix(1, prefix);
+            let (first, _) = common.lock().key_to_write(&mut Rng::new(1, "keys"), 1);
+            let message = common.own_message(Value::Text("m1".into())).plain();
+            (format!("{first} {} {message}", common.keys().unwrap()[1]), common.shift())
+        };
+        assert_eq!(own(""), ("k0 k1 m1".to_owned(), 0));
+        assert_eq!(own("a_").0, "a_k0 a_k1 a_m1");
+        assert!(own("a_").1.abs_diff(own("b_").1) > 1_000_000);
     }
 
     #[test]

@@ -74,7 +74,10 @@ impl Generator for Publisher {
         match self.repeated() {
             // The node that did not answer may be down.
             Some(earlier) => Invoke { elsewhere: true, ..earlier },
-            None => Invoke::new(turn.op, &turn.key, turn.unique_message(self.settings.size)),
+            None => {
+                let message = self.settings.common.own_message(turn.unique_message(self.settings.size));
+                Invoke::new(turn.op, &turn.key, message)
+            }
         }
     }
 

@@ -279,10 +279,11 @@ impl Protocol {
         self.has_snapshot() || self.local_read().is_some_and(|read| read != register::READ.name)
     }
 
-    /// An operation with a key whose request does not contain it, so that all keys are one object.
+    /// A change or a subscription whose request lacks its key, so that all keys are one object. A read may get all keys, and
+    /// pick its own.
     pub fn omits_key(&self, subscribes: bool) -> Option<&'static str> {
         let has_key = |operation: &&Operation| match operation.spec {
-            Some(op) => op.has_key,
+            Some(op) => op.has_key && op.mutates(),
             None => subscribes && operation.purpose == Purpose::Subscribe,
         };
         let mut keyed = self.operations.iter().filter(|_| !self.is_program).filter(has_key);

@@ -21,6 +21,8 @@ pub(crate) struct Drawer {
     settings: Settings,
     /// The most unique numbers in one input.
     uniques: i64,
+    /// As in [`Common::shift`](crate::Common::shift).
+    shift: i64,
     /// The most keys in one input.
     keys: usize,
 }
@@ -28,7 +30,7 @@ pub(crate) struct Drawer {
 impl Drawer {
     pub fn new(ops: &'static [&'static OpSpec], declared: &'static Declaration, settings: &Settings) -> Self {
         let (uniques, keys) = (declared.most(&Draw::Unique) as i64, declared.most(&Draw::Key));
-        Self { ops, declared, settings: settings.clone(), uniques, keys }
+        Self { ops, declared, settings: settings.clone(), uniques, shift: settings.common.shift(), keys }
     }
 
     fn op(&self, name: &str) -> Option<&'static OpSpec> {
@@ -52,7 +54,7 @@ impl Drawer {
                     op,
                     key,
                     -number,
-                    Given { unique: LAST_NUMBER - number * self.uniques, keys },
+                    Given { unique: LAST_NUMBER - self.shift - number * self.uniques, keys },
                 ));
             }
         }
@@ -77,7 +79,12 @@ impl Generator for Drawer {
         let (key, number) = (own_key.filter(|_| op.mutates()).unwrap_or(key), number as i64);
         // A turn outside the schedule has a single key.
         more_keys.resize(self.keys, Arc::clone(&key));
-        self.invoke(op, &key, number, Given { unique: FIRST_NUMBER + number * self.uniques, keys: more_keys })
+        self.invoke(
+            op,
+            &key,
+            number,
+            Given { unique: FIRST_NUMBER + self.shift + number * self.uniques, keys: more_keys },
+        )
     }
 
     fn completed(&mut self, asked: &Invoke, outcome: Outcome, output: &Value) {

@@ -49,14 +49,14 @@ fn what_a_restart_would_excuse_is_no_violation_after_a_command() {
 
 #[test]
 fn a_violation_has_no_cause() {
-    let held = [("k", 1, "1A")];
-    let diverged = |build: Build| {
-        let build = build.write(1, "A", ("k", 1), "1A", [100, 110]).write(2, "B", ("k", 2), "1B", [100, 110]);
-        judged(&with_command(build).ends(&held, &[("k", 2, "1B")], &held), "convergence").violations.remove(0)
+    let cause = |build: Build| {
+        let build = build.write(0, "A", ("k1", 1), "", [100, 110]).write(1, "C", ("k2", 2), "7C", [100, 110]);
+        let build = build.read(2, "B", ("k1", Some(1)), "7C", [150, 160]);
+        let build = with_command(build).agree(&[("k1", 1, "7C"), ("k2", 2, "7C")]);
+        judged(&build, "lww").violations[0].cause.to_string()
     };
-    assert!(!diverged(history("disk")).cause.is_empty());
-    let violation = diverged(running("disk"));
-    assert_eq!((violation.kind, &*violation.cause), ("diverged", ""));
+    assert_ne!(cause(history("disk")), "");
+    assert_eq!(cause(running("disk")), "");
 }
 
 #[test]

@@ -23,14 +23,14 @@ duration = "1s"
 keys = 2
 [[request]]
 at = "0s"
-node = "one"
+node = "A"
 f = "write"
 key = "k1"
 value = "requested"
 [[fault]]
 at = "300ms"
 for = "200ms"
-run = { node = "two", command = "sh node.sh kill", undo = "sh node.sh start {{ id }} {{ port }} {{ peer_urls }}", within = "60s" }
+run = { node = "B", command = "sh node.sh kill", undo = "sh node.sh start {{ id }} {{ port }} {{ peer_urls }}", within = "60s" }
 [checks]
 convergence = "required"
 lww = "required"
@@ -52,7 +52,7 @@ fn runs_keep_apart_from_what_is_there_and_lift_their_faults() {
     let (Nodes(lab), block) = (&Nodes(Lab::new("at")), ports::allocate(2, None).unwrap());
     let (dir, ports) = (lab.dir.path(), Vec::from_iter(block.ports()));
     let script = format!(
-        "cd '{}'\nif [ $1 = kill ]; then kill -9 $(cat two.pid) && touch killed; exit; fi\n\
+        "cd '{}'\nif [ $1 = kill ]; then kill -9 $(cat B.pid) && touch killed; exit; fi\n\
          '{}' node lww --id $2 --port $3 --peers $4 --data-dir $2 >$2.log 2>&1 &\necho $! >$2.pid\n",
         dir.display(),
         harness()
@@ -60,7 +60,7 @@ fn runs_keep_apart_from_what_is_there_and_lift_their_faults() {
     fs::write(dir.join("node.sh"), script).unwrap();
     fs::write(lab.file(), WORKLOAD).unwrap();
     let url = |place: usize| format!("http://127.0.0.1:{}", ports[place]);
-    for (place, id) in ["one", "two"].into_iter().enumerate() {
+    for (place, id) in ["A", "B"].into_iter().enumerate() {
         let words = ["node.sh", "start", id, &ports[place].to_string(), &url(1 - place)];
         assert!(lab.command_for("sh").args(words).status().unwrap().success());
     }
@@ -72,7 +72,7 @@ fn runs_keep_apart_from_what_is_there_and_lift_their_faults() {
     };
     ask(&["POST", "/put", r#"{"key": "k1", "value": "precious"}"#]);
 
-    let at = format!("--at=one=127.0.0.1:{},two=localhost:{}", ports[0], ports[1]);
+    let at = format!("--at=A=127.0.0.1:{},B=localhost:{}", ports[0], ports[1]);
     for _ in 0..2 {
         lab.start(&[&at]).wait().expect_code(0);
         assert!(!fs::read_to_string(lab.history()).unwrap().contains("precious"));

@@ -16,8 +16,10 @@ pub(super) mod checkers;
 pub(super) mod client;
 pub(super) mod cluster;
 mod custom;
+pub(super) mod each_node;
 pub(super) mod group;
 pub(super) mod hints;
+pub(super) mod image;
 mod inputs;
 pub(super) mod load;
 pub(super) mod maelstrom;
@@ -33,6 +35,10 @@ pub(super) mod watches;
 
 pub(super) fn text_schema() -> Json {
     json!({ "type": "string" })
+}
+
+pub(super) fn names_schema() -> Json {
+    json!({ "type": "array", "items": { "type": "string" } })
 }
 
 fn truth_schema() -> Json {

@@ -1,6 +1,7 @@
 //! `--at`, against bundled nodes that the test has started by itself.
 
 use std::fs;
+use std::time::{Duration, Instant};
 
 use harness::cluster::ports;
 use nix::sys::signal::{Signal, kill};
@@ -64,13 +65,20 @@ fn runs_keep_apart_from_what_is_there_and_lift_their_faults() {
         let words = ["node.sh", "start", id, &ports[place].to_string(), &url(1 - place)];
         assert!(lab.command_for("sh").args(words).status().unwrap().success());
     }
-    let ask = |words: &[&str]| {
-        let mut client = lab.command();
-        let output =
-            client.args(["client", "--node", &url(1), "--retry", "60", "request"]).args(words).output();
-        String::from_utf8(output.unwrap().stdout).unwrap()
+    // Asks B until it is up and shows the old value.
+    let shows_old = |words: &[&str]| {
+        let deadline = Instant::now() + Duration::from_secs(60);
+        loop {
+            let output =
+                lab.command().args(["client", "--node", &url(1), "request"]).args(words).output().unwrap();
+            if output.status.success() && String::from_utf8_lossy(&output.stdout).contains("precious") {
+                return;
+            }
+            assert!(Instant::now() < deadline, "{output:?}");
+            std::thread::sleep(Duration::from_millis(20));
+        }
     };
-    ask(&["POST", "/put", r#"{"key": "k1", "value": "precious"}"#]);
+    shows_old(&["POST", "/put", r#"{"key": "k1", "value": "precious"}"#]);
 
     let at = format!("--at=A=127.0.0.1:{},B=localhost:{}", ports[0], ports[1]);
     for _ in 0..2 {
@@ -84,6 +92,5 @@ fn runs_keep_apart_from_what_is_there_and_lift_their_faults() {
     running.until("the node is killed", || dir.join("killed").exists());
     running.signal(Signal::SIGINT);
     running.wait().expect_code(130);
-    let kept = ask(&["GET", "/get?key=k1"]);
-    assert!(kept.contains("precious"), "{kept}");
+    shows_old(&["GET", "/get?key=k1"]);
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use minijinja::Value;
 
-use super::{ClusterSpec, Group, Workload, authority};
+use super::{ClusterSpec, Group, Workload};
 use crate::fault::roster::Roster;
 
 /// The first port of the first node, where nodes have networks of their own and the workload names none.
@@ -173,6 +173,11 @@ impl<'a> Layout<'a> {
         ]);
         values
     }
+}
+
+/// `host:port`, with brackets around an address of IPv6.
+pub fn authority(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 fn described(peer: &PeerFacts) -> Value {

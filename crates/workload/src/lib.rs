@@ -45,10 +45,9 @@ mod vars;
 
 pub use command::{CommandError, OWN_FILE, find_command, resolve};
 pub use container::{Container, Content, Volume};
-pub use layout::{Layout, NodeFacts, PeerFacts, Situation};
+pub use layout::{Layout, NodeFacts, PeerFacts, Situation, authority};
 pub use plain::PlainWorkload;
 pub use render::{RenderError, RenderedNode, render_command, render_node, render_node_in, render_setup};
-pub use sections::at::authority;
 pub use sections::client::ELECTION_PROBE;
 pub use template::TemplateError;
 

@@ -376,3 +376,23 @@ impl Target {
         permits.acquire().await.ok()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::client::Address;
+
+    #[test]
+    fn among_given_addresses_with_one_port_the_host_of_a_hint_counts() {
+        let folder = tempfile::tempdir().unwrap();
+        let recorder = Recorder::create(folder.path().join("history.jsonl")).unwrap();
+        let nodes = [("A", "db1:80", 80), ("B", "[::1]:80", 80), ("C", "db3:81", 81)]
+            .map(|(id, name, port)| (id.to_owned(), NodeRoute::Net(Address::named(name, port))));
+        let protocol = Protocol::load("lab2", Path::new("")).unwrap();
+        let targets = Targets::new(protocol, recorder, &nodes, Duration::from_secs(1), None);
+        let places = ["http://[::1]:80/put", "DB1:80", "other:80", "other:81"].map(|it| targets.place_of(it));
+        assert_eq!(places, [Some(1), Some(0), None, Some(2)]);
+    }
+}

@@ -35,11 +35,6 @@ pub(crate) fn schema() -> Json {
         "additionalProperties": { "type": "string", "pattern": ":[0-9]+$" } })
 }
 
-/// `host:port`, with brackets around an address of IPv6.
-pub fn authority(host: &str, port: u16) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
-}
-
 /// The refusal of a command that has to start the nodes by itself, if `root` has `cluster.at`.
 pub(crate) fn refuse(root: &Table, command: &str) -> Option<Problem> {
     Some(Problem {
@@ -231,6 +226,7 @@ fn unfit_clients(workload: &Workload, protocol: &Protocol) -> Option<(String, &'
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::authority;
 
     #[test]
     fn an_address_is_a_host_and_a_port() {

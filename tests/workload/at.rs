@@ -43,10 +43,7 @@ fn a_refusal_names_the_flags_with_which_the_workload_runs() {
         ("etcd/members", &[], &["members", "fault"]),
     ] {
         let errors = load(name, &[], sets).unwrap_err();
-        assert!(
-            errors.contains(&format!("add --unset {}\n", unsets.join(" --unset ")).trim_end()),
-            "{name}: {errors}"
-        );
+        assert!(errors.contains(&format!("add --unset {}", unsets.join(" --unset "))), "{name}: {errors}");
         if sets.is_empty() {
             load(name, unsets, sets).unwrap();
         }

@@ -41,9 +41,9 @@ use std::time::{Duration, SystemTime};
 use crate::loads::Replica;
 use crate::run::folder::Folder;
 use crate::run::options::Options;
-use crate::run::setup;
 use crate::run::system::{SetupError, System};
 use crate::run::undeclared::Undeclared;
+use crate::run::{at, setup};
 use crate::workload::Workload;
 
 use limit::Limit;
@@ -74,7 +74,8 @@ fn attempt_once(
     (within, progress): (Duration, &Progress),
     may_add_links: bool,
 ) -> Result<TryOutcome, String> {
-    progress.tell("the nodes are started".to_owned());
+    let doing = if workload.runs_already() { "awaited" } else { "started" };
+    progress.tell(format!("the nodes are {doing}"));
     let folder = Folder::create(&options.results, &workload.name, workload.seed, &[], SystemTime::now());
     let folder = folder.map_err(|error| error.to_string())?;
     let system = setup::unstarted(workload, options, &folder).map_err(|error| match error {
@@ -91,7 +92,10 @@ fn attempt_once(
         limit: Limit::new(within, options.interrupt.clone(), progress.clone()),
     };
     let mut attempt = TryOutcome::default();
-    let started = start::all(workload, &system, options);
+    let started = match workload.runs_already() {
+        true => at::join(&system).map_err(|failure| Obstacle::new(failure.what)),
+        false => start::all(workload, &system, options),
+    };
     let undeclared = Undeclared::find(&system.shared);
     if let Some(sentence) = undeclared.sentence().filter(|_| may_add_links) {
         end(system.system)?;
@@ -110,6 +114,10 @@ fn attempt_once(
         (Ok(()), None) if system.shared.targets.protocol().is_program() => {
             attempt.obstacle = program::perform(workload, &system, options, &mut attempt).err();
         }
+        // The searches for another protocol send guessed requests, which could change what the cluster holds.
+        (Ok(()), None) if workload.runs_already() => {
+            attempt.obstacle = each_once::perform(workload, &system, &mut attempt).err();
+        }
         (Ok(()), None) => match workload.load.kind.replica {
             Replica::Answers | Replica::Drained | Replica::Nothing => {
                 attempt.obstacle = each_once::perform(workload, &system, &mut attempt).err()
@@ -119,7 +127,8 @@ fn attempt_once(
             Replica::Logs => attempt.obstacle = messages::log(workload, &system, &mut attempt).err(),
         },
     }
-    if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| system.shared.routing.is_none()) {
+    let has_links = system.shared.routing.is_none() && !workload.runs_already();
+    if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| has_links) {
         let is_open = obstacle.sets.is_empty() && workload.load.kind.replica != Replica::Deliveries;
         if let Some(unlinked) = is_open.then(|| start::unlinked(workload, &system)).flatten() {
             *obstacle = unlinked;

@@ -51,9 +51,13 @@ const MAX_LINES: usize = 5;
 pub fn main(args: &TryArgs) -> ExitCode {
     let args = &TryArgs { file: super::names::workload(&args.file), ..args.clone() };
     // Images are built first, as no engine works in the namespaces. Mistakes are told below.
-    Workload::load(&args.file, &args.overrides.overrides()).iter().for_each(show_assumed);
+    let loaded = Workload::load(&args.file, &args.overrides.overrides());
+    loaded.iter().for_each(show_assumed);
+    let is_elsewhere = args.overrides.at.is_some() || loaded.is_ok_and(|workload| workload.runs_already());
     // Before there is a second thread, as for a run.
-    let _ = machine::prepare();
+    if !is_elsewhere {
+        let _ = machine::prepare();
+    }
     let interrupt = match Interrupt::install() {
         Ok(interrupt) => interrupt,
         Err(error) => return broken(&format!("cannot listen for signals: {error}")),

@@ -62,6 +62,11 @@ pub(crate) const KEYS: &[Key] = &[
         each_node::schema,
     ),
     key(
+        "at",
+        "the `host:port` of each node of a cluster that already runs, by its id: these replace `nodes`, and none is started",
+        super::at::schema,
+    ),
+    key(
         "env",
         "environment variables of a node: templates",
         || json!({ "type": "object", "additionalProperties": { "type": ["string", "number", "boolean"] } }),
@@ -318,12 +323,14 @@ pub(crate) fn cluster(
     workload_dir: &Path,
     vars: Option<&BTreeMap<String, String>>,
 ) -> Option<ClusterSpec> {
+    let at = section.field("at").map(|field| super::at::addresses(&field));
     // Its nodes are then read one by one, and may get what is missing here from their own tables.
     let is_partial = section.field("node").is_some();
     let (container, of_image) =
         (!is_partial).then(|| image::container(section, workload_dir)).flatten().unzip();
     let lacks_image = !is_partial && container.is_none() && image::field(section).is_some();
     let command = match section.field("command") {
+        None if at.is_some() => Some(String::new()),
         None if is_partial || image::field(section).is_some() => Some(of_image.unwrap_or_default()),
         _ => section
             .required("command", "command = \"{{ node }} --id {{ id }} --port {{ port }}\"")
@@ -339,7 +346,8 @@ pub(crate) fn cluster(
         let other = if same_port { "same-port" } else { "host-network" };
         field.fail(format!("is a list, which cannot be combined with {other}"), "expected one port");
     }
-    let successive = if same_port || listed.is_some() { 1 } else { nodes.as_ref().map_or(1, Vec::len) };
+    let successive =
+        if same_port || listed.is_some() || at.is_some() { 1 } else { nodes.as_ref().map_or(1, Vec::len) };
     let (ports, fixed_ports) = provision::ports(section, successive).unzip();
     let files = provision::files(section, workload_dir);
     let shared = provision::shared(section, workload_dir);
@@ -391,7 +399,7 @@ pub(crate) fn cluster(
         file_system: word("file-system", &FileSystem::NAMES)
             .and_then(FileSystem::from_name)
             .unwrap_or_default(),
-        host_network,
+        host_network: host_network || at.is_some(),
         same_port,
         own_ports,
         shared: shared.unwrap_or_default(),
@@ -422,6 +430,7 @@ pub(crate) fn cluster(
         names: section.field("names").and_then(|field| host_names(&field)).unwrap_or_default(),
         each: Vec::new(),
         // Last, so that the other keys are validated too.
+        at: at.unwrap_or(Some(Vec::new()))?,
         nodes: nodes?,
         command: command.filter(|_| !lacks_image)?,
     })

@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use super::prepare::{self, BuildIsolation};
+use super::build::{self, BuildIsolation};
 use super::rubric::{ComposeRules, SubmissionRules};
 use super::tree;
 use crate::document::{MAX_FILE_BYTES, list};
@@ -62,7 +62,7 @@ pub fn check_machine(rules: &SubmissionRules, isolation: &BuildIsolation<'_>) ->
         let mut log = File::options().read(true).append(true).create_new(true).open(top.join("log"))?;
         let preparation = Preparation { dir, temporary, rules, isolation, log: &log, stop: &|| false };
         let outcome = preparation.perform(&ComposeRules { file: None, ..offered.clone() });
-        let said = prepare::tail(&mut log)?.join("\n  ");
+        let said = build::tail(&mut log)?.join("\n  ");
         tree::remove(temporary)?;
         outcome?.map_err(|why| io::Error::other(format!("{why}\n  {said}")))
     };
@@ -131,7 +131,7 @@ impl Preparation<'_> {
             };
             service.image = Some(folder.display().to_string());
         }
-        if let Err(why) = prepare::check_build(self.dir) {
+        if let Err(why) = build::check_build(self.dir) {
             return Ok(Err(why));
         }
         // Only now, as a build may have changed the submission's folder.
@@ -183,7 +183,7 @@ impl Preparation<'_> {
     fn load_bases(&self, project: &Project, offered: &ComposeRules) -> io::Result<()> {
         let builds = project.services.values().filter(|service| service.unavailable.is_none());
         let bases: Vec<String> =
-            builds.flat_map(|service| &service.build).flat_map(|it| it.build.bases()).collect();
+            builds.flat_map(|service| &service.build).flat_map(|it| images::bases(&it.build)).collect();
         let is_named = |name: &&String| bases.iter().any(|base| base.contains('$') || is_same(name, base));
         let file = self.own("base.tar");
         for name in offered.images.iter().filter(is_named) {
@@ -215,8 +215,9 @@ impl Preparation<'_> {
         let shown = format!("podman build --file {}", file.strip_prefix(self.dir).unwrap_or(&file).display());
         if let Err(why) = self.podman(&arguments, None, &shown)? {
             let lacks = |base: &String| !offered.images.iter().any(|name| is_same(name, base));
-            let base =
-                check_context(build, self.dir).ok().and_then(|()| build.bases().into_iter().find(lacks));
+            let base = check_context(build, self.dir)
+                .ok()
+                .and_then(|()| images::bases(build).into_iter().find(lacks));
             let hint = base.map(|base| format!("; {base} is not among {}", offer(offered)));
             return Ok(Err(why + &hint.filter(|_| !self.rules.build_network).unwrap_or_default()));
         }
@@ -259,7 +260,7 @@ impl Preparation<'_> {
 
     /// The jail for this program, and the path at which it sees its temporary files.
     fn jail(&self, program: &str) -> io::Result<(Jail, PathBuf)> {
-        prepare::jail(self.dir, self.temporary, (&shell_words::quote(program), self.rules), self.isolation)
+        build::jail(self.dir, self.temporary, (&shell_words::quote(program), self.rules), self.isolation)
     }
 
     /// The temporary file of that name, as this process sees it.
@@ -269,9 +270,9 @@ impl Preparation<'_> {
 
     /// `shown` names the command for the student.
     fn run(&self, words: &[String], shown: &str, jail: (Jail, PathBuf)) -> Outcome<()> {
-        let started = prepare::start(&shell_words::join(words), (self.dir, self.rules), jail, self.log)?;
+        let started = build::start(&shell_words::join(words), (self.dir, self.rules), jail, self.log)?;
         let places = (self.dir, self.temporary);
-        Ok(started.and_then(|child| prepare::wait(child, shown, places, self.rules, self.log, self.stop)))
+        Ok(started.and_then(|child| build::wait(child, shown, places, self.rules, self.log, self.stop)))
     }
 }
 

@@ -6,7 +6,8 @@
 //! resumed, or distributed over machines and merged, therefore yields identical files.
 
 pub mod blame;
-pub mod child;
+pub mod build;
+mod child;
 pub mod class;
 pub mod compose;
 pub mod discover;

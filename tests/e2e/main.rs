@@ -18,6 +18,7 @@ mod ci_log;
 mod clusters;
 #[path = "../common/mod.rs"]
 mod common;
+mod containers;
 mod crash;
 mod crash_points;
 mod datagrams;

@@ -4,6 +4,7 @@ mod at;
 mod built_in;
 mod checkers;
 mod clusters;
+mod compose;
 mod custom;
 mod editors;
 mod errors;

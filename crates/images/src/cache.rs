@@ -125,7 +125,7 @@ impl Cache {
         let mut files = DefaultHasher::new();
         context::stamp(build, &mut files).map_err(at(&build.file()))?;
         let stamp = || {
-            let bases: Vec<_> = build.bases().iter().map(|base| engine.id(base)).collect();
+            let bases: Vec<_> = context::bases(build).iter().map(|base| engine.id(base)).collect();
             hashed(&(files.finish(), bases))
         };
         let last = fs::read_to_string(&record).unwrap_or_default();

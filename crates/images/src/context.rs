@@ -57,8 +57,13 @@ fn ignored(text: &str) -> BTreeSet<String> {
     lines().filter(|line| !line.starts_with('#')).map(|line| line.trim_matches('/').to_owned()).collect()
 }
 
-/// The images after `FROM` and `--from=` in a Dockerfile, without its own stages.
-pub(crate) fn bases(dockerfile: &str) -> Vec<String> {
+/// The images that `build` builds on, as its Dockerfile spells them, perhaps with a variable.
+pub fn bases(build: &Build) -> Vec<String> {
+    bases_in(&read_text(&build.file()).unwrap_or_default())
+}
+
+/// The images after `FROM` and `--from=`, without the Dockerfile's own stages.
+fn bases_in(dockerfile: &str) -> Vec<String> {
     let (mut bases, mut stages) = (Vec::new(), vec!["scratch".to_owned()]);
     for line in dockerfile.trim_start_matches('\u{feff}').lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
@@ -86,7 +91,7 @@ mod tests {
     fn stages_are_no_base_images() {
         let text = "FROM --platform=linux/amd64 golang:1.22 AS Build\r\nfrom scratch\nCOPY --from=build /a /a\n\
                     COPY --from=0 /a /a\nCOPY --from=tools:1 /b /b\nFROM $BASE\nFROM golang:1.22";
-        assert_eq!(bases(text), ["golang:1.22", "tools:1", "$BASE"]);
+        assert_eq!(bases_in(text), ["golang:1.22", "tools:1", "$BASE"]);
     }
 
     #[test]

@@ -358,7 +358,7 @@ pub struct ClusterSpec {
     pub container: Option<Container>,
     /// `names`: a node's host name, and further names by which others find it.
     pub names: Vec<String>,
-    /// If it has `node`: the same for each of its nodes, with what that node has of its own.
+    /// If it has `only`: the same for each of its nodes, with what that node has of its own.
     pub each: Vec<ClusterSpec>,
 }
 

@@ -24,12 +24,12 @@ pub(super) fn limit(jail: &Jail, grouped: bool) -> io::Result<()> {
         limit_shared()?;
     }
     let limits = &jail.limits;
-    if let Some(processes) = limits.processes.filter(|_| !grouped) {
-        if jail.has_user_namespace() || count_alone() {
-            let most = processes + SEEN_ABOVE + HELPERS;
-            if counts_by_namespace() || jail.room.as_ref().is_some_and(|room| room.user.is_some()) {
-                lower(Resource::RLIMIT_NPROC, most)?;
-            }
+    if let Some(processes) = limits.processes.filter(|_| !grouped)
+        && (jail.has_user_namespace() || count_alone())
+    {
+        let most = processes + SEEN_ABOVE + HELPERS;
+        if counts_by_namespace() || jail.room.as_ref().is_some_and(|room| room.user.is_some()) {
+            lower(Resource::RLIMIT_NPROC, most)?;
         }
     }
     if let Some(bytes) = limits.file {

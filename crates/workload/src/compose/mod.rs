@@ -6,8 +6,6 @@
 mod roles;
 mod services;
 mod tables;
-#[cfg(test)]
-mod tests;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,6 +13,7 @@ use std::sync::Arc;
 use images::Error;
 use serde_json::json;
 
+use self::roles::Choices;
 use crate::sections::image::texts;
 use crate::sections::{names_schema, text_schema};
 use crate::template;
@@ -59,16 +58,8 @@ const REPLACED: [&str; 19] = [
     "workdir",
     "volumes",
     "names",
-    "node",
+    "only",
 ];
-
-/// What `[compose]` says besides the file.
-#[derive(Debug, Default)]
-struct Choices {
-    store: Option<Vec<String>>,
-    skip: Option<Vec<String>>,
-    port: Option<u16>,
-}
 
 /// Replaces `[compose]` in `root`, if it is there. Returns what was assumed or ignored, in sentences without a full stop.
 ///

@@ -5,10 +5,16 @@ use std::collections::BTreeSet;
 use images::compose::{Project, Service};
 use images::{Error, Source};
 
-use super::Choices;
-
 /// Options after which an interpreter's program still follows.
 const BEFORE_A_PROGRAM: [&str; 4] = ["-c", "-m", "-u", "-jar"];
+
+/// What `[compose]` says besides the file.
+#[derive(Debug, Default)]
+pub(super) struct Choices {
+    pub store: Option<Vec<String>>,
+    pub skip: Option<Vec<String>>,
+    pub port: Option<u16>,
+}
 
 /// The names of services, each list in the order of their numbers.
 #[derive(Debug, PartialEq, Eq)]
@@ -21,8 +27,8 @@ pub(super) struct Roles<'a> {
 
 pub(super) fn of<'a>(project: &'a Project, choices: &Choices) -> Result<Roles<'a>, Error> {
     let mut all: Vec<&str> = project.services.keys().map(String::as_str).collect();
-    for name in
-        choices.store.iter().chain(&choices.skip).flatten().filter(|name| !all.contains(&name.as_str()))
+    if let Some(name) =
+        choices.store.iter().chain(&choices.skip).flatten().find(|name| !all.contains(&name.as_str()))
     {
         let known = format!("its services are {}", config::list(&all, "and"));
         let help = config::did_you_mean(name, all.iter().copied(), &known);

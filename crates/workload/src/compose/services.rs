@@ -6,8 +6,7 @@ use std::path::Path;
 use images::compose::{Project, Service};
 use images::{Error, Image, Source};
 
-use super::Choices;
-use super::roles::{self, Roles};
+use super::roles::{self, Choices, Roles};
 use crate::sections::cluster::MAX_NODES;
 use config::list;
 

@@ -39,7 +39,7 @@ pub(super) fn of(all: &[Started<'_>]) -> Table {
         .filter(|(_, own)| !own.is_empty())
         .map(|(id, own)| (id, own.into()))
         .collect();
-    cluster.extend((!own.is_empty()).then(|| ("node".to_owned(), own.into())));
+    cluster.extend((!own.is_empty()).then(|| ("only".to_owned(), own.into())));
 
     let group = |service: &&Started<'_>| {
         let common =

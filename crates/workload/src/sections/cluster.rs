@@ -13,7 +13,6 @@ use super::{
 };
 use crate::fault::kinds::duration_schema;
 use crate::fault::target;
-use crate::vars::text_of;
 use crate::{ClusterSpec, template};
 use cluster::sandbox::Limits;
 use config::units::size;
@@ -46,7 +45,7 @@ pub(crate) const KEYS: &[Key] = &[
         image::build_schema,
     ),
     key("entrypoint", "the words before those of `command` (default: the image's)", names_schema),
-    key("user", "the user of the image as whom the nodes run (default: the image's)", || json!({ "type": ["string", "integer"] })),
+    key("user", "the name or the number of the image's user as whom the nodes run (default: the image's)", text_schema),
     key("workdir", "the folder of the image in which the nodes start (default: the image's)", text_schema),
     key(
         "volumes",
@@ -56,10 +55,10 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key("names", "a node's host name, and further names by which the others find it besides its id", names_schema),
     key(
-        "node",
+        "only",
         "a table for each node that differs, by its id, with its own `command`, `env`, `ports`, `after`, `ready`, `names` or \
          keys of an image",
-        each_node::schema,
+        || each_node::schema(KEYS),
     ),
     key(
         "at",
@@ -325,7 +324,7 @@ pub(crate) fn cluster(
 ) -> Option<ClusterSpec> {
     let at = section.field("at").map(|field| super::at::addresses(&field));
     // Its nodes are then read one by one, and may get what is missing here from their own tables.
-    let is_partial = section.field("node").is_some();
+    let is_partial = section.field("only").is_some();
     let (container, of_image) =
         (!is_partial).then(|| image::container(section, workload_dir)).flatten().unzip();
     let lacks_image = !is_partial && container.is_none() && image::field(section).is_some();
@@ -403,7 +402,7 @@ pub(crate) fn cluster(
         same_port,
         own_ports,
         shared: shared.unwrap_or_default(),
-        env: section.field("env").and_then(|field| env(&field)).unwrap_or_default(),
+        env: section.field("env").and_then(|field| provision::env(&field)).unwrap_or_default(),
         port,
         ports: ports.unwrap_or_default(),
         fixed_ports: fixed_ports.unwrap_or_default(),
@@ -450,20 +449,4 @@ fn host_names(field: &Field<'_>) -> Option<Vec<String>> {
         Some(name.to_owned())
     };
     field.items("host names")?.iter().map(name).collect()
-}
-
-pub(super) fn env(field: &Field<'_>) -> Option<BTreeMap<String, String>> {
-    let mut env = BTreeMap::new();
-    let mut is_valid = true;
-    for (entry, value) in field.entries("a table of variables")? {
-        if entry.key.is_empty() || entry.key.contains(['=', '\0']) {
-            value.fail("is no name for an environment variable", "expected a name without =");
-            is_valid = false;
-        }
-        match text_of(&entry.node.val).or_else(|| value.wrong_type("a string or a number")) {
-            Some(text) => drop(env.insert(entry.key.clone(), text)),
-            None => is_valid = false,
-        }
-    }
-    is_valid.then_some(env)
 }

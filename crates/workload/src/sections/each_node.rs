@@ -1,8 +1,7 @@
-//! `[cluster.node.ID]`: what differs at one node of the cluster.
+//! `[cluster.only.ID]`: what differs at one node of the cluster.
 
 use serde_json::{Value as Json, json};
 
-use super::cluster;
 use config::{Entry, Field, Key, Origin, Table, Val, table_schema};
 
 /// The keys of `[cluster]` that a node can have of its own.
@@ -21,12 +20,13 @@ const OF_A_NODE: [&str; 12] = [
     "names",
 ];
 
-fn keys() -> Vec<Key> {
-    cluster::KEYS.iter().filter(|key| OF_A_NODE.contains(&key.name)).cloned().collect()
+/// `all`: those of `[cluster]`.
+fn keys(all: &[Key]) -> Vec<Key> {
+    all.iter().filter(|key| OF_A_NODE.contains(&key.name)).cloned().collect()
 }
 
-pub(super) fn schema() -> Json {
-    json!({ "type": "object", "additionalProperties": table_schema(&keys(), &[]) })
+pub(super) fn schema(all: &[Key]) -> Json {
+    json!({ "type": "object", "additionalProperties": table_schema(&keys(all), &[]) })
 }
 
 /// `[cluster]` as it is for one node.
@@ -37,8 +37,12 @@ pub(super) struct NodeTable {
     pub table: Table,
 }
 
-/// A table for each of the nodes `ids`, from `field`, which is `node` of `common`. `None`: a mistake was reported.
-pub(super) fn tables(field: &Field<'_>, common: &Table, ids: &[String]) -> Option<Vec<NodeTable>> {
+/// A table for each of the nodes `ids`, from `field`, which is `only` of `common`, which has the keys `all`. `None`: a mistake was reported.
+pub(super) fn tables(
+    field: &Field<'_>,
+    (common, all): (&Table, &[Key]),
+    ids: &[String],
+) -> Option<Vec<NodeTable>> {
     let (entries, mistakes) = (field.entries("a table for each node that differs")?, field.sink.count());
     for (entry, own) in &entries {
         if !ids.contains(&entry.key) {
@@ -46,11 +50,11 @@ pub(super) fn tables(field: &Field<'_>, common: &Table, ids: &[String]) -> Optio
             let label = config::did_you_mean(&entry.key, ids.iter().map(String::as_str), &known);
             field.sink.fail(&entry.key_at, format!("`{}` is for no node", own.path), label, None);
         }
-        own.section(&own.path, &keys());
+        own.section(&own.path, &keys(all));
     }
     let of = |id: &String| {
         let mut table = common.clone();
-        table.entries.retain(|entry| entry.key != "node");
+        table.entries.retain(|entry| entry.key != "only");
         let own = entries.iter().find(|(entry, _)| entry.key == *id).map(|(entry, _)| &entry.node);
         if let Some(Val::Table(own)) = own.map(|own| &own.val) {
             overlay(&mut table, own);
@@ -81,8 +85,8 @@ fn overlay(table: &mut Table, own: &Table) {
 /// Lets `--set cluster.KEY=…` hold for all nodes, by removing that key from those that have their own.
 pub(crate) fn give_way(root: &mut Table, assignment: &str) {
     let path = assignment.split('=').next().unwrap_or_default().trim();
-    let Some(key) = path.strip_prefix("cluster.").filter(|key| !key.starts_with("node")) else { return };
-    let nodes = root.table_mut("cluster").and_then(|cluster| cluster.table_mut("node"));
+    let Some(key) = path.strip_prefix("cluster.").filter(|key| !key.starts_with("only")) else { return };
+    let nodes = root.table_mut("cluster").and_then(|cluster| cluster.table_mut("only"));
     for node in nodes.into_iter().flat_map(|nodes| &mut nodes.entries) {
         if let Val::Table(own) = &mut node.node.val {
             // It need not be there.

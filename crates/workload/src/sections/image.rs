@@ -104,7 +104,7 @@ fn build(field: &Field<'_>, workload_dir: &Path) -> Option<Build> {
         build.dockerfile = text("dockerfile")?.map(PathBuf::from);
         build.target = text("target")?.map(str::to_owned);
         build.args =
-            section.field("args").map_or(Some(Default::default()), |args| super::cluster::env(&args))?;
+            section.field("args").map_or(Some(Default::default()), |args| super::provision::env(&args))?;
     }
     let folder = workload_dir.join(context.text()?);
     build.context = folder.canonicalize().unwrap_or(folder);
@@ -192,7 +192,7 @@ pub(crate) fn anchor(table: &mut toml::Table, workload_dir: &Path) {
             ("image", toml::Value::String(text)) => *text = Source::of(text, workload_dir).to_string(),
             ("build" | "context", toml::Value::String(text)) => *text = absolute(text),
             ("build", toml::Value::Table(build)) => anchor(build, workload_dir),
-            ("node", toml::Value::Table(nodes)) => {
+            ("only", toml::Value::Table(nodes)) => {
                 let tables = nodes.iter_mut().filter_map(|(_, node)| node.as_table_mut());
                 tables.for_each(|node| anchor(node, workload_dir));
             }

@@ -37,10 +37,10 @@ pub(crate) fn nodes<'a>(
     let mistakes = top.sink().count();
     let mut cluster = cluster::cluster(section, ids.clone(), workload_dir, vars);
     let mut tables = Some(Vec::new());
-    if let Some(field) = section.field("node") {
+    if let Some(field) = section.field("only") {
         // A mistake of the common keys would be told again for each node.
         let common = root.table("cluster").zip(ids.as_ref()).filter(|_| top.sink().count() == mistakes);
-        tables = common.and_then(|(common, ids)| each_node::tables(&field, common, ids));
+        tables = common.and_then(|(common, ids)| each_node::tables(&field, (common, cluster::KEYS), ids));
     }
     let own = tables.iter().flatten();
     let own: Vec<Section<'_>> = own

@@ -1,10 +1,12 @@
-//! Further keys of `[cluster]`: ports, files and folders of the nodes.
+//! Further keys of `[cluster]`: ports, variables, files and folders of the nodes.
 
+use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
 use serde_json::{Value as Json, json};
 
 use crate::NodeFile;
+use crate::vars::text_of;
 use config::built_in::program_instead_of;
 use config::{Field, Key, Section, Val, key, table_schema};
 
@@ -175,4 +177,21 @@ fn folder(field: &Field<'_>, workload_dir: &Path) -> Option<PathBuf> {
         return None;
     }
     Some(path)
+}
+
+/// Reads a table of environment variables.
+pub(super) fn env(field: &Field<'_>) -> Option<BTreeMap<String, String>> {
+    let mut env = BTreeMap::new();
+    let mut is_valid = true;
+    for (entry, value) in field.entries("a table of variables")? {
+        if entry.key.is_empty() || entry.key.contains(['=', '\0']) {
+            value.fail("is no name for an environment variable", "expected a name without =");
+            is_valid = false;
+        }
+        match text_of(&entry.node.val).or_else(|| value.wrong_type("a string or a number")) {
+            Some(text) => drop(env.insert(entry.key.clone(), text)),
+            None => is_valid = false,
+        }
+    }
+    is_valid.then_some(env)
 }

@@ -1,0 +1,250 @@
+//! Images in a workload, and the services of a Compose file as its nodes. The projects are given as Compose prints them, and the
+//! images unpacked, so that no tool is needed.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use harness::workload::{Content, NodeFacts, Overrides, PeerFacts, RenderedNode, Workload, render_node};
+use serde_json::{Value as Json, json};
+
+struct Project(tempfile::TempDir);
+
+impl Project {
+    /// With the images `store`, which starts `/kv --serve`, and `other`, which has only a shell.
+    fn new() -> Self {
+        let project = Self(tempfile::tempdir().unwrap());
+        let store = json!({ "Entrypoint": ["/kv"], "Cmd": ["--serve"], "ExposedPorts": { "80/tcp": {} }, "Env": ["A=image"] });
+        for (name, program, config) in [("store", "kv", store), ("other", "bin/sh", json!({ "Cmd": ["sh"] }))]
+        {
+            let program = project.path(name).join("root").join(program);
+            fs::create_dir_all(program.parent().unwrap()).unwrap();
+            fs::write(program, "").unwrap();
+            fs::write(project.path(name).join("config.json"), json!({ "config": config }).to_string())
+                .unwrap();
+        }
+        project
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().canonicalize().unwrap().join(name)
+    }
+
+    /// The built-in `workload` on these services, whose image is `store` unless they name one.
+    fn load(&self, workload: &str, mut services: Json, sets: &[&str]) -> Result<Workload, String> {
+        for service in services.as_object_mut().unwrap().values_mut() {
+            let name = service["image"].as_str().unwrap_or("store").to_owned();
+            service["image"] = json!(if self.path(&name).exists() { self.path(&name) } else { name.into() });
+        }
+        let file = self.path("compose.json");
+        fs::write(&file, json!({ "name": "p", "services": services }).to_string()).unwrap();
+        let first = format!("compose.file={:?}", file.display().to_string());
+        let sets = [first].into_iter().chain(sets.iter().map(|set| (*set).to_owned())).collect();
+        let path = PathBuf::from(format!("workloads/{workload}.toml"));
+        let workload = Workload::load(&path, &Overrides { sets, ..Overrides::default() });
+        let workload = workload.map_err(|errors| errors.lines())?;
+        // The workload of the results is the same one, from anywhere and without the Compose file.
+        let again = super::parse(&workload.resolved).unwrap_or_else(|errors| panic!("{errors}"));
+        assert!(!workload.resolved.contains("compose"));
+        assert_eq!(rendered(&again), rendered(&workload));
+        Ok(workload)
+    }
+}
+
+/// Each node as it is started, if the node in place 0 has the address 10.0.0.1.
+fn rendered(workload: &Workload) -> Vec<RenderedNode> {
+    let peer = |(place, id): (usize, &String)| PeerFacts {
+        id: id.clone(),
+        host: format!("10.0.0.{}", place + 1),
+        port: 1,
+        ports: BTreeMap::new(),
+    };
+    let node = |place| {
+        let mut peers: Vec<PeerFacts> = workload.roster.iter().enumerate().map(peer).collect();
+        let PeerFacts { host, port, ports, .. } = peers.remove(place);
+        render_node(workload, place, &NodeFacts { host, port, ports, dir: "/d".into(), peers }).unwrap()
+    };
+    (0..workload.roster.len()).map(node).collect()
+}
+
+fn ports(workload: &Workload, place: usize) -> Vec<u16> {
+    let first = workload.layout().own_port(place);
+    let further = workload.layout().spec_of(place).0.further_ports(first).map(|(_, port)| port);
+    [first].into_iter().chain(further).collect()
+}
+
+#[test]
+fn each_service_keeps_its_own_command_variables_names_and_ports() {
+    let services = json!({
+        "n10": { "command": ["--id", "a b"], "environment": { "ROLE": "last", "PEER": "n2:9002", "UNSET": null } },
+        "n2": { "ports": [{ "target": 81 }], "hostname": "two", "container_name": "box" },
+        "n1": { "entrypoint": ["/kv", "-v"], "environment": { "A": "own" } },
+    });
+    let workload = Project::new().load("outage", services, &[]).unwrap();
+    assert_eq!(workload.roster.nodes, ["n1", "n2", "n10"]);
+    assert_eq!(workload.faults[0].target, ["n2"]);
+    let nodes = rendered(&workload);
+    let argv: Vec<_> = nodes.iter().map(|node| node.argv.join("|")).collect();
+    assert_eq!(argv, ["/kv|-v", "/kv|--serve", "/kv|--id|a b"]);
+    let variable = |name| nodes.iter().map(|node| node.env.get(name).map(String::as_str)).collect::<Vec<_>>();
+    assert_eq!(variable("A"), [Some("own"), Some("image"), Some("image")]);
+    assert_eq!(variable("ROLE"), [None, None, Some("last")]);
+    assert_eq!(variable("UNSET"), [None; 3]);
+    assert_eq!(variable("HOSTNAME"), [Some("n1"), Some("two"), Some("n10")]);
+    assert_eq!(workload.layout().spec_of(1).0.names, ["two", "n2", "box"]);
+    assert_eq!([0, 1].map(|place| ports(&workload, place)), [vec![80], vec![81, 80, 9002]]);
+}
+
+#[test]
+fn a_text_of_the_file_stays_that_text() {
+    for text in ["{{ id }}", "{% raw %}", "{# '\"\\ #}", "a\nb\n", "$HOME", "$$", "ü\u{7}{{", " ", "#", "~"]
+    {
+        // Compose prints each dollar sign twice.
+        let printed = text.replace('$', "$$");
+        let service = json!({ "command": [printed], "environment": { "TEXT": printed }, "scale": 3 });
+        let node = rendered(&Project::new().load("outage", json!({ "kv": service }), &[]).unwrap()).remove(2);
+        assert_eq!((node.argv[1].as_str(), node.env["TEXT"].as_str()), (text, text));
+    }
+}
+
+#[test]
+fn only_the_store_gets_clients_and_only_what_it_may_need_is_started() {
+    let node = json!({ "environment": { "REGISTRY": "http://registry:7000" }, "deploy": { "replicas": 3 },
+        "depends_on": { "registry": { "condition": "service_healthy" } } });
+    let services = json!({
+        "kv": node,
+        "registry": { "image": "other", "healthcheck": { "test": ["CMD-SHELL", "test -e /up"] } },
+        "router": { "command": ["route"] },
+        "grafana": { "image": "grafana/grafana", "depends_on": { "kv": {} } },
+    });
+    let project = Project::new();
+    let workload = project.load("outage", services.clone(), &[]).unwrap();
+    assert_eq!(workload.roster.replicas(), ["kv-1", "kv-2", "kv-3"]);
+    assert_eq!(workload.roster.nodes[3..], ["registry", "router"]);
+    assert_eq!(workload.layout().earlier(0), ["registry"]);
+    assert_eq!(workload.groups[0].spec.ready.as_deref(), Some("/bin/sh -c 'test -e /up'"));
+    assert_eq!(ports(&workload, 3), [7000]);
+    assert_eq!(workload.layout().spec_of(1).0.names, ["kv-2", "kv", "p-kv-2"]);
+    assert!(
+        workload.assumed.iter().any(|note| note.contains("not started: grafana")),
+        "{:?}",
+        workload.assumed
+    );
+
+    let sets = ["compose.store=['kv', 'router']", "compose.skip=['grafana']", "compose.port=99"];
+    let chosen = project.load("outage", services, &sets).unwrap();
+    assert_eq!((chosen.roster.replicas().len(), ports(&chosen, 3)), (4, vec![99, 80]));
+}
+
+#[test]
+fn what_the_workload_promises_reaches_the_nodes_and_a_flag_reaches_all() {
+    let node = |id: &str| json!({ "environment": { "NODE_ID": id, "READ_QUORUM": id, "LOG": id } });
+    let services = json!({ "a": node("x"), "b": node("y"), "c": node("z") });
+    let workload = Project::new().load("quorum/outage", services, &["cluster.env.LOG=debug"]).unwrap();
+    let promised = workload.cluster.read_quorum.unwrap().to_string();
+    for (node, id) in rendered(&workload).iter().zip(["x", "y", "z"]) {
+        assert_eq!(["NODE_ID", "READ_QUORUM", "LOG"].map(|name| &*node.env[name]), [id, &promised, "debug"]);
+        assert!(!node.env.contains_key("PEERS"));
+    }
+}
+
+#[test]
+fn a_fixed_address_becomes_that_of_the_node() {
+    let node = |own: &str| json!({ "networks": { "n": { "ipv4_address": own } }, "environment": { "VIEW": "10.5.0.2:90,10.5.0.21" } });
+    let services = json!({ "a": node("10.5.0.21"), "b": node("10.5.0.2") });
+    let workload = Project::new().load("outage", services, &[]).unwrap();
+    assert_eq!(rendered(&workload)[0].env["VIEW"], "10.0.0.2:90,10.0.0.1");
+    assert_eq!(ports(&workload, 1), [80, 90]);
+}
+
+#[test]
+fn a_volume_is_shared_only_if_several_nodes_mount_it_and_its_name_is_never_a_path() {
+    let project = Project::new();
+    let volume =
+        |kind: &str, source: &Path, target: &str| json!({ "type": kind, "source": source, "target": target });
+    let common = volume("volume", Path::new(".."), "/common");
+    let a = [
+        common.clone(),
+        volume("volume", Path::new("data"), "/data"),
+        volume("bind", &project.path("other"), "/conf"),
+        volume("bind", &project.path("missing"), "/new"),
+    ];
+    let workload =
+        project.load("outage", json!({ "a": { "volumes": a }, "b": { "volumes": [common] } }), &[]).unwrap();
+    let contents: Vec<_> =
+        workload.containers().next().unwrap().volumes.iter().map(|it| it.content.clone()).collect();
+    assert_eq!(
+        contents,
+        [
+            Content::Shared("volume-..".into()),
+            Content::Own,
+            Content::Copy(project.path("other")),
+            Content::Own
+        ]
+    );
+}
+
+#[test]
+fn what_would_behave_otherwise_than_under_compose_is_refused_with_a_remedy() {
+    let job = json!({ "depends_on": { "x": { "condition": "service_completed_successfully" } }, "scale": 3 });
+    let of_three = |x: Json| json!({ "kv": { "scale": 3, "depends_on": { "x": {} } }, "x": x });
+    for (services, why) in [
+        (
+            of_three(json!({ "network_mode": "host" })),
+            "service x has `network_mode: host`; each node needs a network",
+        ),
+        (of_three(json!({ "image": "other" })), "service x: it has no port; give it `expose`"),
+        (
+            of_three(json!({ "networks": { "n": { "ipv4_address": "10.5.0.2" } } })),
+            "which no command or variable names",
+        ),
+        (
+            of_three(json!({ "volumes": [{ "type": "volume", "target": "/etc:/x" }] })),
+            "an absolute path without a colon",
+        ),
+        (of_three(json!({ "user": "ann" })), "/etc/passwd of the image does not have \"ann\""),
+        (of_three(json!({ "entrypoint": ["sh"] })), "the image has no program sh; it has no shell"),
+        (json!({ "kv": job, "x": {} }), "--set 'compose.skip=[\"x\"]'"),
+        (json!({ "kv": {}, "x": { "image": "other" } }), "the store could be kv as well as x"),
+        (json!({ "kv": { "scale": 65 } }), "it has 65 containers"),
+        (json!({}), "no service is left to be the store"),
+    ] {
+        let error = Project::new().load("outage", services, &[]).unwrap_err();
+        assert!(error.contains(why), "{error}");
+    }
+}
+
+#[test]
+fn a_compose_file_in_the_place_of_a_workload_gets_the_command_that_runs_it() {
+    let project = Project::new();
+    fs::write(project.path("docker-compose.yml"), "services:\n  a:\n    build: .\n").unwrap();
+    let error =
+        Workload::load(&project.path("docker-compose.yml"), &Overrides::default()).unwrap_err().lines();
+    assert!(error.contains("harness run outage --compose ") && !error.contains("TOML"), "{error}");
+}
+
+#[test]
+fn the_table_of_a_node_is_checked_like_that_of_the_cluster() {
+    let load = |more: &str| {
+        let text = format!(
+            "[client]\nprotocol = 'lab2'\n[checks]\nlww = 'required'\n[cluster]\nnodes = ['A', 'B']\n{more}"
+        );
+        Workload::parse(&text, Path::new("w.toml"), &Overrides::default()).map_err(|errors| errors.lines())
+    };
+    let workload = load("command = 'true {{ id }}'\nonly.B = { command = 'false', after = ['A'] }").unwrap();
+    let argv: Vec<_> = rendered(&workload).iter().map(|node| node.argv.join(" ")).collect();
+    assert_eq!(argv, ["true A", "false"]);
+    for (more, why) in [
+        ("only.A.command = 'true'", "cluster.only.B has no `command`"),
+        ("command = 'true'\nonly.C.command = 'true'", "`cluster.only.C` is for no node"),
+        ("command = 'true'\nonly.A.durability = 'disk'", "unknown key `durability`"),
+        ("command = 'true'\nonly.A.command = 'true {{ nothing }}'", "`cluster.only.A.command` "),
+        ("command = 'true'\nonly = { A.after = ['B'], B.after = ['A'] }", "expected no circle"),
+        ("command = 'true'\nuser = 'ann'", "`cluster.user` is for a node in an image"),
+        ("image = 'a.tar'\nbuild = '.'", "`cluster.image` cannot be combined with `cluster.build`"),
+        ("build = 'src'", "has nothing to build"),
+    ] {
+        let error = load(more).map(drop).unwrap_err();
+        assert!(error.contains(why), "{error}");
+    }
+}

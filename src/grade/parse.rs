@@ -68,9 +68,9 @@ fn rubric(top: &Section<'_>, path: &Path) -> Option<Rubric> {
         .and_then(|field| submission(&field.section("[submission]", SUBMISSION)?));
     let items = top.required("item", "[[item]]").and_then(|field| field.items("tables"));
     let fallback = (repeats.unwrap_or(1), timeout.unwrap_or_default());
-    let limits = submission.as_ref().map_or(&[][..], |submission: &SubmissionRules| &submission.limits);
     let items = items.map(|items| {
-        let item = |field: &Field<'_>| item(&field.section("[[item]]", ITEM)?, path, fallback, limits);
+        let item =
+            |field: &Field<'_>| item(&field.section("[[item]]", ITEM)?, path, fallback, submission.as_ref());
         items.iter().map(|field| (field.clone(), item(field))).collect::<Vec<_>>()
     });
     let mut found: Vec<RubricItem> = Vec::new();
@@ -211,8 +211,9 @@ fn item(
     section: &Section<'_>,
     rubric: &Path,
     fallback: (u64, Duration),
-    limits: &[String],
+    rules: Option<&SubmissionRules>,
 ) -> Option<RubricItem> {
+    let limits = rules.map_or(&[][..], |rules| &rules.limits);
     let workload = section.required("workload", "workload = \"../lab2/outage.toml\"")?;
     let beside = rubric.parent().unwrap_or(Path::new("."));
     let text = workload.text()?;
@@ -239,7 +240,8 @@ fn item(
         section.field("credit").map_or(Some("share"), |field| field.word(&["share", "all-or-nothing"]))?;
     let visible = section.field("visible").map_or(Some(true), |field| field.truth())?;
     let checks = points(&section.required("checks", "checks = { convergence = 10 }")?)?;
-    let (parsed, fine) = loaded(&workload, &file, section, (limits, &set), &vars)?;
+    let is_composed = rules.is_some_and(|rules| rules.compose.is_some());
+    let (parsed, fine) = loaded((&workload, &file), section, (limits, &set), &vars, is_composed)?;
     set.extend(usual_limits(limits, &parsed.cluster.limits));
     if let Some(field) = section.field("timeout").filter(|_| timeout <= parsed.load.duration) {
         let (shown, load) = (show_duration(timeout), show_duration(parsed.load.duration));
@@ -301,14 +303,19 @@ fn usual_limits(rubric: &[String], own: &Limits) -> impl Iterator<Item = String>
 /// Loads the workload with the item's changes and a bundled node, as submissions are checked later. Errors in the file
 /// are reported at `workload`, those caused by a change at `set` or `vars`. Also returns whether there were none.
 fn loaded(
-    workload: &Field<'_>,
-    file: &Path,
+    (workload, file): (&Field<'_>, &Path),
     section: &Section<'_>,
     (limits, set): (&[String], &[String]),
     vars: &[String],
+    is_composed: bool,
 ) -> Option<(Workload, bool)> {
-    let node = Some("{{ harness }} node lww".to_owned());
-    let mut overrides = Overrides { node, started_by: Some("grade"), ..Overrides::default() };
+    const BUNDLED: &str = "{{ harness }} node lww";
+    let mut overrides = Overrides { started_by: Some("grade"), ..Overrides::default() };
+    match is_composed {
+        // Such a workload needs no command of its own.
+        true => overrides.sets.push(format!("cluster.command={BUNDLED}")),
+        false => overrides.node = Some(BUNDLED.to_owned()),
+    }
     let mut parsed = match Workload::load(file, &overrides) {
         Ok(parsed) => parsed,
         Err(problems) => {
@@ -326,7 +333,9 @@ fn loaded(
         let before = overrides.clone();
         let changed = if key == "set" { &mut overrides.sets } else { &mut overrides.vars };
         // These concern the services of a submission.
-        changed.extend(changes.iter().filter(|change| !change.starts_with("compose.")).cloned());
+        changed.extend(
+            changes.iter().filter(|change| !(is_composed && change.starts_with("compose."))).cloned(),
+        );
         match Workload::load(file, &overrides) {
             Ok(changed) => parsed = changed,
             Err(problems) => {

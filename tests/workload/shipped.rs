@@ -376,9 +376,14 @@ fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
     let mut checked = 0;
     for page in pages() {
         for command in documented_commands(&std::fs::read_to_string(&page).unwrap()) {
-            // Flags of `run` and `try` that do not change the workload, and user-supplied protocol files.
-            let flags =
-                ["--isolation full", "--write my.toml", "--protocol my.toml", "--protocol path/to/chat.toml"];
+            // Flags of `run` and `try` that do not change the workload, and user-supplied files.
+            let flags = [
+                "--isolation full",
+                "--compose compose.yaml",
+                "--write my.toml",
+                "--protocol my.toml",
+                "--protocol path/to/chat.toml",
+            ];
             let plain = flags.iter().fold(command.clone(), |command, flag| command.replace(flag, ""));
             // The user-supplied program must exist.
             let own = |word: &str| match word.split_once(".py") {

@@ -205,7 +205,7 @@ impl Preparation<'_> {
         let mut arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let pull = if self.rules.build_network { "--pull=missing" } else { "--pull=never" };
         let apt =
-            format!("--volume={}:/etc/apt/apt.conf.d/00-one-user:ro", self.jail("")?.1.join(APT).display());
+            format!("--volume={}:/etc/apt/apt.conf.d/00-one-user:ro,nosuid,nodev", self.jail("")?.1.join(APT).display());
         // The jail is the isolation, and has the only network.
         arguments.splice(
             1..1,

@@ -1,5 +1,6 @@
 //! The command line: one file per subcommand.
 
+mod agent;
 mod check;
 mod client;
 mod convert;
@@ -76,6 +77,9 @@ enum Command {
     /// Supervise the processes of a run; started by the harness itself
     #[command(hide = true)]
     Warden,
+    /// Run a node on a host; started by the harness itself
+    #[command(hide = true)]
+    Agent,
 }
 
 /// Parses and runs the command line `words`, of which the first is the name of the program.
@@ -140,6 +144,7 @@ fn perform(command: Command) -> ExitCode {
         Command::Completions(args) => manual::completions(&args, Cli::command()),
         Command::Man(args) => manual::man(&args, Cli::command()),
         Command::Warden => warden::main(),
+        Command::Agent => agent::main(),
     }
 }
 

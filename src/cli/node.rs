@@ -48,7 +48,7 @@ struct LwwArgs {
           hide_default_value = true)]
     peers: Vec<Option<Url>>,
     /// The address to listen on
-    #[arg(long, default_value = "127.0.0.1")]
+    #[arg(long, env = "HARNESS_HOST", default_value = "127.0.0.1")]
     host: String,
     /// The directory of the node's log, created if missing
     #[arg(long, value_name = "DIR", default_value = ".")]
@@ -82,7 +82,7 @@ struct QuorumArgs {
     #[arg(long, value_name = "R", env = "READ_QUORUM")]
     read_quorum: Option<usize>,
     /// The address to listen on
-    #[arg(long, default_value = "127.0.0.1")]
+    #[arg(long, env = "HARNESS_HOST", default_value = "127.0.0.1")]
     host: String,
     /// The directory of the node's log, created if missing
     #[arg(long, value_name = "DIR", default_value = ".")]

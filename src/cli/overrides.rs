@@ -22,6 +22,9 @@ pub struct OverrideArgs {
     /// Remove a key of the workload: cluster.elect-within, fault.1
     #[arg(long = "unset", value_name = "PATH")]
     pub unsets: Vec<String>,
+    /// Run the nodes on these machines, over SSH: short for --set cluster.hosts=…
+    #[arg(long, value_name = "ID=USER@HOST,…", value_parser = hosts)]
+    pub hosts: Option<String>,
     /// Set any key of the workload: load.rate=500, fault.0.at=2s
     #[arg(long = "set", value_name = "PATH=VALUE")]
     pub sets: Vec<String>,
@@ -38,6 +41,7 @@ impl OverrideArgs {
             let name = file.map_or_else(|| name.clone(), |file| file.display().to_string());
             format!("client.protocol={}", toml::Value::from(name))
         });
+        let protocol = protocol.chain(self.hosts.iter().map(|table| format!("cluster.hosts={table}")));
         Overrides {
             node: self.node.clone(),
             vars: self.vars.clone(),
@@ -57,6 +61,19 @@ pub fn flags(overrides: &Overrides) -> Vec<String> {
     };
     [named("--node", node.as_slice()), named("--var", vars), named("--unset", unsets), named("--set", sets)]
         .concat()
+}
+
+/// The value of `--hosts` as a table of TOML. The workload's reader checks the ids and the hosts.
+fn hosts(text: &str) -> Result<String, String> {
+    let mut table = toml::Table::new();
+    for pair in text.split(',') {
+        let (id, host) =
+            pair.split_once('=').ok_or("expected an id before each host, as in A=me@one,B=me@two")?;
+        if table.insert(id.trim().to_owned(), host.trim().into()).is_some() {
+            return Err("expected each id once".to_owned());
+        }
+    }
+    Ok(toml::Value::Table(table).to_string())
 }
 
 /// Prints mistakes to stderr, in colour on a terminal unless `NO_COLOR` is set.

@@ -24,6 +24,10 @@ pub fn watch(shared: &Arc<RunContext>, nodes: &[String]) -> Result<(), NetworkEr
     if nodes.iter().all(is_closed) {
         return Ok(());
     }
+    // Nodes on hosts have no links.
+    if shared.remote.is_some() {
+        return Ok(());
+    }
     let mut bypass = shared.network.bypass()?;
     // Poll once here, so that the caller learns of an unsupported system.
     bypass.look(|| processes(shared, nodes))?;

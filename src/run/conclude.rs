@@ -40,6 +40,12 @@ pub(super) fn check(
     limits::add_file_size_failures(&mut record.history, &workload.cluster.limits, &mut outcome.exceeded);
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
+    // Whatever else went wrong probably followed from it.
+    if let Some(why) = outcome.lost_host.clone() {
+        outcome.failures.clear();
+        outcome.leaderless = None;
+        outcome.fail(why);
+    }
     // No check applies to a system that never started. Without a leader, only leadership checks do.
     // None applies to the answers of a client program that cannot be trusted, or to a run that a slip has ended.
     let is_trusted = !outcome.is_program_broken;
@@ -47,6 +53,7 @@ pub(super) fn check(
     // An assertion that has failed is a violation however far the run came.
     let has_assertions = record.observed.assertions.are_used();
     let promised = |name: &str| match leaderless {
+        _ if outcome.lost_host.is_some() => false,
         _ if has_assertions && name == check::ASSERTIONS.name => true,
         _ if !is_trusted => false,
         Some(_) => check::needs(name, Need::Roles),
@@ -58,8 +65,9 @@ pub(super) fn check(
     // The programs are those of the workload, not of the history, to which a node without isolation could write.
     let logs = folder.checkers();
     let programs = Programs { logs: Some(&logs), ..Programs::new(&workload.checkers) };
-    let (checked, mistakes) = checkers::judge_run(&judged, asked, true, programs);
+    let (mut checked, mistakes) = checkers::judge_run(&judged, asked, true, programs);
     outcome.failures.extend(mistakes);
+    withhold_violations(&mut checked, &mut outcome);
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
             mode.forbids_violations() && result.verdict == check::Verdict::Invalid
@@ -69,6 +77,23 @@ pub(super) fn check(
     let results = Results::build(&judged, checked, facts(workload, options, folder, started, began, outcome));
     drop(judged);
     (record, results)
+}
+
+/// Takes back the violations of a run whose times are in doubt. What was valid stays so.
+fn withhold_violations(checked: &mut Vec<Checked>, outcome: &mut Outcome) {
+    let Some(doubt) = outcome.doubt.take() else { return };
+    let counts = |(_, mode, result): &mut Checked| {
+        mode.forbids_violations() && result.verdict == check::Verdict::Invalid
+    };
+    let names: Vec<String> =
+        checked.extract_if(.., counts).map(|(name, ..)| name).collect();
+    if names.is_empty() {
+        return outcome.notes.push(doubt);
+    }
+    outcome.fail(format!(
+        "{doubt}, which may be the reason for what {} found; run it again",
+        check::list(&names)
+    ));
 }
 
 /// Writes the reports, and adds to `results` what fails. The largest comes first, so that the others can tell of it.

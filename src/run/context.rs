@@ -12,6 +12,7 @@ use super::jail::Hosts;
 use super::machines::NodeMachines;
 use super::outages::Outages;
 use super::plan::ClusterPlan;
+use super::remote::Remote;
 use super::routed::Routing;
 use crate::check::End;
 use crate::client::program::Programs;
@@ -133,6 +134,8 @@ pub struct RunContext {
     pub routing: Option<Routing>,
     /// The links.
     pub network: Network,
+    /// Set if the nodes run on hosts; dropped after their processes.
+    pub remote: Option<Remote>,
     /// The history being written.
     pub recorder: Arc<Recorder>,
     /// Nodes that have answered.
@@ -192,6 +195,9 @@ impl RunContext {
         }
         let has_console =
             self.targets.place_of(node).is_some_and(|place| self.targets.console(place).is_some());
+        if let Some(remote) = &self.remote {
+            return remote.is_listening(node, has_console);
+        }
         match has_console {
             true => self.network.is_open(node),
             false => self.network.is_serving(node),

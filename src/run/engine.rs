@@ -41,6 +41,9 @@ pub fn run_controlled(
     options: &Options,
     control: Option<Control<'_>>,
 ) -> io::Result<Finished> {
+    if control.is_some() && !workload.cluster.hosts.is_empty() {
+        return Err(io::Error::other(super::remote::ONLY_RUNS));
+    }
     let start = (SystemTime::now(), Instant::now());
     options.interrupt.set_judging(false);
     let folder = create_folder(workload, options, start.0)?;

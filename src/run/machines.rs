@@ -12,6 +12,7 @@ use super::folder::Folder;
 use super::plan::{ClusterPlan, NodePlan};
 use super::wipe::InitialFiles;
 use crate::cluster::NodeSpec;
+use crate::cluster::remote::Session;
 use crate::fault::files::Damage;
 use crate::fault::reads::{Unread, WatchedStart};
 use crate::fault::tree::{self, Root};
@@ -38,6 +39,8 @@ struct Machine {
     tracer: Option<Arc<Tracer>>,
     /// `None`: the workload has no wipe.
     initial: Option<InitialFiles>,
+    /// Its host, if its files here are only what that has a copy of.
+    host: Option<Arc<Session>>,
     has_disk: bool,
     damages: Mutex<Damages>,
 }
@@ -98,10 +101,22 @@ impl NodeMachines {
                 initial.map_err(|error| format!("the files of {} cannot be read: {error}", spec.id))?;
             machines.insert(
                 spec.id.clone(),
-                Machine { dir, roots, tracer, initial, has_disk: node.has_disk, damages: Mutex::default() },
+                Machine {
+                    dir,
+                    roots,
+                    tracer,
+                    initial,
+                    host: None,
+                    has_disk: node.has_disk,
+                    damages: Mutex::default(),
+                },
             );
         }
         Ok(Self { machines, since: SystemTime::now(), damaged: Mutex::default() })
+    }
+
+    pub fn place_on(&mut self, host_of: impl Fn(&str) -> Option<Arc<Session>>) {
+        self.machines.iter_mut().for_each(|(node, machine)| machine.host = host_of(node));
     }
 
     pub fn tracer(&self, node: &str) -> Option<&Tracer> {
@@ -218,7 +233,11 @@ impl NodeMachines {
             .ok_or("a node can get new files only if the workload has a `wipe` or [members]")?;
         // As for `damage`.
         machine.tracer.iter().for_each(|tracer| tracer.checkpoint());
-        initial.restore().map_err(|error| format!("the files of {node} could not be set back: {error}"))
+        let restored = match &machine.host {
+            Some(host) => host.renew(),
+            None => initial.restore().map_err(|error| error.to_string()),
+        };
+        restored.map_err(|error| format!("the files of {node} could not be set back: {error}"))
     }
 
     /// [`Self::renew`] as a fault. `None`: it should have stored data, and has none that is its own.

@@ -28,6 +28,7 @@ pub mod plan;
 mod processes;
 pub mod programs;
 pub mod provision;
+mod remote;
 mod requests;
 pub mod rig;
 pub mod routed;

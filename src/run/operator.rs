@@ -67,6 +67,9 @@ impl RealOperator {
             return Ok(());
         };
         rendered.files.retain(|name, text| wanted(name, text));
+        if let Some(host) = self.shared.remote.as_ref().and_then(|remote| remote.session(node)) {
+            return host.write(&rendered.files, false);
+        }
         provision::write(&plan.nodes[place].process.dir, &rendered.files).map_err(|error| error.to_string())
     }
 }

@@ -17,6 +17,10 @@ pub(super) struct Outcome {
     pub exceeded: Vec<Failure>,
     /// Whether the client program has made a mistake, or a node behind the router a slip.
     pub is_program_broken: bool,
+    /// Says which host was lost. Nothing is judged then.
+    pub lost_host: Option<String>,
+    /// Why the times of the history may be too inexact for a violation.
+    pub doubt: Option<String>,
     /// Says that the history did not fit on its disk.
     pub full_disk: Option<String>,
 }

@@ -118,6 +118,7 @@ impl<'a> Running<'a> {
         if workload.cluster.syncs_setup {
             shared.machines.checkpoint();
         }
+        shared.remote.iter().for_each(|remote| remote.begin());
         shared.phase(Phase::Main);
         let (outbox, inbox) = mpsc::channel();
         let world =
@@ -326,6 +327,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         }
         Err(error) => outcome.notes.push(format!("messages.csv could not be written: {error}")),
     }
+    shared.remote.iter().for_each(|remote| remote.end(outcome));
     runtime.shutdown_timeout(Duration::from_millis(200));
     if let Err(error) = shared.recorder.finish() {
         outcome.full_disk = disk::is_full(&error).then(|| disk::sentence("the results", &error));

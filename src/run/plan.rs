@@ -31,6 +31,8 @@ pub struct Addresses<'a> {
     pub ports: Vec<u16>,
     /// The id and address of each node that has a network of its own.
     pub hosts: Vec<(String, Ipv4Addr)>,
+    /// The directory of each node on its host; empty if they run here.
+    pub directories: Vec<PathBuf>,
     /// The address at which the first reaches this port of the second.
     pub link: &'a dyn Fn(&str, &str, u16) -> Result<SocketAddr, String>,
 }
@@ -179,7 +181,14 @@ impl ClusterPlan {
             let (peers, links) = peers(workload, id, roster, addresses)?;
             let ports = workload.layout().spec_of(place).0.further_ports(port).collect();
             let facts = NodeFacts { host: host.to_string(), port, ports, dir, peers };
-            nodes.push(node(workload, folder, place, &facts, links)?);
+            let (here, there) = (facts.dir.clone(), addresses.directories.get(place));
+            let facts = NodeFacts { dir: there.unwrap_or(&here).clone(), ..facts };
+            let mut node = node(workload, folder, place, &facts, links)?;
+            // Templates name the directory on the host, which is a copy of the one here.
+            if there.is_some() {
+                (node.process.dir, node.process.cwd) = (here.clone(), here);
+            }
+            nodes.push(node);
             all_facts.push(facts);
         }
         let mut setup = Vec::new();

@@ -14,6 +14,7 @@ use super::libraries::LibraryConsole;
 use super::machines::{NodeMachines, note_on_reboots};
 use super::options::Options;
 use super::plan::{ClusterPlan, NodePlan, ProcessPlan};
+use super::remote::Remote;
 use super::system::SetupError;
 use super::{provision, steps, wipe};
 use crate::client::Console;
@@ -31,6 +32,7 @@ pub(super) struct Surroundings<'a> {
     pub options: &'a Options,
     pub folder: &'a Folder,
     pub network: &'a Network,
+    pub remote: Option<&'a Remote>,
     pub recorder: &'a Arc<Recorder>,
 }
 
@@ -64,7 +66,13 @@ impl Surroundings<'_> {
 
     pub fn launch(&self, specs: Vec<NodeSpec>, events: Sender<NodeEvent>) -> Result<Cluster, SetupError> {
         let launch = Launch { run_id: self.name.to_owned(), epoch: self.recorder.clock(), program: None };
-        Cluster::launch(launch, specs, events).map_err(SetupError::harness)
+        // What runs beside a node has its directory. A client program has another, and stays here.
+        let host = |spec: &NodeSpec| {
+            let node = self.plan.nodes.iter().find(|node| node.process.cwd == spec.cwd)?;
+            Some((spec.id.clone(), Arc::clone(self.remote?.session(&node.process.id)?)))
+        };
+        Cluster::launch_on(specs.iter().filter_map(host).collect(), launch, specs, events)
+            .map_err(SetupError::harness)
     }
 }
 
@@ -104,6 +112,7 @@ pub(super) fn prepare(
             ..spec
         });
     }
+    around.remote.iter().try_for_each(|remote| remote.furnish(&plan.nodes)).map_err(SetupError::harness)?;
     // Before the nodes get their tracers: steps are not traced.
     let steps = plan.setup.iter().enumerate().map(|(number, step)| NodeSpec {
         id: steps::name(number),
@@ -124,8 +133,9 @@ pub(super) fn prepare(
     for (node, spec) in plan.nodes.iter().zip(&mut specs) {
         assertions.announce(node, spec).map_err(SetupError::Folder)?;
     }
-    let machines =
+    let mut machines =
         NodeMachines::prepare(&plan.nodes, &mut specs, around.folder).map_err(SetupError::harness)?;
+    machines.place_on(|node| around.remote?.session(node).cloned());
     let mut shared: Vec<_> = plan.nodes.iter().map(|node| node.process.confinement.shared.clone()).collect();
     shared.dedup();
     let mut notes = hosts.notes(&shared.concat());

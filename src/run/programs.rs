@@ -47,6 +47,7 @@ pub(super) fn prepare(
         .plan
         .replicas()
         .iter()
+        .filter(|_| around.remote.is_none())
         .map(|id| around.network.meter(CLIENTS, id).map_err(SetupError::harness));
     let links = links.collect::<Result<_, _>>()?;
     let launcher = Arc::new(ClusterLauncher { cluster: cluster?, links, _hosts: hosts });
@@ -147,8 +148,8 @@ impl Launcher for ClusterLauncher {
         self.cluster.log_tail(&name(number), LOG_LINES)
     }
 
-    fn sent_to(&self, place: usize) -> u64 {
-        self.links[place].bytes()
+    fn sent_to(&self, place: usize) -> Option<u64> {
+        self.links.get(place).map(LinkMeter::bytes)
     }
 
     fn shut_down(&self) -> Result<(), String> {

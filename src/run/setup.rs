@@ -17,6 +17,7 @@ use super::options::Options;
 use super::outages::Outages;
 use super::plan::{Addresses, ClusterPlan, SHARED_HOST, all_ports, directories};
 use super::processes::{self, Nodes, Surroundings};
+use super::remote::{self, Remote};
 use super::routed::Routing;
 use super::suspended::SuspensionWatch;
 pub use super::system::{SetupError, System};
@@ -51,6 +52,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     recorder.nemesis(None, &Event::Phase(Phase::Setup));
     let mut notes = Vec::new();
     let machines = match workload.cluster.host_network {
+        _ if !workload.cluster.hosts.is_empty() => None,
         true => {
             notes.push(
                 "the nodes shared this machine's network, as the workload says: they could reach each other past the links, and \
@@ -70,8 +72,15 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     };
     let attempt = |addressing| {
         let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
-        operator::check_needs(&system.shared, workload).map_err(SetupError::System)?;
-        let StartedNodes { nodes, notes: brought_up } = match bring_up(options, &system) {
+        let up = operator::check_needs(&system.shared, workload).map_err(SetupError::System);
+        let up = up.and_then(|()| bring_up(options, &system));
+        // It is the reason if a node did not become ready, and would make a correct one fail later.
+        if let Some(why) =
+            system.shared.remote.as_ref().and_then(|remote| remote.obstacle().or_else(|| remote.lost()))
+        {
+            return Err(SetupError::harness(why));
+        }
+        let StartedNodes { nodes, notes: brought_up } = match up {
             Ok(up) => up,
             // If a node was stopped by a limit, that is why it did not become ready.
             Err(mut error) => {
@@ -122,6 +131,9 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
 /// # Errors
 /// When a resource of the harness is not available.
 pub fn unstarted(workload: &Workload, options: &Options, folder: &Folder) -> Result<System, SetupError> {
+    if !workload.cluster.hosts.is_empty() {
+        return Err(SetupError::harness(remote::ONLY_RUNS));
+    }
     let recorder = Recorder::create(folder.history()).map_err(SetupError::Folder)?;
     let own = !workload.cluster.host_network;
     let machines = own.then(|| machine::build(networks(workload)).ok()).flatten();
@@ -157,8 +169,10 @@ fn assemble(
     let (ids, layout) = (&workload.roster.nodes, workload.layout());
     let count = u16::try_from(ids.len()).map_err(SetupError::harness)?;
     let offsets: Vec<u16> = workload.cluster.ports.iter().map(|(_, offset)| *offset).collect();
+    let remote = Remote::connect(workload, options, folder, recorder).map_err(SetupError::harness)?;
     let ports = match machines {
         Some(_) => PortBlock::unshared((0..ids.len()).map(|place| layout.own_port(place)).collect()),
+        None if remote.is_some() => PortBlock::unshared(remote.iter().flat_map(Remote::ports).collect()),
         None if !workload.groups.is_empty() || !workload.cluster.fixed_ports.is_empty() => {
             let why = format!(
                 "groups, and ports that are numbers, need a network for each node, which is not supported here. {HOW_TO_ALLOW_NETWORKS}"
@@ -183,7 +197,8 @@ fn assemble(
     let routed = workload.client.maelstrom.as_ref().map(|maelstrom| maelstrom.latency);
     let endpoint = |(place, port): (usize, u16)| Endpoint {
         id: ids[place].clone(),
-        ports: all_ports(workload, place, port),
+        // No link leads to a host.
+        ports: if remote.is_some() { Vec::new() } else { all_ports(workload, place, port) },
     };
     let mut endpoints: Vec<_> = ports.ports().enumerate().map(endpoint).collect();
     endpoints.extend(
@@ -198,12 +213,26 @@ fn assemble(
     directories(workload, folder).iter().try_for_each(std::fs::create_dir_all).map_err(SetupError::Folder)?;
     let addresses = Addresses {
         ports: ports.ports().collect(),
-        hosts: ids.iter().filter_map(|id| Some((id.clone(), network.machine(id)?.address))).collect(),
-        link: &|from, to, port| network.address(from, to, port).map_err(|error| error.to_string()),
+        hosts: match &remote {
+            Some(remote) => remote.own_addresses(),
+            None => ids.iter().filter_map(|id| Some((id.clone(), network.machine(id)?.address))).collect(),
+        },
+        directories: remote.iter().flat_map(Remote::directories).collect(),
+        link: &|from, to, port| match &remote {
+            Some(remote) => remote.address(from, to, port),
+            None => network.address(from, to, port).map_err(|error| error.to_string()),
+        },
     };
     let plan = ClusterPlan::resolve(workload, folder, &addresses).map_err(SetupError::harness)?;
-    let around =
-        Surroundings { name: &workload.name, plan: &plan, options, folder, network: &network, recorder };
+    let around = Surroundings {
+        name: &workload.name,
+        plan: &plan,
+        options,
+        folder,
+        network: &network,
+        remote: remote.as_ref(),
+        recorder,
+    };
     let protocol = protocol(workload)?;
     let programs = programs::prepare(&around, (&protocol, &load), runtime.handle())?;
     let (maelstrom, has_faults) = (workload.client.maelstrom.as_ref(), !workload.faults.is_empty());
@@ -228,6 +257,7 @@ fn assemble(
         programs,
         routing,
         network,
+        remote,
         recorder: Arc::clone(recorder),
         readiness: Readiness::default(),
         outages: Outages::default(),
@@ -400,7 +430,10 @@ fn targets(
             }
             Transport::Http | Transport::Line => match network.machine(id) {
                 Some(machine) => NodeRoute::Net(Address::inside(machine, port)),
-                None => NodeRoute::from(SocketAddr::from((SHARED_HOST, port))),
+                None => {
+                    let on_host = around.remote.and_then(|remote| remote.address(CLIENTS, id, port).ok());
+                    NodeRoute::from(on_host.unwrap_or(SocketAddr::from((SHARED_HOST, port))))
+                }
             },
         };
         (id.clone(), way)

@@ -59,9 +59,18 @@ impl Stage<'_> {
             || self.shared.is_program_broken()
     }
 
-    /// Whether the process that supervises the nodes was killed.
+    /// Whether the process that supervises the nodes was killed, or a host is lost.
     pub(super) fn is_lost(&self) -> bool {
         self.lost.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+            || self.shared.remote.as_ref().is_some_and(|remote| remote.lost().is_some())
+    }
+
+    /// Waits until the connections between hosts have recovered from the faults: only then are these over.
+    fn await_connections(&self) {
+        let filters = self.shared.remote.as_ref().and_then(|remote| remote.filters());
+        while filters.is_some_and(|filters| filters.is_backing_off()) && !self.is_cut_short() {
+            std::thread::sleep(WATCH_POLL);
+        }
     }
 
     /// Ends every fault, and waits until every node that was down has been started.
@@ -131,6 +140,7 @@ impl Stage<'_> {
         let shared = self.shared;
         shared.phase(Phase::Heal);
         self.heal()?;
+        self.await_connections();
         let mut healed = Instant::now();
         let mut is_whole = self.await_nodes();
         if is_whole && let Some(node) = self.refuses_damage() {

@@ -12,6 +12,7 @@ use super::commands::Purpose;
 pub use super::context::{Readiness, RunContext};
 use super::introduce::introduce;
 use super::libraries;
+use super::remote::Filters;
 use super::time_limit::{CpuAwareTimeout, Idleness};
 use crate::cluster::NodeState;
 use crate::fault::files::Damage;
@@ -180,7 +181,8 @@ impl World for RealWorld {
             NodeSignal::Resume => Signal::SIGCONT,
         };
         let signals: Vec<_> = orders.iter().map(|(node, order)| (*node, signal(*order))).collect();
-        let sent = self.shared.cluster.signal_together(&signals);
+        let send = || self.shared.cluster.signal_together(&signals);
+        let sent = self.shared.remote.as_ref().map_or_else(send, |remote| remote.promptly(send));
         sent.into_iter().map(|sent| sent.ok().map(|evidence| evidence.pid)).collect()
     }
 
@@ -209,12 +211,23 @@ impl World for RealWorld {
     fn link(&mut self, from: &str, to: &str, impairments: &[Impairment]) {
         let policy = LinkPolicy::compose(impairments);
         self.shared.outages.note(&[from, to], !(policy.cut || policy.reset), Instant::now());
-        if let Err(error) = self.shared.network.set(from, to, policy) {
+        if let Some(filters) = self.filters() {
+            filters.set(from, to, policy);
+        } else if let Err(error) = self.shared.network.set(from, to, policy) {
             self.shared.progress.event(&RunEvent::Warning(error.to_string()));
         }
     }
 
+    fn apply_links(&mut self) {
+        if let Some((remote, filters)) = self.shared.remote.as_ref().zip(self.filters()) {
+            remote.promptly(|| filters.apply());
+        }
+    }
+
     fn link_totals(&self, from: &str, to: &str) -> LinkTotals {
+        if let Some(filters) = self.filters() {
+            return filters.totals(from, to);
+        }
         let bypasses = self.shared.bypasses.seen(from, to);
         let Ok(counters) = self.shared.network.counters(from, to) else {
             return LinkTotals { bypasses, ..LinkTotals::default() };
@@ -296,6 +309,10 @@ impl World for RealWorld {
 }
 
 impl RealWorld {
+    fn filters(&self) -> Option<&Filters> {
+        self.shared.remote.as_ref()?.filters()
+    }
+
     fn tracer(&self, node: &str) -> Option<&Tracer> {
         self.shared.machines.tracer(node)
     }

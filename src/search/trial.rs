@@ -102,7 +102,7 @@ impl Trials {
         let has_fixed_ports = cluster("port").is_some_and(|port| port.as_integer() != Some(0));
         let is_on_host = cluster("host-network").and_then(toml::Value::as_bool) == Some(true);
         let shares = || {
-            ["dir", "cwd", "shared"].into_iter().any(|key| cluster(key).is_some())
+            ["dir", "cwd", "shared", "hosts"].into_iter().any(|key| cluster(key).is_some())
                 || has_fixed_ports && (is_on_host || !own_network::is_available().unwrap_or(false))
         };
         match self.jobs {

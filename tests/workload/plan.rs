@@ -12,6 +12,7 @@ fn resolve(text: &str, hosts: &[(&str, Ipv4Addr)]) -> (ClusterPlan, Folder) {
     let results = tempfile::tempdir().unwrap();
     let folder = Folder::create(results.path(), "base", 1, &[], std::time::UNIX_EPOCH).unwrap();
     let addresses = Addresses {
+        directories: Vec::new(),
         ports: vec![8000, 8001, 8002],
         hosts: hosts.iter().map(|(id, address)| ((*id).to_owned(), *address)).collect(),
         link: &|from, to, port| Ok(SocketAddr::from(([127, 0, from.as_bytes()[0], to.as_bytes()[0]], port))),

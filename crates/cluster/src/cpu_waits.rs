@@ -34,6 +34,10 @@ impl CpuWaits {
         Self([(thread, waited)].into())
     }
 
+    pub(crate) fn threads(self) -> Vec<(Pid, Duration)> {
+        self.0.into_iter().collect()
+    }
+
     /// The longest wait of any one thread since `before`. A sum would count concurrent waits twice. With the difference of
     /// the maxima, one thread's long past wait would hide another's current one.
     pub fn longest_since(&self, before: &Self) -> Duration {

@@ -26,6 +26,8 @@ use super::{
     UNBUFFERED, files, life, sleepers, stray, terminal, warden, watch,
 };
 use crate::log::{Forbidden, Log};
+use crate::remote::protocol::Call;
+use crate::remote::{Session, processes as remote};
 use crate::sandbox::Jail;
 
 /// How long the warden may take to start, and to answer a start request. Far longer than a healthy machine needs.
@@ -55,6 +57,16 @@ impl Cluster {
         specs: Vec<NodeSpec>,
         on_event: Sender<NodeEvent>,
     ) -> Result<Self, ClusterError> {
+        Self::launch_on(BTreeMap::new(), launch, specs, on_event)
+    }
+
+    /// Like [`launch`](Self::launch), for nodes that all run on `hosts`, by their ids, unless that is empty.
+    pub fn launch_on(
+        hosts: BTreeMap<String, Arc<Session>>,
+        launch: Launch,
+        specs: Vec<NodeSpec>,
+        on_event: Sender<NodeEvent>,
+    ) -> Result<Self, ClusterError> {
         let guarded_ports: BTreeSet<u16> = specs.iter().flat_map(|spec| spec.ports.iter().copied()).collect();
         let nodes = prepare(specs, launch.epoch, &on_event)?;
         let (child, stream) = start_warden(&launch).map_err(ClusterError::Warden)?;
@@ -65,6 +77,7 @@ impl Cluster {
             warden: starting.pid(),
             requests: Mutex::new(stream.try_clone().map_err(ClusterError::Warden)?),
             nodes,
+            hosts,
             events: on_event,
             closing: AtomicBool::new(false),
             lost: AtomicBool::new(false),
@@ -107,19 +120,19 @@ impl Cluster {
     /// # Errors
     /// The node is running already, cannot be executed, or the warden is gone.
     pub fn start(&self, node: &str) -> Result<u32, ClusterError> {
-        self.start_with(node, None)
+        self.start_with(node, Default::default())
     }
 
     /// Like [`start`](Self::start), but returns its standard input and output. Only its standard error is logged.
     pub fn start_piped(&self, node: &str) -> Result<(PipeWriter, PipeReader), ClusterError> {
         let pipe = || io::pipe().map_err(|error| ClusterError::Io { node: node.to_owned(), error });
         let ((stdin, input), (output, stdout)) = (pipe()?, pipe()?);
-        self.start_with(node, Some((stdin.into(), stdout.into())))?;
+        self.start_with(node, [Some(stdin.into()), Some(stdout.into()), None])?;
         Ok((input, output))
     }
 
-    /// `piped`: its standard input and output, if they are the caller's.
-    fn start_with(&self, node: &str, piped: Option<(OwnedFd, OwnedFd)>) -> Result<u32, ClusterError> {
+    /// `piped`: those of its standard streams that are the caller's.
+    pub(crate) fn start_with(&self, node: &str, piped: [Option<OwnedFd>; 3]) -> Result<u32, ClusterError> {
         self.shared.check_open()?;
         let known = self.shared.node(node)?;
         let deadline = Instant::now() + ANSWER_LIMIT;
@@ -140,7 +153,8 @@ impl Cluster {
         known.log.remark(&format!("starting: {command}"));
         let outcome = self.request_start(known, number, piped).and_then(|()| {
             let answered = |life: &Life| life.answer.is_some() || self.shared.check_open().is_err();
-            let answer = known.wait_until(deadline, answered).answer.take();
+            // Files may have been copied to a host meanwhile.
+            let answer = known.wait_until(Instant::now() + ANSWER_LIMIT, answered).answer.take();
             match answer {
                 Some(Ok(pid)) => Ok(pid.cast_unsigned()),
                 Some(Err(error)) => Err(ClusterError::Start { node: node.to_owned(), command, error }),
@@ -163,12 +177,13 @@ impl Cluster {
         &self,
         node: &NodeProcess,
         life: u64,
-        piped: Option<(OwnedFd, OwnedFd)>,
+        [own_in, own_out, own_err]: [Option<OwnedFd>; 3],
     ) -> Result<(), ClusterError> {
         let spec = &node.spec;
         let failed = |error| ClusterError::Io { node: spec.id.clone(), error };
         let reads_lines = spec.console.as_ref().is_some_and(|console| console.reads_lines());
-        let terminal = reads_lines.then(terminal::open).and_then(Result::ok);
+        let host = self.shared.hosts.get(&spec.id);
+        let terminal = (reads_lines && host.is_none()).then(terminal::open).and_then(Result::ok);
         let is_terminal = terminal.is_some();
         let (out, out_writer) = match terminal {
             Some(ends) => ends,
@@ -186,6 +201,11 @@ impl Cluster {
         let heard = spec.console.clone().map(|console| (console, life));
         let drain = Drain::start(&spec.id, Arc::clone(&node.log), out, err, heard).map_err(failed)?;
         node.lock().drain = Some(drain);
+        let stdio =
+            [own_in.unwrap_or(stdin), own_out.unwrap_or(out_writer), own_err.unwrap_or(err_writer.into())];
+        if let Some(host) = host {
+            return remote::start(&self.shared, (node, host), stdio);
+        }
         let boot_id = node.lock().boot_id.clone();
         let (argv, env) = node.invocation().clone();
         let start = Request::Start {
@@ -197,8 +217,6 @@ impl Cluster {
             jail: Box::new(Jail { boot_id, ..spec.jail.clone() }),
             traced: spec.tracer.as_ref().map(|(_, traced)| *traced),
         };
-        let (stdin, out_writer) = piped.unwrap_or((stdin, out_writer));
-        let stdio = [stdin, out_writer, err_writer.into()];
         let entrance =
             spec.tracer.as_ref().map(|(tracer, _)| tracer.entrance()).transpose().map_err(failed)?;
         let fds: Vec<_> = stdio.iter().chain(&entrance).map(OwnedFd::as_raw_fd).collect();
@@ -245,6 +263,9 @@ impl Cluster {
     /// Like [`signal`](Self::signal), for several nodes: all process groups are signalled before any slow
     /// lookup of other processes.
     pub fn signal_together(&self, orders: &[(&str, Signal)]) -> Vec<Result<SignalEvidence, ClusterError>> {
+        if !self.shared.hosts.is_empty() {
+            return remote::signal_together(&self.shared, orders);
+        }
         // Once the leader is dead, its descendants can no longer be attributed to it.
         let glance = |(node, signal): &(&str, Signal)| {
             let leader = self.shared.nodes.get(*node).map(|known| known.lock().pid);
@@ -289,8 +310,7 @@ impl Cluster {
             signal: signal.as_str(),
             error: errno.into(),
         })?;
-        life.asked |= ends(signal);
-        life.paused = signal == Signal::SIGSTOP || (life.paused && signal != Signal::SIGCONT);
+        life.note_signal(signal);
         Ok((known, SignalEvidence { pid, signal, at: Instant::now(), strays: Vec::new() }))
     }
 
@@ -337,6 +357,9 @@ impl Cluster {
             Stage::Ending(_) => NodeState::Ending,
             Stage::Ended(status) => NodeState::Ended(status),
             Stage::Running => {
+                if let Some(host) = self.shared.hosts.get(node) {
+                    return Some(remote::state(known, host));
+                }
                 let processes = self.shared.processes(known, leader);
                 if processes.is_empty() {
                     NodeState::Ending
@@ -358,6 +381,9 @@ impl Cluster {
     /// Whether the node will do nothing for `within` unless it receives a message: none of its threads is running,
     /// runnable, waiting for a disk, or sleeping with a timeout below `within`. Timeouts are visible on Linux only.
     pub fn is_idle(&self, node: &str, within: Duration) -> bool {
+        if let Some(host) = self.shared.hosts.get(node) {
+            return host.ask(Call::IsIdle(node.to_owned(), within)).wait() == Ok(true);
+        }
         let processes = self.processes(node);
         // A node that has ended is not idle, although none of its threads is busy.
         !processes.is_empty()
@@ -442,6 +468,9 @@ impl Cluster {
         let Some(node) = node else {
             return CpuWaits::of([std::process::id().cast_signed()]);
         };
+        if let Some(host) = self.shared.hosts.get(node) {
+            return remote::cpu_waits(node, host);
+        }
         let leader =
             self.shared.nodes.get(node).map(|known| known.lock().pid).filter(|_| self.is_started(node));
         let processes = leader.into_iter().chain(leader.map(stray::list_descendants).into_iter().flatten());
@@ -452,6 +481,9 @@ impl Cluster {
     /// The longest timeout with which a thread of the node is sleeping, among those up to `longest`. `None`:
     /// no thread sleeps with such a timeout, or the system is not Linux.
     pub fn longest_sleep(&self, node: &str, longest: Duration) -> Option<Duration> {
+        if let Some(host) = self.shared.hosts.get(node) {
+            return host.ask(Call::LongestSleep(node.to_owned(), longest)).wait().ok()?;
+        }
         let sleeps = self.program_pids(node).into_iter();
         sleeps.filter_map(|pid| sleepers::longest_sleep(pid.cast_signed(), longest)).max()
     }
@@ -516,9 +548,10 @@ impl Cluster {
         let Some(mut child) = warden.take() else { return Ok(()) };
         let deadline = Instant::now() + SHUTDOWN_LIMIT;
         self.shared.closing.store(true, Ordering::Release);
+        remote::kill_all(&self.shared.hosts);
         for node in self.shared.nodes.values() {
             let life = node.lock();
-            if life.stage == Stage::Running {
+            if life.stage == Stage::Running && self.shared.hosts.is_empty() {
                 let _ = killpg(nix::unistd::Pid::from_raw(life.pid), Signal::SIGKILL);
             }
         }

@@ -37,6 +37,7 @@ mod life;
 mod log;
 pub mod ports;
 mod process;
+pub mod remote;
 pub mod sandbox;
 mod sleepers;
 mod stray;
@@ -134,7 +135,7 @@ pub enum NodeEvent {
     },
     /// A node printed an error: a stack trace or a panic. The same error is reported at most ten times per second.
     Logged { node: String, error: LoggedError },
-    /// The warden was killed, and all nodes with it. The run cannot continue.
+    /// The warden was killed, and all nodes with it, or the host of a node is lost. The run cannot continue.
     WardenLost {
         /// When the harness noticed.
         at: Instant,

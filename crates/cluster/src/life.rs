@@ -15,6 +15,7 @@ use super::process::{self, Pid, Process};
 use super::wire::{self, Request};
 use super::{ExitStatus, NodeEvent, NodeSpec};
 use crate::log::Log;
+use crate::remote::Session;
 
 /// State shared by the cluster's handle and its watch threads.
 #[derive(Debug)]
@@ -24,6 +25,8 @@ pub(crate) struct ClusterState {
     pub(crate) warden: Pid,
     pub(crate) requests: Mutex<UnixStream>,
     pub(crate) nodes: BTreeMap<String, NodeProcess>,
+    /// Where each of `nodes` runs; empty if they run here.
+    pub(crate) hosts: BTreeMap<String, Arc<Session>>,
     pub(crate) events: Sender<NodeEvent>,
     /// Set on shutdown: ends of nodes are no longer reported.
     pub(crate) closing: AtomicBool,
@@ -73,6 +76,13 @@ pub(crate) enum Stage {
     /// The main process has ended but has not been reaped, so its pid cannot be reused.
     Ending(ExitStatus),
     Ended(ExitStatus),
+}
+
+impl Life {
+    pub(crate) fn note_signal(&mut self, signal: Signal) {
+        self.asked |= matches!(signal, Signal::SIGKILL | Signal::SIGTERM);
+        self.paused = signal == Signal::SIGSTOP || (self.paused && signal != Signal::SIGCONT);
+    }
 }
 
 impl NodeProcess {
@@ -136,6 +146,9 @@ impl ClusterState {
 
     /// The node's living processes according to the current process table.
     pub(crate) fn processes(&self, node: &NodeProcess, leader: Pid) -> Vec<Process> {
+        if !self.hosts.is_empty() {
+            return Vec::new();
+        }
         let table = process::table();
         let mut found = process::of_node(&table, self.warden, leader, &self.mark, &node.spec.id);
         found.retain(Process::is_alive);

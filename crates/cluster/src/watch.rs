@@ -94,6 +94,17 @@ fn finish_exit(shared: &ClusterState, id: &str, pid: Pid, status: ExitStatus, at
         }
         std::thread::sleep(Duration::from_millis(1));
     }
+    report_exit(shared, id, (pid, status, at), (asked, left_behind));
+}
+
+/// The rest of [`finish_exit`], once no process of the node is left.
+pub(crate) fn report_exit(
+    shared: &ClusterState,
+    id: &str,
+    (pid, status, at): (Pid, ExitStatus, Instant),
+    (asked, left_behind): (bool, usize),
+) {
+    let Some(node) = shared.nodes.get(id) else { return };
     let drain = node.lock().drain.take();
     if let Some(drain) = drain {
         drain.wait(DRAIN_LIMIT);

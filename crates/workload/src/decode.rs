@@ -435,6 +435,9 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
         workload.imply_recovery(CheckMode::Required);
     }
     workload.imply_checks();
+    if let Some(section) = cluster_section.filter(|_| sink.count() == 0) {
+        sections::hosts::check(&section, &workload);
+    }
     if sink.count() == 0 {
         workload.resolved = resolved::resolved(&workload, root, workload_dir);
     }

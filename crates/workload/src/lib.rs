@@ -330,6 +330,10 @@ pub struct ClusterSpec {
     pub host_network: bool,
     /// `same-port`: all nodes have the same port.
     pub same_port: bool,
+    /// `hosts`: the machine of each node, by its id, as `ssh` takes it. Empty: all run on this one.
+    pub hosts: BTreeMap<String, String>,
+    /// `addresses`: where the peers of a node on a host reach it, by its id.
+    pub addresses: BTreeMap<String, std::net::Ipv4Addr>,
     /// `port`, if it is a list: that of each node.
     pub own_ports: Vec<u16>,
     /// `shared`: absolute paths of directories that all nodes can write to.

@@ -60,13 +60,22 @@ pub fn main(args: &RunArgs) -> ExitCode {
         None if workloads.len() > 1 && share_ports() => 1,
         None => runner::default_jobs(),
     };
+    let has_hosts =
+        workloads.iter().flat_map(|cells| &cells.list).any(|(_, it)| !it.cluster.hosts.is_empty());
+    if has_hosts && (args.require_isolation || args.isolation != IsolationMode::None) {
+        eprintln!("error: nodes on hosts cannot be isolated; leave out the flags for isolation");
+        return ExitCode::from(EXIT_USAGE);
+    }
+    // Runs side by side would need further ports of the hosts, which their firewalls may not open.
+    let jobs = if has_hosts && args.jobs.is_none() { 1 } else { jobs };
     let mut rows: Vec<WorkloadRow> = workloads.iter().map(|cells| planned(args, cells)).collect();
     let ([cells], [row]) = (workloads.as_slice(), rows.as_mut_slice()) else {
         // `fail_fast` needs sequential runs.
         return run_several(args, rows, if args.fail_fast { 1 } else { jobs });
     };
-    // Must happen before a second thread is started. If private networks are not permitted, the run reports that.
-    if !cells.list.iter().any(|(_, workload)| workload.cluster.host_network) {
+    // Must happen before a second thread is started. If private networks are not permitted, the run reports that. In the user
+    // namespace that this may enter, ssh would distrust its own configuration.
+    if !has_hosts && !cells.list.iter().any(|(_, workload)| workload.cluster.host_network) {
         let _ = machine::prepare();
     }
     let isolation = match isolate(args) {

@@ -32,7 +32,7 @@ fn effects(name: &str) -> (Option<Impact>, Option<Harm>) {
         "pause" => (Some(Impact::PausesProcess), None),
         "slow" => (Some(Impact::SlowsProcess), None),
         "partition" => (Some(Impact::CutsLink), None),
-        "delay" | "jitter" | "reorder" => (Some(Impact::DelaysMessages), None),
+        "delay" | "jitter" | "reorder" | "backoff" => (Some(Impact::DelaysMessages), None),
         "throttle" => (Some(Impact::LimitsRate), None),
         "reset" => (Some(Impact::ResetsConnections), None),
         "drop" => (Some(Impact::LosesDatagrams), None),

@@ -602,6 +602,7 @@ impl<W: World> Nemesis<W> {
         {
             self.world.link(&link.0, &link.1, impairments);
         }
+        self.world.apply_links();
         self.links_set = desired.links.clone();
     }
 

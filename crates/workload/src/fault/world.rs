@@ -53,6 +53,8 @@ pub trait World {
     fn is_stopped(&self, node: &str) -> bool;
     /// Replaces the impairments on the directed link; empty: none.
     fn link(&mut self, from: &str, to: &str, impairments: &[Impairment]);
+    /// All links that change at this moment have been set. On return, that is in force.
+    fn apply_links(&mut self) {}
     /// Counters of the link since the start of the run.
     fn link_totals(&self, from: &str, to: &str) -> LinkTotals;
     /// The leader according to the nodes' latest answers.

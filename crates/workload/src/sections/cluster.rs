@@ -149,6 +149,16 @@ pub(crate) const KEYS: &[Key] = &[
         truth_schema,
     ),
     key(
+        "hosts",
+        "the machine of each node, as `ssh` takes it: `{ A = \"user@host\" }` (default: all run on this one)",
+        super::hosts::schema,
+    ),
+    key(
+        "addresses",
+        "with `hosts`: the IPv4 address at which the peers of a node reach it (default: it is found out)",
+        super::hosts::schema,
+    ),
+    key(
         "same-port",
         "whether all nodes have the same port instead of successive ones; it needs a network for each node \
          (default false)",
@@ -353,6 +363,11 @@ pub(crate) fn cluster(
             .unwrap_or_default(),
         host_network,
         same_port,
+        hosts: section.field("hosts").and_then(|field| super::hosts::hosts(&field)).unwrap_or_default(),
+        addresses: section
+            .field("addresses")
+            .and_then(|field| super::hosts::addresses(&field))
+            .unwrap_or_default(),
         own_ports,
         shared: shared.unwrap_or_default(),
         env: section.field("env").and_then(|field| env(&field)).unwrap_or_default(),

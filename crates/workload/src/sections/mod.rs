@@ -17,6 +17,7 @@ pub(super) mod cluster;
 mod custom;
 pub(super) mod group;
 pub(super) mod hints;
+pub(super) mod hosts;
 mod inputs;
 pub(super) mod load;
 pub(super) mod maelstrom;

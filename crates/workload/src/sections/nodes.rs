@@ -62,7 +62,8 @@ pub(crate) fn nodes<'a>(
             client.get("command").is_some()
                 || client.get("protocol").is_some_and(|entry| super::client::is_library(&entry.node.val))
         });
-        let trial = Trial { layout, root, is_installed: top.field("needs").is_none(), has_client_program };
+        let is_installed = top.field("needs").is_none() && layout.cluster.hosts.is_empty();
+        let trial = Trial { layout, root, is_installed, has_client_program };
         for (section, spec) in [section].into_iter().chain(&sections).zip(layout.specs()) {
             trial.nodes(section, spec);
             group::check(section, spec, &layout);

@@ -55,7 +55,7 @@ impl Client for ProgramClient {
                 is_of_client: request.process.is_some() && operation.spec.is_some(),
             };
             let line = exchange.as_mut().map(|exchange| &mut exchange.asked);
-            let sent = programs.map(|programs| programs.launcher.sent_to(self.place));
+            let sent = programs.and_then(|programs| programs.launcher.sent_to(self.place));
             let teller;
             (teller, self.subscription) = subscribes.then(|| Subscription::new(question.process)).unzip();
             let json = match performer.ask(&question, timeout, line, teller).await {
@@ -81,8 +81,9 @@ impl Client for ProgramClient {
                 && json["type"] == "ok"
                 && operation.spec.is_some()
                 && !self.protocol.fails_over()
+                && let Some(now) = programs.launcher.sent_to(self.place)
             {
-                programs.elsewhere.succeeded(self.place, [sent, programs.launcher.sent_to(self.place)]);
+                programs.elsewhere.succeeded(self.place, [sent, now]);
             }
             let answer = words::interpret(&json, (operation, request), (question.node, nodes));
             let answer = answer.map_err(|expected| {

@@ -15,8 +15,8 @@ pub trait Launcher: Debug + Send + Sync {
     /// The last lines of a process's standard error. Does not block.
     fn log(&self, number: usize) -> Vec<String>;
 
-    /// How many bytes all processes have sent to the node with index `place`. Does not block.
-    fn sent_to(&self, place: usize) -> u64;
+    /// How many bytes all processes have sent to the node with index `place`; `None`: that is not seen. Does not block.
+    fn sent_to(&self, place: usize) -> Option<u64>;
 
     /// Kills all processes; none can be started afterwards.
     fn shut_down(&self) -> Result<(), String>;

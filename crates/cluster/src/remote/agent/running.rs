@@ -1,0 +1,175 @@
+//! The processes on a host: the node, and the user's commands beside it. Each has a [`Cluster`] of its own.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read, Seek as _, Write as _};
+use std::os::fd::OwnedFd;
+use std::path::PathBuf;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use crate::remote::protocol::{NODE, Report, Start, Stream};
+use crate::remote::session::lock;
+use crate::{Cluster, ClusterError, Launch, NodeEvent, NodeSpec, terminal};
+
+/// How often a followed file is read.
+const POLL: Duration = Duration::from_millis(10);
+/// How long the output of a process that has ended is waited for. A process that has escaped may hold the pipe.
+const DRAIN_LIMIT: Duration = Duration::from_secs(2);
+
+pub(super) type Tell = Arc<dyn Fn(&Report, &[u8]) + Send + Sync>;
+
+struct Supervised {
+    cluster: Arc<Cluster>,
+    events: Mutex<Receiver<NodeEvent>>,
+}
+
+pub(super) struct Running {
+    folder: PathBuf,
+    tell: Tell,
+    all: Mutex<BTreeMap<String, Arc<Supervised>>>,
+    inputs: Mutex<BTreeMap<String, Sender<Vec<u8>>>>,
+}
+
+impl Running {
+    pub fn new(folder: PathBuf, tell: Tell) -> Self {
+        Self { folder, tell, all: Mutex::default(), inputs: Mutex::default() }
+    }
+
+    pub fn cluster(&self, name: &str) -> Result<Arc<Cluster>, String> {
+        lock(&self.all)
+            .get(name)
+            .map(|it| Arc::clone(&it.cluster))
+            .ok_or_else(|| format!("{name} was never started"))
+    }
+
+    pub fn cpu_waits(&self) -> BTreeMap<String, Vec<(i32, Duration)>> {
+        let all = lock(&self.all).clone();
+        all.iter().map(|(name, it)| (name.clone(), it.cluster.cpu_waits(Some(name)).threads())).collect()
+    }
+
+    /// Does not wait for the process, which may be paused.
+    pub fn input(&self, name: &str, bytes: Vec<u8>) {
+        // It may have ended.
+        drop(lock(&self.inputs).get(name).map(|input| input.send(bytes)));
+    }
+
+    /// Starts a process, and reports its whole life.
+    pub fn start(&self, start: Start) {
+        let (input, typed) = mpsc::channel();
+        lock(&self.inputs).insert(start.name.clone(), input);
+        let (supervised, tell) = (self.supervised(&start.name), Arc::clone(&self.tell));
+        let followed = self.folder.join(format!("{}.followed", start.name));
+        std::thread::spawn(move || {
+            let name = start.name.clone();
+            if let Err(error) = supervised.and_then(|it| live(&it, start, followed, typed, &tell)) {
+                let why =
+                    if let ClusterError::Start { error, .. } = error { error } else { error.to_string() };
+                tell(&Report::Started(name, Err(format!("{why}, on its host"))), &[]);
+            }
+        });
+    }
+
+    fn supervised(&self, name: &str) -> Result<Arc<Supervised>, ClusterError> {
+        if let Some(known) = lock(&self.all).get(name) {
+            return Ok(Arc::clone(known));
+        }
+        let spec = NodeSpec {
+            id: name.to_owned(),
+            argv: Vec::new(),
+            env: BTreeMap::new(),
+            cwd: self.folder.join(NODE),
+            // The output goes to the harness.
+            log_path: self.folder.join(format!("{name}.log")),
+            log_limit_bytes: 0,
+            ports: Vec::new(),
+            links: Vec::new(),
+            jail: Default::default(),
+            console: None,
+            tracer: None,
+        };
+        let (tell, events) = mpsc::channel();
+        let launch = Launch { run_id: "agent".to_owned(), epoch: Instant::now(), program: None };
+        let cluster = Arc::new(Cluster::launch(launch, vec![spec], tell)?);
+        let supervised = Arc::new(Supervised { cluster, events: events.into() });
+        lock(&self.all).insert(name.to_owned(), Arc::clone(&supervised));
+        Ok(supervised)
+    }
+
+    /// Kills all processes.
+    pub fn end(&self) {
+        // Nobody is left to tell of survivors.
+        lock(&self.all).values().for_each(|it| drop(it.cluster.shutdown()));
+    }
+}
+
+/// Errors only if the process does not start.
+fn live(
+    Supervised { cluster, events }: &Supervised,
+    Start { name, argv, mut env, has_terminal, has_input, follow }: Start,
+    followed: PathBuf,
+    typed: Receiver<Vec<u8>>,
+    tell: &Tell,
+) -> Result<(), ClusterError> {
+    let failed = |error| ClusterError::Io { node: name.clone(), error };
+    let create = |variable| {
+        env.insert(variable, followed.display().to_string());
+        File::create(&followed).and_then(|_| File::open(&followed))
+    };
+    let mut followed = follow.map(create).transpose().map_err(failed)?;
+    let (out, stdout) = match has_terminal.then(terminal::open) {
+        Some(Ok(ends)) => {
+            env.entry(crate::UNBUFFERED.to_owned()).or_default();
+            ends
+        }
+        _ => io::pipe().map(|(out, stdout)| (out, OwnedFd::from(stdout))).map_err(failed)?,
+    };
+    let ((stdin, mut input), (err, stderr)) = (io::pipe().map_err(failed)?, io::pipe().map_err(failed)?);
+    std::thread::spawn(move || has_input && typed.iter().all(|bytes| input.write_all(&bytes).is_ok()));
+    cluster.invoke_as(&name, argv, env)?;
+    let pid = cluster.start_with(&name, [Some(stdin.into()), Some(stdout), Some(stderr.into())])?;
+    tell(&Report::Started(name.clone(), Ok(pid)), &[]);
+
+    let (draining, drained) = mpsc::channel::<()>();
+    for (mut pipe, stream) in [(out, Stream::Out), (err, Stream::Err)] {
+        let (name, tell, draining) = (name.clone(), Arc::clone(tell), draining.clone());
+        std::thread::spawn(move || {
+            forward(&mut pipe, &Report::Output(name, stream), &tell);
+            drop(draining);
+        });
+    }
+    drop(draining);
+    let last = loop {
+        let event = lock(events).recv_timeout(POLL);
+        if let Some(file) = &mut followed {
+            // The process may have emptied it.
+            if file.stream_position().ok() > file.metadata().ok().map(|about| about.len()) {
+                let _ = file.rewind();
+            }
+            forward(file, &Report::Output(name.clone(), Stream::Followed), tell);
+        }
+        match event {
+            Ok(NodeEvent::Exited { status, left_behind, .. }) => {
+                break Report::Exited { name, code: status.code, signal: status.signal, left_behind };
+            }
+            Ok(NodeEvent::WardenLost { .. }) | Err(RecvTimeoutError::Disconnected) => {
+                break Report::Broken(
+                    "the process that supervises its node (the warden) was killed".to_owned(),
+                );
+            }
+            Ok(_) | Err(RecvTimeoutError::Timeout) => {}
+        }
+    };
+    let _ = drained.recv_timeout(DRAIN_LIMIT);
+    tell(&last, &[]);
+    Ok(())
+}
+
+/// Sends all that `source` has, each piece as `report`.
+fn forward(source: &mut impl Read, report: &Report, tell: &Tell) {
+    let mut buffer = [0; 32 << 10];
+    while let Ok(count @ 1..) = source.read(&mut buffer) {
+        tell(report, &buffer[..count]);
+    }
+}

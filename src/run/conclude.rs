@@ -85,8 +85,7 @@ fn withhold_violations(checked: &mut Vec<Checked>, outcome: &mut Outcome) {
     let counts = |(_, mode, result): &mut Checked| {
         mode.forbids_violations() && result.verdict == check::Verdict::Invalid
     };
-    let names: Vec<String> =
-        checked.extract_if(.., counts).map(|(name, ..)| name).collect();
+    let names: Vec<String> = checked.extract_if(.., counts).map(|(name, ..)| name).collect();
     if names.is_empty() {
         return outcome.notes.push(doubt);
     }

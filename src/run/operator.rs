@@ -20,16 +20,22 @@ use crate::workload::{Needs, Workload};
 const NEEDS_WITHIN: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(5);
 
-/// Runs the check of `[needs]` as a command of the first node, which has what the nodes will have.
+/// Runs the check of `[needs]` as a command of the first node, which has what the nodes will have, or on each host.
 ///
 /// # Errors
 /// Something is not installed.
 pub(super) fn check_needs(shared: &RunContext, workload: &Workload) -> Result<(), Failure> {
+    let count = if shared.remote.is_some() { shared.plan.ids.len() } else { 1 };
+    shared.plan.ids.iter().take(count).try_for_each(|node| check_needs_at(shared, workload, node))
+}
+
+fn check_needs_at(shared: &RunContext, workload: &Workload, node: &str) -> Result<(), Failure> {
     let Some((Needs { check, install }, commands)) = workload.needs.as_ref().zip(shared.commands.as_ref())
     else {
         return Ok(());
     };
-    let (node, until) = (&shared.plan.ids[0], Instant::now() + NEEDS_WITHIN);
+    let until = Instant::now() + NEEDS_WITHIN;
+    let place = workload.cluster.hosts.get(node).map(|host| format!(" on {host}")).unwrap_or_default();
     let failure = |what: String, log| Failure { what, log, ..Failure::default() };
     let argv = ["sh", "-c", check].map(str::to_owned).into();
     commands.begin(node, Purpose::Fault, argv, BTreeMap::new()).map_err(|why| failure(why, Vec::new()))?;
@@ -37,7 +43,8 @@ pub(super) fn check_needs(shared: &RunContext, workload: &Workload) -> Result<()
         match commands.outcome(node, Purpose::Fault) {
             Some(CommandEnd { code: Some(0), .. }) => break,
             Some(CommandEnd { output, .. }) => {
-                let what = format!("something that this workload needs is missing. To install it: {install}");
+                let what =
+                    format!("something that this workload needs is missing{place}. To install it: {install}");
                 return Err(Failure { install: Some(install.as_str().into()), ..failure(what, output) });
             }
             None if Instant::now() >= until => {

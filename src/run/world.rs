@@ -213,6 +213,9 @@ impl World for RealWorld {
         self.shared.outages.note(&[from, to], !(policy.cut || policy.reset), Instant::now());
         if let Some(filters) = self.filters() {
             filters.set(from, to, policy);
+        } else if let Some(host) = self.shared.remote.as_ref().and_then(|remote| remote.session(to)) {
+            // The history would name a fault that did not happen.
+            host.give_up("it was not prepared for faults on links; this is a bug of the harness".to_owned());
         } else if let Err(error) = self.shared.network.set(from, to, policy) {
             self.shared.progress.event(&RunEvent::Warning(error.to_string()));
         }

@@ -30,6 +30,7 @@ mod first_try;
 mod grade;
 mod guides;
 mod hostile;
+mod hosts;
 mod hunt;
 mod jail;
 mod joining;

@@ -469,7 +469,7 @@ impl Cluster {
             return CpuWaits::of([std::process::id().cast_signed()]);
         };
         if let Some(host) = self.shared.hosts.get(node) {
-            return remote::cpu_waits(node, host);
+            return host.cpu_waits(node);
         }
         let leader =
             self.shared.nodes.get(node).map(|known| known.lock().pid).filter(|_| self.is_started(node));

@@ -108,6 +108,12 @@ pub(super) fn settled(results: &Results) -> Option<String> {
         Agreement::Moving => {
             format!("The replicas had not agreed after {} s, and were not done", seconds(end.took_ms))
         }
+        Agreement::Unseen if results.bypasses.is_empty() => {
+            format!(
+                "The replicas had not agreed after {} s, and still sent each other messages",
+                seconds(end.took_ms)
+            )
+        }
         Agreement::Unseen => {
             format!(
                 "The replicas had not agreed after {} s, and their messages bypassed the links",

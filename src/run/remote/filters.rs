@@ -1,14 +1,14 @@
 //! Faults on the ways between hosts: the rules that each host gets, and what its counters say.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::backoff::{Backoffs, index_among_peers};
-use super::survey::{Place, at_once};
+use super::survey::{Place, addresses, at_once};
 use crate::cluster::remote::protocol::{Call, Counts, Listener, Peer, Rules};
 use crate::fault::{Demand, Impairment, ScheduledFault};
+use crate::history::Impact;
 use crate::history::nemesis::{DatagramTotals, LinkTotals};
 use crate::history::recorder::Recorder;
 use crate::network::LinkPolicy;
@@ -46,11 +46,6 @@ fn links(fault: &ScheduledFault) -> impl Iterator<Item = (&String, &String, Impa
     })
 }
 
-/// The addresses of the node `of` as the host of `at` sees them.
-fn addresses(places: &[Place], of: usize, at: usize) -> BTreeSet<Ipv4Addr> {
-    places[at].sources.get(&of).copied().into_iter().chain([places[of].address]).collect()
-}
-
 /// Whether some host cannot tell the packets of two nodes apart.
 fn are_alike(places: &[Place], one: usize, other: usize) -> bool {
     let mut thirds = (0..places.len()).filter(|at| ![one, other].contains(at));
@@ -66,10 +61,8 @@ fn told_apart(
 ) -> Option<(usize, usize)> {
     let is_cut =
         |from: usize, to: usize| links(fault).any(|link| link == (&ids[from], &ids[to], Impairment::Cut));
-    // What is no node is a role. Loss and delay would apply twice.
-    let is_plain = links(fault).all(|(from, to, impairment)| {
-        ids.contains(from) && ids.contains(to) && impairment == Impairment::Cut
-    });
+    // A fault that is aimed at a role has no links yet. Loss and delay would apply twice.
+    let is_plain = fault.pending.is_none() && Impact::of(fault.f) == Some(Impact::CutsLink);
     let pairs = (0..ids.len()).flat_map(|one| (one + 1..ids.len()).map(move |other| (one, other)));
     pairs.filter(|(one, other)| alike(*one, *other)).find(|&(one, other)| {
         !is_plain
@@ -89,7 +82,9 @@ impl Filters {
         places: &[Place],
         recorder: &Arc<Recorder>,
     ) -> Result<Option<Self>, String> {
-        let faults: Vec<_> = workload.faults.iter().filter(|fault| links(fault).next().is_some()).collect();
+        // By their kinds: one that is aimed at a role has no links yet.
+        let is_on_links = |fault: &&ScheduledFault| Impact::of(fault.f).is_some_and(Impact::is_on_links);
+        let faults: Vec<_> = workload.faults.iter().filter(is_on_links).collect();
         let Some(first) = faults.first() else { return Ok(None) };
         let refuse =
             |fault: &ScheduledFault, why: String| format!("\"{}\" cannot be carried out: {why}", fault.label);
@@ -117,15 +112,13 @@ impl Filters {
                 return Err(refuse(first, why));
             }
         }
-        let with = |is_meant: fn(Impairment) -> bool| {
-            faults.iter().find(|fault| links(fault).any(|link| is_meant(link.2)))
-        };
-        let delay = with(|impairment| matches!(impairment, Impairment::Delay { .. }));
+        let with = |impact| faults.iter().find(|fault| Impact::of(fault.f) == Some(impact));
+        let delay = with(Impact::DelaysMessages);
         let ports = places.iter().map(|place| place.ports.iter().copied().collect()).collect();
         let first_free = workload.faults.iter().map(|fault| fault.id + 1).max().unwrap_or_default();
         let filters = Self {
             places: places.to_vec(),
-            has_loss: with(|impairment| matches!(impairment, Impairment::Drop { .. })).is_some(),
+            has_loss: with(Impact::LosesDatagrams).is_some(),
             backoffs: Backoffs::new(places, recorder, first_free),
             state: Mutex::new(State { ports, ..State::default() }),
         };

@@ -13,12 +13,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 pub use self::filters::Filters;
-use self::survey::{Place, at_once};
+use self::survey::{Place, addresses, at_once};
 use super::folder::Folder;
 use super::options::Options;
 use super::outcome::Outcome;
 use super::plan::{ASSERTIONS_VARIABLE, NodePlan};
-use crate::cluster::remote::protocol::{Call, Listener};
+use crate::cluster::remote::protocol::{Call, Listener, Peer, Rules};
 use crate::cluster::remote::{ADDRESS_VARIABLE, Session};
 use crate::fault::CLIENTS;
 use crate::history::recorder::Recorder;
@@ -167,6 +167,19 @@ impl Remote {
             })
         };
         self.places.iter().find_map(obstacle)
+    }
+
+    /// A number that grows while nodes exchange anything, from the first call on.
+    pub(super) fn talk(&self) -> u64 {
+        let ports = |at: usize| self.places[at].ports.iter().copied().collect();
+        let ask = |(at, place): (usize, &Place)| {
+            let peer =
+                |of| Peer { addresses: addresses(&self.places, of, at), ports: ports(of), ..Peer::default() };
+            let rules = Rules { ports: ports(at), peers: place.sources.keys().copied().map(peer).collect() };
+            place.session.ask::<u64>(Call::Talk(place.node.clone(), rules))
+        };
+        let asked: Vec<_> = self.places.iter().enumerate().map(ask).collect();
+        asked.into_iter().filter_map(|answer| answer.wait().ok()).sum()
     }
 
     /// Notes that the load begins: how long copying has kept the hosts silent does not matter.

@@ -3,7 +3,7 @@
 //! Nothing is taken on trust. A name may be an alias of ssh, a host may not know its public address, and a firewall that kept correct
 //! nodes apart would make them look wrong. So the agents answer at the nodes' ports, and each address is tried.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
@@ -44,6 +44,11 @@ impl Place {
     pub fn host(&self) -> String {
         host(&self.session, &self.node)
     }
+}
+
+/// The addresses of the node `of` as the host of `at` sees them.
+pub(super) fn addresses(places: &[Place], of: usize, at: usize) -> BTreeSet<Ipv4Addr> {
+    places[at].sources.get(&of).copied().into_iter().chain([places[of].address]).collect()
 }
 
 fn host(session: &Session, node: &str) -> String {

@@ -43,6 +43,10 @@ pub trait Processes {
     fn wake_within(&self) -> Option<Duration>;
     /// The number of connections that bypassed their links so far.
     fn bypass_count(&self) -> u64;
+    /// A number that grows while nodes that have no links exchange anything.
+    fn unread_talk(&self) -> u64 {
+        0
+    }
 }
 
 /// Decides after each poll whether to go on.
@@ -62,6 +66,8 @@ pub struct SettleTimer {
     harness_waits: CpuWaits,
     /// The number of bypassing connections by then: they may replicate unobserved.
     bypasses: u64,
+    /// [`Processes::unread_talk`] once the last progress had come to its end.
+    talk: Option<u64>,
     /// Until then, nodes with exponential backoff may not have retried yet.
     not_before: Duration,
     /// When every thread that was asleep after the last change has woken.
@@ -82,6 +88,7 @@ impl SettleTimer {
             cpu_waits: CpuWaits::default(),
             harness_waits: CpuWaits::default(),
             bypasses: 0,
+            talk: None,
             not_before,
             woken: None,
             slept: Duration::ZERO,
@@ -132,12 +139,16 @@ impl SettleTimer {
             self.cpu_waits = processes.cpu_waits();
             self.harness_waits = processes.harness_waits();
             self.bypasses = processes.bypass_count();
+            self.talk = None;
             self.woken = None;
             self.slept = Duration::ZERO;
         }
         let unchanged = self.unchanged(now);
         if unchanged >= ASLEEP_AFTER.min(self.within) && self.woken.is_none() {
             self.wait_for(processes.wake_within(), now);
+        }
+        if unchanged >= ASLEEP_AFTER.min(self.within / 2) {
+            self.talk.get_or_insert_with(|| processes.unread_talk());
         }
         let starved = || processes.cpu_waits().longest_since(&self.cpu_waits);
         if unchanged >= self.within
@@ -153,7 +164,8 @@ impl SettleTimer {
                 self.wait_for(sleep, now);
                 return None;
             }
-            let unseen = processes.bypass_count() > self.bypasses;
+            let unseen =
+                processes.bypass_count() > self.bypasses || Some(processes.unread_talk()) > self.talk;
             return Some(if unseen { Agreement::Unseen } else { Agreement::Stuck });
         }
         (now >= self.at_most).then_some(Agreement::Moving)
@@ -340,6 +352,34 @@ mod tests {
         let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
         let stays = std::iter::repeat(missing(1));
         assert_eq!(waited(&mut settle_timer, stays, &Bypassing(0.into())), (20, Agreement::Unseen));
+    }
+
+    /// Nodes on hosts that talk until the second `.0`; `.1` is the current time.
+    struct Talking(u64, std::cell::Cell<u64>);
+
+    impl Processes for Talking {
+        fn cpu_waits(&self) -> CpuWaits {
+            CpuWaits::default()
+        }
+        fn wake_within(&self) -> Option<Duration> {
+            None
+        }
+        fn bypass_count(&self) -> u64 {
+            0
+        }
+        fn unread_talk(&self) -> u64 {
+            self.0.min(self.1.get())
+        }
+    }
+
+    #[test]
+    fn nodes_without_links_are_stuck_only_once_they_have_fallen_silent() {
+        let waited = |until| {
+            let nodes = Talking(until, 0.into());
+            let looks = (0..).inspect(|second| nodes.1.set(*second)).map(|_| missing(1));
+            waited(&mut SettleTimer::new(s(20), s(600), s(0)), looks, &nodes).1
+        };
+        assert_eq!([1, 12].map(waited), [Agreement::Stuck, Agreement::Unseen]);
     }
 
     proptest! {

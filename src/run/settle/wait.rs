@@ -144,6 +144,10 @@ impl Processes for Nodes<'_> {
         self.nodes.iter().filter_map(|node| self.shared.cluster.longest_sleep(node, LONGEST_RETRY)).max()
     }
 
+    fn unread_talk(&self) -> u64 {
+        self.shared.remote.as_ref().map_or(0, |remote| remote.talk())
+    }
+
     fn bypass_count(&self) -> u64 {
         self.shared.bypasses.count()
     }

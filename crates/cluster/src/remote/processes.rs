@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use super::protocol::{Call, Order, Report, Start, Stream};
 use super::session::{Session, lock};
 use crate::life::{ClusterState, NodeProcess, Stage};
-use crate::{ClusterError, CpuWaits, ExitStatus, NodeEvent, NodeState, Signal, SignalEvidence, watch};
+use crate::{ClusterError, ExitStatus, NodeEvent, NodeState, Signal, SignalEvidence, watch};
 
 /// How long the last output of a killed process may take to arrive.
 const OUTPUT_LIMIT: Duration = Duration::from_secs(2);
@@ -136,10 +136,6 @@ pub(crate) fn state(node: &NodeProcess, host: &Session) -> NodeState {
     let is_paused = node.lock().paused;
     let is_stopped = is_paused && host.ask(Call::IsStopped(node.spec.id.clone())).wait() == Ok(true);
     if is_stopped { NodeState::Stopped } else { NodeState::Running }
-}
-
-pub(crate) fn cpu_waits(node: &str, host: &Session) -> CpuWaits {
-    host.cpu_waits(node)
 }
 
 /// Kills all processes, and waits for the rest of their output.

@@ -92,6 +92,8 @@ pub enum Call {
     LongestSleep(String, Duration),
     /// `Vec<Listener>`: all of the host. Those of this process are marked.
     Listeners(String),
+    /// `u64`: a number that grows while this node and its peers exchange anything.
+    Talk(String, Rules),
     /// Creates the table of rules, and the queues if `delays`. `()`
     Guard { rules: Rules, delays: bool },
     /// Replaces the rules, and answers as to [`Call::Stalled`].

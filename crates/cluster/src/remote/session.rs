@@ -188,7 +188,7 @@ impl Session {
     }
 
     /// As of the agent's last pulse.
-    pub(super) fn cpu_waits(&self, name: &str) -> CpuWaits {
+    pub(crate) fn cpu_waits(&self, name: &str) -> CpuWaits {
         /// Linux has no greater thread id (proc_sys_kernel(5)).
         const IDS: i32 = 1 << 22;
         let waits = lock(&self.line.state).cpu_waits.get(name).cloned().unwrap_or_default();

@@ -509,6 +509,12 @@ impl History {
                 "the nodes had not agreed after {:.0} s, but were not done either; to wait longer, set at-most in [settle]",
                 took_s(settled)
             )),
+            // Nodes on hosts.
+            Agreement::Unseen if self.sent.is_none() && self.bypasses.is_empty() => Some(format!(
+                "the nodes had not agreed after {:.0} s, and still sent each other messages that were not seen, so they may not have \
+                 been done; to wait longer, set within in [settle], or set after to the time by which they must agree",
+                took_s(settled)
+            )),
             Agreement::Unseen => Some(format!(
                 "the nodes had not agreed after {:.0} s, and their messages bypassed the links, so it cannot be seen whether they were done",
                 took_s(settled)

@@ -6,10 +6,29 @@ use std::net::Ipv4Addr;
 use serde_json::{Value as Json, json};
 
 use crate::Workload;
+use crate::fault::ScheduledFault;
 use crate::fault::when::When;
-use crate::fault::{CLIENTS, Demand, Impairment, ScheduledFault};
 use cluster::sandbox::Limits;
 use config::{Field, Section, list};
+use histories::history::Impact;
+
+/// The kinds of faults that hosts can carry out.
+const CARRIED_OUT: [&str; 14] = [
+    "kill",
+    "stop",
+    "restart",
+    "pause",
+    "slow",
+    "wipe",
+    "run",
+    "join",
+    "leave",
+    "upgrade",
+    "partition",
+    "drop",
+    "delay",
+    "jitter",
+];
 
 pub(super) fn schema() -> Json {
     json!({ "type": "object", "additionalProperties": { "type": "string", "minLength": 1 } })
@@ -91,7 +110,7 @@ pub(crate) fn check(section: &Section<'_>, workload: &Workload) {
     }
     let mut refused = BTreeMap::new();
     for fault in &workload.faults {
-        refused.extend(lacking(fault).map(|why| (fault.f, why)));
+        refused.extend(lacking(fault, roster).map(|why| (fault.f, why)));
     }
     for (kind, why) in refused {
         let help =
@@ -101,26 +120,17 @@ pub(crate) fn check(section: &Section<'_>, workload: &Workload) {
 }
 
 /// Why `fault` cannot be carried out on hosts.
-fn lacking(fault: &ScheduledFault) -> Option<&'static str> {
+fn lacking(fault: &ScheduledFault, nodes: &[String]) -> Option<&'static str> {
     if !fault.drawn && fault.pending.as_ref().is_some_and(|pending| pending.when == When::Carried) {
         return Some("`when = \"carried\"` reads the messages between nodes, which are not seen on hosts");
     }
-    fault.demands.iter().find_map(|demand| match demand {
-        Demand::Unpowered { .. } | Demand::Disk { .. } | Demand::Clock { .. } | Demand::Damaged { .. } => {
-            Some("the disks and clocks of hosts are left alone")
+    // By its kind: a fault that is aimed at a role has no demands yet.
+    match fault.f {
+        _ if fault.cuts_clients(nodes) => Some("clients are never cut off from hosts"),
+        kind if CARRIED_OUT.contains(&kind) => None,
+        kind if Impact::of(kind).is_some_and(Impact::is_on_links) => {
+            Some("between hosts there are only `partition`, `drop`, `delay` and `jitter`")
         }
-        Demand::Link { from, to, .. } if from == CLIENTS || to == CLIENTS => {
-            Some("clients are never cut off from hosts")
-        }
-        Demand::Link {
-            impairment: Impairment::Cut | Impairment::Drop { .. } | Impairment::Delay { .. },
-            ..
-        } => None,
-        Demand::Link { .. } => Some("between hosts there are only `partition`, `drop`, `delay` and `jitter`"),
-        Demand::Down { .. }
-        | Demand::Paused { .. }
-        | Demand::Slow { .. }
-        | Demand::Wiped { .. }
-        | Demand::Maintained { .. } => None,
-    })
+        _ => Some("the disks and clocks of hosts are left alone"),
+    }
 }

@@ -5,6 +5,7 @@ mod firewall;
 mod queues;
 mod running;
 mod sockets;
+mod talk;
 mod tool;
 
 use std::io::{self, BufReader, Write as _};
@@ -18,6 +19,7 @@ use serde::Serialize;
 
 use self::firewall::Firewall;
 use self::running::Running;
+use self::talk::Talk;
 use super::knock::{self, Door};
 use super::protocol::{Call, GREETING, Host, LEASE, Order, PROGRAM, PULSE, Report, frame, read_frame};
 use super::session::lock;
@@ -33,6 +35,7 @@ struct Agent {
     /// Keeps other runs from the node's ports, also while it is down.
     reserved: Mutex<Vec<PortBlock>>,
     doors: Mutex<Vec<Door>>,
+    talk: Mutex<Talk>,
     firewall: Mutex<Option<Firewall>>,
 }
 
@@ -57,6 +60,7 @@ pub fn serve() -> io::Result<()> {
         unstored: Mutex::default(),
         reserved: Mutex::default(),
         doors: Mutex::default(),
+        talk: Mutex::default(),
         firewall: Mutex::default(),
     });
     let (heard, words) = mpsc::channel();
@@ -141,6 +145,9 @@ impl Agent {
         let with_firewall = |work: &dyn Fn(&mut Firewall) -> Result<serde_json::Value, String>| {
             work(lock(&self.firewall).as_mut().ok_or("it has no rules")?)
         };
+        let listeners = |name: &str| {
+            sockets::listeners(&self.running.cluster(name).map(|it| it.pids(name)).unwrap_or_default())
+        };
         match call {
             Call::Describe => json(&self.host),
             Call::Stored => lock(&self.unstored).take().map_or(json(()), Err),
@@ -180,9 +187,8 @@ impl Agent {
             Call::LongestSleep(name, longest) => {
                 json(self.running.cluster(&name)?.longest_sleep(&name, longest))
             }
-            Call::Listeners(name) => json(sockets::listeners(
-                &self.running.cluster(&name).map(|it| it.pids(&name)).unwrap_or_default(),
-            )),
+            Call::Listeners(name) => json(listeners(&name)),
+            Call::Talk(name, rules) => json(lock(&self.talk).count(&rules, &listeners(&name))),
             Call::Guard { rules, delays } => {
                 let mut firewall = lock(&self.firewall);
                 *firewall = Some(Firewall::create(&self.host, rules, delays)?);

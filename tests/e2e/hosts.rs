@@ -29,7 +29,7 @@ fn what_no_host_can_do_is_refused_before_any_is_reached() {
         assert_eq!(output.status.code(), Some(2), "{workload} {hosts} {more:?}");
         String::from_utf8(output.stderr).unwrap()
     };
-    let hosts = "A=me@one,B=two:2222,C=two";
+    let hosts = "A=me@one,B=two:2222,C=two:2222";
     let throttle =
         r#"fault=[{ at = "1s", for = "1s", throttle = { from = "A", to = "B", rate = "1KiB/s" } }]"#;
     for (said, expected) in [
@@ -44,6 +44,7 @@ fn what_no_host_can_do_is_refused_before_any_is_reached() {
             "cannot be combined with `limits`",
         ),
         (refusal("outage", hosts, &["--set", throttle]), "cannot carry out `throttle`"),
+        (refusal("outage", hosts, &["--set", "cluster.same-port=true"]), "has one host for B and C"),
         (refusal("power-loss", hosts, &[]), "cannot carry out `power-loss`"),
     ] {
         assert!(said.contains(expected), "{said}");

@@ -233,7 +233,7 @@ pub(super) fn start(
             format!("is {uname}, and this harness is built for {system} {processor}. {STATIC_BUILD}")
         }
         Setback::Copy => format!(
-            "did not take the copy of the harness{said}. It needs room for it in /tmp, or in its TMPDIR"
+            "did not take the copy of the harness{said}. If its connection is sound, it lacks room in /tmp, or in its TMPDIR"
         ),
         Setback::Start => format!(
             "cannot run the copy of the harness{said}. {STATIC_BUILD}: one from `cargo install` needs the libraries of the \

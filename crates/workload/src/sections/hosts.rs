@@ -93,6 +93,16 @@ pub(crate) fn check(section: &Section<'_>, workload: &Workload) {
             "expected one for each node; nodes may share a host",
         );
     }
+    let mut first_ports = BTreeMap::new();
+    for (place, node) in roster.iter().enumerate().filter(|_| missing.is_empty()) {
+        let port = workload.layout().own_port(place);
+        if let Some(other) = first_ports.insert((cluster.hosts.get(node), port), node) {
+            field.fail(
+                format!("has one host for {other} and {node}, which both have port {port}"),
+                "expected a host for each, or no `same-port`",
+            );
+        }
+    }
     let any = |has: fn(&crate::ClusterSpec) -> bool| workload.layout().specs().any(has);
     let keys = [
         (

@@ -82,7 +82,8 @@ impl Survey<'_> {
     /// Reserves the ports of each node on its host.
     fn reserve(&self) -> Result<Vec<Vec<u16>>, String> {
         let layout = self.workload.layout();
-        let is_free_to_choose = layout.specs().all(|spec| spec.port.is_none() && spec.fixed_ports.is_empty());
+        let is_free_to_choose =
+            layout.of_nodes().all(|spec| spec.port.is_none() && spec.fixed_ports.is_empty());
         let attempt = |number: u16| {
             // In order, so that of two runs that race for the same ports the loser holds none of the winner's.
             let reserve = |(at, session): (usize, &Arc<Session>)| {

@@ -103,7 +103,7 @@ pub(crate) fn check(section: &Section<'_>, workload: &Workload) {
             );
         }
     }
-    let any = |has: fn(&crate::ClusterSpec) -> bool| workload.layout().specs().any(has);
+    let any = |has: fn(&crate::ClusterSpec) -> bool| workload.layout().of_nodes().any(has);
     let keys = [
         (
             any(|spec| spec.cwd.is_some()),

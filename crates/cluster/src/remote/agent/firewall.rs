@@ -32,7 +32,7 @@ impl Firewall {
     pub fn create(host: &Host, rules: Rules, delays: bool) -> Result<Self, String> {
         let nft = Tool::find("nft", "nftables")?.with_rights(&["list", "tables"])?;
         let table = host.folder.file_name().unwrap_or_default().to_string_lossy().replace('.', "_");
-        nft.run_in_the_end(&["delete", "table", "ip", &table], &host.folder)?;
+        nft.run_in_the_end(&format!("delete table ip {table}"), &host.folder)?;
         let queues = delays.then(|| Queues::create(&host.folder, &rules, &nft)).transpose()?;
         let own = host.addresses.iter().copied().collect();
         let mut firewall = Self { nft, table, own, rules: rules.clone(), written: Instant::now(), queues };

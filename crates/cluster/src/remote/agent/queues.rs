@@ -10,8 +10,10 @@ use crate::remote::protocol::Rules;
 
 /// The handle of the root. Those of the queues follow.
 const ROOT: usize = 0x7a00;
-/// netem drops what exceeds this many packets, and its default is 1000.
-const LIMIT: &str = "1000000";
+/// A class of the root only sorts packets.
+const UNLIMITED: &str = "htb rate 30gbit burst 16m cburst 16m quantum 65536";
+/// netem drops what exceeds its limit, which is 1000 packets by default.
+const NETEM: &str = "netem limit 1000000";
 
 pub(super) struct Queues {
     tc: Tool,
@@ -52,22 +54,16 @@ impl Queues {
                 ));
             }
             // Unlike `replace`, this fails if one has come meanwhile.
-            queues
-                .tc
-                .run(&["qdisc", "add", "dev", device, "root", "handle", &root, "htb"], "")
-                .map_err(lacks)?;
-            queues.tc.run_in_the_end(&["qdisc", "del", "dev", device, "root", "handle", &root], folder)?;
+            queues.order(&format!("qdisc add dev {device} root handle {root} htb")).map_err(lacks)?;
+            queues.tc.run_in_the_end(&format!("qdisc del dev {device} root handle {root}"), folder)?;
             for peer in 0..queues.peers {
                 let (class, handle) = (Self::class(peer), handle(peer));
-                let unlimited =
-                    ["htb", "rate", "30gbit", "burst", "16m", "cburst", "16m", "quantum", "65536"];
-                let add_class = ["class", "add", "dev", device, "parent", &root, "classid", &class];
-                queues.tc.run(&[&add_class[..], &unlimited].concat(), "").map_err(lacks)?;
-                let add = [
-                    "qdisc", "add", "dev", device, "parent", &class, "handle", &handle, "netem", "limit",
-                    LIMIT,
-                ];
-                queues.tc.run(&add, "").map_err(lacks)?;
+                queues
+                    .order(&format!("class add dev {device} parent {root} classid {class} {UNLIMITED}"))
+                    .map_err(lacks)?;
+                queues
+                    .order(&format!("qdisc add dev {device} parent {class} handle {handle} {NETEM}"))
+                    .map_err(lacks)?;
             }
         }
         Ok(queues)
@@ -83,9 +79,9 @@ impl Queues {
                 [now.delay + now.jitter / 2, now.jitter / 2].map(|it| format!("{}us", it.as_micros()));
             for device in &self.devices {
                 let (class, handle) = (Self::class(peer), handle(peer));
-                let queue = ["qdisc", "change", "dev", device, "parent", &class, "handle", &handle];
-                self.tc
-                    .run(&[&queue[..], &["netem", "limit", LIMIT, "delay", &mean, &spread]].concat(), "")?;
+                self.order(&format!(
+                    "qdisc change dev {device} parent {class} handle {handle} {NETEM} delay {mean} {spread}"
+                ))?;
             }
         }
         Ok(())
@@ -101,6 +97,11 @@ impl Queues {
                 .sum()
         };
         Ok((0..self.peers).map(bytes).collect())
+    }
+
+    /// The name of a device has no spaces.
+    fn order(&self, line: &str) -> Result<(), String> {
+        self.tc.run(&Vec::from_iter(line.split(' ')), "").map(drop)
     }
 
     fn listed(&self, device: &str) -> Result<Vec<serde_json::Value>, String> {

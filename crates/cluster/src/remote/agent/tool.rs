@@ -71,9 +71,9 @@ impl Tool {
             .map_or_else(|| format!("{}: {}", self.0[0], output.status), str::to_owned))
     }
 
-    /// Has it run with `arguments` once the agent in `folder` has ended, in whatever way.
-    pub fn run_in_the_end(&self, arguments: &[&str], folder: &Path) -> Result<(), String> {
-        let line = shell_words::join(self.0.iter().map(String::as_str).chain(arguments.iter().copied()));
+    /// Has it run with the words of `arguments` once the agent in `folder` has ended, in whatever way.
+    pub fn run_in_the_end(&self, arguments: &str, folder: &Path) -> Result<(), String> {
+        let line = shell_words::join(self.0.iter().map(String::as_str).chain(arguments.split(' ')));
         let script = std::fs::File::options().create(true).append(true).open(folder.join(UNDO));
         script.and_then(|mut script| writeln!(script, "{line}")).map_err(|error| error.to_string())
     }

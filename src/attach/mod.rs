@@ -41,8 +41,9 @@ use std::time::{Duration, SystemTime};
 use crate::loads::Replica;
 use crate::run::folder::Folder;
 use crate::run::options::Options;
-use crate::run::setup;
 use crate::run::system::{SetupError, System};
+use crate::run::undeclared::Undeclared;
+use crate::run::{at, setup};
 use crate::workload::Workload;
 
 use limit::Limit;
@@ -63,7 +64,18 @@ pub fn attempt(
     within: Duration,
     progress: &Progress,
 ) -> Result<TryOutcome, String> {
-    progress.tell("the nodes are started".to_owned());
+    attempt_once(workload, options, (within, progress), true)
+}
+
+/// `may_add_links`: whether nodes in images are started anew if they listen on undeclared ports, as they are in a run.
+fn attempt_once(
+    workload: &Workload,
+    options: &Options,
+    (within, progress): (Duration, &Progress),
+    may_add_links: bool,
+) -> Result<TryOutcome, String> {
+    let doing = if workload.runs_already() { "awaited" } else { "started" };
+    progress.tell(format!("the nodes are {doing}"));
     let folder = Folder::create(&options.results, &workload.name, workload.seed, &[], SystemTime::now());
     let folder = folder.map_err(|error| error.to_string())?;
     let system = setup::unstarted(workload, options, &folder).map_err(|error| match error {
@@ -80,7 +92,17 @@ pub fn attempt(
         limit: Limit::new(within, options.interrupt.clone(), progress.clone()),
     };
     let mut attempt = TryOutcome::default();
-    let started = start::all(workload, &system, options);
+    let started = match workload.runs_already() {
+        true => at::join(&system).map_err(|failure| Obstacle::new(failure.what)),
+        false => start::all(workload, &system, options),
+    };
+    let undeclared = Undeclared::find(&system.shared);
+    if let Some(sentence) = undeclared.sentence().filter(|_| may_add_links) {
+        end(system.system)?;
+        let mut again = attempt_once(&undeclared.declared_in(workload), options, (within, progress), false)?;
+        again.notes.push(format!("{sentence}; it got links."));
+        return Ok(again);
+    }
     system.begin();
     // Starts recording the traffic between nodes.
     system.shared.network.tap(|_, _, _| {});
@@ -92,6 +114,10 @@ pub fn attempt(
         (Ok(()), None) if system.shared.targets.protocol().is_program() => {
             attempt.obstacle = program::perform(workload, &system, options, &mut attempt).err();
         }
+        // The searches for another protocol send guessed requests, which could change what the cluster holds.
+        (Ok(()), None) if workload.runs_already() => {
+            attempt.obstacle = each_once::perform(workload, &system, &mut attempt).err();
+        }
         (Ok(()), None) => match workload.load.kind.replica {
             Replica::Answers | Replica::Drained | Replica::Nothing => {
                 attempt.obstacle = each_once::perform(workload, &system, &mut attempt).err()
@@ -101,7 +127,8 @@ pub fn attempt(
             Replica::Logs => attempt.obstacle = messages::log(workload, &system, &mut attempt).err(),
         },
     }
-    if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| system.shared.routing.is_none()) {
+    let has_links = system.shared.routing.is_none() && !workload.runs_already();
+    if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| has_links) {
         let is_open = obstacle.sets.is_empty() && workload.load.kind.replica != Replica::Deliveries;
         if let Some(unlinked) = is_open.then(|| start::unlinked(workload, &system)).flatten() {
             *obstacle = unlinked;

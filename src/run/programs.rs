@@ -47,7 +47,7 @@ pub(super) fn prepare(
         .plan
         .replicas()
         .iter()
-        .filter(|_| around.remote.is_none())
+        .filter(|_| around.plan.at.is_empty() && around.remote.is_none())
         .map(|id| around.network.meter(CLIENTS, id).map_err(SetupError::harness));
     let links = links.collect::<Result<_, _>>()?;
     let launcher = Arc::new(ClusterLauncher { cluster: cluster?, links, _hosts: hosts });
@@ -118,7 +118,7 @@ fn name(number: usize) -> String {
 #[derive(Debug)]
 struct ClusterLauncher {
     cluster: Cluster,
-    /// From the clients to each node.
+    /// From the clients to each node; none to a cluster that already runs.
     links: Vec<LinkMeter>,
     /// The private files; dropped after the processes.
     _hosts: Hosts,

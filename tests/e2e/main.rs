@@ -9,6 +9,7 @@ mod all_languages;
 mod archive;
 mod as_root;
 mod assertions;
+mod at;
 mod attacks;
 mod browser;
 mod bundled;
@@ -17,6 +18,7 @@ mod ci_log;
 mod clusters;
 #[path = "../common/mod.rs"]
 mod common;
+mod containers;
 mod crash;
 mod crash_points;
 mod datagrams;

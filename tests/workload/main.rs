@@ -1,8 +1,10 @@
 //! Workload files: parsing, errors and agreement with the schema.
 
+mod at;
 mod built_in;
 mod checkers;
 mod clusters;
+mod compose;
 mod custom;
 mod editors;
 mod errors;

@@ -138,7 +138,7 @@ impl<'a> Layout<'a> {
         let is_own = |node: &String| self.groups.is_empty() || spec.nodes.contains(node);
         let peers = those(&|node| is_own(node) && *node != id);
         let joined = |before: &str| {
-            let each = peers.iter().map(|peer| format!("{before}{}:{}", peer.host, peer.port));
+            let each = peers.iter().map(|peer| format!("{before}{}", authority(&peer.host, peer.port)));
             Value::from(each.collect::<Vec<_>>().join(","))
         };
         let group = |(name, nodes): &(String, Vec<String>)| {
@@ -175,12 +175,17 @@ impl<'a> Layout<'a> {
     }
 }
 
+/// `host:port`, with brackets around an address of IPv6.
+pub fn authority(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
 fn described(peer: &PeerFacts) -> Value {
     Value::from(BTreeMap::from([
         ("id", Value::from(peer.id.clone())),
         ("host", Value::from(peer.host.clone())),
         ("port", Value::from(peer.port)),
         ("ports", Value::from(peer.ports.clone())),
-        ("url", Value::from(format!("http://{}:{}", peer.host, peer.port))),
+        ("url", Value::from(format!("http://{}", authority(&peer.host, peer.port)))),
     ]))
 }

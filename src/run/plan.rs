@@ -31,6 +31,8 @@ pub struct Addresses<'a> {
     pub ports: Vec<u16>,
     /// The id and address of each node that has a network of its own.
     pub hosts: Vec<(String, Ipv4Addr)>,
+    /// The directory of each node on its host; empty if they run here.
+    pub directories: Vec<PathBuf>,
     /// The address at which the first reaches this port of the second.
     pub link: &'a dyn Fn(&str, &str, u16) -> Result<SocketAddr, String>,
 }
@@ -196,7 +198,14 @@ impl ClusterPlan {
             let ports = workload.layout().spec_of(place).0.further_ports(port).collect();
             let host = cluster.at.get(place).map_or_else(|| host.to_string(), |(host, _)| host.clone());
             let facts = NodeFacts { host, port, ports, dir, peers };
-            nodes.push(node(workload, folder, place, &facts, links)?);
+            let (here, there) = (facts.dir.clone(), addresses.directories.get(place));
+            let facts = NodeFacts { dir: there.unwrap_or(&here).clone(), ..facts };
+            let mut node = node(workload, folder, place, &facts, links)?;
+            // Templates name the directory on the host, which is a copy of the one here.
+            if there.is_some() {
+                (node.process.dir, node.process.cwd) = (here.clone(), here);
+            }
+            nodes.push(node);
             all_facts.push(facts);
         }
         let mut setup = Vec::new();

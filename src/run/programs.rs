@@ -47,7 +47,7 @@ pub(super) fn prepare(
         .plan
         .replicas()
         .iter()
-        .filter(|_| around.plan.at.is_empty())
+        .filter(|_| around.plan.at.is_empty() && around.remote.is_none())
         .map(|id| around.network.meter(CLIENTS, id).map_err(SetupError::harness));
     let links = links.collect::<Result<_, _>>()?;
     let launcher = Arc::new(ClusterLauncher { cluster: cluster?, links, _hosts: hosts });

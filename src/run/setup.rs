@@ -18,6 +18,7 @@ use super::options::Options;
 use super::outages::Outages;
 use super::plan::{Addresses, ClusterPlan, SHARED_HOST, all_ports, directories};
 use super::processes::{self, Nodes, Surroundings};
+use super::remote::{self, Remote};
 use super::routed::Routing;
 use super::suspended::SuspensionWatch;
 pub use super::system::{SetupError, System};
@@ -53,6 +54,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     recorder.nemesis(None, &Event::Phase(Phase::Setup));
     let mut notes = Vec::new();
     let machines = match workload.cluster.host_network {
+        _ if !workload.cluster.hosts.is_empty() => None,
         true => {
             notes.push(
                 "the nodes shared this machine's network, as the workload says: they could reach each other past the links, and \
@@ -73,10 +75,16 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     let undeclared = RefCell::new(Undeclared::default());
     let attempt = |workload: &Workload, addressing| {
         let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
-        operator::check_needs(&system.shared, workload).map_err(SetupError::System)?;
-        let brought_up = bring_up(options, &system);
+        let up = operator::check_needs(&system.shared, workload).map_err(SetupError::System);
+        let up = up.and_then(|()| bring_up(options, &system));
         undeclared.replace(Undeclared::find(&system.shared));
-        let StartedNodes { nodes, notes: brought_up } = match brought_up {
+        // It is the reason if a node did not become ready, and would make a correct one fail later.
+        if let Some(why) =
+            system.shared.remote.as_ref().and_then(|remote| remote.obstacle().or_else(|| remote.lost()))
+        {
+            return Err(SetupError::harness(why));
+        }
+        let StartedNodes { nodes, notes: brought_up } = match up {
             Ok(up) => up,
             // If a node was stopped by a limit, that is why it did not become ready.
             Err(mut error) => {
@@ -144,6 +152,9 @@ fn abandon(system: System) -> Result<(), SetupError> {
 /// # Errors
 /// When a resource of the harness is not available.
 pub fn unstarted(workload: &Workload, options: &Options, folder: &Folder) -> Result<System, SetupError> {
+    if !workload.cluster.hosts.is_empty() {
+        return Err(SetupError::harness(remote::ONLY_RUNS));
+    }
     let recorder = Recorder::create(folder.history()).map_err(SetupError::Folder)?;
     let own = !workload.cluster.host_network;
     let machines = own.then(|| machine::build(networks(workload)).ok()).flatten();
@@ -179,11 +190,13 @@ fn assemble(
     let (ids, layout) = (&workload.roster.nodes, workload.layout());
     let count = u16::try_from(ids.len()).map_err(SetupError::harness)?;
     let offsets: Vec<u16> = workload.cluster.ports.iter().map(|(_, offset)| *offset).collect();
+    let remote = Remote::connect(workload, options, folder, recorder).map_err(SetupError::harness)?;
     let ports = match machines {
         _ if workload.runs_already() => {
             PortBlock::unshared(workload.cluster.at.iter().map(|(_, port)| *port).collect())
         }
         Some(_) => PortBlock::unshared((0..ids.len()).map(|place| layout.own_port(place)).collect()),
+        None if remote.is_some() => PortBlock::unshared(remote.iter().flat_map(Remote::ports).collect()),
         None if workload.containers().next().is_some() => {
             let why = format!(
                 "images need namespaces for each node, which are not supported here. {HOW_TO_ALLOW_NETWORKS}"
@@ -214,7 +227,8 @@ fn assemble(
     let routed = workload.client.maelstrom.as_ref().map(|maelstrom| maelstrom.latency);
     let endpoint = |(place, port): (usize, u16)| Endpoint {
         id: ids[place].clone(),
-        ports: all_ports(workload, place, port),
+        // No link leads to a host.
+        ports: if remote.is_some() { Vec::new() } else { all_ports(workload, place, port) },
     };
     let mut endpoints: Vec<_> = ports.ports().enumerate().map(endpoint).collect();
     endpoints.extend(
@@ -230,12 +244,26 @@ fn assemble(
     directories(workload, folder).iter().try_for_each(std::fs::create_dir_all).map_err(SetupError::Folder)?;
     let addresses = Addresses {
         ports: ports.ports().collect(),
-        hosts: ids.iter().filter_map(|id| Some((id.clone(), network.machine(id)?.address))).collect(),
-        link: &|from, to, port| network.address(from, to, port).map_err(|error| error.to_string()),
+        hosts: match &remote {
+            Some(remote) => remote.own_addresses(),
+            None => ids.iter().filter_map(|id| Some((id.clone(), network.machine(id)?.address))).collect(),
+        },
+        directories: remote.iter().flat_map(Remote::directories).collect(),
+        link: &|from, to, port| match &remote {
+            Some(remote) => remote.address(from, to, port),
+            None => network.address(from, to, port).map_err(|error| error.to_string()),
+        },
     };
     let plan = ClusterPlan::resolve(workload, folder, &addresses).map_err(SetupError::harness)?;
-    let around =
-        Surroundings { name: &workload.name, plan: &plan, options, folder, network: &network, recorder };
+    let around = Surroundings {
+        name: &workload.name,
+        plan: &plan,
+        options,
+        folder,
+        network: &network,
+        remote: remote.as_ref(),
+        recorder,
+    };
     let protocol = protocol(workload)?;
     let programs = programs::prepare(&around, (&protocol, &load), runtime.handle())?;
     let (maelstrom, has_faults) = (workload.client.maelstrom.as_ref(), !workload.faults.is_empty());
@@ -265,6 +293,7 @@ fn assemble(
         programs,
         routing,
         network,
+        remote,
         recorder: Arc::clone(recorder),
         readiness: Readiness::default(),
         outages: Outages::default(),
@@ -442,7 +471,10 @@ fn targets(
             }
             Transport::Http | Transport::Line => match network.machine(id) {
                 Some(machine) => NodeRoute::Net(Address::inside(machine, port)),
-                None => NodeRoute::from(SocketAddr::from((SHARED_HOST, port))),
+                None => {
+                    let on_host = around.remote.and_then(|remote| remote.address(CLIENTS, id, port).ok());
+                    NodeRoute::from(on_host.unwrap_or(SocketAddr::from((SHARED_HOST, port))))
+                }
             },
         };
         (id.clone(), way)

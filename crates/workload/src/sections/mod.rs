@@ -19,6 +19,7 @@ mod custom;
 pub(super) mod each_node;
 pub(super) mod group;
 pub(super) mod hints;
+pub(super) mod hosts;
 pub(super) mod image;
 mod inputs;
 pub(super) mod load;

@@ -28,13 +28,13 @@ pub struct OverrideArgs {
     #[arg(long, value_name = "NAME|FILE")]
     pub protocol: Option<String>,
     /// Use a cluster that already runs, and start no node: short for --set cluster.at=…
-    #[arg(long, value_name = "ID=HOST:PORT,…", value_parser = addresses)]
+    #[arg(long, value_name = "ID=HOST:PORT,…", value_parser = |text: &str| by_id(text, "address, as in A=db1:5432,B=db2:5432"))]
     pub at: Option<String>,
     /// Remove a key of the workload: cluster.elect-within, fault.1
     #[arg(long = "unset", value_name = "PATH")]
     pub unsets: Vec<String>,
     /// Run the nodes on these machines, over SSH: short for --set cluster.hosts=…
-    #[arg(long, value_name = "ID=USER@HOST,…", value_parser = hosts)]
+    #[arg(long, value_name = "ID=USER@HOST,…", value_parser = |text: &str| by_id(text, "host, as in A=me@one,B=me@two"))]
     pub hosts: Option<String>,
     /// Set any key of the workload: load.rate=500, fault.0.at=2s
     #[arg(long = "set", value_name = "PATH=VALUE")]
@@ -52,7 +52,6 @@ impl OverrideArgs {
             let name = file.map_or_else(|| name.clone(), |file| file.display().to_string());
             format!("client.protocol={}", toml::Value::from(name))
         });
-        let protocol = protocol.chain(self.hosts.iter().map(|table| format!("cluster.hosts={table}")));
         let absolute =
             |file: &PathBuf| std::path::absolute(file).unwrap_or_else(|_| file.clone()).display().to_string();
         let files = toml::Value::from(self.compose.iter().map(absolute).collect::<Vec<_>>());
@@ -64,6 +63,7 @@ impl OverrideArgs {
             sets: protocol
                 .chain(compose)
                 .chain(self.at.iter().map(|table| format!("cluster.at={table}")))
+                .chain(self.hosts.iter().map(|table| format!("cluster.hosts={table}")))
                 .chain(self.sets.iter().cloned())
                 .collect(),
             seed: self.seed,
@@ -72,13 +72,12 @@ impl OverrideArgs {
     }
 }
 
-/// The value of `--at` as a table of TOML. The workload's reader checks the ids and the addresses.
-fn addresses(text: &str) -> Result<String, String> {
+/// A list of `ID=VALUE` as a table of TOML, which the workload's reader checks. `what` names the value, with an example.
+fn by_id(text: &str, what: &str) -> Result<String, String> {
     let mut table = toml::Table::new();
     for pair in text.split(',') {
-        let (id, address) =
-            pair.split_once('=').ok_or("expected an id before each address, as in A=db1:5432,B=db2:5432")?;
-        if table.insert(id.trim().to_owned(), address.trim().into()).is_some() {
+        let (id, value) = pair.split_once('=').ok_or_else(|| format!("expected an id before each {what}"))?;
+        if table.insert(id.trim().to_owned(), value.trim().into()).is_some() {
             return Err("expected each id once".to_owned());
         }
     }
@@ -110,19 +109,6 @@ pub fn flags(overrides: &Overrides) -> Vec<String> {
 /// Prints what was assumed of a Compose file or an image, for the commands that write no report with it.
 pub fn show_assumed(workload: &Workload) {
     workload.assumed.iter().for_each(|note| eprintln!("note: {note}"));
-}
-
-/// The value of `--hosts` as a table of TOML. The workload's reader checks the ids and the hosts.
-fn hosts(text: &str) -> Result<String, String> {
-    let mut table = toml::Table::new();
-    for pair in text.split(',') {
-        let (id, host) =
-            pair.split_once('=').ok_or("expected an id before each host, as in A=me@one,B=me@two")?;
-        if table.insert(id.trim().to_owned(), host.trim().into()).is_some() {
-            return Err("expected each id once".to_owned());
-        }
-    }
-    Ok(toml::Value::Table(table).to_string())
 }
 
 /// Prints mistakes to stderr, in colour on a terminal unless `NO_COLOR` is set.

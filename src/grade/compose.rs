@@ -204,8 +204,10 @@ impl Preparation<'_> {
             build.arguments(&tag).iter().map(|word| word.display().to_string()).collect();
         let mut arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let pull = if self.rules.build_network { "--pull=missing" } else { "--pull=never" };
-        let apt =
-            format!("--volume={}:/etc/apt/apt.conf.d/00-one-user:ro,nosuid,nodev", self.jail("")?.1.join(APT).display());
+        let apt = format!(
+            "--volume={}:/etc/apt/apt.conf.d/00-one-user:ro,nosuid,nodev",
+            self.jail("")?.1.join(APT).display()
+        );
         // The jail is the isolation, and has the only network.
         arguments.splice(
             1..1,

@@ -15,17 +15,13 @@ use crate::network::NetworkError;
 const POLL: Duration = Duration::from_millis(50);
 
 /// Polls the connection table on a separate thread until [`Bypasses::stop`]. Does nothing where every node is guarded
-/// or has its own network, and for a cluster that already runs, which has no links.
+/// or has its own network, and for nodes that run already or on hosts, which have no links.
 ///
 /// # Errors
 /// When this system has no connection table that can be read; the run can continue without.
 pub fn watch(shared: &Arc<RunContext>, nodes: &[String]) -> Result<(), NetworkError> {
     let is_closed = |node: &String| shared.network.machine(node).is_some() || shared.cluster.is_guarded(node);
-    if !shared.plan.at.is_empty() || nodes.iter().all(is_closed) {
-        return Ok(());
-    }
-    // Nodes on hosts have no links.
-    if shared.remote.is_some() {
+    if !shared.plan.at.is_empty() || shared.remote.is_some() || nodes.iter().all(is_closed) {
         return Ok(());
     }
     let mut bypass = shared.network.bypass()?;

@@ -79,7 +79,7 @@ pub(super) fn check(
     (record, results)
 }
 
-/// Takes back the violations of a run whose times are in doubt. What was valid stays so.
+/// Takes back the violations of a run that is in doubt. What was valid stays so.
 fn withhold_violations(checked: &mut Vec<Checked>, outcome: &mut Outcome) {
     let Some(doubt) = outcome.doubt.take() else { return };
     let counts = |(_, mode, result): &mut Checked| {

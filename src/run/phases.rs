@@ -305,9 +305,8 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         outcome.notes.extend(routing.end(&shared.traffic));
     }
     // A port that was opened after the start. Whether peers have missed it cannot be told.
-    if let Some(sentence) = Undeclared::find(&shared).sentence() {
-        outcome.fail(format!("{sentence}, so that no peer could reach it"));
-    }
+    outcome.doubt =
+        Undeclared::find(&shared).sentence().map(|sentence| sentence + ", so that no peer could reach it");
     shared.bypasses.stop();
     for (from, to, seen) in shared.bypasses.all() {
         shared.recorder.nemesis(None, &Event::Bypass { from, to, seen });

@@ -215,6 +215,20 @@ fn what_would_behave_otherwise_than_under_compose_is_refused_with_a_remedy() {
 }
 
 #[test]
+fn an_image_runs_only_on_this_machine() {
+    let project = Project::new();
+    for set in ["cluster.at={ a = 'db:1' }", "cluster.hosts={ a = 'db' }"] {
+        let error = project.load("outage", json!({ "a": {} }), &[set]).unwrap_err();
+        assert!(error.contains("run on this machine, and cannot be combined"), "{error}");
+    }
+    let image = format!("cluster.image={}", project.path("store").display());
+    let sets = vec![image, "cluster.hosts={ A = 'a', B = 'b', C = 'c' }".to_owned()];
+    let errors =
+        Workload::load(Path::new("workloads/outage.toml"), &Overrides { sets, ..Overrides::default() });
+    assert!(errors.unwrap_err().lines().contains("`cluster.hosts` cannot be combined with an image"));
+}
+
+#[test]
 fn a_compose_file_in_the_place_of_a_workload_gets_the_command_that_runs_it() {
     let project = Project::new();
     fs::write(project.path("docker-compose.yml"), "services:\n  a:\n    build: .\n").unwrap();

@@ -144,6 +144,23 @@ pub(super) fn decode_changed(
     // The other flags change the nodes that the Compose file gives.
     let (first, sets): (Vec<_>, Vec<_>) = overrides.sets.iter().partition(|set| set.starts_with("compose"));
     problems.extend(first.into_iter().filter_map(|set| config::set(&mut root, set).err()));
+    let is_elsewhere = |key: &str| {
+        sets.iter().any(|set| set.starts_with(&format!("cluster.{key}")))
+            || root.table("cluster").is_some_and(|cluster| cluster.get(key).is_some())
+    };
+    // Before images are built for nothing.
+    if let Some(key) =
+        ["at", "hosts"].into_iter().find(|key| root.get("compose").is_some() && is_elsewhere(key))
+    {
+        let title = format!(
+            "the services of a Compose file run on this machine, and cannot be combined with `cluster.{key}`"
+        );
+        return Err(WorkloadErrors::whole(
+            &source.name,
+            title,
+            Some(format!("leave out --compose or --{key}")),
+        ));
+    }
     let assumed = match compose::apply(&mut root, &source, folder_of(path)) {
         Ok(assumed) => assumed,
         Err(list) => return Err(WorkloadErrors { source, list: [problems, list].concat() }),

@@ -48,14 +48,17 @@ pub fn main(args: &RunArgs) -> ExitCode {
     if !shown.is_empty() {
         return ExitCode::from(EXIT_USAGE);
     }
-    let runs_already = workloads.iter().flat_map(|cells| &cells.list).any(|(_, it)| it.runs_already());
-    if runs_already && (args.require_isolation || args.isolation != IsolationMode::None) {
-        eprintln!("error: a cluster that already runs cannot be isolated; leave out the flags for isolation");
+    let all = || workloads.iter().flat_map(|cells| &cells.list).map(|(_, workload)| workload);
+    let (runs_already, has_hosts) =
+        (all().any(Workload::runs_already), all().any(|it| !it.cluster.hosts.is_empty()));
+    if (runs_already || has_hosts) && (args.require_isolation || args.isolation != IsolationMode::None) {
+        let nodes = if has_hosts { "nodes on hosts" } else { "a cluster that already runs" };
+        eprintln!("error: {nodes} cannot be isolated; leave out the flags for isolation");
         return ExitCode::from(EXIT_USAGE);
     }
     // Workloads with the same fixed ports cannot run in parallel, unless each run has its own network.
     let share_ports = || {
-        let clusters = workloads.iter().flat_map(|cells| &cells.list).map(|(_, workload)| &workload.cluster);
+        let clusters = all().map(|workload| &workload.cluster);
         let fixed: Vec<_> = clusters.filter(|cluster| cluster.port.is_some_and(|port| port != 0)).collect();
         fixed.iter().any(|cluster| cluster.host_network)
             || !fixed.is_empty() && !own_network::is_available().unwrap_or(false)
@@ -64,17 +67,11 @@ pub fn main(args: &RunArgs) -> ExitCode {
         // Each run would meet the faults of the others.
         _ if runs_already => 1,
         Some(jobs) => usize::from(jobs),
+        // Runs side by side would need further ports of the hosts, which their firewalls may not open.
+        None if has_hosts => 1,
         None if workloads.len() > 1 && share_ports() => 1,
         None => runner::default_jobs(),
     };
-    let has_hosts =
-        workloads.iter().flat_map(|cells| &cells.list).any(|(_, it)| !it.cluster.hosts.is_empty());
-    if has_hosts && (args.require_isolation || args.isolation != IsolationMode::None) {
-        eprintln!("error: nodes on hosts cannot be isolated; leave out the flags for isolation");
-        return ExitCode::from(EXIT_USAGE);
-    }
-    // Runs side by side would need further ports of the hosts, which their firewalls may not open.
-    let jobs = if has_hosts && args.jobs.is_none() { 1 } else { jobs };
     let mut rows: Vec<WorkloadRow> = workloads.iter().map(|cells| planned(args, cells)).collect();
     let ([cells], [row]) = (workloads.as_slice(), rows.as_mut_slice()) else {
         // `fail_fast` needs sequential runs.

@@ -14,8 +14,16 @@ use histories::history::Maintenance;
 use loads::{OpSpec, Replica, Shape};
 
 /// The keys of `[cluster]` that concern only nodes which the harness starts.
-const OF_STARTED_NODES: [&str; 10] = [
+const OF_STARTED_NODES: [&str; 18] = [
     "command",
+    "image",
+    "build",
+    "entrypoint",
+    "user",
+    "workdir",
+    "volumes",
+    "names",
+    "only",
     "port",
     "same-port",
     "host-network",

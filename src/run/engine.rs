@@ -58,7 +58,7 @@ pub fn run_controlled(
         let ending = running.heal_and_settle(&mut outcome);
         running.shut_down(ending, &mut outcome);
     }
-    if workload.runs_already() {
+    if workload.runs_already() || !workload.cluster.hosts.is_empty() {
         at::forget_links(&folder)?;
     }
     conclude::inspect_folder(&folder, &mut outcome);

@@ -223,11 +223,9 @@ impl Remote {
             outcome.notes.push(format!("{host} has not confirmed that it has cleaned up"));
         }
         outcome.notes.push(UNSEEN.to_owned());
-        // Empty, the first two would say that the nodes sent each other nothing.
-        let folder = &self.folder;
-        let logs = self.places.iter().map(|place| ssh_log(folder, &place.node));
+        let logs = self.places.iter().map(|place| ssh_log(&self.folder, &place.node));
         let empty = logs.filter(|log| log.metadata().is_ok_and(|log| log.len() == 0));
-        for file in [folder.sent(), folder.messages()].into_iter().chain(empty) {
+        for file in empty {
             std::fs::remove_file(&file)
                 .unwrap_or_else(|error| outcome.fail(format!("{}: {error}", file.display())));
         }

@@ -301,8 +301,13 @@ impl<'a> OperationRunner<'a> {
     /// addresses need their own address as id.
     fn nobody_leads(&self, named: &[String]) -> Option<Obstacle> {
         let ids = self.workload.cluster.env.iter().filter(|(_, value)| value.trim() == "{{ id }}");
-        let sets: Vec<String> =
+        let mut sets: Vec<String> =
             ids.map(|(name, _)| format!("cluster.env.{name}=http://{{{{ host }}}}:{{{{ port }}}}")).collect();
+        // The services of a Compose file have their ids spelled out, and know each other by name.
+        let own = self.workload.cluster.each.first().into_iter().flat_map(|node| node.env.keys());
+        let is_id = |name: &&String| name.to_lowercase().split('_').next_back() == Some("id");
+        let spelled = own.filter(is_id).filter(|name| !self.workload.cluster.env.contains_key(*name));
+        sets.extend(spelled.map(|name| format!("cluster.env.{name}=http://{{{{ id }}}}:{{{{ port }}}}")));
         if named.len() < self.nodes() || sets.is_empty() {
             return None;
         }

@@ -96,13 +96,6 @@ fn attempt_once(
         true => at::join(&system).map_err(|failure| Obstacle::new(failure.what)),
         false => start::all(workload, &system, options),
     };
-    let undeclared = Undeclared::find(&system.shared);
-    if let Some(sentence) = undeclared.sentence().filter(|_| may_add_links) {
-        end(system.system)?;
-        let mut again = attempt_once(&undeclared.declared_in(workload), options, (within, progress), false)?;
-        again.notes.push(format!("{sentence}; it got links."));
-        return Ok(again);
-    }
     system.begin();
     // Starts recording the traffic between nodes.
     system.shared.network.tap(|_, _, _| {});
@@ -126,6 +119,14 @@ fn attempt_once(
             Replica::Deliveries => attempt.obstacle = messages::chat(workload, &system, &mut attempt).err(),
             Replica::Logs => attempt.obstacle = messages::log(workload, &system, &mut attempt).err(),
         },
+    }
+    // Only now, as a node may open its last port late.
+    let undeclared = Undeclared::find(&system.shared);
+    if let Some(sentence) = undeclared.sentence().filter(|_| may_add_links && attempt.obstacle.is_some()) {
+        end(system.system)?;
+        let mut again = attempt_once(&undeclared.declared_in(workload), options, (within, progress), false)?;
+        again.notes.push(format!("{sentence}; it got links."));
+        return Ok(again);
     }
     let has_links = system.shared.routing.is_none() && !workload.runs_already();
     if let Some(obstacle) = attempt.obstacle.as_mut().filter(|_| has_links) {

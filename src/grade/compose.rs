@@ -62,12 +62,12 @@ pub fn check_machine(rules: &SubmissionRules, isolation: &BuildIsolation<'_>) ->
         let mut log = File::options().read(true).append(true).create_new(true).open(top.join("log"))?;
         let preparation = Preparation { dir, temporary, rules, isolation, log: &log, stop: &|| false };
         let outcome = preparation.perform(&ComposeRules { file: None, ..offered.clone() });
-        let said = build::tail(&mut log)?.join("\n  ");
+        let said = build::tail(&mut log)?.join(" | ");
         tree::remove(temporary)?;
-        outcome?.map_err(|why| io::Error::other(format!("{why}\n  {said}")))
+        outcome?.map_err(|why| io::Error::other(format!("{why}: {said}")))
     };
     trial().map_err(|error| {
-        format!("not even a correct Compose file can be built in the jail of a build: {error}")
+        format!("not even a correct Compose file can be built in the jail of a build, which needs podman 4 and Linux 5.13: {error}")
     })
 }
 

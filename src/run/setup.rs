@@ -77,7 +77,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
         let up = operator::check_needs(&system.shared, workload).map_err(SetupError::System);
         let up = up.and_then(|()| bring_up(options, &system));
-        undeclared.replace(Undeclared::find(&system.shared));
+        undeclared.replace(Undeclared::after_the_start(&system.shared));
         // It is the reason if a node did not become ready, and would make a correct one fail later.
         if let Some(why) =
             system.shared.remote.as_ref().and_then(|remote| remote.obstacle().or_else(|| remote.lost()))

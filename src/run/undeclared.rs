@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
+use std::time::Duration;
 
 use super::context::RunContext;
 use super::folder::Folder;
@@ -19,11 +20,21 @@ const FIRST_CHOSEN: u16 = 32_768;
 /// Each has a link from every other node.
 const MOST_OF_A_NODE: usize = 16;
 
+const LAST_PORTS_WITHIN: Duration = Duration::from_millis(200);
+
 /// The ports without links, by node.
 #[derive(Debug, Default)]
 pub struct Undeclared(BTreeMap<String, Vec<u16>>);
 
 impl Undeclared {
+    /// As [`Undeclared::find`], for nodes that have just become ready: many open the port for their peers last.
+    pub fn after_the_start(shared: &RunContext) -> Self {
+        if shared.plan.nodes.iter().any(|node| node.process.container.is_some()) {
+            std::thread::sleep(LAST_PORTS_WITHIN);
+        }
+        Self::find(shared)
+    }
+
     pub fn find(shared: &RunContext) -> Self {
         let mut found = BTreeMap::new();
         for node in shared.plan.nodes.iter().filter(|node| node.process.container.is_some()) {

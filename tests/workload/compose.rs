@@ -76,7 +76,7 @@ fn ports(workload: &Workload, place: usize) -> Vec<u16> {
 #[test]
 fn each_service_keeps_its_own_command_variables_names_and_ports() {
     let services = json!({
-        "n10": { "command": ["--id", "a b"], "environment": { "ROLE": "last", "PEER": "n2:9002", "UNSET": null } },
+        "n10": { "command": ["--id", "a b"], "environment": { "ROLE": "last", "PEER": "n2:9002", "UNSET": null, "RAFT_PORT": "7000", "TIMEOUT": "5000" } },
         "n2": { "ports": [{ "target": 81 }], "hostname": "two", "container_name": "box" },
         "n1": { "entrypoint": ["/kv", "-v"], "environment": { "A": "own" } },
     });
@@ -92,7 +92,20 @@ fn each_service_keeps_its_own_command_variables_names_and_ports() {
     assert_eq!(variable("UNSET"), [None; 3]);
     assert_eq!(variable("HOSTNAME"), [Some("n1"), Some("two"), Some("n10")]);
     assert_eq!(workload.layout().spec_of(1).0.names, ["two", "n2", "box"]);
-    assert_eq!([0, 1].map(|place| ports(&workload, place)), [vec![80], vec![81, 80, 9002]]);
+    assert_eq!(
+        [0, 1, 2].map(|place| ports(&workload, place)),
+        [vec![80], vec![81, 80, 9002], vec![80, 7000]]
+    );
+}
+
+#[test]
+fn further_nodes_are_no_bridges_and_no_survivors() {
+    let five = || json!({ "n": { "scale": 5 } });
+    let split = Project::new().load("partition", five(), &[]).unwrap();
+    assert_eq!(split.faults[0].label, "partition n-1 | n-2 n-3 n-4 n-5");
+    let faults = "fault=[{ at = '1s', kill = ['C', 'B', 'A'] }, { at = '2s', pause = ['A', 'B'] }]";
+    let all = Project::new().load("outage", five(), &[faults]).unwrap();
+    assert_eq!([0, 1].map(|at| all.faults[at].target.len()), [5, 2]);
 }
 
 #[test]
@@ -219,7 +232,7 @@ fn an_image_runs_only_on_this_machine() {
     let project = Project::new();
     for set in ["cluster.at={ a = 'db:1' }", "cluster.hosts={ a = 'db' }"] {
         let error = project.load("outage", json!({ "a": {} }), &[set]).unwrap_err();
-        assert!(error.contains("run on this machine, and cannot be combined"), "{error}");
+        assert!(error.contains("on this machine, so --"), "{error}");
     }
     let image = format!("cluster.image={}", project.path("store").display());
     let sets = vec![image, "cluster.hosts={ A = 'a', B = 'b', C = 'c' }".to_owned()];

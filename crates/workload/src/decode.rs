@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde_json::json;
 
+use super::other_nodes::{self, explain_fewer_nodes, ids};
 use super::render::harness_word;
 use super::sections::nodes::Nodes;
 use super::sections::{client, cluster, load, maelstrom, program, watches};
@@ -144,30 +145,13 @@ pub(super) fn decode_changed(
     // The other flags change the nodes that the Compose file gives.
     let (first, sets): (Vec<_>, Vec<_>) = overrides.sets.iter().partition(|set| set.starts_with("compose"));
     problems.extend(first.into_iter().filter_map(|set| config::set(&mut root, set).err()));
-    let is_elsewhere = |key: &str| {
-        sets.iter().any(|set| set.starts_with(&format!("cluster.{key}")))
-            || root.table("cluster").is_some_and(|cluster| cluster.get(key).is_some())
-    };
-    // Before images are built for nothing.
-    if let Some(key) =
-        ["at", "hosts"].into_iter().find(|key| root.get("compose").is_some() && is_elsewhere(key))
-    {
-        let title = format!(
-            "the services of a Compose file run on this machine, and cannot be combined with `cluster.{key}`"
-        );
-        return Err(WorkloadErrors::whole(
-            &source.name,
-            title,
-            Some(format!("leave out --compose or --{key}")),
-        ));
+    if let Some((title, help)) = compose::conflict(&root, overrides) {
+        return Err(WorkloadErrors::whole(&source.name, title, Some(help)));
     }
     let assumed = match compose::apply(&mut root, &source, folder_of(path)) {
         Ok(assumed) => assumed,
         Err(list) => return Err(WorkloadErrors { source, list: [problems, list].concat() }),
     };
-    if !assumed.is_empty() {
-        rename_in_tables(&mut root, &before);
-    }
     for set in sets {
         problems.extend(config::set(&mut root, set).err());
         sections::each_node::give_way(&mut root, set);
@@ -180,15 +164,8 @@ pub(super) fn decode_changed(
         return Err(WorkloadErrors { source, list: vec![refusal] });
     }
     let runs_already = sections::at::replace_nodes(&mut root);
+    other_nodes::follow(&mut root, &before, runs_already || !assumed.is_empty());
     let now = ids(&root);
-    let leader = root.table_mut("cluster").and_then(|cluster| cluster.get_mut("leader"));
-    if let Some(leader) = leader.filter(|_| runs_already && !now.is_empty()) {
-        rename(leader, &before, &now);
-    }
-    if let Some(fault) = root.get_mut("fault").filter(|_| !now.is_empty()) {
-        rename(fault, &before, &now);
-    }
-    rename_node_keys(&mut root, "request", &before, &now);
     sections::matrix::choose(&mut root, overrides);
     vars::override_vars(&mut root, overrides, &mut problems);
     root.fill(KEYS);
@@ -225,65 +202,8 @@ pub(super) fn decode_changed(
     Ok(workload)
 }
 
-/// Lets the declared leader and the steps of the setup follow, when the nodes `before` have been replaced by services.
-fn rename_in_tables(root: &mut Table, before: &[String]) {
-    let now = ids(root);
-    let leader = root.table_mut("cluster").and_then(|cluster| cluster.get_mut("leader"));
-    leader.into_iter().for_each(|leader| rename(leader, before, &now));
-    rename_node_keys(root, "setup", before, &now);
-}
-
-/// Renames `node` in each table of the list `name`.
-fn rename_node_keys(root: &mut Table, name: &str, before: &[String], now: &[String]) {
-    let Some(Node { val: Val::List(tables), .. }) = root.get_mut(name).filter(|_| !now.is_empty()) else {
-        return;
-    };
-    for table in tables {
-        let Val::Table(table) = &mut table.val else { continue };
-        table.get_mut("node").into_iter().for_each(|node| rename(node, before, now));
-    }
-}
-
 fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."))
-}
-
-/// Explains duplicate nodes in faults, if [`rename`] mapped several ids to one.
-fn explain_fewer_nodes(problems: &mut [Problem], before: &[String], now: &[String]) {
-    let beyond =
-        before.iter().enumerate().skip(now.len()).filter(|(_, id)| !now.is_empty() && !now.contains(id));
-    for (place, id) in beyond {
-        let new = &now[place % now.len()];
-        let names_it = |title: &str| title.split([' ', '"']).any(|word| word == new);
-        for problem in
-            problems.iter_mut().filter(|problem| problem.help.is_none() && names_it(&problem.title))
-        {
-            let (had, has) = (before.len(), now.len());
-            problem.help = Some(format!(
-                "the workload is made for {had} nodes; with {has}, {new} also takes the place of {id}"
-            ));
-        }
-    }
-}
-
-fn ids(root: &Table) -> Vec<String> {
-    let nodes = root.table("cluster").and_then(|cluster| cluster.get("nodes"));
-    let Some(Val::List(nodes)) = nodes.map(|entry| &entry.node.val) else { return Vec::new() };
-    nodes.iter().filter_map(|node| vars::text_of(&node.val)).collect()
-}
-
-/// Replaces ids missing from `now` by the id at the same index, wrapping around if there are fewer nodes.
-fn rename(node: &mut Node, before: &[String], now: &[String]) {
-    match &mut node.val {
-        Val::Text(text) if !now.contains(text) => {
-            if let Some(place) = before.iter().position(|id| id == text) {
-                text.clone_from(&now[place % now.len()]);
-            }
-        }
-        Val::List(items) => items.iter_mut().for_each(|item| rename(item, before, now)),
-        Val::Table(table) => table.entries.iter_mut().for_each(|entry| rename(&mut entry.node, before, now)),
-        _ => {}
-    }
 }
 
 /// Decodes a document. `problems`: errors of the overrides.

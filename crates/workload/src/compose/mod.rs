@@ -16,7 +16,7 @@ use serde_json::json;
 use self::roles::Choices;
 use crate::sections::image::texts;
 use crate::sections::{names_schema, text_schema};
-use crate::template;
+use crate::{Overrides, template};
 use config::{Entry, Field, Key, Origin, Problem, Sink, Source, Table, Val, key};
 
 pub(crate) const KEYS: &[Key] = &[
@@ -60,6 +60,22 @@ const REPLACED: [&str; 19] = [
     "names",
     "only",
 ];
+
+/// What else says where the nodes come from although `root` has `[compose]`, and the remedy. It is found before images are built.
+pub(crate) fn conflict(root: &Table, overrides: &Overrides) -> Option<(String, String)> {
+    let has = |key: &str| match key {
+        "node" => overrides.node.is_some(),
+        _ => {
+            overrides.sets.iter().any(|set| set.starts_with(&format!("cluster.{key}")))
+                || root.table("cluster").is_some_and(|cluster| cluster.get(key).is_some())
+        }
+    };
+    let other = root.get("compose").and(["node", "at", "hosts"].into_iter().find(|key| has(key)))?;
+    let title = format!(
+        "the services of a Compose file run as it says and on this machine, so --{other} cannot be used"
+    );
+    Some((title, format!("leave out --compose or --{other}")))
+}
 
 /// Replaces `[compose]` in `root`, if it is there. Returns what was assumed or ignored, in sentences without a full stop.
 ///
@@ -135,7 +151,7 @@ fn insert(root: &mut Table, new: &toml::Table, notes: &mut Vec<String>) {
     }
     root.entries.retain(|entry| !matches!(entry.key.as_str(), "cluster" | "group"));
     root.entries.extend(new.entries);
-    // `--node` is then refused, instead of being without effect.
+    // It would stand for the bundled node.
     let _ = config::unset(root, "vars.node");
     if !settings.is_empty() {
         let names: Vec<&String> = settings.iter().map(|entry| &entry.key).collect();

@@ -171,6 +171,16 @@ fn ports(project: &Project, name: &str, image: &Image, chosen: Option<u16>) -> R
     );
     // An image that all nodes share may expose the ports of all.
     found.extend(told.iter().filter(|port| exposed.contains(port)).chain(&exposed).chain(&told));
+    // Its own settings, such as RAFT_PORT=7000 and `--raft-port 7000`.
+    let words: Vec<&String> = service.entrypoint.iter().chain(&service.command).flatten().collect();
+    let options = words.windows(2).map(|pair| (pair[0].as_str(), pair[1].as_str()));
+    let variables =
+        service.environment.iter().filter_map(|(name, value)| Some((name.as_str(), value.as_deref()?)));
+    let settings = variables.chain(options).chain(words.iter().filter_map(|word| word.split_once('=')));
+    let is_port = |name: &str| name.to_lowercase().split(['-', '_']).any(|word| word == "port");
+    found.extend(
+        settings.filter(|(name, _)| is_port(name)).filter_map(|(_, value)| value.parse::<u16>().ok()),
+    );
     let mut ports = Vec::new();
     for port in found.into_iter().filter(|port| *port > 0) {
         if ports.len() < MOST_PORTS && !ports.contains(&port) {

@@ -5,6 +5,7 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::folder::Folder;
 use super::options::Options;
@@ -93,6 +94,7 @@ pub struct Hosts {
     notes: BTreeSet<String>,
     /// By node, each with what it was made of.
     held: BTreeMap<String, (Host, HostConfig, Namespace)>,
+    is_superseded: AtomicBool,
 }
 
 impl Hosts {
@@ -177,6 +179,11 @@ impl Hosts {
         Ok(())
     }
 
+    /// Leaves the folders to another start. A thread may drop this only when that uses them already.
+    pub fn supersede(&self) {
+        self.is_superseded.store(true, Ordering::Release);
+    }
+
     /// Ends what the kernel keeps for a node that is down, as a reboot does.
     pub fn reboot(&self, node: &str) -> io::Result<()> {
         self.held.get(node).map_or(Ok(()), |(host, ..)| host.reboot())
@@ -248,7 +255,9 @@ impl Drop for Hosts {
     fn drop(&mut self) {
         for (host, home, _) in std::mem::take(&mut self.held).into_values() {
             drop(host);
-            sandbox::tidy(&home.folder);
+            if !*self.is_superseded.get_mut() {
+                sandbox::tidy(&home.folder);
+            }
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Starting the system of a workload: ports and links, then the plan, and from it processes and readiness.
 
-use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
@@ -72,12 +71,22 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
             })
             .ok(),
     };
-    let undeclared = RefCell::new(Undeclared::default());
-    let attempt = |workload: &Workload, addressing| {
+    let start = |workload: &Workload, addressing| {
         let system = assemble(workload, options, folder, &recorder, (addressing, machines.clone()))?;
         let up = operator::check_needs(&system.shared, workload).map_err(SetupError::System);
         let up = up.and_then(|()| bring_up(options, &system));
-        undeclared.replace(Undeclared::after_the_start(&system.shared));
+        Ok::<_, SetupError>((system, up))
+    };
+    let attempt = |addressing| {
+        let (mut system, mut up) = start(workload, addressing)?;
+        let undeclared = Undeclared::after_the_start(&system.shared);
+        if let Some(sentence) = undeclared.sentence().filter(|_| !options.interrupt.asked()) {
+            system.shared.hosts.supersede();
+            abandon(system)?;
+            forget_files(workload, folder).map_err(SetupError::Folder)?;
+            (system, up) = start(&undeclared.declared_in(workload), addressing)?;
+            system.notes.push(format!("{sentence}; the nodes were started anew, with links to it"));
+        }
         // It is the reason if a node did not become ready, and would make a correct one fail later.
         if let Some(why) =
             system.shared.remote.as_ref().and_then(|remote| remote.obstacle().or_else(|| remote.lost()))
@@ -118,16 +127,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         let system = assemble(workload, options, folder, &recorder, (Addressing::Ports, None))?;
         return at::joined(system).and_then(watched);
     }
-    let system = attempt(workload, Addressing::default());
-    let undeclared = undeclared.take();
-    if let Some(sentence) = undeclared.sentence().filter(|_| !options.interrupt.asked()) {
-        system.map_or(Ok(()), abandon)?;
-        forget_files(workload, folder).map_err(SetupError::Folder)?;
-        let mut system = attempt(&undeclared.declared_in(workload), Addressing::default())?;
-        system.notes.push(format!("{sentence}; the nodes were started anew, with links to it"));
-        return watched(system);
-    }
-    let system = system?;
+    let system = attempt(Addressing::default())?;
     let conflict = |trouble: &LinkProblem| matches!(trouble, LinkProblem::WildcardConflict { .. });
     let Some(trouble) = system.shared.network.link_problems().into_iter().find(conflict) else {
         return watched(system);
@@ -137,7 +137,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
         .progress
         .event(&RunEvent::Warning(format!("{trouble}; retrying with links on other ports")));
     abandon(system)?;
-    attempt(workload, Addressing::Ports).and_then(watched)
+    attempt(Addressing::Ports).and_then(watched)
 }
 
 /// Ends the nodes of a start that has to be repeated.

@@ -65,9 +65,8 @@ pub(super) fn check(
     // The programs are those of the workload, not of the history, to which a node without isolation could write.
     let logs = folder.checkers();
     let programs = Programs { logs: Some(&logs), ..Programs::new(&workload.checkers) };
-    let (mut checked, mistakes) = checkers::judge_run(&judged, asked, true, programs);
+    let (checked, mistakes) = checkers::judge_run(&judged, asked, true, programs);
     outcome.failures.extend(mistakes);
-    withhold_violations(&mut checked, &mut outcome);
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
             mode.forbids_violations() && result.verdict == check::Verdict::Invalid
@@ -77,22 +76,6 @@ pub(super) fn check(
     let results = Results::build(&judged, checked, facts(workload, options, folder, started, began, outcome));
     drop(judged);
     (record, results)
-}
-
-/// Takes back the violations of a run that is in doubt. What was valid stays so.
-fn withhold_violations(checked: &mut Vec<Checked>, outcome: &mut Outcome) {
-    let Some(doubt) = outcome.doubt.take() else { return };
-    let counts = |(_, mode, result): &mut Checked| {
-        mode.forbids_violations() && result.verdict == check::Verdict::Invalid
-    };
-    let names: Vec<String> = checked.extract_if(.., counts).map(|(name, ..)| name).collect();
-    if names.is_empty() {
-        return outcome.notes.push(doubt);
-    }
-    outcome.fail(format!(
-        "{doubt}, which may be the reason for what {} found; run it again",
-        check::list(&names)
-    ));
 }
 
 /// Writes the reports, and adds to `results` what fails. The largest comes first, so that the others can tell of it.

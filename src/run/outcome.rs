@@ -19,8 +19,6 @@ pub(super) struct Outcome {
     pub is_program_broken: bool,
     /// Says which host was lost. Nothing is judged then.
     pub lost_host: Option<String>,
-    /// Why a violation may be the harness's doing: its times may be too inexact, or a port had no link.
-    pub doubt: Option<String>,
     /// Says that the history did not fit on its disk.
     pub full_disk: Option<String>,
 }

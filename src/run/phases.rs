@@ -305,8 +305,10 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         outcome.notes.extend(routing.end(&shared.traffic));
     }
     // A port that was opened after the start. Whether peers have missed it cannot be told.
-    outcome.doubt =
-        Undeclared::find(&shared).sentence().map(|sentence| sentence + ", so that no peer could reach it");
+    if let Some(sentence) = Undeclared::find(&shared).sentence() {
+        shared.recorder.doubt(&sentence);
+        outcome.notes.push(format!("{sentence}, so no peer could reach it"));
+    }
     shared.bypasses.stop();
     for (from, to, seen) in shared.bypasses.all() {
         shared.recorder.nemesis(None, &Event::Bypass { from, to, seen });
@@ -336,7 +338,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
         }
         Err(error) => outcome.notes.push(format!("messages.csv could not be written: {error}")),
     }
-    shared.remote.iter().for_each(|remote| remote.end(outcome));
+    shared.remote.iter().for_each(|remote| remote.end(&shared.recorder, outcome));
     runtime.shutdown_timeout(Duration::from_millis(200));
     if let Err(error) = shared.recorder.finish() {
         outcome.full_disk = disk::is_full(&error).then(|| disk::sentence("the results", &error));

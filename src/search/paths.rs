@@ -53,9 +53,14 @@ pub fn relate(settings: &mut Table, folder: &Path) {
             *dir = path.display().to_string().into();
         }
     }
-    for (table, key) in
-        [("cluster", "copy"), ("cluster", "cwd"), ("cluster", "shared"), ("client", "protocol")]
-    {
+    for (table, key) in [
+        ("cluster", "copy"),
+        ("cluster", "cwd"),
+        ("cluster", "build"),
+        ("cluster", "image"),
+        ("cluster", "shared"),
+        ("client", "protocol"),
+    ] {
         let values = match settings.get_mut(table).and_then(|table| table.get_mut(key)) {
             Some(Value::Array(values)) => values.iter_mut().collect(),
             other => Vec::from_iter(other),
@@ -87,14 +92,24 @@ pub fn map_commands(settings: &mut Table, replace: &dyn Fn(&str, bool) -> Option
     let elsewhere = text("cluster", "env") + &text("cluster", "files");
     let of_client =
         text("client", "command") + &settings.get("checkers").map(Value::to_string).unwrap_or_default();
+    // The files of a node in an image are the image's.
+    let has_image = |table: &Value| table.get("image").or(table.get("build")).is_some();
+    let is_in_image = settings.get("cluster").is_some_and(|cluster| {
+        let mut own = cluster.get("only").and_then(Value::as_table).into_iter().flat_map(Table::values);
+        has_image(cluster) || own.any(has_image)
+    });
     let map = |value: Option<&mut Value>, is_of_client: bool| {
-        if let Some(Value::String(command)) = value {
+        if let Some(Value::String(command)) = value.filter(|_| is_of_client || !is_in_image) {
             *command = map_words(command, &|name| replace(name, is_of_client));
         }
     };
     for (table, value) in settings.iter_mut() {
         match (table.as_str(), value) {
-            ("cluster" | "client", value) => map(value.get_mut("command"), table == "client"),
+            ("cluster" | "client", value) => {
+                map(value.get_mut("command"), table == "client");
+                let own = value.get_mut("only").and_then(Value::as_table_mut).into_iter().flatten();
+                own.for_each(|(_, node)| map(node.get_mut("command"), false));
+            }
             ("setup", Value::Array(steps)) => {
                 steps.iter_mut().for_each(|step| map(step.get_mut("run"), false))
             }
@@ -143,6 +158,15 @@ fn map_words(command: &str, replace: &dyn Fn(&str) -> Option<PathBuf>) -> String
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_command_in_an_image_names_no_file_of_this_machine() {
+        let text = "client.command = 'cat src/lib.rs'\n[cluster]\nonly.A = { build = '.', command = 'cat src/lib.rs' }";
+        let mut settings: Table = text.parse().unwrap();
+        anchor(&mut settings, &[Path::new(env!("CARGO_MANIFEST_DIR"))]);
+        assert_eq!(settings["cluster"]["only"]["A"]["command"].as_str(), Some("cat src/lib.rs"));
+        assert!(settings["client"]["command"].as_str().unwrap().contains("/src/lib.rs"));
+    }
 
     #[test]
     fn the_files_of_a_project_are_found_from_another_folder_of_it() {

@@ -50,19 +50,25 @@ fn every_shared_transaction_history_is_judged_as_it_is_known() {
         .map(|line| line.split('\t').collect::<Vec<_>>());
     let names = rows.next().unwrap();
     let column = |name: &str| names.iter().position(|known| *known == name).unwrap();
+    // Whether the search ends in time on these depends on the machine.
+    let hard =
+        ["postgresql", "dgraph"].map(|store| format!("rw-register-recorded-{store}.edn strong-session"));
     let (mut wrong, mut decided, mut left) = (Vec::new(), 0, Vec::new());
     for row in rows.filter(|row| ["list-append", "rw-register"].contains(&row[column("workload")])) {
         let calls = import::read(&folder.join(row[column("file")]), Options::default()).unwrap();
         assert_eq!(Model::infer(&calls), Ok(Model::MultiRegister), "{}", row[0]);
-        let question = || CheckOptions {
+        let question = |seconds| CheckOptions {
             model: Some(Model::MultiRegister),
-            budget: Budget::new(Duration::from_secs(120), 1 << 30),
+            budget: Budget::new(Duration::from_secs(seconds), 1 << 30),
             ..CheckOptions::default()
         };
         for (check, level) in
             [("linearizability", "strict-serializable"), ("sequential", "strong-session-serializable")]
         {
-            let answer = plain::judge(plain::find(check).unwrap(), &calls, &question()).unwrap();
+            let is_hard = hard.iter().any(|hard| format!("{} {level}", row[0]).starts_with(hard));
+            let answer =
+                plain::judge(plain::find(check).unwrap(), &calls, &question(if is_hard { 3 } else { 120 }))
+                    .unwrap();
             let names = |name: &str| row[column(name)].split(' ').any(|known| known == level);
             let elle = row[column(if level == "strict-serializable" { "valid" } else { level })];
             let known = match (names("holds"), names("violated"), row[column("options")], elle) {
@@ -84,9 +90,6 @@ fn every_shared_transaction_history_is_judged_as_it_is_known() {
         }
     }
     assert_eq!(wrong, Vec::<String>::new(), "undecided: {left:#?}");
-    // Whether the search ends in time on these depends on the machine.
-    let hard =
-        ["postgresql", "dgraph"].map(|store| format!("rw-register-recorded-{store}.edn strong-session"));
     left.retain(|undecided| !hard.iter().any(|hard| undecided.starts_with(hard)));
     assert!(decided > 100 && left.is_empty(), "{decided} {left:#?}");
 }

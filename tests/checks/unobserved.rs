@@ -1,4 +1,4 @@
-//! A cluster that ran already: what is not seen of it proves nothing.
+//! A cluster that ran already, or on a host that was lost: what is not seen of it proves nothing.
 
 use std::path::Path;
 
@@ -23,6 +23,19 @@ fn with_command(build: Build) -> Build {
 fn judged(build: &Build, check: &str) -> CheckResult {
     let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("by-hand.jsonl"), None).unwrap();
     judge([(check, CheckMode::Required)], &Run::prepared(&mut record)).remove(0).2
+}
+
+#[test]
+fn a_history_in_doubt_has_no_violation_wherever_it_is_judged() {
+    let verdict = |read: Option<i64>, is_in_doubt: bool| {
+        let build = history("disk").write(1, "A", ("k", 1), "1A", [100, 110]);
+        let mut build = build.read(1, "A", ("k", read), if read.is_some() { "1A" } else { "" }, [120, 130]);
+        let doubt = r#""process":"nemesis","type":"info","f":"doubt","value":"the host of A was lost""#;
+        build.events.extend(is_in_doubt.then(|| (140, doubt.to_owned())));
+        judged(&build, "read-your-writes").verdict
+    };
+    let all = [verdict(None, false), verdict(None, true), verdict(Some(1), true)];
+    assert_eq!(all, [Verdict::Invalid, Verdict::Unknown, Verdict::Valid]);
 }
 
 #[test]

@@ -13,17 +13,21 @@ const MAX_JUDGED_AGAIN: usize = 2_000_000;
 
 /// Takes from the result of `check` the violations that are not the nodes' fault.
 pub fn apply(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
-    after_suspension(run, check, after_damage(run, check, result))
+    in_doubt(run, after_suspension(run, check, after_damage(run, check, result)))
 }
 
 /// The same for a program of the user, which cannot be asked again about a part of the history.
 pub fn apply_to_own(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
     let damages = damages(run);
-    after_suspension(
-        run,
-        check,
-        without(result, |violation| excuse_by_damage(run.history, &damages, violation)),
-    )
+    let result = without(result, |violation| excuse_by_damage(run.history, &damages, violation));
+    in_doubt(run, after_suspension(run, check, result))
+}
+
+/// A host was lost or late, or a port had no link. What was valid in spite of that stays so.
+fn in_doubt(run: &Run, result: CheckResult) -> CheckResult {
+    without(result, |violation| {
+        Some(format!("it found `{}`, but the reason may be that {}", violation.kind, run.doubt?))
+    })
 }
 
 /// While the harness stands still so do all links and clients, but the nodes' clocks and all deadlines go on. A check that depends

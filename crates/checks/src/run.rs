@@ -46,6 +46,8 @@ pub struct Run<'h> {
     pub is_crash_state: bool,
     /// Whether the cluster ran already; the harness then saw nothing but its answers.
     pub ran_already: bool,
+    /// Why a violation may be the doing of the harness or of its hosts.
+    pub doubt: Option<&'h str>,
     /// What watchers are promised, if the run had any.
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
@@ -91,6 +93,7 @@ impl<'h> Run<'h> {
             watched: observed.watched,
             is_crash_state: observed.declared.crash_state,
             ran_already: observed.declared.ran_already,
+            doubt: observed.doubt.as_deref(),
             ..Self::of(history, load, *goals)
         }
     }
@@ -129,6 +132,7 @@ impl<'h> Run<'h> {
             setup: Setup::default(),
             is_crash_state: false,
             ran_already: false,
+            doubt: None,
             delivery: None,
             watched: None,
             facts: OnceCell::new(),

@@ -206,8 +206,8 @@ impl Remote {
         self.places.iter().find_map(lost)
     }
 
-    /// Cleans up the hosts, and tells `outcome` how far the run can be trusted.
-    pub(super) fn end(&self, outcome: &mut Outcome) {
+    /// Cleans up the hosts, and tells `outcome` and the history how far the run can be trusted.
+    pub(super) fn end(&self, recorder: &Recorder, outcome: &mut Outcome) {
         self.filters.iter().for_each(Filters::end);
         // A host that fell silent a moment ago is not known as lost yet.
         let asked: Vec<_> = self.places.iter().map(|place| place.session.ask::<()>(Call::Close)).collect();
@@ -217,7 +217,12 @@ impl Remote {
             let silence = Some(place.session.take_longest_silence()).filter(|silence| *silence > SILENT)?;
             Some(format!("{} was silent for {:.1} s", place.host(), silence.as_secs_f64()))
         });
-        outcome.doubt = self.doubt.lock().unwrap_or_else(PoisonError::into_inner).take().or(silent);
+        let late = self.doubt.lock().unwrap_or_else(PoisonError::into_inner).take().or(silent);
+        let lost = self.places.iter().find(|place| place.session.lost().is_some());
+        if let Some(why) = lost.map(|place| format!("{} was lost", place.host())).or(late.clone()) {
+            recorder.doubt(&why);
+        }
+        outcome.notes.extend(late);
         let close = |place: &Place| place.session.close().then_some(()).ok_or_else(|| place.host());
         if let Err(host) = at_once(&self.places, close) {
             outcome.notes.push(format!("{host} has not confirmed that it has cleaned up"));

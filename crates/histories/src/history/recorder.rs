@@ -336,6 +336,12 @@ impl Recorder {
         self.of_harness(None, &serde_json::json!({ "f": super::suspended::EVENT, "value": suspension }))
     }
 
+    /// Records why a violation in this history may be the doing of the harness or of its hosts.
+    #[doc(hidden)]
+    pub fn doubt(&self, why: &str) -> u64 {
+        self.of_harness(None, &serde_json::json!({ "f": "doubt", "value": why }))
+    }
+
     /// Records how the wait for watchers has ended.
     #[doc(hidden)]
     pub fn watched(&self, how: &super::model::Settled) -> u64 {

@@ -64,6 +64,9 @@ pub struct Observed {
     /// When the last wait for watchers ended (ns), and how.
     #[doc(hidden)]
     pub watched: Option<(u64, Settled)>,
+    /// Why a violation may be the doing of the harness or of its hosts.
+    #[doc(hidden)]
+    pub doubt: Option<String>,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -160,6 +163,13 @@ impl Reader {
             }
             (Process::Nemesis, _) if [assertion::EVENT, assertion::GAP_EVENT].contains(&&*line.f) => {
                 harness::add_assertion(&mut observed.assertions, names, line)
+            }
+            (Process::Nemesis, _) if &*line.f == "doubt" => {
+                let why = line.members.value.to_json();
+                observed
+                    .doubt
+                    .get_or_insert_with(|| why.as_str().unwrap_or("the run is in doubt").to_owned());
+                Ok(())
             }
             (Process::Nemesis, _) if &*line.f == "watched" => {
                 observed.watched = harness::watched(line);

@@ -23,7 +23,7 @@ use crate::report::{Results, RunFacts, plain as shown, shorten, table};
 /// The most violations of one check that are drawn.
 const MAX_DRAWN: usize = 3;
 const WITHOUT_MESSAGES: &str = "sent.jsonl and messages.csv were not found, so violations and causes that only the messages \
-                                between nodes show cannot be found; check the history.jsonl in the run's folder";
+                                between nodes show cannot be found; if the run's folder has them, check the history.jsonl there";
 
 /// Reads the whole history, and adds the results of the checks `names`; without names, of those that it asks for.
 pub(super) fn on_history(

@@ -111,11 +111,15 @@ impl Remote {
     /// Copies the directories of `nodes`, which must be filled, to their hosts.
     pub(super) fn furnish(&self, nodes: &[NodePlan]) -> Result<(), String> {
         let all: Vec<_> = self.places.iter().zip(nodes).collect();
-        let done = at_once(&all, |(place, NodePlan { process, .. })| {
+        let done = at_once(&all, |(place, NodePlan { process, copy, .. })| {
             let beside = process.confinement.source.parent().map(Path::to_owned);
             let projects: Vec<_> = beside.into_iter().chain([PathBuf::from(".")]).collect();
-            let copied =
-                place.session.furnish(&process.dir, place.listens_at, &projects, ASSERTIONS_VARIABLE);
+            let copied = place.session.furnish(
+                (&process.dir, copy.as_deref()),
+                place.listens_at,
+                &projects,
+                ASSERTIONS_VARIABLE,
+            );
             let copied = copied
                 .and_then(|()| place.session.write(&process.files, true))
                 .and_then(|()| place.session.renew());

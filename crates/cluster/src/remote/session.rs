@@ -48,6 +48,8 @@ pub struct Session {
 pub(super) struct Shipped {
     /// The address on which the node is to listen.
     pub address: Option<Ipv4Addr>,
+    /// The folder here of which the node's directory is a copy.
+    pub copied: Option<PathBuf>,
     /// Folders whose content is the user's project.
     pub projects: Vec<PathBuf>,
     /// The variable that names a file here, to which the node is to write.

@@ -31,20 +31,21 @@ struct Allowance(u64, u64);
 const ALLOWANCE: Allowance = Allowance(MOST_FILES, MOST_COPIED);
 
 impl Session {
-    /// Gives the node a copy of `dir` as its directory. `projects`: folders whose content is the user's. `followed`: a variable
-    /// that names a file here, to which the node is to write.
+    /// Gives the node a copy of `dir` as its directory. `copied`: the folder from which that was filled. `projects`: folders whose
+    /// content is the user's. `followed`: a variable that names a file here, to which the node is to write.
     ///
     /// # Errors
     /// A file cannot be read here or written there.
     pub fn furnish(
         &self,
-        dir: &Path,
+        (dir, copied): (&Path, Option<&Path>),
         address: Ipv4Addr,
         projects: &[PathBuf],
         followed: &str,
     ) -> Result<(), String> {
         let mut shipped = lock(&self.shipped);
         (shipped.address, shipped.followed) = (Some(address), Some(followed.to_owned()));
+        shipped.copied = copied.and_then(|path| path.canonicalize().ok());
         shipped.projects = projects.iter().filter_map(|path| path.canonicalize().ok()).collect();
         // Everything is below the root, and nobody's project.
         shipped.projects.retain(|path| path.parent().is_some());
@@ -124,6 +125,10 @@ impl Session {
         else {
             return Ok(None);
         };
+        // There it has the rest of its project around it.
+        if let Some(inner) = shipped.copied.as_ref().and_then(|copied| path.strip_prefix(copied).ok()) {
+            return Ok(Some(self.host().folder.join(NODE).join(inner)));
+        }
         let there = |path: &Path| Path::new(NAMED).join(path.strip_prefix("/").unwrap_or(path));
         if !shipped.named.contains(&path) {
             let mut left = ALLOWANCE;

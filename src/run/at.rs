@@ -1,6 +1,8 @@
 //! A cluster that already runs (`cluster.at`): waiting for its nodes, and keeping the run apart from its data.
 
+use std::collections::HashMap;
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
+use std::net::ToSocketAddrs as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -36,12 +38,29 @@ pub fn join(system: &System) -> Result<(), Failure> {
     let System { shared, runtime, .. } = system;
     let began = Instant::now();
     await_nodes(shared, "before the load")?;
+    refuse_aliases(shared)?;
     for (place, node) in shared.plan.ids.iter().enumerate().take_while(|_| !shared.interrupt.asked()) {
         let what = runtime.block_on(foreign_data(system, place));
         what.map_or(Ok(()), |what| {
             Err(Failure { what: format!("node {node} {what}"), ..Failure::default() })
         })?;
         shared.progress.event(&RunEvent::NodeReady { node: node.clone(), after: began.elapsed() });
+    }
+    Ok(())
+}
+
+/// One node under two names would agree with itself.
+fn refuse_aliases(shared: &RunContext) -> Result<(), Failure> {
+    let mut owners = HashMap::new();
+    for (id, (host, port)) in shared.plan.ids.iter().zip(&shared.plan.at) {
+        for address in (host.as_str(), *port).to_socket_addrs().into_iter().flatten() {
+            if let Some(other) = owners.insert(address, id).filter(|other| *other != id) {
+                let what = format!(
+                    "the addresses of nodes {other} and {id} both lead to {address}; expected each node once"
+                );
+                return Err(Failure { what, ..Failure::default() });
+            }
+        }
     }
     Ok(())
 }

@@ -80,6 +80,8 @@ fn runs_keep_apart_from_what_is_there_and_lift_their_faults() {
     };
     shows_old(&["POST", "/put", r#"{"key": "k1", "value": "precious"}"#]);
 
+    let one_twice = format!("--at=A=127.0.0.1:{0},B=localhost:{0}", ports[0]);
+    lab.start(&[&one_twice]).wait().expect_code(4);
     let at = format!("--at=A=127.0.0.1:{},B=localhost:{}", ports[0], ports[1]);
     for _ in 0..2 {
         lab.start(&[&at]).wait().expect_code(0);

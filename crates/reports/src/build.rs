@@ -108,6 +108,7 @@ impl Results {
                 .collect(),
             power,
             fsync_tested,
+            ran_already: run.ran_already,
             suspended_ms: run.suspended_ms(),
             bypasses,
             notes,

@@ -96,6 +96,9 @@ pub struct Results {
     /// Whether nodes that promise durability on disk lost their power, and were not only killed; absent if none was ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fsync_tested: Option<bool>,
+    /// Whether the harness did not start the nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ran_already: bool,
     /// How long the harness stood still, because it was stopped or its machine slept, ms.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub suspended_ms: u64,

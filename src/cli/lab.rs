@@ -116,6 +116,7 @@ pub fn main(args: &LabArgs) -> ExitCode {
             cell: cell.clone(),
             isolation: None,
             hidden: Vec::new(),
+            fails_fast: false,
         };
         lab::Setup { workload, options }
     };

@@ -1,7 +1,5 @@
 //! Checks a running session.
 
-use std::fs::File;
-use std::io::{BufReader, Read as _};
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
@@ -12,13 +10,11 @@ use super::{Lab, Refusal, RunCommand, lock};
 use crate::check;
 use crate::checkers::{self, Programs};
 use crate::history::History;
-use crate::loads::RunRecord;
 use crate::report::RunFacts;
 use crate::report::page::{self, RunFiles};
 use crate::report::results::{Results, Versions};
+use crate::run::live;
 
-/// Niceness of the check's threads (setpriority(2)), so that they do not slow the nodes.
-const NICE: libc::c_int = 10;
 /// The most violations in a summary. The report has more.
 const SHOWN: usize = 10;
 
@@ -47,8 +43,7 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
     let (done, judged) = oneshot::channel();
     let judging = Arc::clone(lab);
     let work = move || {
-        // SAFETY: setpriority(2) takes no pointers. On Linux it affects this thread and those that it starts.
-        unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, NICE) };
+        live::yield_to_nodes();
         // Fails if the request was dropped.
         let _ = done.send(judge(&judging, &session, length));
         free_memory();
@@ -78,13 +73,8 @@ fn free_memory() {
 /// Checks the first `length` bytes of the history.
 fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String), String> {
     let sent = session.shared().ok().and_then(|shared| shared.traffic.so_far(&shared.search_scope()).ok());
-    let path = session.folder.join("history.jsonl");
-    let file = File::open(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-    let mut record = RunRecord::read_from(BufReader::new(file.take(length)), &path, sent)
-        .map_err(|error| error.to_string())?;
-    let open = record.history.faults.iter_mut().filter(|fault| fault.ended_ns.is_none());
-    // The evidence is recorded when a fault ends.
-    open.for_each(|fault| fault.took_effect = true);
+    let mut record = live::read_so_far(&session.folder.join("history.jsonl"), length, sent)?;
+    check::early::trust_open_faults(&mut record);
     // A session may have a power loss, but need not.
     let applies = |name: &str| {
         name != check::RECOVERY.name || (check::RECOVERY.default_mode)(&record.history).is_some()

@@ -35,6 +35,7 @@ pub(super) fn follow(lab: &Arc<Lab>, session: &Arc<Session>, stage: &Stage<'_>) 
 fn describe(event: &RunEvent, session: &Session) -> Option<(&'static str, String)> {
     Some(match event {
         RunEvent::Phase(_) | RunEvent::NodeStarted { .. } | RunEvent::Unsettled(_) => return None,
+        RunEvent::Violation(headline, kind) => ("bad", format!("violation: {headline} [{kind}]")),
         RunEvent::NodeReady { node, after } => {
             ("node", format!("{node} answers, {:.1} s after its start", after.as_secs_f64()))
         }

@@ -11,6 +11,7 @@ pub use super::phases::Control;
 use super::phases::{self, Running};
 use super::{at, conclude, plan};
 use crate::report::results::Results;
+use crate::report::verdict::EXIT_INVALID;
 use crate::workload::Workload;
 
 /// The failure that is recorded for a run that the user stopped.
@@ -68,7 +69,20 @@ pub fn run_controlled(
     if interrupted {
         outcome.fail(INTERRUPTED);
     }
+    let is_ended_early = outcome.is_ended_early;
+    if is_ended_early {
+        let took = outcome.load_took.as_secs_f64();
+        outcome
+            .notes
+            .push(format!("--fail-fast ended the load after {took:.1} s, so the final states were not read"));
+    }
     let (record, mut results) = conclude::check((workload, options, &folder), start, outcome);
+    if is_ended_early && results.exit_code != EXIT_INVALID {
+        results.fail(
+            "the run was ended for a violation that its last events put in doubt; run it without --fail-fast"
+                .to_owned(),
+        );
+    }
     if results.exit_code == 0 {
         results.notes.extend(disposable.remove());
     }

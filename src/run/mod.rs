@@ -18,6 +18,7 @@ mod introduce;
 mod jail;
 pub mod libraries;
 mod limits;
+pub mod live;
 mod machines;
 mod messages;
 mod node_data;

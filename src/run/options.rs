@@ -23,4 +23,6 @@ pub struct Options {
     pub isolation: Option<Isolation>,
     /// Folders that appear empty to isolated nodes, except for the files they are started from.
     pub hidden: Vec<PathBuf>,
+    /// Whether the first violation ends the run.
+    pub fails_fast: bool,
 }

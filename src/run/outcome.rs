@@ -17,6 +17,8 @@ pub(super) struct Outcome {
     pub exceeded: Vec<Failure>,
     /// Whether the client program has made a mistake, or a node behind the router a slip.
     pub is_program_broken: bool,
+    /// Whether a violation has ended the load.
+    pub is_ended_early: bool,
     /// Says which host was lost. Nothing is judged then.
     pub lost_host: Option<String>,
     /// Says that the history did not fit on its disk.

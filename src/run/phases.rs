@@ -15,6 +15,7 @@ use super::commands::Commands;
 use super::context::RunContext;
 use super::folder::Folder;
 use super::limits::LimitWatch;
+use super::live::LiveJudge;
 use super::messages::MessageLog;
 use super::operator::RealOperator;
 use super::options::Options;
@@ -32,6 +33,7 @@ use crate::history::nemesis::Event;
 use crate::load::{self, LoadClock, LoadSpeed, LoadStats, Plan, StatusWatch, Subscribers};
 use crate::loads::Replica;
 use crate::output::disk;
+use crate::report::progress::{ProgressMode, RunEvent};
 use crate::report::results::Failure;
 use crate::workload::Workload;
 
@@ -180,9 +182,17 @@ impl<'a> Running<'a> {
             epoch,
             runtime,
         );
+        // Nobody would hear of it otherwise.
+        let is_told =
+            stage.options.fails_fast || control.is_some() || stage.options.progress != ProgressMode::Quiet;
+        let mut judge = if is_told { LiveJudge::new() } else { LiveJudge::Done };
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
-            if stage.is_cut_short() {
+            if let Some(proved) = judge.poll(&stage) {
+                shared.progress.event(&RunEvent::Violation(proved.headline, proved.kind));
+                outcome.is_ended_early = stage.options.fails_fast;
+            }
+            if stage.is_cut_short() || outcome.is_ended_early {
                 self.stop.send_replace(true);
                 requests.abort_all();
             } else if let Some(control) = &mut control {
@@ -201,7 +211,7 @@ impl<'a> Running<'a> {
 
     pub fn heal_and_settle(&self, outcome: &mut Outcome) -> Ending {
         let stage = self.stage();
-        if stage.is_cut_short() {
+        if stage.is_cut_short() || outcome.is_ended_early {
             // Such a cluster outlives the run, and so would its faults.
             if stage.workload.runs_already() {
                 stage.shared.phase(Phase::Heal);

@@ -17,6 +17,7 @@ mod counted;
 mod crashes;
 mod direct;
 mod downtime;
+mod early;
 mod events;
 mod foreign;
 mod foreign_forms;

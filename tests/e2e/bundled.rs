@@ -152,11 +152,27 @@ fn repeats_use_successive_seeds() {
 }
 
 #[test]
-fn fail_fast_stops_repeats() {
-    let spec = Spec { load: SHORT, settle: "1s", ..Spec::new("fail-fast") }.bug("no-tick");
+fn confidence_repeats_until_enough_was_seen_or_says_that_it_was_not() {
+    let spec = Spec { load: SHORT, ..Spec::new("confidence") };
+    let (lab, ended) = spec.run_with(&["--confidence", "1%", "--json"]);
+    assert!(ended.expect_code(0).json()["power"]["one_write_in_100"].as_f64().unwrap() >= 0.01);
+    assert_eq!(lab.folders().len(), 1);
+
+    let (lab, ended) = spec.run_with(&["--confidence", "99.99%", "--repeat", "2", "--json"]);
+    assert_eq!(ended.expect_code(3).json()["verdict"], "unknown");
+    assert_eq!(lab.folders().len(), 2);
+}
+
+#[test]
+fn fail_fast_ends_the_run_at_its_violation_and_stops_repeats() {
+    let spec =
+        Spec { load: "rate = 60\nduration = \"30m\"\nkeys = 2", settle: "1s", ..Spec::new("fail-fast") }
+            .bug("no-tick");
     let (lab, ended) = spec.run_with(&["--repeat", "3", "--fail-fast"]);
     ended.expect_code(1);
     assert_eq!(lab.folders().len(), 1, "{}", ended.stdout);
+    assert!(ended.stderr.contains("violation: "), "{}", ended.stderr);
+    assert_eq!(lab.check(&lab.folder()).0, Some(1));
 }
 
 /// (f, key, value) of each client's operations in order, across its successive processes.

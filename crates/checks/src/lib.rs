@@ -12,6 +12,7 @@ mod check;
 mod checks;
 mod decoded;
 mod downtime;
+pub mod early;
 mod excuses;
 mod facts;
 mod findings;

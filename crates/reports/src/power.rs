@@ -13,8 +13,12 @@ pub fn row(run: &Run, checks: &[CheckRow]) -> Option<PowerRow> {
     });
     let required: Vec<&str> = required.map(|check| check.name.as_str()).collect();
     let Power { writes, reads } = Power::of(run, &required)?;
+    Some(of_counts(writes, reads))
+}
+
+pub(crate) fn of_counts(writes: u64, reads: u64) -> PowerRow {
     let rounded = |count| (detection_probability(count, FAULT_SHARE) * 1e4).round() / 1e4;
-    Some(PowerRow { writes, one_write_in_100: rounded(writes), reads, one_read_in_100: rounded(reads) })
+    PowerRow { writes, one_write_in_100: rounded(writes), reads, one_read_in_100: rounded(reads) }
 }
 
 /// `A fault that hits 1 write in 100 would have been seen with probability 97%, one that hits 1 read in 100 with 95%.`
@@ -28,18 +32,17 @@ pub fn line(results: &Results) -> Option<String> {
 }
 
 fn probabilities(results: &Results) -> Option<String> {
-    let power = results.power.as_ref()?;
-    if results.checks.iter().any(CheckRow::is_of_messages) {
-        let seen = percent(power.one_write_in_100);
-        return Some(format!(
-            "A fault that hits 1 message in 100 would have been seen with probability {seen}."
-        ));
+    Some(sentence(results.power.as_ref()?, results.checks.iter().any(CheckRow::is_of_messages)))
+}
+
+pub(crate) fn sentence(power: &PowerRow, of_messages: bool) -> String {
+    let (writes, reads) = (percent(power.one_write_in_100), percent(power.one_read_in_100));
+    match of_messages {
+        true => format!("A fault that hits 1 message in 100 would have been seen with probability {writes}."),
+        false => format!(
+            "A fault that hits 1 write in 100 would have been seen with probability {writes}, one that hits 1 read in 100 with {reads}."
+        ),
     }
-    Some(format!(
-        "A fault that hits 1 write in 100 would have been seen with probability {}, one that hits 1 read in 100 with {}.",
-        percent(power.one_write_in_100),
-        percent(power.one_read_in_100)
-    ))
 }
 
 /// Rounded down, and at most 99%: nothing is certain.

@@ -4,9 +4,11 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-use super::results::{Results, SCHEMA, json_text};
+use super::power;
+use super::results::{PowerRow, Results, SCHEMA, json_text};
 use super::style::{Paint, Style};
 use super::verdict::{EXIT_BROKEN, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
+use checks::power::{FAULT_SHARE, detection_probability};
 use checks::{CheckMode, Verdict};
 
 /// Maximum number of seeds per row.
@@ -27,6 +29,9 @@ pub struct RepeatSummary {
     pub runs: Vec<RepeatRun>,
     /// The checks, in the workload's order.
     pub checks: Vec<RepeatCheck>,
+    /// What all valid runs together would have detected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub power: Option<PowerRow>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -73,6 +78,7 @@ impl RepeatSummary {
             exit_code: EXIT_VALID,
             runs: Vec::new(),
             checks: Vec::new(),
+            power: None,
         }
     }
 
@@ -103,6 +109,10 @@ impl RepeatSummary {
                 }
             }
         }
+        if let Some(own) = results.power.as_ref().filter(|_| results.verdict == Verdict::Valid) {
+            let before = self.power.take().unwrap_or_default();
+            self.power = Some(power::of_counts(before.writes + own.writes, before.reads + own.reads));
+        }
         self.verdict = self.verdict.max(results.verdict);
         if rank(results.exit_code) > rank(self.exit_code) {
             self.exit_code = results.exit_code;
@@ -117,6 +127,19 @@ impl RepeatSummary {
             folder: results.folder.clone(),
             rerun: results.rerun.clone(),
         });
+    }
+
+    /// The probability that a fault of 1 write in 100, or of 1 read in 100, would have been seen, whichever is lower. A kind of
+    /// operation of which none was judged does not count; `None`: neither was.
+    pub fn detection(&self) -> Option<f64> {
+        let counts = self.power.iter().flat_map(|power| [power.writes, power.reads]);
+        counts.filter(|count| *count > 0).min().map(|count| detection_probability(count, FAULT_SHARE))
+    }
+
+    /// Notes that the runs have shown less than was asked for.
+    pub fn leave_undecided(&mut self) {
+        (self.verdict, self.exit_code) =
+            (self.verdict.max(Verdict::Unknown), worse(self.exit_code, EXIT_UNKNOWN));
     }
 
     /// Formats as JSON, indented, with a final newline.
@@ -174,6 +197,11 @@ impl RepeatSummary {
                 format!("all {total} runs were valid")
             };
             let _ = writeln!(out, "{}", style.paint(Paint::Good, &line));
+            let of_messages =
+                self.checks.iter().filter_map(|it| checks::find(&it.name)).any(|it| it.is_of_messages());
+            if let Some(power) = &self.power {
+                let _ = writeln!(out, "{}", style.wrap(&power::sentence(power, of_messages), 2));
+            }
         }
         out
     }

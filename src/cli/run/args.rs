@@ -18,9 +18,13 @@ pub struct RunArgs {
     pub files: Vec<PathBuf>,
     #[command(flatten)]
     pub overrides: OverrideArgs,
-    /// How often to run each file, with consecutive seeds
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub repeat: u32,
+    /// How often to run each file, with consecutive seeds [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    repeat: Option<u32>,
+    /// Repeat with new seeds until a fault that hits 1 operation in 100 would have been seen with this probability, or a run is not
+    /// valid; at most --repeat times [default: 100]
+    #[arg(long, value_name = "PERCENT", value_parser = probability)]
+    pub confidence: Option<f64>,
     /// The number of files to run in parallel [default: 2 for each CPU]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub jobs: Option<u16>,
@@ -48,12 +52,26 @@ pub struct RunArgs {
     /// With isolation: a folder that appears empty to nodes
     #[arg(long, value_name = "DIR")]
     pub hide: Vec<PathBuf>,
-    /// Stop after the first run that is not valid
+    /// End a run at its first violation, and stop after the first run that is not valid
     #[arg(long)]
     pub fail_fast: bool,
 }
 
+/// `99%` as 0.99.
+fn probability(text: &str) -> Result<f64, String> {
+    let percent = text.strip_suffix('%').and_then(|number| number.trim().parse::<f64>().ok());
+    let percent = percent.filter(|percent| *percent > 0.0 && *percent < 100.0);
+    percent
+        .map(|percent| percent / 100.0)
+        .ok_or_else(|| "expected a percentage below 100, such as 99%".to_owned())
+}
+
 impl RunArgs {
+    /// The most runs of each workload, or of each cell of its matrix.
+    pub(super) fn repeats(&self) -> u32 {
+        self.repeat.unwrap_or(if self.confidence.is_some() { 100 } else { 1 })
+    }
+
     /// Whether several workloads get a line each in place of their progress and reports.
     pub(super) fn is_brief(&self) -> bool {
         !(self.verbose || self.json || self.quiet)

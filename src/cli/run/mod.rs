@@ -107,7 +107,7 @@ pub fn main(args: &RunArgs) -> ExitCode {
 /// The row of a workload before its first run.
 fn planned(args: &RunArgs, cells: &Cells) -> WorkloadRow {
     let name = cells.list.first().map_or("", |(_, workload)| &workload.name);
-    WorkloadRow::new(name, cells.list.len() as u64 * u64::from(args.repeat))
+    WorkloadRow::new(name, cells.list.len() as u64 * u64::from(args.repeats()))
 }
 
 /// Runs several workloads, and ends with one verdict for all.

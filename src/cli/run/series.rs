@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 
 use super::args::{DEFAULT_RESULTS, RunArgs};
 use super::output::{command, print};
+use crate::check::counted;
 use crate::cli::overrides::{flags, show_errors};
-use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
+use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::output::OwnFiles;
 use crate::report::github;
 use crate::report::matrix::{CellFiguresBuilder, MatrixAxis, MatrixCell, MatrixSummary};
@@ -89,6 +90,7 @@ fn perform(
         cell: cell.clone(),
         isolation: isolation.cloned(),
         hidden: args.hide.clone(),
+        fails_fast: args.fail_fast,
     };
     engine::run(workload, &options).map_err(NoResults::Broken)
 }
@@ -138,8 +140,8 @@ impl Jobs for Series<'_> {
 
     fn ended(&mut self, repeat: Repeat, outcome: Self::Outcome) {
         self.next.number += 1;
-        let is_last =
-            self.next.number == self.args.repeat || matches!(outcome, Err(NoResults::Unloadable(_)));
+        let mut is_last =
+            self.next.number == self.args.repeats() || matches!(outcome, Err(NoResults::Unloadable(_)));
         let code = match outcome {
             Ok(finished) => self.add(repeat, &finished),
             Err(NoResults::Unloadable(errors)) => {
@@ -155,6 +157,12 @@ impl Jobs for Series<'_> {
         };
         self.worst = worse(self.worst, code);
         self.has_failed |= code != EXIT_VALID;
+        if let Some(wanted) = self.args.confidence {
+            is_last |= code != EXIT_VALID || self.summary.detection().is_none_or(|reached| reached >= wanted);
+            if is_last {
+                self.conclude_by(wanted, code);
+            }
+        }
         if is_last {
             self.end_cell();
         }
@@ -179,7 +187,7 @@ impl Series<'_> {
             }
         } else if args.json {
             // With --repeat only the summary is printed; each run's results are in its folder.
-            if args.repeat == 1 {
+            if args.repeats() == 1 {
                 print(&results.to_json());
             }
         } else if !args.quiet {
@@ -187,6 +195,27 @@ impl Series<'_> {
         }
         report_to_github(results);
         code
+    }
+
+    /// Ends the repeats for `--confidence` after a run with this exit code. Valid runs that have not shown enough are undecided.
+    fn conclude_by(&mut self, wanted: f64, code: u8) {
+        self.row.omit(u64::from(self.args.repeats() - self.next.number));
+        let why = match self.summary.detection() {
+            _ if code != EXIT_VALID => return,
+            Some(reached) if reached >= wanted => return,
+            Some(_) => format!(
+                "--confidence was not reached in {}: allow more with --repeat",
+                counted(self.next.number, "run")
+            ),
+            None => {
+                "--confidence cannot be reached: no probability is estimated for these checks and operations"
+                    .to_owned()
+            }
+        };
+        eprintln!("error: {why}");
+        self.row.push_error(&why, EXIT_UNKNOWN);
+        self.summary.leave_undecided();
+        self.worst = worse(self.worst, EXIT_UNKNOWN);
     }
 
     /// Sums up the current cell and goes on to the next. The matrix is written each time, so that a series that is
@@ -205,7 +234,7 @@ impl Series<'_> {
                     self.worst = worse(self.worst, EXIT_BROKEN);
                 }
             }
-            None if args.repeat > 1 && !args.quiet => {
+            None if args.repeats() > 1 && !args.quiet => {
                 print(&if args.json { summary.to_json() } else { summary.render(&Style::stdout()) });
             }
             _ => {}

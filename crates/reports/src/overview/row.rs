@@ -114,6 +114,11 @@ impl Ending {
 }
 
 impl WorkloadRow {
+    /// Notes that so many of the planned runs are not needed.
+    pub fn omit(&mut self, runs: u64) {
+        self.planned -= runs.min(self.planned);
+    }
+
     /// A workload that is to be run `planned` times and has not started.
     pub fn new(workload: &str, planned: u64) -> Self {
         WorkloadRow { workload: workload.to_owned(), planned, ..WorkloadRow::default() }

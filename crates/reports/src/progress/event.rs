@@ -44,6 +44,8 @@ pub enum RunEvent {
     },
     /// The replicas do not agree yet.
     Unsettled(Unsettled),
+    /// The history so far has a violation: its headline and kind.
+    Violation(String, &'static str),
     /// Something that the user should know immediately.
     Warning(String),
 }

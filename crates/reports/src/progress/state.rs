@@ -111,6 +111,10 @@ impl RunStatus {
                 let effect = if *took_effect { "" } else { "; it did not take effect" };
                 format!("{}: {label}{effect}", if *is_work { "over" } else { "lifted" })
             }
+            RunEvent::Violation(headline, kind) => {
+                self.lasting = true;
+                format!("violation: {headline} [{kind}]")
+            }
             RunEvent::Warning(text) => {
                 self.lasting = true;
                 format!("warning: {text}")

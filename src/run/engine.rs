@@ -42,7 +42,7 @@ pub fn run_controlled(
     options: &Options,
     control: Option<Control<'_>>,
 ) -> io::Result<Finished> {
-    if control.is_some() && !workload.cluster.hosts.is_empty() {
+    if control.is_some() && workload.has_hosts() {
         return Err(io::Error::other(super::remote::ONLY_RUNS));
     }
     let start = (SystemTime::now(), Instant::now());
@@ -59,7 +59,7 @@ pub fn run_controlled(
         let ending = running.heal_and_settle(&mut outcome);
         running.shut_down(ending, &mut outcome);
     }
-    if workload.runs_already() || !workload.cluster.hosts.is_empty() {
+    if workload.runs_already() || workload.has_hosts() {
         at::forget_links(&folder)?;
     }
     conclude::inspect_folder(&folder, &mut outcome);

@@ -332,7 +332,7 @@ fn node(
         dir: facts.dir.clone(),
         files: rendered.files,
         cwd: cluster.cwd.as_ref().unwrap_or(&facts.dir).clone(),
-        hostname: cluster.names.first().unwrap_or(&roster[place]).clone(),
+        hostname: layout.hostname(place).to_owned(),
         container: cluster.container.clone(),
         log_limit: cluster.log_limit,
         confinement: Confinement { assertions, ..confinement(workload, cluster, place) },

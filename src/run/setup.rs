@@ -53,7 +53,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     recorder.nemesis(None, &Event::Phase(Phase::Setup));
     let mut notes = Vec::new();
     let machines = match workload.cluster.host_network {
-        _ if !workload.cluster.hosts.is_empty() => None,
+        _ if workload.has_hosts() => None,
         true => {
             notes.push(
                 "the nodes shared this machine's network, as the workload says: they could reach each other past the links, and \
@@ -152,7 +152,7 @@ fn abandon(system: System) -> Result<(), SetupError> {
 /// # Errors
 /// When a resource of the harness is not available.
 pub fn unstarted(workload: &Workload, options: &Options, folder: &Folder) -> Result<System, SetupError> {
-    if !workload.cluster.hosts.is_empty() {
+    if workload.has_hosts() {
         return Err(SetupError::harness(remote::ONLY_RUNS));
     }
     let recorder = Recorder::create(folder.history()).map_err(SetupError::Folder)?;

@@ -81,6 +81,11 @@ impl<'a> Layout<'a> {
         (0..self.roster.len()).map(move |place| layout.spec_of(place).0)
     }
 
+    /// The host name of the node in `place`.
+    pub fn hostname(&self, place: usize) -> &'a str {
+        self.spec_of(place).0.names.first().unwrap_or(&self.roster[place])
+    }
+
     /// The nodes that are ready before the one in `place` is first started.
     pub fn earlier(&self, place: usize) -> Vec<&'a String> {
         let (roster, after) = (self.roster, &self.spec_of(place).0.after);

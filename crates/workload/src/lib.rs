@@ -94,6 +94,11 @@ impl Workload {
         !self.cluster.at.is_empty()
     }
 
+    /// Whether its nodes run on other machines.
+    pub fn has_hosts(&self) -> bool {
+        !self.cluster.hosts.is_empty()
+    }
+
     /// Whether one of its faults does this to a machine.
     pub fn does(&self, harm: Harm) -> bool {
         self.faults.iter().any(|fault| Harm::of(fault.f) == Some(harm))

@@ -61,7 +61,7 @@ fn add_further(node: &mut Node, all: &[String], further: &[String]) {
 
 /// Renames `node` in each table of the list `name`.
 fn rename_node_keys(root: &mut Table, name: &str, before: &[String], now: &[String]) {
-    let Some(Node { val: Val::List(tables), .. }) = root.get_mut(name).filter(|_| !now.is_empty()) else {
+    let Some(Node { val: Val::List(tables), .. }) = root.get_mut(name) else {
         return;
     };
     for table in tables {

@@ -227,8 +227,8 @@ pub(super) fn render_with(
     values.insert("harness".to_owned(), Value::from(harness_path()));
     let mut total = 0;
     let mut render = |template: &str| template::count(template::render(template, &values)?, &mut total);
-    let hostname = cluster.names.first().unwrap_or(&layout.roster[place]);
-    let mut env = cluster.container.as_ref().map(|it| it.environment(hostname)).unwrap_or_default();
+    let mut env =
+        cluster.container.as_ref().map(|it| it.environment(layout.hostname(place))).unwrap_or_default();
     for (name, template) in &cluster.env {
         let key = format!("cluster.env.{name}");
         let value = render(template).map_err(|error| fail(&key, error))?;

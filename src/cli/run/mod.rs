@@ -49,8 +49,7 @@ pub fn main(args: &RunArgs) -> ExitCode {
         return ExitCode::from(EXIT_USAGE);
     }
     let all = || workloads.iter().flat_map(|cells| &cells.list).map(|(_, workload)| workload);
-    let (runs_already, has_hosts) =
-        (all().any(Workload::runs_already), all().any(|it| !it.cluster.hosts.is_empty()));
+    let (runs_already, has_hosts) = (all().any(Workload::runs_already), all().any(Workload::has_hosts));
     if (runs_already || has_hosts) && (args.require_isolation || args.isolation != IsolationMode::None) {
         let nodes = if has_hosts { "nodes on hosts" } else { "a cluster that already runs" };
         eprintln!("error: {nodes} cannot be isolated; leave out the flags for isolation");

@@ -57,7 +57,7 @@ impl Remote {
         folder: &Folder,
         recorder: &Arc<Recorder>,
     ) -> Result<Option<Self>, String> {
-        if workload.cluster.hosts.is_empty() {
+        if !workload.has_hosts() {
             return Ok(None);
         }
         std::fs::create_dir_all(folder.nodes()).map_err(|error| error.to_string())?;

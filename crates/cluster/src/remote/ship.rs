@@ -127,7 +127,7 @@ impl Session {
         };
         // There it has the rest of its project around it.
         if let Some(inner) = shipped.copied.as_ref().and_then(|copied| path.strip_prefix(copied).ok()) {
-            return Ok(Some(self.host().folder.join(NODE).join(inner)));
+            return Ok(Some(self.directory().join(inner)));
         }
         let there = |path: &Path| Path::new(NAMED).join(path.strip_prefix("/").unwrap_or(path));
         if !shipped.named.contains(&path) {

@@ -14,7 +14,7 @@ use images::Error;
 use serde_json::json;
 
 use self::roles::Choices;
-use crate::sections::image::texts;
+use crate::sections::image::{self, texts};
 use crate::sections::{names_schema, text_schema};
 use crate::{Overrides, template};
 use config::{Entry, Field, Key, Origin, Problem, Sink, Source, Table, Val, key};
@@ -38,8 +38,8 @@ pub(crate) const KEYS: &[Key] = &[
     ),
 ];
 
-/// The keys of `[cluster]` that say how nodes are started, which is now the business of the Compose file.
-const REPLACED: [&str; 19] = [
+/// The keys of `[cluster]` that, like those of an image, say how nodes are started, which is now the business of the Compose file.
+const REPLACED: [&str; 13] = [
     "nodes",
     "command",
     "port",
@@ -51,12 +51,6 @@ const REPLACED: [&str; 19] = [
     "cwd",
     "after",
     "ready",
-    "image",
-    "build",
-    "entrypoint",
-    "user",
-    "workdir",
-    "volumes",
     "names",
     "only",
 ];
@@ -145,9 +139,8 @@ fn insert(root: &mut Table, new: &toml::Table, notes: &mut Vec<String>) {
     let settings = settings(root);
     if let Some(cluster) = new.table_mut("cluster") {
         let old = root.table("cluster").into_iter().flat_map(|old| &old.entries);
-        cluster
-            .entries
-            .extend(old.filter(|entry| entry.key != "env" && !REPLACED.contains(&&*entry.key)).cloned());
+        let is_replaced = |key: &str| key == "env" || REPLACED.contains(&key) || image::has_key(key);
+        cluster.entries.extend(old.filter(|entry| !is_replaced(&entry.key)).cloned());
     }
     root.entries.retain(|entry| !matches!(entry.key.as_str(), "cluster" | "group"));
     root.entries.extend(new.entries);

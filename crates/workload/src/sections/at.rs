@@ -4,7 +4,7 @@ use std::net::Ipv6Addr;
 
 use serde_json::{Value as Json, json};
 
-use super::plain_name_schema;
+use super::{image, plain_name_schema};
 use crate::Workload;
 use crate::fault::when::When;
 use checks::Measures;
@@ -13,15 +13,9 @@ use config::{Entry, Field, Node, Problem, Section, Table, Val, built_in};
 use histories::history::Maintenance;
 use loads::{OpSpec, Replica, Shape};
 
-/// The keys of `[cluster]` that concern only nodes which the harness starts.
-const OF_STARTED_NODES: [&str; 18] = [
+/// The keys of `[cluster]` that concern only nodes which the harness starts, besides those of an image.
+const OF_STARTED_NODES: [&str; 12] = [
     "command",
-    "image",
-    "build",
-    "entrypoint",
-    "user",
-    "workdir",
-    "volumes",
     "names",
     "only",
     "port",
@@ -58,7 +52,7 @@ pub(crate) fn refuse(root: &Table, command: &str) -> Option<Problem> {
 pub(crate) fn replace_nodes(root: &mut Table) -> bool {
     let Some(cluster) = root.table_mut("cluster") else { return false };
     let Some(Entry { key_at, node, .. }) = cluster.get("at").cloned() else { return false };
-    cluster.entries.retain(|entry| !OF_STARTED_NODES.contains(&&*entry.key));
+    cluster.entries.retain(|entry| !OF_STARTED_NODES.contains(&&*entry.key) && !image::has_key(&entry.key));
     if let Val::Table(addresses) = &node.val {
         let id = |entry: &Entry| Node { val: Val::Text(entry.key.clone()), at: entry.key_at.clone() };
         let node = Node { val: Val::List(addresses.entries.iter().map(id).collect()), at: node.at.clone() };

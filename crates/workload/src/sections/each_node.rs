@@ -4,25 +4,15 @@ use serde_json::{Value as Json, json};
 
 use config::{Entry, Field, Key, Origin, Table, Val, table_schema};
 
-/// The keys of `[cluster]` that a node can have of its own.
-const OF_A_NODE: [&str; 12] = [
-    "command",
-    "env",
-    "ports",
-    "after",
-    "ready",
-    "image",
-    "build",
-    "entrypoint",
-    "user",
-    "workdir",
-    "volumes",
-    "names",
-];
+/// The keys of `[cluster]` that a node can have of its own, besides those of an image.
+const OF_A_NODE: [&str; 6] = ["command", "env", "ports", "after", "ready", "names"];
 
 /// `all`: those of `[cluster]`.
 fn keys(all: &[Key]) -> Vec<Key> {
-    all.iter().filter(|key| OF_A_NODE.contains(&key.name)).cloned().collect()
+    all.iter()
+        .filter(|key| OF_A_NODE.contains(&key.name) || super::image::has_key(key.name))
+        .cloned()
+        .collect()
 }
 
 pub(super) fn schema(all: &[Key]) -> Json {

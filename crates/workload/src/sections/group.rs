@@ -12,16 +12,10 @@ use crate::fault::target::WORDS;
 use crate::{Group, Layout};
 use config::{Field, Key, Section, Table, Val, did_you_mean, key, list, table_schema};
 
-/// The keys of `[cluster]` that concern a node.
-const OF_NODES: [&str; 21] = [
+/// The keys of `[cluster]` that concern a node, besides those of an image.
+const OF_NODES: [&str; 15] = [
     "nodes",
     "command",
-    "image",
-    "build",
-    "entrypoint",
-    "user",
-    "workdir",
-    "volumes",
     "names",
     "env",
     "port",
@@ -50,7 +44,8 @@ const OWN_KEYS: &[Key] = &[
 ];
 
 fn keys() -> Vec<Key> {
-    let of_nodes = cluster::KEYS.iter().filter(|key| OF_NODES.contains(&key.name));
+    let of_nodes =
+        cluster::KEYS.iter().filter(|key| OF_NODES.contains(&key.name) || super::image::has_key(key.name));
     OWN_KEYS.iter().chain(of_nodes).cloned().collect()
 }
 

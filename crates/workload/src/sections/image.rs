@@ -14,6 +14,11 @@ use config::{Field, Key, Section, Val, key, table_schema};
 /// The keys that mean nothing without an image.
 const NEED_AN_IMAGE: [&str; 4] = ["entrypoint", "user", "workdir", "volumes"];
 
+/// Whether `key` is one of those of an image.
+pub(crate) fn has_key(key: &str) -> bool {
+    key == "image" || key == "build" || NEED_AN_IMAGE.contains(&key)
+}
+
 const BUILD: &[Key] = &[
     key("context", "the folder, relative to the workload file", text_schema),
     key("dockerfile", "relative to that folder (default: `Dockerfile`)", text_schema),

@@ -36,7 +36,9 @@ pub(super) fn check(
     (started, began): (SystemTime, Instant),
     mut outcome: Outcome,
 ) -> (RunRecord, Results) {
+    release_memory();
     let mut record = read_record(folder, &mut outcome);
+    release_memory();
     limits::add_file_size_failures(&mut record.history, &workload.cluster.limits, &mut outcome.exceeded);
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
@@ -75,6 +77,7 @@ pub(super) fn check(
     }
     let results = Results::build(&judged, checked, facts(workload, options, folder, started, began, outcome));
     drop(judged);
+    release_memory();
     (record, results)
 }
 
@@ -91,6 +94,16 @@ pub(super) fn report(folder: &Folder, record: &RunRecord, results: &mut Results)
     write(folder.page(), &|_| page.clone());
     write(folder.junit(), &junit::render);
     write(folder.results(), &Results::to_json);
+}
+
+/// Gives freed memory back to the system. The C library would keep what the snapshots of the nodes or the tables of one step have
+/// taken, although the large tables of the next step cannot use it.
+fn release_memory() {
+    // SAFETY: malloc_trim(3) has no preconditions.
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    unsafe {
+        libc::malloc_trim(0)
+    };
 }
 
 fn full_disk(what: String) -> Failure {

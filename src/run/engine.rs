@@ -87,6 +87,8 @@ pub fn run_controlled(
         results.notes.extend(disposable.remove());
     }
     conclude::report(&folder, &record, &mut results);
+    // To free a long history takes a while, and nobody has to wait for it.
+    let _ = std::thread::Builder::new().spawn(move || drop(record));
     Ok(Finished { folder, results, interrupted })
 }
 

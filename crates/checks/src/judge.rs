@@ -1,13 +1,14 @@
 //! Runs the checks of a run. `harness run`, `harness check` and `harness report` all use [`judge`], so that they agree
 //! on the same history.
 
-use std::cell::LazyCell;
+use std::sync::LazyLock;
 
 use crate::causes::{unsent, unsynced};
 use crate::facts::{failover, final_answers};
+use crate::levels::Arranged;
 use crate::plain::PlainCheck;
 use crate::{
-    Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic, levels, seen,
+    Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic, in_pairs, seen,
     unobserved,
 };
 use histories::history::calls::Calls;
@@ -30,7 +31,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
     let understood = decoded.of(run);
     let hides_nodes = failover::hides_nodes(history);
     let blind = |check| unobserved::why_blind(check, history.contract.write_quorum);
-    let made = |(name, mode): (&str, CheckMode)| {
+    let made = |&(name, mode): &(&str, CheckMode)| {
         let is_used =
             |spec: &&OpSpec| history.ops.iter().any(|op| *op.f == *spec.name && op.outcome != Outcome::Fail);
         let result = match (crate::find(name), run.load.unknown_to(name).find(is_used)) {
@@ -69,7 +70,11 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
         };
         (name.to_owned(), mode, result)
     };
-    asked.into_iter().map(made).collect()
+    // A search has a budget of its own, and uses all CPUs itself.
+    if asked.iter().any(|(name, _)| crate::find(name).is_some_and(|check| check.plain.is_some())) {
+        return asked.iter().map(made).collect();
+    }
+    in_pairs::map(history, &asked, made)
 }
 
 /// What a power loss took was observed, so it replaces a cause that was inferred. Lost messages explain what has no other.
@@ -132,17 +137,18 @@ struct SessionView {
 
 impl SessionView {
     fn new<'c>(history: &History, checks: impl Iterator<Item = &'c Check>) -> Self {
-        let calls = LazyCell::new(|| {
+        let calls = LazyLock::new(|| {
             let mut calls = Calls::of_plain_reads(history)?;
             calls.follow(history);
             Some(calls)
         });
-        let refuted = checks.filter_map(|check| {
-            let plain = check.across_nodes?;
-            let reason = catch_panic(check.name, || refutation(plain, calls.as_ref()?));
-            Some((check.name, reason.unwrap_or_else(Some)?))
+        let arranged = LazyLock::new(|| calls.as_ref().map(|calls| (calls, Arranged::new(calls))));
+        let checks: Vec<_> = checks.filter_map(|check| Some((check.name, check.across_nodes?))).collect();
+        let refuted = in_pairs::map(history, &checks, |&(name, plain)| {
+            let reason = catch_panic(name, || refutation(plain, arranged.as_ref()?));
+            Some((name, reason.unwrap_or_else(Some)?))
         });
-        SessionView { refuted: refuted.collect() }
+        SessionView { refuted: refuted.into_iter().flatten().collect() }
     }
 
     /// Turns a `valid` into `unknown` if the operations alone refute it. The session guarantees are judged per node and
@@ -160,8 +166,8 @@ impl SessionView {
 }
 
 /// Why a guarantee that may hold at each node does not hold across nodes.
-fn refutation(plain: &PlainCheck, calls: &Calls) -> Option<String> {
-    let proof = levels::first_violation(plain, calls)?;
+fn refutation(plain: &PlainCheck, (calls, arranged): &(&Calls, Arranged)) -> Option<String> {
+    let proof = arranged.first_violation(plain)?;
     let notes: String = calls.notes.iter().map(|note| format!(" ({note})")).collect();
     Some(format!(
         "it holds at each node by itself, but not across nodes: {}{notes}. A store whose replicas agree only in the end need not \

@@ -16,6 +16,7 @@ pub mod early;
 mod excuses;
 mod facts;
 mod findings;
+mod in_pairs;
 mod judge;
 pub mod kinds;
 pub mod modelled;

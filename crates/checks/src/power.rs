@@ -206,6 +206,7 @@ fn reads(facts: &Facts, judged: JudgedReads) -> u64 {
         ReplayEvent::Invoked(Witness::Write(id)) => {
             before[id as usize] = last[facts.write(id).key as usize];
         }
+        ReplayEvent::Returned(witness) if !facts.is_followed(witness) => {}
         ReplayEvent::Returned(witness) => {
             let (node, key) = (facts.node_of(witness), facts.key_of(witness));
             known.raise(facts, (node, key), witness);

@@ -1,7 +1,7 @@
 //! A run as the checks see it.
 
-use std::cell::OnceCell;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use crate::Setup;
 use crate::facts::finals::Finals;
@@ -52,9 +52,9 @@ pub struct Run<'h> {
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
     pub watched: Option<(u64, Settled)>,
-    facts: OnceCell<Facts<'h>>,
-    finals: OnceCell<Result<Finals<'h>, String>>,
-    calls: OnceCell<Option<Calls>>,
+    facts: OnceLock<Facts<'h>>,
+    finals: OnceLock<Result<Finals<'h>, String>>,
+    calls: OnceLock<Option<Calls>>,
 }
 
 impl<'h> Run<'h> {
@@ -135,9 +135,9 @@ impl<'h> Run<'h> {
             doubt: None,
             delivery: None,
             watched: None,
-            facts: OnceCell::new(),
-            finals: OnceCell::new(),
-            calls: OnceCell::new(),
+            facts: OnceLock::new(),
+            finals: OnceLock::new(),
+            calls: OnceLock::new(),
         }
     }
 

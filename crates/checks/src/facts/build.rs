@@ -34,6 +34,7 @@ impl<'h> Facts<'h> {
             choices: OnceLock::new(),
             replay_order: OnceLock::new(),
             by_value: Writers::default(),
+            last_asked_ns: Vec::new(),
             down: Vec::new(),
             origins_are_nodes: true,
         };
@@ -50,6 +51,7 @@ impl<'h> Facts<'h> {
         facts.stamp_writes_by_ack();
         facts.add_observations();
         facts.learn_from_observations();
+        facts.last_asked_ns = facts.last_asked_ns();
         if begin_anew(&facts.writes) {
             facts.forget_versions_of_deleted_keys();
         }
@@ -216,6 +218,15 @@ impl<'h> Facts<'h> {
                 observation.stamp = self.writes[writer as usize].stamp;
             }
         }
+    }
+
+    fn last_asked_ns(&self) -> Vec<u64> {
+        let mut last_ns = vec![0; self.keys.all().len()];
+        let writes = self.writes.iter().map(|write| (write.key, write.op));
+        for (key, op) in writes.chain(self.observations.iter().map(|seen| (seen.key, seen.op))) {
+            last_ns[key as usize] = op.invoked_ns.max(last_ns[key as usize]);
+        }
+        last_ns
     }
 
     fn forget_versions_of_deleted_keys(&mut self) {

@@ -151,6 +151,9 @@ pub fn without_misread_values(history: &History, setup: Setup) -> Option<(String
         // It was recorded by another tool, or in a fixed protocol, so nothing that the user wrote has decoded it.
         return None;
     }
+    if begins_with_written_values(history) {
+        return None;
+    }
     let swapped = history.ops.iter().filter(|op| *op.f == *CAS.name).filter_map(|op| CAS.written(&op.value));
     let swapped: Vec<Value> = swapped.collect();
     let written: FastSet<&Value> =
@@ -205,6 +208,18 @@ pub fn without_misread_values(history: &History, setup: Setup) -> Option<(String
         setup.file_or_program(&of_file, "does the client program answer with the value as it was written?"),
     );
     Some((with_advice(why), without(&|f| strange.contains_key(f))))
+}
+
+/// Whether the first value that each kind of answer showed had been written. That is the usual case, and needs no table of all values.
+fn begins_with_written_values(history: &History) -> bool {
+    let mut first: BTreeMap<&str, Option<&Value>> = BTreeMap::new();
+    for op in history.ops.iter().filter(|op| op.is_ok() && (op.snapshot.is_some() || op.level().is_some())) {
+        let known = first.entry(&op.f).or_default();
+        let held = op.snapshot.iter().flat_map(|held| held.values()).map(|held| &held.value);
+        *known = known.or_else(|| held.chain([&op.value]).find(|value| !phantom::looks_like_default(value)));
+    }
+    let is_written = |value: &Value| history.ops.iter().any(|op| op.value == *value && &*op.f == "write");
+    first.into_values().all(|value| value.is_some_and(is_written))
 }
 
 /// A kind of read, not in `understood`, that never found anything, although at least [`SYSTEMATIC`] times the key had

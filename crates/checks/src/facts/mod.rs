@@ -187,6 +187,8 @@ pub struct Facts<'h> {
     /// The acknowledged writes and the observations, in the order of their invocations and in that of their returns.
     replay_order: OnceLock<[Vec<Witness>; 2]>,
     by_value: Writers<'h>,
+    /// Per key: when it was last written or asked for, ns.
+    last_asked_ns: Vec<u64>,
     /// Per node: downtime of it or of any node that may store its data.
     down: Vec<Vec<(u64, u64)>>,
     origins_are_nodes: bool,
@@ -260,6 +262,11 @@ impl<'h> Facts<'h> {
             Witness::Write(id) => self.write(id).key,
             Witness::Observation(id) => self.observation(id).key,
         }
+    }
+
+    /// Whether anything that concerns the key of a witness began after that had ended. Otherwise it need not be remembered for its key.
+    pub fn is_followed(&self, witness: Witness) -> bool {
+        self.op(witness).end_ns() < self.last_asked_ns[self.key_of(witness) as usize]
     }
 
     /// Whether the writes that `node` acknowledged must survive its crashes. Where nodes ask each other, it may have left them

@@ -114,7 +114,17 @@ impl Number {
 
 /// By value, without rounding: converting integers beyond 2^53 to floats would make equality intransitive.
 impl Ord for Number {
+    #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
+        match (self, other) {
+            (Number::Int(left), Number::Int(right)) => left.cmp(right),
+            _ => self.cmp_any(*other),
+        }
+    }
+}
+
+impl Number {
+    fn cmp_any(self, other: Self) -> Ordering {
         match (self.normal(), other.normal()) {
             (Number::Dotted { whole, part, .. }, Number::Dotted { whole: other, part: beside, .. }) => {
                 (whole, part).cmp(&(other, beside))
@@ -135,11 +145,13 @@ impl Ord for Number {
 }
 
 impl PartialOrd for Number {
+    #[inline]
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 impl PartialEq for Number {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other) == Ordering::Equal
     }

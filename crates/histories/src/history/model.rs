@@ -237,6 +237,7 @@ impl Op {
     }
 
     /// Its consistency level; `None` if it is not a read.
+    #[inline]
     pub fn level(&self) -> Option<Level> {
         Level::from_name(&self.f)
     }

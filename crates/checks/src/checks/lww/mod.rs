@@ -186,7 +186,9 @@ fn judge_replay(facts: &Facts, finals: Option<&Finals>, findings: &mut Findings<
         ReplayEvent::Returned(witness) => {
             let node = facts.node_of(witness);
             let key = facts.key_of(witness);
-            held.raise(facts, (node, key), witness);
+            if facts.is_followed(witness) {
+                held.raise(facts, (node, key), witness);
+            }
             clock.raise(facts, (node, facts.clock_of(key)), witness);
             if facts.per_key.is_none() {
                 seen.raise(facts, node, witness);

@@ -50,28 +50,28 @@ pub static READ_YOUR_WRITES: PlainCheck = PlainCheck {
     name: "read-your-writes",
     about: "a client reads its own writes, or something newer",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Guarantee::ReadYourWrites, Wanted::All),
+    judge: |calls, options| judge(calls, options, Guarantee::ReadYourWrites),
 };
 
 pub static MONOTONIC_READS: PlainCheck = PlainCheck {
     name: "monotonic-reads",
     about: "a client's reads of a key never go back to something older",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Guarantee::MonotonicReads, Wanted::All),
+    judge: |calls, options| judge(calls, options, Guarantee::MonotonicReads),
 };
 
 pub static MONOTONIC_WRITES: PlainCheck = PlainCheck {
     name: "monotonic-writes",
     about: "a client's writes are seen in the order it made them",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Guarantee::MonotonicWrites, Wanted::All),
+    judge: |calls, options| judge(calls, options, Guarantee::MonotonicWrites),
 };
 
 pub static WRITES_FOLLOW_READS: PlainCheck = PlainCheck {
     name: "writes-follow-reads",
     about: "a client that sees a write also sees what the writer had read before",
     models: MODELS,
-    judge: |calls, options| judge(calls, options, Guarantee::WritesFollowReads, Wanted::All),
+    judge: |calls, options| judge(calls, options, Guarantee::WritesFollowReads),
 };
 
 const MAX_SHOWN: usize = 8;
@@ -80,18 +80,38 @@ const MAX_UNPROVEN: usize = 200;
 
 /// The first of the violations that `check` reports. For a session guarantee that takes a fraction of the time on a long history.
 pub fn first_violation(check: &PlainCheck, calls: &Calls) -> Option<PlainViolation> {
-    let guarantees = [
-        (&READ_YOUR_WRITES, Guarantee::ReadYourWrites),
-        (&MONOTONIC_READS, Guarantee::MonotonicReads),
-        (&MONOTONIC_WRITES, Guarantee::MonotonicWrites),
-        (&WRITES_FOLLOW_READS, Guarantee::WritesFollowReads),
-    ];
-    let options = CheckOptions::default();
-    let result = match guarantees.iter().find(|(known, _)| std::ptr::eq(*known, check)) {
-        Some((_, guarantee)) => judge(calls, &options, *guarantee, Wanted::First),
-        None => check.judge(calls, &options),
-    };
-    result.ok()?.proofs.into_iter().next()
+    Arranged::new(calls).first_violation(check)
+}
+
+/// A history in the form in which all four guarantees are judged, which takes as long to make as they take to judge.
+#[doc(hidden)]
+pub struct Arranged<'c> {
+    calls: &'c Calls,
+    registers: Option<(Accesses, Sessions)>,
+}
+
+impl<'c> Arranged<'c> {
+    pub fn new(calls: &'c Calls) -> Self {
+        Arranged { calls, registers: registers(calls, &CheckOptions::default()).ok() }
+    }
+
+    /// See [`first_violation`].
+    pub fn first_violation(&self, check: &PlainCheck) -> Option<PlainViolation> {
+        let guarantees = [
+            (&READ_YOUR_WRITES, Guarantee::ReadYourWrites),
+            (&MONOTONIC_READS, Guarantee::MonotonicReads),
+            (&MONOTONIC_WRITES, Guarantee::MonotonicWrites),
+            (&WRITES_FOLLOW_READS, Guarantee::WritesFollowReads),
+        ];
+        let options = CheckOptions::default();
+        let result = match guarantees.iter().find(|(known, _)| std::ptr::eq(*known, check)) {
+            Some((_, guarantee)) => {
+                search(self.calls, self.registers.as_ref()?, &options, *guarantee, Wanted::First)
+            }
+            None => check.judge(self.calls, &options).ok()?,
+        };
+        result.proofs.into_iter().next()
+    }
 }
 
 /// Which violations a search has to find.
@@ -101,31 +121,40 @@ enum Wanted {
     First,
 }
 
-fn judge(
+fn registers(calls: &Calls, options: &CheckOptions) -> Result<(Accesses, Sessions), String> {
+    let accesses = Accesses::new(calls, options)?;
+    let sessions = arrange(&accesses.list, accesses.initial, &[]);
+    Ok((accesses, sessions))
+}
+
+fn judge(calls: &Calls, options: &CheckOptions, guarantee: Guarantee) -> Result<PlainResult, String> {
+    Ok(search(calls, &registers(calls, options)?, options, guarantee, Wanted::All))
+}
+
+fn search(
     calls: &Calls,
+    (accesses, sessions): &(Accesses, Sessions),
     options: &CheckOptions,
     guarantee: Guarantee,
     wanted: Wanted,
-) -> Result<PlainResult, String> {
-    let accesses = Accesses::new(calls, options)?;
-    let sessions = arrange(&accesses.list, accesses.initial, &[]);
-    let mut evidence = evidence(calls, &accesses, &sessions);
+) -> PlainResult {
+    let mut evidence = evidence(calls, accesses, sessions);
     let keys = calls.keys.len();
     let mut search = SessionSearch {
         calls,
         guarantee,
-        sessions: &sessions,
-        prover: Prover::new(&accesses, Instant::now()),
+        sessions,
+        prover: Prover::new(accesses, Instant::now()),
         proofs: Vec::new(),
         found: Vec::new(),
         alone: 0,
         unproven: 0,
     };
-    let applied = Applied::new(&sessions, keys, guarantee);
+    let applied = Applied::new(sessions, keys, guarantee);
     let (mut judged, mut cyclic) = (0, false);
     for part in applied.parts(keys, MAX_AT_ONCE) {
         let constraints = Constraints::new(&applied, part, true);
-        let has_cycles = constraints.cyclic(&sessions);
+        let has_cycles = constraints.cyclic(sessions);
         (judged, cyclic) = (judged + constraints.judged, cyclic || has_cycles);
         // The time for minimising begins with the first proof, however long it took to find.
         if search.found.is_empty() {
@@ -145,10 +174,10 @@ fn judge(
             0 => nothing_to_judge(guarantee),
             _ => "values were written more than once, and no other read tells anything",
         };
-        return Ok(PlainResult { evidence, ..PlainResult::unknown(why) });
+        return PlainResult { evidence, ..PlainResult::unknown(why) };
     }
     let SessionSearch { proofs, found, alone, unproven, .. } = search;
-    let mut reason = undecided_reason(&accesses, &sessions);
+    let mut reason = undecided_reason(accesses, sessions);
     if unproven > 0 {
         reason = Some(format!(
             "{unproven} contradictions were found in which the reads of one client go back by themselves (see monotonic-reads), so that they show nothing of this"
@@ -158,7 +187,7 @@ fn judge(
     if !proofs.is_empty() {
         stats.insert("alone".into(), Json::from(alone));
     }
-    Ok(PlainResult { stats, ..conclude(proofs, found.len() as u64, reason, evidence) })
+    PlainResult { stats, ..conclude(proofs, found.len() as u64, reason, evidence) }
 }
 
 fn nothing_to_judge(guarantee: Guarantee) -> &'static str {

@@ -24,7 +24,7 @@ mod versions;
 pub use causal::{CAUSAL, CAUSAL_CONVERGENCE};
 pub use eventual::EVENTUAL;
 pub use guarantees::{
-    MONOTONIC_READS, MONOTONIC_WRITES, READ_YOUR_WRITES, WRITES_FOLLOW_READS, first_violation,
+    Arranged, MONOTONIC_READS, MONOTONIC_WRITES, READ_YOUR_WRITES, WRITES_FOLLOW_READS, first_violation,
 };
 pub use regular::{REGULAR, SAFE};
 pub use sequential::SEQUENTIAL;

@@ -199,7 +199,7 @@ pub(super) fn arrange(list: &[Access], initial: Option<ValueId>, choice: &[u32])
     let sources = sources(list, initial, choice, &mut sessions.ambiguous);
     let happened = happened(list, &sources);
     let mut order: Vec<u32> = (0..list.len() as u32).filter(|at| happened[*at as usize]).collect();
-    order.sort_by_key(|at| list[*at as usize].process);
+    order.sort_by_cached_key(|at| list[*at as usize].process);
     let mut placed = Placer { list, sources, node_of: vec![NONE; list.len()], sessions };
     let mut branches: Vec<(u32, u32)> = Vec::new();
     for (place, at) in order.iter().enumerate() {

@@ -83,8 +83,12 @@ pub fn read_with_machines_from(source: impl BufRead, name: &Path) -> Result<With
 pub fn read_observed(path: &Path) -> Result<(History, Observed), ReadError> {
     let at = |problem| ReadError { file: path.into(), line: None, problem };
     let mut file = File::open(path).map_err(|error| at(Problem::Io(error)))?;
-    let (history, observed) = read_lines(&mut file, path)?;
-    Ok((History { sent: SentWrites::beside(path), ..history }, observed))
+    let (read, sent) = std::thread::scope(|scope| {
+        let beside = std::thread::Builder::new().spawn_scoped(scope, || SentWrites::beside(path));
+        let read = read_lines(&mut file, path);
+        (read, beside.ok().and_then(|thread| thread.join().ok()).unwrap_or_else(|| SentWrites::beside(path)))
+    });
+    read.map(|(history, observed)| (History { sent, ..history }, observed))
 }
 
 /// As [`read_from`], with the same.

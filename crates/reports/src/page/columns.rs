@@ -1,4 +1,5 @@
-//! Encodes the operations of a run for the page, by column, so that a million of them take less than 20 MB.
+//! Encodes the operations of a run for the page, by column, so that a million of them take less than 20 MB. Of more, the page has
+//! a [sample](super::sample).
 //!
 //! Each column is a sequence of LEB128 numbers (seven bits per byte, the last byte below 128), encoded in
 //! base64. Increasing values are stored as differences, signed ones as zigzag numbers, and names as indexes
@@ -12,6 +13,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Map, Value as Json, json};
 
 use super::messages::Messages;
+use super::sample::{Row, Sample};
 use crate::style::{clean, one_line};
 use histories::history::hash::FastMap;
 use histories::history::{Delivery, History, Number, Op, Outcome, Value};
@@ -234,34 +236,32 @@ impl Columns {
     }
 }
 
-enum Row<'a> {
-    Op(&'a Op),
-    Delivery(&'a Delivery),
+impl Columns {
+    fn row(&mut self, row: Row<'_>, custom: bool) {
+        match row {
+            Row::Op(op) => self.op(op, custom),
+            Row::Delivery(delivery) => self.delivery(delivery),
+        }
+    }
 }
 
-/// Operations and deliveries, sorted by start.
-fn rows(history: &History) -> Vec<(u64, Row<'_>)> {
-    let ops = history.ops.iter().map(|op| (op.invoked_ns, Row::Op(op)));
-    let deliveries = history.deliveries.iter().map(|delivery| (delivery.time_ns, Row::Delivery(delivery)));
-    let mut rows: Vec<_> = ops.chain(deliveries).collect();
-    rows.sort_by_key(|(ns, _)| *ns);
-    rows
-}
-
-/// Writes the columns as elements of the page, and returns the tables and other data for the script. `custom`: whether the
-/// load is.
-pub(super) fn embed(history: &History, custom: bool, out: &mut String) -> Map<String, Json> {
-    let mut columns = Columns::default();
+/// Writes the columns of the rows in `sample` as elements of the page, and returns the tables and other data for the script.
+/// `custom`: whether the load is.
+pub(super) fn embed(
+    history: &History,
+    sample: &Sample<'_>,
+    custom: bool,
+    out: &mut String,
+) -> Map<String, Json> {
+    // What is near a violation gets its place in the tables first.
+    let mut near = Columns::default();
+    sample.in_detail().for_each(|row| near.row(row, custom));
+    let mut columns =
+        Columns { keys: near.keys, texts: near.texts, errors: near.errors, ..Columns::default() };
     for node in &history.contract.nodes {
         columns.nodes.id(node, VALUE_WIDTH);
     }
-    let rows = rows(history);
-    for (_, row) in &rows {
-        match row {
-            Row::Op(op) => columns.op(op, custom),
-            Row::Delivery(delivery) => columns.delivery(delivery),
-        }
-    }
+    sample.rows().for_each(|row| columns.row(row, custom));
     for (name, column) in [
         ("begun", &columns.begun),
         ("took", &columns.took),
@@ -278,7 +278,9 @@ pub(super) fn embed(history: &History, custom: bool, out: &mut String) -> Map<St
         column.embed(name, out);
     }
     let tables = json!({
-        "count": rows.len(),
+        "count": columns.rows,
+        "every": sample.every,
+        "detail_us": sample.detail_us(),
         "end_us": columns.end_us,
         "functions": columns.functions.names,
         "nodes": columns.nodes.names,

@@ -19,6 +19,7 @@ mod logs;
 mod messages;
 mod picture;
 mod run_files;
+mod sample;
 mod sequence;
 mod series;
 mod whole;

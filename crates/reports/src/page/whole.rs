@@ -9,6 +9,7 @@ use serde_json::{Map, Value as Json, json};
 
 use super::logs::{NodeLog, moments_ms};
 use super::run_files::RunFiles;
+use super::sample::Sample;
 use super::{columns, series, shown};
 use crate::evidence::describe_fault;
 use crate::results::{FaultRow, Results};
@@ -28,8 +29,12 @@ const PARTS: [&str; 9] = [
     include_str!("script/save.js"),
     include_str!("script/main.js"),
 ];
-/// Maximum number of operations in the timeline; more would make the page larger than 100 MB, too slow for browsers.
-const MOST_OPERATIONS: usize = 5_000_000;
+/// The most bytes of this section, which leaves the page below 20 MB.
+const MOST_BYTES: usize = 19_000_000;
+/// The operations get this much of it, however long logs and messages are.
+const LEAST_BYTES: usize = 4_000_000;
+/// No operation takes fewer bytes in practice.
+const ROW_BYTES: usize = 15;
 /// Maximum length of a fault's label, in characters.
 const LABEL_WIDTH: usize = 200;
 
@@ -76,12 +81,7 @@ const MESSAGES: &str = r#"<p class="faint">What passed the links in the part of 
 
 /// Whether the page has a timeline, and therefore needs the script.
 pub(super) fn has_timeline(files: &RunFiles<'_>) -> bool {
-    let count = |history: &History| history.ops.len() + history.deliveries.len();
-    files.history.is_some_and(|history| fits(count(history)))
-}
-
-fn fits(operations: usize) -> bool {
-    (1..=MOST_OPERATIONS).contains(&operations)
+    files.history.is_some_and(|history| !history.ops.is_empty() || !history.deliveries.is_empty())
 }
 
 /// The section, followed by the data for the script.
@@ -110,17 +110,20 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
         false => "<section id=\"whole\"><h2>The whole run</h2>\n",
     });
     let file = if files.is_imported() { "the history" } else { "history.jsonl" };
-    let timeline = has_timeline(files);
-    if timeline {
-        let of_run = if files.is_imported() { String::new() } else { messages(results, files) + CHARTS };
-        let _ = writeln!(out, "<div id=\"explore\" hidden>\n{CONTROLS}{of_run}</div>");
-    } else {
-        let _ = writeln!(
-            out,
-            "<p class=\"missing\">There are {operations} operations. A page carries {MOST_OPERATIONS} at most, so the timeline is left \
-             out; the rest of the page is of all operations, and {file} has them.</p>"
-        );
-    }
+    let mut embedded = String::new();
+    let of_messages = (!files.messages.list().is_empty())
+        .then(|| columns::embed_messages(&files.messages, history, &mut embedded));
+    let room = MOST_BYTES.saturating_sub(logs.len() + embedded.len()).max(LEAST_BYTES);
+    let (every, timeline) = timeline(results, (files, history), of_messages, room);
+    let of_run = if files.is_imported() { String::new() } else { messages(results, files) + CHARTS };
+    let sampled = match every {
+        1 => String::new(),
+        _ => format!(
+            "<p class=\"missing\">There are {operations} operations. The timeline has all that are near the violations shown above, and 1 in \
+             {every} of the others; {file} has them all.</p>\n"
+        ),
+    };
+    let _ = writeln!(out, "<div id=\"explore\" hidden>\n{sampled}{CONTROLS}{of_run}</div>");
     let pictures = if files.is_imported() { Vec::new() } else { series::pictures(history) };
     let still: String = pictures
         .into_iter()
@@ -129,33 +132,43 @@ pub(super) fn section(results: &Results, files: &RunFiles<'_>) -> String {
         })
         .collect();
     // Not a noscript element: some viewers (such as Jenkins, by its policy) block scripts without disabling them.
-    let missing = match timeline {
-        true => format!(
-            "<p class=\"missing\">The script of this page has not run: scripts are off, or blocked where it is shown. The timeline of \
-             all operations, its filters and the details of each operation are missing. The rest of the page is complete, and \
-             {file} has every operation.</p>\n"
-        ),
-        false => String::new(),
-    };
-    let _ = writeln!(out, "<div id=\"still\">{missing}{still}</div>");
-    out.push_str(&logs);
-    out.push_str("</section>\n");
-    if !timeline {
-        return out;
-    }
-    let mut tables = columns::embed(history, files.load.is_some_and(|load| load.custom.is_some()), &mut out);
-    if !files.messages.list().is_empty() {
-        tables.insert("messages".into(), columns::embed_messages(&files.messages, history, &mut out));
-    }
-    let moments_ms = moments_ms(results, files.history, files.load);
-    tables.insert("focus_us".into(), moments_ms.first().map(|ms| ms * 1e3).into());
-    tables.insert("events".into(), files.is_imported().into());
-    let _ = writeln!(
-        out,
-        "<script type=\"application/json\" id=\"run-data\">{}</script>",
-        data(results, history, tables)
+    let missing = format!(
+        "<p class=\"missing\">The script of this page has not run: scripts are off, or blocked where it is shown. The timeline of \
+         all operations, its filters and the details of each operation are missing. The rest of the page is complete, and \
+         {file} has every operation.</p>\n"
     );
-    out
+    let _ = writeln!(out, "<div id=\"still\">{missing}{still}</div>");
+    out + &logs + "</section>\n" + &embedded + &timeline
+}
+
+/// The operations and all other data for the script, in about `room` bytes, and of how many operations it has one.
+fn timeline(
+    results: &Results,
+    (files, history): (&RunFiles<'_>, &History),
+    messages: Option<Json>,
+    room: usize,
+) -> (usize, String) {
+    let found = problems::group(&results.checks);
+    let proofs =
+        found.iter().flat_map(super::drawn_of).flat_map(|(_, violation)| violation.ops.iter().copied());
+    let mut sample = Sample::new(history, &histories::sorted(proofs));
+    sample.every = (sample.total() * ROW_BYTES).div_ceil(room);
+    let focus_ms = moments_ms(results, files.history, files.load).first().copied();
+    loop {
+        let mut out = String::new();
+        let mut tables =
+            columns::embed(history, &sample, files.load.is_some_and(|load| load.custom.is_some()), &mut out);
+        tables.extend(messages.clone().map(|messages| ("messages".to_owned(), messages)));
+        tables.insert("focus_us".into(), focus_ms.map(|ms| ms * 1e3).into());
+        tables.insert("events".into(), files.is_imported().into());
+        let data = data(results, history, tables);
+        let _ = writeln!(out, "<script type=\"application/json\" id=\"run-data\">{data}</script>");
+        // With few rows left, it is not they that take the room.
+        if out.len() <= room || sample.total() / sample.every * ROW_BYTES < LEAST_BYTES / 4 {
+            return (sample.every, out);
+        }
+        sample.every = (sample.every * out.len()).div_ceil(room);
+    }
 }
 
 /// The picture of the messages between nodes, which the script draws, and what it lacks.
@@ -235,16 +248,4 @@ fn logs(logs: &[NodeLog]) -> String {
     }
     out.push_str("</div>\n");
     out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_timeline_is_omitted_above_a_maximum_number_of_operations() {
-        assert!(
-            !fits(0) && fits(1) && fits(1_000_000) && fits(MOST_OPERATIONS) && !fits(MOST_OPERATIONS + 1)
-        );
-    }
 }

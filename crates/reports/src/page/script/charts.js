@@ -180,10 +180,14 @@ function drawRate() {
   const buckets = Math.max(1, Math.min(enough, Math.floor((area.right - area.left) / 4)));
   const counts = new Uint32Array(buckets * 3);
   const scale = buckets / (view.to - view.from);
+  let detail = 0;
   for (let at = from; at < to; at++) {
     const op = shown[at];
     if (!isLoad(op)) continue;
-    counts[Math.min(buckets - 1, ((ops.begun[op] - view.from) * scale) | 0) * 3 + ops.outcome[op]]++;
+    while (detail < meta.detail_us.length && meta.detail_us[detail][1] < ops.begun[op]) detail++;
+    // Away from the violations of a long run, each operation in the page stands for several.
+    const weight = meta.detail_us[detail]?.[0] <= ops.begun[op] ? 1 : meta.every;
+    counts[Math.min(buckets - 1, ((ops.begun[op] - view.from) * scale) | 0) * 3 + ops.outcome[op]] += weight;
   }
   let most = 1;
   for (let at = 0; at < buckets; at++) most = Math.max(most, counts[at * 3] + counts[at * 3 + 1] + counts[at * 3 + 2]);

@@ -1,4 +1,4 @@
-"""A client program for sets in PostgreSQL under Patroni. Its argument says whether replication is synchronous."""
+"""A client program for sets and for transactions on lists in PostgreSQL under Patroni. Its argument says whether replication is synchronous."""
 
 import json
 import sys
@@ -11,7 +11,7 @@ Json = dict[str, Any]
 
 STATEMENTS = {
     "add": "INSERT INTO elements VALUES (%(key)s, %(value)s) RETURNING NULL",
-    "read": "SELECT ARRAY(SELECT v FROM elements WHERE k = %(key)s)",
+    "read": "SELECT ARRAY(SELECT v FROM elements WHERE k = %(key)s ORDER BY place)",
     "status": "SELECT NOT pg_is_in_recovery()",
 }
 
@@ -29,8 +29,18 @@ def is_ready(cursor: Any) -> bool:
     cursor.execute("SELECT application_name, sync_state FROM pg_stat_replication WHERE state = 'streaming'")
     standbys = {name: kind for name, kind in cursor.fetchall() if name in nodes}
     if len(standbys) == len(nodes) - 1 and state in standbys.values():
-        cursor.execute("CREATE TABLE elements (k text, v bigint)")
+        cursor.execute("CREATE TABLE elements (k text, v bigint, place serial)")
     return False
+
+
+def transact(cursor: Any, steps: list[list[Any]]) -> list[list[Any]]:
+    done = []
+    cursor.execute("BEGIN")
+    for action, key, value in steps:
+        cursor.execute(STATEMENTS["read" if action == "r" else "add"], {"key": key, "value": value})
+        done.append([action, key, cursor.fetchone()[0] if action == "r" else value])
+    cursor.execute("COMMIT")
+    return done
 
 
 def perform(request: Json) -> Json:
@@ -45,12 +55,18 @@ def perform(request: Json) -> Json:
         with connections[name].cursor() as cursor:
             if request["f"] == "ready":
                 return {"type": "ok"} if is_ready(cursor) else {"type": "fail", "error": "the standbys do not follow yet"}
-            cursor.execute(STATEMENTS[request["f"]], request)
+            if request["f"] == "txn":
+                value = transact(cursor, request["value"])
+            else:
+                cursor.execute(STATEMENTS[request["f"]], request)
+                value = cursor.fetchone()[0]
             # PostgreSQL warns when it ends the wait for a standby, and reports success all the same.
             if connections[name].notices:
                 return {"type": "info", "error": connections[name].notices.pop()}
-            return {"type": "ok", "value": cursor.fetchone()[0]}
+            return {"type": "ok", "value": value}
     except psycopg2.errors.ReadOnlySqlTransaction as error:
+        # It may be within a transaction.
+        connections.pop(name).close()
         return {"type": "fail", "error": str(error)}
     except psycopg2.Error as error:
         connections.pop(name).close()

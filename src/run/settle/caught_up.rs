@@ -44,8 +44,12 @@ pub(super) async fn settle(
                     readers.iter_mut().for_each(|reader| reader.reads.read_again(&key));
                 }
             }
+            let silent = answered.iter().filter(|answered| !**answered).count() as u64;
+            let mut losses = readers.iter().map(|reader| reader.reads.after_loss());
+            let first = losses.next().flatten();
             Observation {
-                silent: answered.iter().filter(|answered| !**answered).count() as u64,
+                silent,
+                is_lost: silent == 0 && first.is_some() && losses.all(|other| other == first),
                 missing: readers.iter().map(|reader| reader.reads.missing()).sum(),
                 passed_on: readers.iter().map(|reader| reader.parts).sum(),
             }

@@ -12,5 +12,9 @@ pub(in crate::run) fn delivered(shared: &RunContext, own_messages: bool) -> Obse
     // Each message is shown by every node, or by every one but its sender.
     let showing = delivered.len() - usize::from(!own_messages);
     let passed_on = delivered.iter().sum();
-    Observation { silent: 0, missing: (sent * showing as u64).saturating_sub(passed_on), passed_on }
+    Observation {
+        missing: (sent * showing as u64).saturating_sub(passed_on),
+        passed_on,
+        ..Observation::default()
+    }
 }

@@ -28,6 +28,8 @@ pub struct Observation {
     pub missing: u64,
     /// Writes replicated since the first poll. Bounded, as each write counts once per pair of nodes.
     pub passed_on: u64,
+    /// Whether all nodes answer alike, without a write that one of them had shown. No retry that waits for a timer has it then.
+    pub is_lost: bool,
 }
 
 /// Process state consulted when there is no progress.
@@ -144,8 +146,9 @@ impl SettleTimer {
             self.slept = Duration::ZERO;
         }
         let unchanged = self.unchanged(now);
-        if unchanged >= ASLEEP_AFTER.min(self.within) && self.woken.is_none() {
-            self.wait_for(processes.wake_within(), now);
+        let wake_within = || (!look.is_lost).then(|| processes.wake_within()).flatten();
+        if unchanged >= ASLEEP_AFTER.min(self.within) && (self.woken.is_none() || look.is_lost) {
+            self.wait_for(wake_within(), now);
         }
         if unchanged >= ASLEEP_AFTER.min(self.within / 2) {
             self.talk.get_or_insert_with(|| processes.unread_talk());
@@ -159,7 +162,7 @@ impl SettleTimer {
             && unchanged >= self.within + processes.harness_waits().longest_since(&self.harness_waits)
         {
             // An event loop runs all timers on one thread, so a longer one is visible only after shorter ones fire.
-            let sleep = processes.wake_within().filter(|sleep| *sleep > self.slept + LONGER);
+            let sleep = wake_within().filter(|sleep| *sleep > self.slept + LONGER);
             if sleep.is_some() && now < self.at_most {
                 self.wait_for(sleep, now);
                 return None;
@@ -271,8 +274,8 @@ mod tests {
     #[test]
     fn a_node_that_answers_again_is_progress() {
         let looks = (0..).map(|second| match second {
-            0..15 => Observation { silent: 1, missing: 2, passed_on: 0 },
-            _ => Observation { silent: 0, missing: 9, passed_on: 0 },
+            0..15 => Observation { silent: 1, missing: 2, ..Observation::default() },
+            _ => Observation { silent: 0, missing: 9, ..Observation::default() },
         });
         let mut settle_timer = SettleTimer::new(s(20), s(600), s(0));
         assert_eq!(waited(&mut settle_timer, looks, &AWAKE), (35, Agreement::Stuck));
@@ -289,6 +292,15 @@ mod tests {
         // If the wait ends before the thread wakes, the nodes are not stuck.
         let mut settle_timer = SettleTimer::new(s(20), s(25), s(0));
         assert_eq!(waited(&mut settle_timer, looks(), &asleep), (25, Agreement::Moving));
+    }
+
+    #[test]
+    fn no_timer_is_waited_for_while_all_nodes_lack_what_one_had_shown() {
+        let ended = |lost: std::ops::Range<u64>| {
+            let looks = (0..).map(|second| Observation { is_lost: lost.contains(&second), ..missing(1) });
+            waited(&mut SettleTimer::new(s(20), s(600), s(0)), looks, &Sleeping(Some(s(300)))).0
+        };
+        assert_eq!([ended(0..0), ended(10..999), ended(100..999), ended(5..10)], [305, 20, 100, 323]);
     }
 
     /// A harness starved for `.0` of every ten seconds; `.1` is the current time.
@@ -404,7 +416,7 @@ mod tests {
             let (mut least, mut most) = (None, 0);
             let mut ended = None;
             for (gap, silent, missing, passed_on) in steps {
-                let look = Observation { silent, missing, passed_on };
+                let look = Observation { silent, missing, passed_on, is_lost: false };
                 if least.is_none_or(|least| (silent, missing) < least) || passed_on > most {
                     changed = now;
                     least = Some(least.map_or((silent, missing), |least: (u64, u64)| least.min((silent, missing))));
@@ -424,7 +436,7 @@ mod tests {
                 now += gap;
             }
             if ended.is_none() {
-                let last = Observation { silent: 1, missing: 1, passed_on: 0 };
+                let last = Observation { silent: 1, missing: 1, ..Observation::default() };
                 prop_assert!(settle_timer.judge(last, s(at_most), &nodes).is_some());
             }
         }

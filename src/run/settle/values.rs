@@ -68,6 +68,7 @@ pub(super) async fn settle(
                     shards.iter().map(in_shard).sum()
                 },
                 passed_on: passed_on.count,
+                is_lost: false,
             };
             last = answers;
             look
@@ -119,7 +120,7 @@ async fn ask_others(
 ) -> bool {
     const UNWRITTEN: &str = "k0000000";
     let word = Value::Text(UNWRITTEN.into());
-    shared.targets.written().note(None, &word);
+    shared.targets.written().note_probe(&word);
     let keys = [UNWRITTEN.into()];
     let asked = join_all(probers.iter_mut().map(|prober| read(prober, &keys)));
     !sent_during(shared, &word, asked).await.is_empty()

@@ -42,5 +42,10 @@ fn look(shared: &RunContext) -> Option<Observation> {
     let so_far = File::open(path).ok()?.take(recorder.written().bytes);
     let mut record = RunRecord::read_from(BufReader::new(so_far), path, None).ok()?;
     let owed = watchers_owed(&Run::prepared(&mut record));
-    Some(Observation { silent: owed.unsubscribed, missing: owed.events, passed_on: owed.received })
+    Some(Observation {
+        silent: owed.unsubscribed,
+        missing: owed.events,
+        passed_on: owed.received,
+        is_lost: false,
+    })
 }

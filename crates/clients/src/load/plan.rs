@@ -24,6 +24,8 @@ use loads::{CatchUp, Common, Generator, Invoke, OpSpec, Settings, Style, Turn};
 const LONG: Duration = Duration::from_secs(3600);
 /// The number of keys of a long load that are rotated, and of those that are written only once until they are used again.
 const LONG_KEYS: u64 = 2000;
+/// The same for the keys that a shorter load writes only once. At a high rate, a snapshot of more would be too long to be read.
+const MOST_OWN_KEYS: u64 = 100_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Planned {
@@ -295,11 +297,16 @@ impl Plan {
         if self.once <= 0.0 {
             return keys;
         }
+        let groups = u64::from(self.clients.div_ceil(self.burst));
+        let turns = until.as_nanos() / self.period().as_nanos().max(1) * u128::from(groups);
+        // To draw all operations again would take longer than to name every key.
+        if turns >= u128::from(MOST_OWN_KEYS) {
+            return (0..self.own_keys()).map(|place| self.own_key_at(place)).collect();
+        }
         let plan = Arc::new(self.clone());
         let groups = (0..self.clients).step_by(self.burst as usize);
         let mut streams: Vec<Stream> = groups.map(|client| plan.stream(client)).collect();
-        let most = if self.is_long { LONG_KEYS } else { u64::MAX };
-        while !streams.is_empty() && (keys.len() as u64) < most {
+        while !streams.is_empty() {
             streams.retain(|stream| stream.next_at() <= until);
             for stream in &mut streams {
                 let number = stream.number;
@@ -313,8 +320,16 @@ impl Plan {
     /// The key that is used only by operation `number` of `group`.
     fn own_key(&self, group: u32, number: u64) -> Arc<str> {
         let groups = u64::from(self.clients.div_ceil(self.burst));
-        let place = number * groups + u64::from(group);
-        format!("{}w{}", self.prefix, if self.is_long { place % LONG_KEYS } else { place } + 1).into()
+        self.own_key_at((number * groups + u64::from(group)) % self.own_keys())
+    }
+
+    fn own_key_at(&self, place: u64) -> Arc<str> {
+        format!("{}w{}", self.prefix, place + 1).into()
+    }
+
+    /// After so many operations, the keys that are written only once are used again.
+    fn own_keys(&self) -> u64 {
+        if self.is_long { LONG_KEYS } else { MOST_OWN_KEYS }
     }
 
     fn offset(&self, first_of_burst: u32) -> Duration {
@@ -747,6 +762,14 @@ mod tests {
         let last = early.iter().map(|(_, planned)| planned.at).max().unwrap();
         let short = Plan::new(&LoadSpec { duration: LONG, ..spec }, 3, 3);
         assert_eq!(plan.keys_until(last), short.keys_until(last));
+    }
+
+    #[test]
+    fn a_fast_load_has_no_more_keys_than_a_snapshot_can_hold() {
+        let plan = Plan::new(&LoadSpec { rate: 0.0, once: 0.3, ..spec() }, 3, 3);
+        let named = plan.own_keys_until(plan.period() * 1_000_000);
+        assert_eq!(named.len() as u64, MOST_OWN_KEYS);
+        assert!([7, 999_999].iter().all(|number| named.contains(&plan.own_key(1, *number))));
     }
 
     #[test]

@@ -85,6 +85,15 @@ impl WrittenValues {
     }
 
     pub fn note(&self, key: Option<&str>, value: &Value) {
+        self.note_among(MAX_WRITES, key, value);
+    }
+
+    /// Notes a word of the harness itself, which must be recognised however many writes there were.
+    pub fn note_probe(&self, word: &Value) {
+        self.note_among(usize::MAX, None, word);
+    }
+
+    fn note_among(&self, most: usize, key: Option<&str>, value: &Value) {
         let mut digits = itoa::Buffer::new();
         let text = match value {
             Value::Number(Number::Int(int)) => Cow::Borrowed(digits.format(*int)),
@@ -92,7 +101,7 @@ impl WrittenValues {
         };
         let (word, key) = (word_of(text.as_bytes()).as_bytes(), key.map(str::as_bytes));
         let mut known = self.lock();
-        if known.values.len() < MAX_WRITES {
+        if known.values.len() < most {
             known.written_keys.extend(key.map(hash));
             // A number alone is ambiguous, as it could be a port or a timestamp: it must occur together with its key.
             let key = key.filter(|_| matches!(value, Value::Number(_)) && !known.omits_keys);

@@ -116,7 +116,7 @@ pub fn main(args: &LabArgs) -> ExitCode {
             cell: cell.clone(),
             isolation: None,
             hidden: Vec::new(),
-            fails_fast: false,
+            ends_at: None,
         };
         lab::Setup { workload, options }
     };

@@ -105,7 +105,7 @@ pub fn main(args: &TryArgs) -> ExitCode {
             cell: Vec::new(),
             isolation: None,
             hidden: Vec::new(),
-            fails_fast: false,
+            ends_at: None,
         };
         let attempt = attach::attempt(&workload, &options, left, &progress);
         if interrupt.asked() {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use super::interrupt::Interrupt;
+use crate::check::early::Awaited;
 use crate::report::progress::ProgressMode;
 use crate::sandbox::Isolation;
 
@@ -23,6 +24,6 @@ pub struct Options {
     pub isolation: Option<Isolation>,
     /// Folders that appear empty to isolated nodes, except for the files they are started from.
     pub hidden: Vec<PathBuf>,
-    /// Whether the first violation ends the run.
-    pub fails_fast: bool,
+    /// The violations of which the first ends the run, if any does.
+    pub ends_at: Option<Awaited>,
 }

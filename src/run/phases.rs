@@ -182,15 +182,15 @@ impl<'a> Running<'a> {
             epoch,
             runtime,
         );
+        let fails_fast = stage.options.ends_at.is_some();
         // Nobody would hear of it otherwise.
-        let is_told =
-            stage.options.fails_fast || control.is_some() || stage.options.progress != ProgressMode::Quiet;
-        let mut judge = if is_told { LiveJudge::new() } else { LiveJudge::Done };
+        let is_told = fails_fast || control.is_some() || stage.options.progress != ProgressMode::Quiet;
+        let mut judge = if is_told { LiveJudge::new(&stage) } else { LiveJudge::Done };
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
             if let Some(proved) = judge.poll(&stage) {
                 shared.progress.event(&RunEvent::Violation(proved.headline, proved.kind));
-                outcome.is_ended_early = stage.options.fails_fast;
+                outcome.is_ended_early = fails_fast;
             }
             if stage.is_cut_short() || outcome.is_ended_early {
                 self.stop.send_replace(true);

@@ -1,10 +1,12 @@
 //! What is told while a run goes on is a violation of its whole history too.
 
 use std::path::Path;
+use std::process::Command;
 
-use harness::check::early::{Proved, proved};
+use harness::check::early::{Awaited, Proved, proved};
 use harness::check::{CheckMode, Run, Verdict, judge};
 use harness::loads::RunRecord;
+use harness::report::results::Results;
 use harness::seed::Rng;
 
 use crate::sim::{lww, quorum};
@@ -38,7 +40,7 @@ fn first_proof(name: &str, text: &str, asked: &[(&str, CheckMode)], cuts: usize)
         let so_far = main[..length].concat();
         // One at a time, so that no check hides behind another.
         for (one, (.., result)) in asked.iter().zip(&whole) {
-            let Some(proof) = proved([*one], record(&so_far)) else { continue };
+            let Some(proof) = proved([*one], &Awaited::default(), record(&so_far)) else { continue };
             assert_eq!(
                 result.verdict,
                 Verdict::Invalid,
@@ -90,7 +92,7 @@ fn no_later_event_undoes_what_was_told(size: Size) {
 
 in_both_tiers!(no_later_event_undoes_what_was_told);
 
-/// `.ci/soak bugs` gives it runs of every bundled system.
+/// `.ci/soak bugs` gives it runs of every bundled system. Each must also have the verdict that `harness check` gives its folder.
 #[test]
 #[ignore = "needs the runs below the folder that HARNESS_RUNS names"]
 fn the_same_holds_for_a_corpus_of_real_runs() {
@@ -102,6 +104,12 @@ fn the_same_holds_for_a_corpus_of_real_runs() {
             let asked: Vec<_> =
                 asked.iter().map(|(name, mode)| (&**name, CheckMode::from_name(mode).unwrap())).collect();
             told += usize::from(first_proof(&folder.display().to_string(), &text, &asked, 6).is_some());
+            let stored = Results::read(&folder).unwrap();
+            let again =
+                Command::new(env!("CARGO_BIN_EXE_harness")).args(["check", "--json"]).arg(&folder).output();
+            let again: Results = serde_json::from_slice(&again.unwrap().stdout).unwrap();
+            // What went wrong beside the history, such as a node that did not start, is not in it.
+            assert!(!stored.failures.is_empty() || stored.verdict == again.verdict, "{}", folder.display());
             runs += 1;
             continue;
         }

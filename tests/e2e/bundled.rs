@@ -175,6 +175,23 @@ fn fail_fast_ends_the_run_at_its_violation_and_stops_repeats() {
     assert_eq!(lab.check(&lab.folder()).0, Some(1));
 }
 
+#[test]
+fn a_run_that_was_ended_early_has_the_verdicts_that_its_folder_gets() {
+    let verdicts = |results: &Json| -> Vec<Json> {
+        let checks = results["checks"].as_array().unwrap().iter();
+        checks.map(|check| json!([check["name"], check["verdict"], check["violations_total"]])).collect()
+    };
+    for (seed, bug) in [("1", "no-tick"), ("2", "ack-before-apply"), ("3", "cached-reads")] {
+        let checks = "convergence = \"required\"\nlww = \"required\"\nread-your-writes = \"required\"";
+        let spec = Spec { load: "rate = 120\nduration = \"30m\"\nkeys = 2", checks, ..Spec::new("alike") };
+        let (lab, ended) = spec.bug(bug).run_with(&["--fail-fast", "--json", "--seed", seed]);
+        let again = lab.command().args(["check", "--json"]).arg(lab.folder()).output().unwrap();
+        assert_eq!(again.status.code(), Some(1), "{bug}");
+        let again: Json = serde_json::from_slice(&again.stdout).unwrap();
+        assert_eq!(verdicts(&ended.expect_code(1).json()), verdicts(&again), "{bug}");
+    }
+}
+
 /// (f, key, value) of each client's operations in order, across its successive processes.
 fn streams(history: &Path) -> BTreeMap<u64, Vec<(String, Json, Json)>> {
     let (clients, processes) = (6, 9);

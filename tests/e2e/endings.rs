@@ -91,6 +91,22 @@ fn workloads_after_the_first_failure_are_listed_as_not_run() {
 }
 
 #[test]
+fn the_first_failure_in_a_folder_ends_the_runs_beside_it_and_gives_the_exit_code() {
+    let lab = Lab::new("folder");
+    let folder = lab.dir.path().join("workloads/lab2");
+    std::fs::create_dir_all(&folder).unwrap();
+    let endless = |name| Spec { load: "rate = 60\nduration = \"30m\"", ..fine(name) };
+    for spec in [endless("a"), endless("b"), broken("c")] {
+        std::fs::copy(spec.lab().file(), folder.join(format!("{}.toml", spec.name))).unwrap();
+    }
+    let mut command = lab.command();
+    command.args(["run", "lab2", "--fail-fast", "--jobs", "2"]);
+    let ended = lab.start_command(command).wait();
+    assert!(last_line(ended.expect_code(4)).starts_with("UNKNOWN 3 workloads: 1 unknown, "), "{ended:?}");
+    lab.nothing_left();
+}
+
+#[test]
 fn a_mistake_in_a_flag_is_told_once_for_all_workloads() {
     let (_lab, ended) = run(&[fine("one"), fine("two")], &["--set", "load.rate=fast"]);
     assert_eq!(ended.expect_code(2).stderr.matches("error: ").count(), 1, "{}", ended.stderr);

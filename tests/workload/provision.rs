@@ -178,7 +178,7 @@ fn the_refusal_of_one_port_for_all_says_how_to_allow_namespaces() {
         cell: Vec::new(),
         isolation: None,
         hidden: Vec::new(),
-        fails_fast: false,
+        ends_at: None,
     };
     for ports in ["same-port = true", "port = [5000, 5001, 5001]"] {
         let mut workload = parse(&edited("nodes =", &format!("{ports}\nnodes ="))).unwrap();

@@ -77,7 +77,7 @@ impl<'a> Tester<'a> {
             cell: Vec::new(),
             isolation: None,
             hidden: Vec::new(),
-            fails_fast: false,
+            ends_at: None,
         };
         match engine::run(&workload, &options).and_then(|finished| self.report(finished, settings.workload)) {
             Ok(ending) => ending,

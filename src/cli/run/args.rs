@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 
 use super::part::{Part, part};
+use crate::check::early::Awaited;
 use crate::cli::overrides::OverrideArgs;
 
 /// The default folder for results.
@@ -55,6 +56,9 @@ pub struct RunArgs {
     /// End a run at its first violation, and stop after the first run that is not valid
     #[arg(long)]
     pub fail_fast: bool,
+    /// For the trials of a search: no other violation ends a run.
+    #[arg(long, hide = true, requires = "fail_fast", value_parser = |json: &str| serde_json::from_str::<Awaited>(json))]
+    pub awaits: Option<Awaited>,
 }
 
 /// `99%` as 0.99.

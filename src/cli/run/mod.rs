@@ -73,8 +73,13 @@ pub fn main(args: &RunArgs) -> ExitCode {
     };
     let mut rows: Vec<WorkloadRow> = workloads.iter().map(|cells| planned(args, cells)).collect();
     let ([cells], [row]) = (workloads.as_slice(), rows.as_mut_slice()) else {
-        // `fail_fast` needs sequential runs.
-        return run_several(args, rows, if args.fail_fast { 1 } else { jobs });
+        let mut files: Vec<(usize, WorkloadRow)> = rows.into_iter().enumerate().collect();
+        // Files that are named one by one may rely on their order. Those of a folder have none, and a short one fails sooner.
+        let is_ordered = args.fail_fast && args.files.len() > 1;
+        if args.fail_fast && !is_ordered {
+            files.sort_by_key(|(file, _)| workloads[*file].list.first().map(|(_, it)| it.load.duration));
+        }
+        return run_several(args, files, if is_ordered { 1 } else { jobs });
     };
     // Must happen before a second thread is started. If private networks are not permitted, the run reports that. In the user
     // namespace that this may enter, ssh would distrust its own configuration.
@@ -110,9 +115,9 @@ fn planned(args: &RunArgs, cells: &Cells) -> WorkloadRow {
 }
 
 /// Runs several workloads, and ends with one verdict for all.
-fn run_several(args: &RunArgs, rows: Vec<WorkloadRow>, jobs: usize) -> ExitCode {
+fn run_several(args: &RunArgs, files: Vec<(usize, WorkloadRow)>, jobs: usize) -> ExitCode {
     match Interrupt::install() {
-        Ok(interrupt) => ExitCode::from(side_by_side::run(args, rows, jobs, &|| interrupt.asked())),
+        Ok(interrupt) => ExitCode::from(side_by_side::run(args, files, jobs, &|| interrupt.asked())),
         Err(error) => {
             eprintln!("error: cannot listen for signals: {error}");
             ExitCode::from(EXIT_BROKEN)

@@ -90,7 +90,7 @@ fn perform(
         cell: cell.clone(),
         isolation: isolation.cloned(),
         hidden: args.hide.clone(),
-        fails_fast: args.fail_fast,
+        ends_at: args.fail_fast.then(|| args.awaits.clone().unwrap_or_default()),
     };
     engine::run(workload, &options).map_err(NoResults::Broken)
 }

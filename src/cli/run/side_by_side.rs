@@ -43,9 +43,10 @@ pub fn hand_over(row: &WorkloadRow) {
     print(&format!("{BEFORE_ROW}{}", serde_json::json!(row)));
 }
 
-/// Runs the files of `rows`, `jobs` at a time, until they are `interrupted`. Each child process is this command with a single
-/// file. Returns the exit code for all.
-pub fn run(args: &RunArgs, mut rows: Vec<WorkloadRow>, jobs: usize, interrupted: Stop<'_>) -> u8 {
+/// Runs `files`, `jobs` at a time, until they are `interrupted`. Each has its place among those of the command, and its row. Each
+/// child process is this command with a single file. Returns the exit code for all.
+pub fn run(args: &RunArgs, files: Vec<(usize, WorkloadRow)>, jobs: usize, interrupted: Stop<'_>) -> u8 {
+    let (places, mut rows): (Vec<usize>, Vec<WorkloadRow>) = files.into_iter().unzip();
     let style = Style::stdout();
     let width = rows.iter().map(|row| row.workload().chars().count()).max().unwrap_or(0);
     let names: Vec<String> = rows.iter().map(|row| format!("{:<width$}", row.workload())).collect();
@@ -56,7 +57,7 @@ pub fn run(args: &RunArgs, mut rows: Vec<WorkloadRow>, jobs: usize, interrupted:
     let has_failed = AtomicBool::new(false);
     let stop = || interrupted() || args.fail_fast && has_failed.load(Ordering::Relaxed);
     let perform = |&file: &usize| {
-        run_file(file, &names[file], &console, &stop).unwrap_or_else(|error| {
+        run_file(places[file], &names[file], &console, &stop).unwrap_or_else(|error| {
             console.say(&clean(&format!("{} error: cannot run it: {error}", names[file])));
             let row = Err(format!("it could not be started: {error}"));
             Outcome { text: String::new(), row, code: EXIT_BROKEN }
@@ -65,10 +66,17 @@ pub fn run(args: &RunArgs, mut rows: Vec<WorkloadRow>, jobs: usize, interrupted:
     let mut texts: Vec<Option<String>> = vec![None; rows.len()];
     let (mut worst, mut in_order) = (EXIT_VALID, 0);
     runner::run_all(0..rows.len(), Capacity::fixed(jobs), &stop, perform, |file, outcome| {
-        worst = worse(worst, outcome.code);
+        // A run that was ended for the failure of another one says nothing, unless it has found something too.
+        let is_ended = args.fail_fast
+            && worst != EXIT_VALID
+            && (outcome.code == EXIT_INTERRUPTED || outcome.row.is_err());
+        if !is_ended {
+            worst = worse(worst, outcome.code);
+        }
         has_failed.store(worst != EXIT_VALID, Ordering::Relaxed);
         match outcome.row {
             Ok(filled) => rows[file] = filled,
+            Err(_) if is_ended => {}
             Err(why) => rows[file].push_error(&why, outcome.code),
         }
         if args.is_brief() {

@@ -61,7 +61,7 @@ impl Options {
             cell: Vec::new(),
             isolation: None,
             hidden: Vec::new(),
-            fails_fast: false,
+            ends_at: None,
         }
     }
 }

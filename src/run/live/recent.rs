@@ -1,0 +1,85 @@
+//! The recent part of a history that is still being written: all that the harness has done, and the last operations.
+
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
+use std::path::Path;
+
+use crate::history::hash::FastSet;
+use crate::history::{Op, Value};
+use crate::loads::RunRecord;
+
+/// A part begins so many bytes before the end of the last one, which is about 11,000 operations on registers.
+const OVERLAP: u64 = 4 << 20;
+/// A part is at most so many times as long, however much has been recorded since the last one.
+const LONGEST: u64 = 3;
+
+/// Where the next part begins, and what it needs from before.
+pub struct Recent {
+    overlap: u64,
+    /// The start of a line.
+    begins: u64,
+    /// Where the last part ended.
+    ended: u64,
+    /// The lines of the harness before `begins`.
+    of_harness: Vec<u8>,
+}
+
+impl Default for Recent {
+    fn default() -> Self {
+        Self::of(OVERLAP)
+    }
+}
+
+impl Recent {
+    pub fn of(overlap: u64) -> Self {
+        Recent { overlap, begins: 0, ended: 0, of_harness: Vec::new() }
+    }
+
+    /// The part that ends after `length` bytes of the history at `path`; `None`: the history is short enough to be taken whole.
+    pub fn read(&mut self, path: &Path, length: u64) -> io::Result<Option<RunRecord>> {
+        let ended = std::mem::replace(&mut self.ended, length);
+        let wanted = ended.saturating_sub(self.overlap).max(length.saturating_sub(LONGEST * self.overlap));
+        if wanted == 0 {
+            return Ok(None);
+        }
+        let mut file = File::open(path)?;
+        file.seek(SeekFrom::Start(self.begins))?;
+        let mut file = BufReader::with_capacity(64 << 10, file.take(length - self.begins));
+        let mut line = Vec::new();
+        while self.begins < wanted && file.read_until(b'\n', &mut line)? > 0 {
+            self.begins += line.len() as u64;
+            if process_of(&line).is_some_and(|(process, _)| process == b"\"nemesis\"") {
+                self.of_harness.extend_from_slice(&line);
+            }
+            line.clear();
+        }
+        let mut text = self.of_harness.clone();
+        let mut begun = FastSet::<Vec<u8>>::default();
+        while file.read_until(b'\n', &mut line)? > 0 {
+            // The first event of a client may complete what it had invoked before.
+            let is_cut = process_of(&line).is_some_and(|(process, is_invocation)| {
+                let is_first = !begun.contains(process) && begun.insert(process.to_vec());
+                is_first && !is_invocation && !process.starts_with(b"\"")
+            });
+            if !is_cut {
+                text.extend_from_slice(&line);
+            }
+            line.clear();
+        }
+        let mut record = RunRecord::read_from(&text[..], path, None).map_err(io::Error::other)?;
+        forget_reads_of_earlier_writes(&mut record.history.ops);
+        Ok(Some(record))
+    }
+}
+
+/// The process of an event, and whether it is an invocation. The recorder begins each line with index, time, process and type.
+fn process_of(line: &[u8]) -> Option<(&[u8], bool)> {
+    let mut members = line.split(|byte| *byte == b',').skip(2);
+    Some((members.next()?.strip_prefix(b"\"process\":")?, members.next()? == b"\"type\":\"invoke\""))
+}
+
+/// These would look like reads of values that nobody wrote.
+fn forget_reads_of_earlier_writes(ops: &mut Vec<Op>) {
+    let written: FastSet<Value> = ops.iter().filter(|op| op.writes()).map(|op| op.value.clone()).collect();
+    ops.retain(|op| op.level().is_none() || op.value.is_nil() || written.contains(&op.value));
+}

@@ -8,7 +8,7 @@
 //! all checks |
 //! | no operation was ever answered; a node bypassed its links | failed, all checks |
 //! | any of these, except a limit, or of the following on an overloaded machine | run again, alone; then undecided |
-//! | any of these, except a limit, while it shared fully used CPUs with other runs | run again, alone |
+//! | any of these, except a limit, while it shared fully used CPUs with other runs | run again, alone, unless [confirmed](is_confirmed) |
 //! | the harness was suspended | as on an overloaded machine |
 //! | a fault tested nothing, and no check failed | run again, alone; then undecided |
 //! | the harness failed, was killed, or took too long | undecided |
@@ -21,7 +21,7 @@
 //! ([`timeless`](check::Check::timeless)): no delay makes a session read an older value. Convergence in time, by
 //! contrast, cannot be expected on an overloaded machine.
 
-use super::record::{Blame, CheckMark, Mark};
+use super::record::{Blame, CheckMark, Mark, UnitRecord};
 use super::rubric::RubricItem;
 use super::run_unit::{RunEnd, RunOutcome};
 use crate::check::{self, CheckMode, Need, Verdict};
@@ -131,6 +131,27 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     let log = own.map(|own| own.log).unwrap_or_default();
     let blame = blame(!results.failures.is_empty());
     Judgement { checks, blame, why, log, again: again.filter(|_| !last) }
+}
+
+/// Whether the `others` of its submission, which all count, show that a unit has not failed only for the runs beside it: each other
+/// repeat of its item has failed the same checks, or the nodes never start, not even alone.
+pub fn is_confirmed(unit: &UnitRecord, others: &[&UnitRecord]) -> bool {
+    let failed = || unit.checks.iter().filter(|check| check.mark != Mark::Passed);
+    let fails_alike = |other: &&UnitRecord| {
+        let has = |own: &CheckMark| {
+            other
+                .checks
+                .iter()
+                .any(|it| (&it.check, it.mark, it.not_run) == (&own.check, Mark::Failed, own.not_run))
+        };
+        failed().all(has)
+    };
+    let repeats: Vec<&UnitRecord> =
+        others.iter().copied().filter(|other| other.unit.item == unit.unit.item).collect();
+    let never_starts = others.iter().chain([&unit]).all(|run| run.checks.iter().all(|check| check.not_run))
+        && others.iter().any(|other| other.attempts > 1 && other.blame != Blame::Machine);
+    let has_failed = failed().next().is_some() && failed().all(|check| check.mark == Mark::Failed);
+    has_failed && (never_starts || !repeats.is_empty() && repeats.iter().all(fails_alike))
 }
 
 /// Whether the check would be undecided in any other run too, as the answers lack the information it needs.

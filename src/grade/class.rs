@@ -1,6 +1,7 @@
 //! Grades a class: runs all units without a result, as many at a time as fit ([`runner`]).
 //!
-//! Runs that failed because of an overloaded machine are repeated one by one after all others.
+//! Runs that failed because of an overloaded machine are repeated one by one after all others, unless other runs have
+//! confirmed the failure by then.
 //! Results are written to the journal before they are used.
 
 use std::collections::BTreeMap;
@@ -77,7 +78,7 @@ struct ClassProgress {
     /// The submissions that this process has prepared; `None`: refused.
     ready: BTreeMap<String, Option<PreparedSubmission>>,
     again: Vec<UnitId>,
-    /// The results of those units in `again` whose nodes did not start, on a machine that showed no overload.
+    /// The results of those units in `again` that failed beside other runs, on a machine that showed no overload.
     unconfirmed: BTreeMap<UnitId, UnitRecord>,
     /// The first failure of the harness; nothing is started after it.
     failed: Option<GradeError>,
@@ -99,14 +100,12 @@ impl ClassProgress {
         }
     }
 
-    /// The result of a unit whose nodes did not start, if no run of its submission did, not even one that was alone. To
-    /// repeat each of them alone would keep the machine idle for minutes.
+    /// The result of a unit that failed beside others, if these cannot be the reason. To repeat each such unit alone would keep the
+    /// machine idle for a third of the grading.
     fn confirmed(&mut self, unit: &UnitId) -> Option<UnitRecord> {
         let record = self.unconfirmed.remove(unit)?;
-        let own = || self.known.units.values().filter(|other| other.unit.submission == unit.submission);
-        let never_starts = own().all(|other| other.checks.iter().all(|check| check.not_run));
-        (never_starts && own().any(|other| other.attempts > 1 && other.blame != Blame::Machine))
-            .then_some(record)
+        let own = self.known.units.values().filter(|other| other.unit.submission == unit.submission);
+        blame::is_confirmed(&record, &own.collect::<Vec<_>>()).then_some(record)
     }
 }
 
@@ -279,7 +278,7 @@ fn work(
     attempt: u32,
 ) {
     let most = if attempt == 1 { grading.jobs } else { 1 };
-    let capacity = Capacity { most, by_load: grading.by_load.then_some(grading.host) };
+    let capacity = Capacity { most, by_load: grading.by_load.then_some(grading.host), are_alike: false };
     runner::run(&mut Round { grading, state, agenda }, capacity, grading.stop, |task| match task {
         Task::Prepare(name) => prepare_submission(grading, state, name)
             .map(|made| drop(lock(state).ready.insert(name.clone(), made))),
@@ -405,11 +404,7 @@ fn run_pending(
         (grading.tell)(&Event::Again(id, &reason));
         let mut state = lock(state);
         state.again.push(id.clone());
-        let had_load = attempt
-            .results
-            .as_ref()
-            .is_none_or(|results| results.load.ok + results.load.fail + results.load.info > 0);
-        if !had_load && attempt.machine.overload.is_none() && !attempt.machine.saturated {
+        if attempt.machine.overload.is_none() {
             state.unconfirmed.insert(id.clone(), record);
         }
         return Ok(());

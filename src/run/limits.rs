@@ -18,9 +18,10 @@ use crate::sandbox::walk::{Unlinked, size, unlinked};
 use crate::sandbox::{Limits, Refusals};
 
 const POLL: Duration = Duration::from_millis(50);
-/// Process checks and file scans may each take at most 1 / this of the time: on a busy machine, finding a node's
-/// processes takes milliseconds.
+/// File scans may take at most 1 / this of the time.
 const SHARE: u32 = 20;
+/// The same for process checks. To find a node's processes takes milliseconds on a busy machine, and each run of a grading does it.
+const PROCESS_SHARE: u32 = 100;
 /// But processes are checked at least this often,
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 /// and files are scanned at least this often.
@@ -105,7 +106,7 @@ fn watch(shared: &RunContext, mut nodes: BTreeMap<String, NodeUsage>, done: &Ato
         if last {
             return failures;
         }
-        std::thread::sleep((cpu_time().saturating_sub(began) * SHARE).clamp(POLL, MAX_PAUSE));
+        std::thread::sleep((cpu_time().saturating_sub(began) * PROCESS_SHARE).clamp(POLL, MAX_PAUSE));
     }
 }
 

@@ -59,6 +59,8 @@ struct Windows {
     stopped: bool,
     /// The last samples, oldest first.
     recent: VecDeque<CurrentLoad>,
+    /// The number of runs that take place now.
+    runs: usize,
 }
 
 /// The load of the machine in the last moments.
@@ -68,6 +70,8 @@ pub struct CurrentLoad {
     pub busy: f64,
     /// The number of CPUs that this process may use.
     pub cpus: f64,
+    /// How many runs took place meanwhile, on average.
+    pub runs: f64,
     /// Whether a thread had to wait for a CPU.
     pub is_late: bool,
     /// Available memory, bytes; `None`: unknown.
@@ -149,12 +153,15 @@ impl HostWatch {
         HostWatch { folder, shared, thread }
     }
 
-    /// The current load; `None`: it was not measured yet, or cannot be.
-    pub fn load(&self) -> Option<CurrentLoad> {
-        let recent = &self.shared.lock().recent;
+    /// Notes how many `runs` take place from now on, and returns the current load; `None`: it was not measured yet, or cannot be.
+    pub fn load(&self, runs: usize) -> Option<CurrentLoad> {
+        let mut windows = self.shared.lock();
+        windows.runs = runs;
+        let recent = &windows.recent;
         let last = *recent.back()?;
-        let mean = recent.iter().map(|sample| sample.busy).sum::<f64>() / recent.len() as f64;
-        Some(CurrentLoad { busy: mean, is_late: recent.iter().any(|sample| sample.is_late), ..last })
+        let mean = |of: fn(&CurrentLoad) -> f64| recent.iter().map(of).sum::<f64>() / recent.len() as f64;
+        let is_late = recent.iter().any(|sample| sample.is_late);
+        Some(CurrentLoad { busy: mean(|it| it.busy), runs: mean(|it| it.runs), is_late, ..last })
     }
 
     pub fn begin(&self) -> MonitoredPeriod<'_> {
@@ -186,25 +193,27 @@ impl HostSamples {
     fn watch(&self, folder: &Path) {
         let mut looked = Instant::now();
         let cpus = allowance::cpus() as f64;
-        let (mut usage, mut is_late) = (Usage::now(), false);
+        let (mut usage, mut is_late, mut run_seconds) = (Usage::now(), false, 0.0);
         let mut windows = self.lock();
         while !windows.stopped {
             let asleep = Instant::now();
             windows = self.stop.wait_timeout(windows, NAP).unwrap_or_else(PoisonError::into_inner).0;
             let late = asleep.elapsed().saturating_sub(NAP);
             is_late |= late >= LATE;
+            run_seconds += windows.runs as f64 * asleep.elapsed().as_secs_f64();
             let mut space = Space::default();
             if looked.elapsed() > SAMPLE_EVERY {
                 space = Space::now(folder);
                 let before = std::mem::replace(&mut usage, Usage::now());
                 if let Some(busy) = usage.busy_since(before, looked.elapsed()) {
                     windows.open.values_mut().for_each(|window| window.add_busy(busy));
-                    windows.recent.push_back(CurrentLoad { busy, cpus, is_late, memory: space.memory });
+                    let runs = run_seconds / looked.elapsed().as_secs_f64();
+                    windows.recent.push_back(CurrentLoad { busy, cpus, runs, is_late, memory: space.memory });
                     if windows.recent.len() > RECENT {
                         windows.recent.pop_front();
                     }
                 }
-                (looked, is_late) = (Instant::now(), false);
+                (looked, is_late, run_seconds) = (Instant::now(), false, 0.0);
             }
             for window in windows.open.values_mut() {
                 window.add(late, space);

@@ -27,19 +27,22 @@ pub struct Capacity<'a> {
     pub most: usize,
     /// If given, fewer while the load that it measures leaves no room.
     pub by_load: Option<&'a HostWatch>,
+    /// Whether all runs are of one program and about equally long, so that one that ends makes room for another.
+    pub are_alike: bool,
 }
 
 impl Capacity<'_> {
     /// This many, whatever the load.
     pub fn fixed(most: usize) -> Self {
-        Capacity { most, by_load: None }
+        Capacity { most, by_load: None, are_alike: false }
     }
 
     /// Whether another run fits beside those that have been running for the times `ages`.
     pub(super) fn has_room(&self, ages: impl ExactSizeIterator<Item = Duration>) -> bool {
         let running = ages.len();
-        let warm = ages.filter(|age| *age > WARM_UP).count();
-        running < self.most && self.by_load.is_none_or(|host| has_room(host.load(), warm, running - warm))
+        let cold = ages.filter(|age| *age <= WARM_UP).count();
+        self.by_load.is_none_or(|host| has_room(host.load(running), (running, cold), self.are_alike))
+            && running < self.most
     }
 }
 
@@ -53,33 +56,36 @@ pub fn most_jobs() -> usize {
     (6 * allowance::cpus()).min(256)
 }
 
-/// Whether another run fits beside the `warm` ones, which the load includes, and the `cold` ones, which it may not yet.
-fn has_room(load: Option<CurrentLoad>, warm: usize, cold: usize) -> bool {
+/// Whether another run fits beside those that are `running`. The load may not yet include those of them that are `cold`.
+fn has_room(load: Option<CurrentLoad>, (running, cold): (usize, usize), are_alike: bool) -> bool {
     // One always runs, however busy other programs keep the machine.
-    if warm + cold == 0 {
+    if running == 0 {
         return true;
     }
     let Some(load) = load else { return false };
     let used = load.busy * load.cpus;
-    let cost = if warm == 0 { FIRST_COST } else { (used / warm as f64).max(LEAST_COST) };
+    // Short runs are never warm. Of unlike runs, one that has ended may have been idle, and the next one may be not.
+    let measured = if are_alike && load.runs >= 1.0 { load.runs } else { (running - cold) as f64 };
+    let cost = if measured == 0.0 { FIRST_COST } else { (used / measured).max(LEAST_COST) };
     let has_memory = load.memory.is_none_or(|memory| memory >= RUN_MEMORY * (cold as u64 + 1));
-    !load.is_late && has_memory && used + cost * (cold + 1) as f64 <= TARGET * load.cpus
+    !load.is_late && has_memory && used + cost * ((running + 1) as f64 - measured) <= TARGET * load.cpus
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn load(busy: f64, cpus: f64) -> CurrentLoad {
-        CurrentLoad { busy, cpus, is_late: false, memory: Some(64 << 30) }
+    fn load(busy: f64, cpus: f64, runs: usize) -> CurrentLoad {
+        CurrentLoad { busy, cpus, runs: runs as f64, is_late: false, memory: Some(64 << 30) }
     }
 
     /// How many runs that each use `cost` CPUs end up side by side, if each batch is measured before the next starts.
     fn side_by_side(cost: f64, cpus: f64, others: f64) -> usize {
         let mut warm = 0;
         loop {
-            let measured = load(((others + cost * warm as f64) / cpus).min(1.0), cpus);
-            match (0..1_000).take_while(|cold| has_room(Some(measured), warm, *cold)).count() {
+            let measured = load(((others + cost * warm as f64) / cpus).min(1.0), cpus, warm);
+            match (0..1_000).take_while(|cold| has_room(Some(measured), (warm + cold, *cold), false)).count()
+            {
                 0 => return warm,
                 started => warm += started,
             }
@@ -96,16 +102,26 @@ mod tests {
     }
 
     #[test]
+    fn alike_runs_that_end_before_they_are_warm_fill_the_machine_too() {
+        let measured = Some(load(0.6, 2.0, 6));
+        assert!(
+            has_room(measured, (6, 6), true)
+                && !has_room(measured, (8, 8), true)
+                && !has_room(measured, (6, 6), false)
+        );
+    }
+
+    #[test]
     fn no_run_is_added_on_a_machine_that_is_late_short_of_memory_or_not_measured() {
-        let idle = load(0.1, 2.0);
-        assert!(has_room(Some(idle), 1, 0));
+        let idle = load(0.1, 2.0, 1);
+        assert!(has_room(Some(idle), (1, 0), false));
         for bad in [
             Some(CurrentLoad { is_late: true, ..idle }),
             Some(CurrentLoad { memory: Some(100 << 20), ..idle }),
             None,
         ] {
-            assert!(!has_room(bad, 1, 0) && !has_room(bad, 0, 1));
-            assert!(has_room(bad, 0, 0));
+            assert!(!has_room(bad, (1, 0), false) && !has_room(bad, (1, 1), false));
+            assert!(has_room(bad, (0, 0), false));
         }
     }
 }

@@ -298,6 +298,27 @@ fn a_failure_on_fully_used_cpus_counts_only_if_it_needs_no_clock() {
 }
 
 #[test]
+fn a_failure_beside_others_stands_if_every_other_repeat_of_its_item_has_it_too() {
+    let unit = |name: &str, verdicts| {
+        let Judgement { checks, .. } = judge(&item(), &attempt(Some(results(verdicts, |_| {}))), 1, false);
+        let mut record = UnitRecord { checks, attempts: 1, ..UnitRecord::default() };
+        name.clone_into(&mut record.unit.item);
+        record
+    };
+    let (one, both) = (["invalid", "valid"], ["invalid", "invalid"]);
+    let stands = |own, others: &[(&str, [&'static str; 2])]| {
+        let others: Vec<UnitRecord> = others.iter().map(|(name, verdicts)| unit(name, *verdicts)).collect();
+        is_confirmed(&unit("outage", own), &others.iter().collect::<Vec<_>>())
+    };
+    assert!(stands(one, &[("outage", one)]) && stands(one, &[("outage", both), ("delay", ["valid"; 2])]));
+    assert!(!stands(one, &[]) && !stands(one, &[("delay", one)]) && !stands(both, &[("outage", one)]));
+    assert!(!stands(one, &[("outage", one), ("outage", ["valid"; 2])]), "it passes now and then");
+    assert!(
+        !stands(["invalid", "unknown"], &[("outage", both)]) && !stands(["valid"; 2], &[("outage", one)])
+    );
+}
+
+#[test]
 fn a_run_whose_fault_tested_nothing_earns_no_points_and_is_repeated() {
     let run = |verdicts, why: &str, suspended_ms: u64| {
         attempt(Some(results(verdicts, |run| {

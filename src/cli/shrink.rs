@@ -141,7 +141,7 @@ fn load(args: &ShrinkArgs) -> Result<Failure, String> {
     writable.map_err(|error| format!("--out {out}: {error}"))?;
     let mut workload = source::portable(&workload);
     paths::map_commands(&mut workload.settings, &|name, _| unpack(Path::new(name), beside));
-    Ok(Failure { workload, results, kind })
+    Ok(Failure::new(workload, results, kind, Some(folder)))
 }
 
 /// Writes the built-in client program that stands in for `path` to `folder`, as only built-in workloads find it by themselves.
@@ -224,10 +224,14 @@ fn render(args: &ShrinkArgs, shrunk: &Shrunk, kept: Option<&Path>) -> String {
     let (style, summary) = (Style::stdout(), &shrunk.summary);
     let mut lines = vec![style.paint(Paint::Strong, &style.wrap(&summary.violation, 2))];
     lines.extend(summary.remarks().iter().map(|remark| style.wrap(remark, 2)));
+    if summary.is_cut_short {
+        lines.push(style.wrap("With a longer --for it can try more, and test each fault that is left.", 2));
+    }
     if summary.returned() {
         for fault in summary.kept.iter().take(LISTED) {
             lines.push(style.wrap(&format!("- at {}, {}; {}", fault.at(), fault.what(), fault.finding()), 2));
         }
+        lines.extend(summary.repetition().map(|repetition| style.wrap(&format!("- {repetition}"), 2)));
         let page = kept.map(|folder| folder.join("report.html"));
         lines.extend(page.map(|page| style.text(&format!("One of its runs: {}", page.display()))));
         lines.push(style.text(&format!("Run the small workload:\n  {}", rerun(&args.out))));

@@ -46,6 +46,14 @@ impl Drop for Sweeper {
     }
 }
 
+/// How long a trial goes on. One that ends at a violation does not show which others it would have had.
+#[derive(Clone, Copy)]
+pub enum Until<'a> {
+    End,
+    AnyViolation,
+    Violation(&'a ViolationKind),
+}
+
 /// A run that has ended.
 #[derive(Debug)]
 pub struct Trial {
@@ -108,17 +116,19 @@ impl Trials {
         match self.jobs {
             Some(jobs) => Capacity::fixed(jobs),
             None if shares() => Capacity::fixed(1),
-            None => Capacity { most: runner::most_jobs(), by_load: Some(&self.host) },
+            None => Capacity { most: runner::most_jobs(), by_load: Some(&self.host), are_alike: true },
         }
     }
 
     /// Runs `workload`, whose paths must be [absolute](super::source::portable).
-    pub fn run(&self, workload: &PlainWorkload, stop: Stop<'_>) -> Trial {
+    pub fn run(&self, workload: &PlainWorkload, until: Until<'_>, stop: Stop<'_>) -> Trial {
         let (began, period) = (Instant::now(), self.host.begin());
         let own = tempfile::Builder::new().prefix("").rand_bytes(4).tempdir_in(self.scratch.path());
         let own = self.written(own);
         let results = match &own {
-            Ok(own) => self.written(self.perform(workload, own.path(), stop)).map_err(|it| it.to_string()),
+            Ok(own) => {
+                self.written(self.perform(workload, until, own.path(), stop)).map_err(|it| it.to_string())
+            }
             Err(error) => Err(error.to_string()),
         };
         // Removing the trial's folder makes room again, so this cannot wait.
@@ -132,11 +142,24 @@ impl Trials {
         Trial { results, overload: period.end().overload, took: began.elapsed(), own: own.ok() }
     }
 
-    fn perform(&self, workload: &PlainWorkload, own: &Path, stop: Stop<'_>) -> io::Result<Results> {
+    fn perform(
+        &self,
+        workload: &PlainWorkload,
+        until: Until<'_>,
+        own: &Path,
+        stop: Stop<'_>,
+    ) -> io::Result<Results> {
         let [file, printed, said] = ["trial.toml", "stdout", "stderr"].map(|name| own.join(name));
         fs::write(&file, workload.to_string())?;
         let mut command = Command::new(std::env::current_exe()?);
         command.arg("run").arg(&file).args(["--json", "--quiet", "--results"]).arg(own);
+        match until {
+            Until::End => &mut command,
+            Until::AnyViolation => command.arg("--fail-fast"),
+            Until::Violation(kind) => {
+                command.args(["--fail-fast", "--awaits", &serde_json::to_string(kind)?])
+            }
+        };
         command.args(self.isolates.then_some("--isolation=auto"));
         // A trial that fails is no failure of the CI job, and does not belong in its summary.
         command.env_remove("GITHUB_ACTIONS").stdout(File::create(&printed)?).stderr(File::create(&said)?);

@@ -21,6 +21,9 @@ pub struct Shrinking {
     pub after: Extent,
     /// The faults of the result, in order of time.
     pub kept: Vec<KeptFault>,
+    /// How often they take place, one round after the other; `kept` has the first round.
+    #[serde(default = "once")]
+    pub rounds: u32,
     /// The labels of the other faults.
     pub removed: Vec<String>,
     /// The runs of the result for which it was chosen. They overstate how often it fails.
@@ -36,6 +39,10 @@ pub struct Shrinking {
     /// Whether there was more to try when the time was over.
     pub is_cut_short: bool,
     pub took_ms: u64,
+}
+
+fn once() -> u32 {
+    1
 }
 
 /// The size of a workload.
@@ -155,12 +162,17 @@ impl KeptFault {
 impl Shrinking {
     /// Whether any run had the violation again.
     pub fn returned(&self) -> bool {
-        self.searched.failed > 0
+        self.searched.failed + self.measured.failed > 0
     }
 
     /// `needs: kill B for 2 s; 22 other faults are not needed; fails in 9 of 10 runs`
     pub fn sentence(&self) -> String {
         self.parts().join("; ")
+    }
+
+    /// Says so if the faults are repeated.
+    pub fn repetition(&self) -> Option<String> {
+        (self.rounds > 1).then(|| format!("repeated in {} rounds, to fail more often", self.rounds))
     }
 
     /// The parts of the [sentence](Self::sentence).
@@ -192,6 +204,7 @@ impl Shrinking {
                 count => parts.push(format!("{title}: each of {count} faults")),
             }
         }
+        parts.extend(self.repetition());
         let other = if self.kept.is_empty() { "fault" } else { "other fault" };
         match self.removed.len() {
             0 => {}
@@ -244,6 +257,7 @@ mod tests {
             before: extent,
             after: extent,
             kept: needs.iter().map(fault).collect(),
+            rounds: 1,
             removed: vec![String::new(); 23 - needs.len()],
             searched: Runs { failed: 3, ..Runs::default() },
             measured: Runs { failed: 9, passed: 1, undecided: 0 },
@@ -271,7 +285,12 @@ mod tests {
              not measured afresh"
         );
         assert_eq!(
-            Shrinking { searched: Runs { passed: 10, ..Runs::default() }, ..shrinking(&[]) }.sentence(),
+            Shrinking {
+                searched: Runs { passed: 10, ..Runs::default() },
+                measured: Runs::default(),
+                ..shrinking(&[])
+            }
+            .sentence(),
             "the violation did not return in 80 runs, 10 of them with the whole schedule"
         );
     }

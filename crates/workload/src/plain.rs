@@ -41,8 +41,13 @@ impl PlainWorkload {
 
     /// Sets a key of `[load]`.
     pub fn set_load(&mut self, key: &str, value: impl Into<Value>) {
-        if let Some(Value::Table(load)) = self.settings.get_mut("load") {
-            load.insert(key.to_owned(), value.into());
+        self.set("load", key, value);
+    }
+
+    /// Sets a key of any table.
+    pub fn set(&mut self, table: &str, key: &str, value: impl Into<Value>) {
+        if let Value::Table(table) = self.settings.entry(table).or_insert_with(|| Table::new().into()) {
+            table.insert(key.to_owned(), value.into());
         }
     }
 

@@ -21,7 +21,7 @@ use crate::search::kind::ViolationKind;
 use crate::search::saved::SavedWorkload;
 use crate::search::shrink::{Failure, Shrunk, shrink};
 use crate::search::source::portable;
-use crate::search::trial::{Trial, Trials};
+use crate::search::trial::{Trial, Trials, Until};
 use crate::seed::Rng;
 use crate::workload::{Overrides, PlainWorkload, Workload};
 
@@ -179,6 +179,8 @@ impl Hunt<'_> {
         };
         let (workload, trials) = (portable(&workload), self.trials);
         let (has_failed, mut failed) = (AtomicBool::new(false), None);
+        // The run is kept only if it has yet to be shrunk.
+        let until = if finding.needs.is_some() { Until::Violation(&finding.kind) } else { Until::End };
         let enough = || stop() || has_failed.load(Ordering::Relaxed);
         let ended = |_, trial: Trial| {
             if outcome::kinds(&trial).contains(&finding.kind) {
@@ -190,7 +192,7 @@ impl Hunt<'_> {
             0..RECHECKS,
             trials.capacity(&workload),
             &enough,
-            |_| trials.run(&workload, &enough),
+            |_| trials.run(&workload, until, &enough),
             ended,
         );
         match failed {
@@ -216,6 +218,8 @@ impl Hunt<'_> {
         let first = self.job()?;
         let (trials, has_ended) = (self.trials, AtomicBool::new(false));
         let capacity = trials.capacity(&first.workload);
+        // A hunt that goes on must see all violations of a bug, or it would find the same one again under another name.
+        let until = if self.options.fail_fast { Until::AnyViolation } else { Until::End };
         let stop = || is_over() || has_ended.load(Ordering::Relaxed);
         let now = Instant::now();
         let mut search = Search {
@@ -227,7 +231,7 @@ impl Hunt<'_> {
             told: now,
         };
         runner::run(&mut search, capacity, &stop, |job: &Job| {
-            let outcome = Outcome::of(&job.workload, trials.run(&job.workload, &stop));
+            let outcome = Outcome::of(&job.workload, trials.run(&job.workload, until, &stop));
             // A run that was cut short says nothing.
             Some(outcome).filter(|outcome| !stop() || outcome.tried.valid + outcome.tried.invalid > 0)
         });
@@ -278,6 +282,8 @@ impl Hunt<'_> {
         let saved = SavedWorkload { path: &file, rerun: (self.options.rerun)(&file) };
         let others =
             |trial: &Trial| trial.kinds().into_iter().filter(|other| *other != kind).collect::<Vec<_>>();
+        let failure =
+            Failure::new(workload.clone(), results.clone(), kind.clone(), trial.folder().as_deref());
         let mut finding = Finding {
             kind: kind.clone(),
             story: story(&kind, &results),
@@ -290,7 +296,6 @@ impl Hunt<'_> {
         };
         self.save(&finding, &workload.to_string());
         if !self.options.shrink_time.is_zero() && !stop() && kind != outcome::failure() {
-            let failure = Failure { workload, results, kind: kind.clone() };
             let deadline = Instant::now() + self.options.shrink_time;
             // The last write follows, and reports its error.
             let mut on_better = |better: &Shrunk| drop(self.files.write(&name, &better.text(&file)));

@@ -12,6 +12,8 @@ const ALONE: usize = 32;
 const PAIRED: usize = 10;
 /// The number of groups of faults that are tried because a violation began under them.
 const GROUPS: usize = 12;
+/// In so many rounds, what happens in one of three happens in four of five runs.
+const ROUNDS: u32 = 4;
 /// A schedule is divided into at most this many parts.
 pub const MOST_PARTS: usize = 64;
 
@@ -24,7 +26,7 @@ pub struct Clues {
     pub suspects: Vec<usize>,
     /// For each violation, the places of the faults under which it came about, in order of time.
     pub under: Vec<Vec<usize>>,
-    /// For each fault, how else it can be aimed.
+    /// For each fault, the roles at which it can be aimed in place of a node: first the one that the node had.
     pub aims: Vec<Vec<Aim>>,
     /// When the first violation was complete, if that was during the load.
     pub proved_at: Option<Duration>,
@@ -55,7 +57,22 @@ impl Clues {
             let new = firsts(count).filter(|group| group.len() > 1 && seen.insert(*group));
             new.take(GROUPS / 3).collect::<Vec<_>>()
         });
-        groups.map(|group| self.plan.only(|place| group.contains(&place)).tightened(self.pauses())).collect()
+        let plan = |group: &[usize]| self.plan.only(|place| group.contains(&place));
+        groups.map(|group| self.in_roles(plan(group).tightened(self.pauses()))).collect()
+    }
+
+    /// With each fault aimed at the role that its node had, which means the same in every run.
+    fn in_roles(&self, mut plan: Plan) -> Plan {
+        for step in plan.steps.iter_mut().filter(|step| step.aim == Aim::AsWritten) {
+            step.aim = self.aims[step.fault].first().copied().unwrap_or(step.aim);
+        }
+        plan
+    }
+
+    /// For a failure that is rare even in the whole run: the most suspicious faults, aimed and repeated.
+    pub fn repeated_guesses(&self, base: &Plan) -> Vec<Plan> {
+        let groups = self.groups().into_iter().chain(self.pairs(base).into_iter().take(6));
+        groups.filter_map(|group| self.in_roles(group).repeated(ROUNDS)).collect()
     }
 
     /// Short runs with few faults or none. They are cheap, and enough for most bugs.
@@ -66,12 +83,9 @@ impl Clues {
             for fault in self.suspects_of(base).take(ALONE) {
                 let alone = self.plan.only(|place| place == fault).tightened(self.pauses());
                 let aimed = |aim: &Aim| alone.changed(0, |step| step.aim = *aim);
-                // A role means the same in every run, so it goes before a name.
-                let (names, roles): (Vec<Aim>, Vec<Aim>) =
-                    self.aims[fault].iter().partition(|aim| **aim == Aim::Named);
+                let roles = &self.aims[fault];
                 plans.extend(roles.iter().map(aimed));
                 plans.extend((roles.is_empty() || base.steps.len() <= 2).then(|| alone.clone()));
-                plans.extend(names.iter().filter(|_| base.steps.len() <= 2).map(aimed));
             }
         }
         for (number, group) in self.groups().into_iter().enumerate() {
@@ -158,17 +172,22 @@ impl Clues {
         plans.extend([closer, earlier, unmoved].map(|pauses| base.clone().tightened(pauses)));
         let rest = base.duration.saturating_sub(base.last_end());
         plans.extend([pauses.after, pauses.after.max(rest / 2)].map(|after| base.clone().ended(after)));
-        plans.push(base.clone().rounded());
+        plans.extend([base.clone().rounded(), self.in_roles(base.clone())]);
+        plans.extend([1, base.rounds.div_ceil(2)].map(|rounds| Plan { rounds, ..base.clone() }));
         plans
     }
 
-    /// Variants of a small plan that fails too seldom: better aimed, with more time, or with a second chance.
+    /// Variants of a small plan that fails too seldom: repeated, better aimed, or with more time.
     pub fn stronger(&self, plan: &Plan) -> Vec<Plan> {
-        let mut plans = Vec::new();
+        let aimed = self.in_roles(plan.clone());
+        let repeated = |plan: &Plan| plan.repeated(if plan.rounds < ROUNDS { ROUNDS } else { 2 * ROUNDS });
+        let mut plans = Vec::from_iter(repeated(&aimed));
+        plans.push(aimed);
         for (place, step) in plan.steps.iter().enumerate() {
             let aims = self.aims[step.fault].iter().chain(&[Aim::AsWritten]);
             plans.extend(aims.map(|aim| plan.changed(place, |step| step.aim = *aim)));
         }
+        plans.extend(repeated(plan));
         let [step] = plan.steps[..] else { return plans };
         // Each variant is made only once, and keeps the pause at the end.
         let later = |plan: Plan, by: Duration| Plan { duration: plan.duration + by, ..plan };
@@ -181,8 +200,6 @@ impl Clues {
         if step.at <= SECOND {
             plans.push(later(plan.changed(0, |step| *step = moved(SECOND)), 2 * SECOND));
         }
-        let period = Duration::from_secs(step.length().as_secs() + 2);
-        plans.push(later(Plan { steps: vec![step, moved(period)], ..*plan }, period));
         plans
     }
 }

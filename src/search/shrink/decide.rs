@@ -2,18 +2,24 @@
 //!
 //! Nothing is final before the end: the best plan is always the smallest whose runs so far reach the [`Bar`], so one that was
 //! lucky loses its place when further runs pass. In the end the result is fixed, and runs that chose nothing measure it.
+//!
+//! Most of a failing run is the wait for replicas that will never agree, so the runs of the search are hasty: they hardly wait.
+//! Their failures are only suspected. No plan is handed out before a patient run of it has failed, and if patient runs do not
+//! confirm the suspicions, the search forgets them and goes on without haste.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::candidates::{Clues, MOST_PARTS};
 use super::plan::Plan;
-use super::tally::{BARS, Bar, Outcome, TRUSTED, Tally};
+use super::tally::{BARS, Bar, OFTEN, Outcome, TRUSTED, Tally};
 
 /// The runs that measure how often the result fails.
 pub const MEASURED: u32 = 10;
 /// The undecided runs without a fault after which its need is left open.
 const MOST_UNCLEAR: u32 = 3;
+/// A plan with at most so many faults is worth being made stronger.
+const SMALL: usize = 3;
 /// A fault is called needed only if the runs with and without it differ by chance with at most this probability.
 const CHANCE: f64 = 0.02;
 
@@ -21,8 +27,17 @@ const CHANCE: f64 = 0.02;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Attempt {
     pub plan: Plan,
-    /// Whether it measures the result.
-    pub is_fresh: bool,
+    pub purpose: Purpose,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Purpose {
+    /// It may be hasty.
+    Search,
+    /// To prove what hasty runs have suspected.
+    Confirm,
+    /// To measure the result.
+    Measure,
 }
 
 pub struct Search {
@@ -31,6 +46,9 @@ pub struct Search {
     /// The place in [`BARS`] of the lowest one that may apply.
     lowest: usize,
     is_hurried: bool,
+    is_hasty: bool,
+    /// The runs that have not confirmed a suspicion, since the last one that has.
+    doubts: u32,
     /// The result, once it is fixed.
     chosen: Option<(Plan, Bar)>,
     fresh: Tally,
@@ -49,7 +67,18 @@ pub struct Control {
 impl Search {
     pub fn new(clues: Clues) -> Self {
         let (tallies, fresh, wishes) = Default::default();
-        let mut search = Search { clues, tallies, lowest: 0, is_hurried: false, chosen: None, fresh, wishes };
+        let (is_hurried, is_hasty) = (false, true);
+        let mut search = Search {
+            clues,
+            tallies,
+            lowest: 0,
+            is_hurried,
+            is_hasty,
+            doubts: 0,
+            chosen: None,
+            fresh,
+            wishes,
+        };
         search.think();
         search
     }
@@ -62,11 +91,35 @@ impl Search {
     }
 
     pub fn record(&mut self, attempt: &Attempt, outcome: Outcome) {
-        match attempt.is_fresh {
-            true => self.fresh.add(outcome),
-            false => self.tallies.entry(attempt.plan.clone()).or_default().add(outcome),
+        match (attempt.purpose, outcome) {
+            (Purpose::Measure, _) if self.chosen.is_some() => self.fresh.add(outcome),
+            (Purpose::Measure, _) => {}
+            (Purpose::Confirm, Outcome::Passed | Outcome::Unclear) => self.doubts += 1,
+            (_, Outcome::Suspected) if !self.is_hasty => {}
+            (purpose, _) => {
+                self.doubts *= u32::from(purpose != Purpose::Confirm);
+                self.tallies.entry(attempt.plan.clone()).or_default().add(outcome);
+            }
+        }
+        let is_refuted = |(plan, _): &(Plan, Bar)| self.fresh.runs() >= MEASURED && !self.is_proved(plan);
+        if self.is_hasty
+            && (self.doubts > self.trusted().1.tries || self.chosen.as_ref().is_some_and(is_refuted))
+        {
+            self.give_up_haste();
         }
         self.think();
+    }
+
+    fn give_up_haste(&mut self) {
+        for tally in self.tallies.values_mut() {
+            (tally.failed, tally.suspected) = (tally.failed - tally.suspected, 0);
+        }
+        (self.is_hasty, self.chosen, self.fresh) = (false, None, Tally::default());
+    }
+
+    /// Whether a run need not give the replicas their full time.
+    pub fn may_be_hasty(&self, attempt: &Attempt) -> bool {
+        self.is_hasty && attempt.purpose == Purpose::Search
     }
 
     /// Spends the remaining time on measuring what has been found, as soon as anything has failed.
@@ -78,9 +131,14 @@ impl Search {
 
     /// Whether the outcome of a run cannot matter any more.
     pub fn is_needless(&self, attempt: &Attempt) -> bool {
+        let is_wished = self.wishes.iter().any(|(wish, _)| wish == attempt);
         match (&self.chosen, self.trusted()) {
-            (Some(_), _) => self.wishes.iter().all(|(wish, _)| wish != attempt),
-            (None, (Some(best), _)) => attempt.plan != *best && attempt.plan.size() >= best.size(),
+            // Until the result has a proof of its own, that of an earlier plan is what an interrupt would leave.
+            (_, (Some(best), _)) if attempt.purpose == Purpose::Confirm => self.is_proved(best),
+            (Some(_), _) => !is_wished,
+            (None, (Some(best), _)) => {
+                !is_wished && attempt.plan != *best && attempt.plan.size() >= best.size()
+            }
             (None, (None, _)) => false,
         }
     }
@@ -103,12 +161,25 @@ impl Search {
         self.tallies.get(plan).copied().unwrap_or_default()
     }
 
-    pub fn fresh(&self) -> Tally {
-        self.fresh
+    /// The runs that have measured `plan`.
+    pub fn fresh(&self, plan: &Plan) -> Tally {
+        self.chosen.as_ref().filter(|(chosen, _)| chosen == plan).map_or_else(Tally::default, |_| self.fresh)
     }
 
-    /// The plan to hand out if the search ended now; `None`: no run has failed.
+    fn is_proved(&self, plan: &Plan) -> bool {
+        self.tally(plan).proved().failed + self.fresh(plan).failed > 0
+    }
+
+    /// The plan to hand out if the search ended now; `None`: no run has failed for certain.
     pub fn result(&self) -> Option<&Plan> {
+        let proved = || self.failing().map(|(plan, _)| plan).filter(|plan| self.is_proved(plan));
+        self.favourite()
+            .filter(|plan| self.is_proved(plan))
+            .or_else(|| proved().min_by_key(|plan| plan.size()))
+    }
+
+    /// The same by all failures, proved or not.
+    pub fn favourite(&self) -> Option<&Plan> {
         if let Some((chosen, _)) = &self.chosen {
             return Some(chosen);
         }
@@ -128,15 +199,15 @@ impl Search {
     /// What is known of the step at `place` of the result.
     pub fn control(&self, result: &Plan, place: usize) -> Control {
         let tally = self.tally(&result.without(place));
-        let searched = self.tally(result);
-        let (failed, runs) = (searched.failed + self.fresh.failed, searched.runs() + self.fresh.runs());
+        // The runs for which the result was chosen would overstate the difference.
+        let (failed, runs) = (self.fresh(result).failed, self.fresh(result).runs());
         // Fisher's exact test: the probability that chance alone puts all failures among the runs with the fault.
         let chance: f64 =
             (0..failed).map(|at| f64::from(runs - at) / f64::from(runs + tally.passed - at)).product();
         // All of them must have ended: those that fail often take longest.
         let asked = self.chosen.as_ref().map_or(self.trusted().1, |(_, bar)| *bar).controls;
         let is_needed = tally.failed == 0 && tally.passed >= asked && chance <= CHANCE;
-        Control { tally, is_needed }
+        Control { tally: tally.proved(), is_needed }
     }
 
     fn failing(&self) -> impl Iterator<Item = (&Plan, Tally)> {
@@ -160,27 +231,50 @@ impl Search {
                 self.lowest += 1;
                 wishes = self.to_reduce();
             }
+            let mut wishes: Vec<_> = wishes.into_iter().map(searching).collect();
+            wishes.splice(..0, self.to_confirm());
             // Time is short only for a search that has something left to do.
             self.is_hurried &= !wishes.is_empty();
             if wishes.is_empty() || self.is_hurried {
-                self.chosen = self.result().cloned().map(|plan| (plan, self.trusted().1));
+                self.chosen = self.favourite().cloned().map(|plan| (plan, self.trusted().1));
             }
-            self.wishes =
-                wishes.into_iter().map(|(plan, count)| (Attempt { plan, is_fresh: false }, count)).collect();
+            self.wishes = wishes;
         }
         if let Some((plan, bar)) = &self.chosen {
-            let controls =
-                self.controls(plan, *bar).map(|(plan, count)| (Attempt { plan, is_fresh: false }, count));
+            let controls = self.controls(plan, *bar).map(searching);
             let fresh = |runs: u32| {
-                (Attempt { plan: plan.clone(), is_fresh: true }, runs.saturating_sub(self.fresh.runs()))
+                (
+                    Attempt { plan: plan.clone(), purpose: Purpose::Measure },
+                    runs.saturating_sub(self.fresh.runs()),
+                )
             };
-            // If the time is not enough for all, some of each kind say the most.
-            let mut wishes = vec![fresh(MEASURED / 2)];
+            // Whole runs take longest, so they begin first. If the time is not enough for all, some of each kind say the most.
+            let mut wishes = vec![fresh(if self.is_hurried { MEASURED / 2 } else { MEASURED })];
             wishes.extend(controls);
             wishes.push(fresh(MEASURED));
             wishes.retain(|(_, count)| *count > 0);
             self.wishes = wishes;
         }
+    }
+
+    /// A patient run of the best plan, unless one with as few faults has failed.
+    fn to_confirm(&self) -> Option<(Attempt, u32)> {
+        let best = self.trusted().0?;
+        let is_confirmed =
+            self.failing().any(|(plan, _)| plan.steps.len() <= best.steps.len() && self.is_proved(plan));
+        (!is_confirmed).then(|| (Attempt { plan: best.clone(), purpose: Purpose::Confirm }, 1))
+    }
+
+    /// Stronger variants of the best plan, if that is small but does not fail often.
+    fn to_strengthen(&self) -> Vec<(Plan, u32)> {
+        let is_weak = |best: &&Plan| best.steps.len() <= SMALL && !OFTEN.trusts(self.tally(best));
+        let variants = self.trusted().0.filter(is_weak).map(|best| self.clues.stronger(best));
+        let open = variants.into_iter().flatten().map(|plan| (self.tally(&plan), plan));
+        let open = open.filter(|(tally, _)| !OFTEN.rejects(*tally));
+        open.map(|(tally, plan)| {
+            (plan, if tally.failed > 0 { TRUSTED } else { OFTEN.tries - tally.missed() })
+        })
+        .collect()
     }
 
     /// Whether the failed run itself does not reach the bar, and nothing else promises to.
@@ -222,7 +316,7 @@ impl Search {
         smaller.sort_by_key(|(plan, tally)| (plan.steps.len(), tally.missed() > 0, plan.size()));
         let (mut rare, promising): (Vec<_>, Vec<_>) =
             smaller.into_iter().partition(|(_, tally)| bar.rejects(*tally));
-        let mut wishes: Vec<(Plan, u32)> = Vec::new();
+        let mut wishes = self.to_strengthen();
         for (plan, tally) in promising.into_iter().take(2) {
             wishes.push((
                 plan.clone(),
@@ -234,14 +328,18 @@ impl Search {
         let tally = self.tally(whole);
         let again = (best.is_none() && (tally.runs() < TRUSTED || !bar.rejects(tally)))
             .then(|| (whole.clone(), TRUSTED));
-        wishes.extend(again.clone().filter(|_| self.lowest > 0));
-        wishes.extend(untried(self.clues.guesses(base)));
-        wishes.extend(again);
-        rare.retain(|(plan, _)| plan.steps.len() < base.steps.len().min(4));
+        rare.retain(|(plan, _)| plan.steps.len() < base.steps.len().min(SMALL + 1));
         rare.sort_by(|one, other| other.1.rate().total_cmp(&one.1.rate()));
         for (plan, _) in rare.into_iter().take(3) {
             wishes.extend(untried(self.clues.stronger(plan)));
         }
+        if self.lowest > 0 {
+            wishes
+                .extend(untried(self.clues.repeated_guesses(base)).map(|(plan, count)| (plan, count.min(1))));
+            wishes.extend(again.clone());
+        }
+        wishes.extend(untried(self.clues.guesses(base)));
+        wishes.extend(again);
         wishes.extend(untried(self.clues.reductions(base)));
         wishes.extend(best.into_iter().flat_map(|best| self.controls(best, bar)));
         wishes.extend(until(2 * bar.confirmed));
@@ -259,4 +357,8 @@ impl Search {
             (missing > 0 && tally.unclear < MOST_UNCLEAR).then_some((without, missing))
         })
     }
+}
+
+fn searching((plan, count): (Plan, u32)) -> (Attempt, u32) {
+    (Attempt { plan, purpose: Purpose::Search }, count)
 }

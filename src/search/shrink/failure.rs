@@ -12,7 +12,8 @@ use crate::document::units::{self, show_duration};
 use crate::fault::ScheduledFault;
 use crate::fault::pending::When;
 use crate::fault::roles::Role;
-use crate::history::Phase;
+use crate::history::model::Agreement;
+use crate::history::{Phase, reader};
 use crate::report::results::{FaultRow, ProofRow, Results, ViolationRow};
 use crate::search::kind::ViolationKind;
 use crate::workload::{Overrides, PlainWorkload, Workload};
@@ -23,6 +24,9 @@ const SHRUNK: &str = "-shrunk";
 /// So many of the faults under which a violation came about are the first suspects.
 const FIRST: usize = 2;
 
+/// No hasty run waits less for the replicas.
+const LEAST_WAIT: Duration = Duration::from_secs(1);
+
 /// A run that failed.
 #[derive(Clone, Debug)]
 pub struct Failure {
@@ -31,9 +35,40 @@ pub struct Failure {
     pub results: Results,
     /// The violation that must return.
     pub kind: ViolationKind,
+    /// Each node that said that it leads, from when on, ms since the start of the run.
+    leaders: Vec<(u64, String)>,
 }
 
 impl Failure {
+    /// The `folder` of the run is needed only for better guesses.
+    pub fn new(
+        workload: PlainWorkload,
+        results: Results,
+        kind: ViolationKind,
+        folder: Option<&Path>,
+    ) -> Self {
+        let mut failure = Failure { workload, results, kind, leaders: Vec::new() };
+        let folder = folder.filter(|_| failure.time("cluster", "elect-within").is_some());
+        let history = folder.and_then(|folder| reader::read(&folder.join("history.jsonl")).ok());
+        let ops = history.iter().flat_map(|history| &history.ops);
+        let leading = ops.filter(|op| op.is_ok() && op.claim.as_ref().is_some_and(|claim| claim.leads()));
+        failure.leaders.extend(
+            leading.filter_map(|op| Some((op.invoked_ns / 1_000_000, op.node.as_deref()?.to_owned()))),
+        );
+        failure.leaders.dedup_by(|later, earlier| later.1 == earlier.1);
+        failure
+    }
+
+    /// How long a hasty run leaves the replicas alone before it compares them: twice as long as they made progress in the failed
+    /// run. `None`: that would save nothing, the workload has a time of its own, or the `time` of the search is too short to confirm it.
+    pub(super) fn haste(&self, time: Duration) -> Option<Duration> {
+        let settle = &self.results.settle;
+        let end = settle.end.filter(|end| end.how == Agreement::Stuck && !settle.promised)?;
+        let after = Duration::from_millis(2 * end.took_ms.saturating_sub(end.unchanged_ms)).max(LEAST_WAIT);
+        let full = Duration::from_millis(end.took_ms);
+        (after < full && 3 * full <= time && self.setting("settle", "after").is_none()).then_some(after)
+    }
+
     fn setting(&self, table: &str, key: &str) -> Option<&Value> {
         self.workload.settings.get(table)?.get(key)
     }
@@ -62,7 +97,7 @@ impl Failure {
             awaits_write: false,
         };
         let steps = self.workload.faults.iter().enumerate().map(step).collect();
-        Plan { steps, duration, clients: self.count("clients"), keys: self.count("keys") }
+        Plan { steps, duration, rounds: 1, clients: self.count("clients"), keys: self.count("keys") }
     }
 
     pub(super) fn clues(&self) -> Clues {
@@ -126,27 +161,21 @@ impl Failure {
     fn aims(&self, fault: &ScheduledFault, has_leader: bool) -> Vec<Aim> {
         let mut targets = words(&fault.written.value);
         targets.retain(|word| self.is_node(word) || Role::from_name(word).is_some());
-        match targets[..] {
-            [node] if self.is_node(node) && has_leader => vec![Aim::Leader, Aim::Follower],
-            [role] if !self.is_node(role) && self.node_hit(fault).is_some() => vec![Aim::Named],
-            _ => Vec::new(),
+        let [node] = targets[..] else { return Vec::new() };
+        if !has_leader || !self.is_node(node) {
+            return Vec::new();
         }
-    }
-
-    /// The one node that had the role at which `fault` is aimed: its target, or else the end that all its links share.
-    fn node_hit(&self, fault: &ScheduledFault) -> Option<&str> {
         let rows = self.results.faults.iter().filter(|row| row.f == fault.f);
-        let row = rows.min_by_key(|row| self.distance(row, fault))?;
-        if self.is_node(&row.target) {
-            return Some(&row.target);
+        let began_ms = rows.min_by_key(|row| self.distance(row, fault)).map_or(0, |row| row.began_ms);
+        match self.leaders.iter().rfind(|(since_ms, _)| *since_ms <= began_ms) {
+            Some((_, leader)) if leader != node => vec![Aim::Follower, Aim::Leader],
+            _ => vec![Aim::Leader, Aim::Follower],
         }
-        let (links, nodes) = (row.evidence.links.all(), self.results.nodes.iter().map(|node| &*node.id));
-        let mut shared = nodes.filter(|node| links.iter().all(|link| link.from == *node || link.to == *node));
-        shared.next().filter(|_| shared.next().is_none())
     }
 
     /// The workload that carries out `plan`. Settling and all limits stay as they were: less time could make a correct node fail.
     pub(super) fn workload_of(&self, plan: &Plan) -> PlainWorkload {
+        let plan = &plan.unrolled();
         let mut plain = PlainWorkload { faults: Vec::new(), ..self.workload.clone() };
         let name = self.results.workload.trim_end_matches(SHRUNK);
         let about = format!("What is left of a run of {name} that ended with {}.", self.kind);
@@ -178,7 +207,6 @@ impl Failure {
             Aim::AsWritten => None,
             Aim::Leader => Some(Role::Leader.name()),
             Aim::Follower => Some(Role::Follower.name()),
-            Aim::Named => self.node_hit(original),
         };
         if let Some(target) = target {
             let is_target = |word: &str| self.is_node(word) || Role::from_name(word).is_some();
@@ -227,7 +255,6 @@ fn replace(value: &mut Value, is_target: &dyn Fn(&str) -> bool, new: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::nemesis::{Link, Links};
 
     #[test]
     fn clues_come_from_the_ids_and_nodes_of_faults_and_not_from_their_labels() {
@@ -246,14 +273,13 @@ mod tests {
             ..results.faults[0].clone()
         };
         results.faults = vec![row(1, "n3"), row(0, "n1")];
-        let mut failure = Failure { workload: PlainWorkload::of(&workload), results, kind };
-        let clues = failure.clues();
-        assert_eq!((&clues.under[0], &clues.aims[1]), (&vec![1], &vec![Aim::Named]));
-        assert_eq!(failure.node_hit(&workload.faults[1]), Some("n3"));
-
-        let links = ["n1", "n3"].map(|to| Link { from: "n2".into(), to: to.into() });
-        let row = &mut failure.results.faults[0];
-        (row.target, row.evidence.links) = (row.label.clone(), Links::Named(links.into()));
-        assert_eq!(failure.node_hit(&workload.faults[1]), Some("n2"));
+        let began_ms = results.faults[0].began_ms;
+        let mut failure = Failure::new(PlainWorkload::of(&workload), results, kind, None);
+        assert_eq!(failure.clues().under[0], [1]);
+        for (leader, first) in [("n1", Aim::Leader), ("n2", Aim::Follower)] {
+            failure.leaders = vec![(0, "n3".into()), (began_ms, leader.into()), (began_ms + 1, "n3".into())];
+            let aims = failure.clues().aims;
+            assert_eq!((aims[0][0], aims[1].len()), (first, 0), "a node gets its role, and a role stays one");
+        }
     }
 }

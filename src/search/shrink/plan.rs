@@ -9,7 +9,10 @@ const SHORTEST: Duration = Duration::from_millis(200);
 /// No load is made shorter than this.
 const SHORTEST_LOAD: Duration = Duration::from_secs(2);
 
-/// Whom a fault hits. In another run another node may lead, so the role may matter, or the node.
+/// The pause between two rounds, in which the system recovers.
+const BETWEEN_ROUNDS: Duration = Duration::from_secs(2);
+
+/// Whom a fault hits. In another run another node may lead, so a role stays one, and a node is tried by its role too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Aim {
     AsWritten,
@@ -17,8 +20,6 @@ pub enum Aim {
     Leader,
     /// A follower, in place of the node that it names.
     Follower,
-    /// The node that had its role in the failed run.
-    Named,
 }
 
 /// One fault of a plan.
@@ -44,13 +45,17 @@ impl Step {
 pub struct Plan {
     /// In order of time.
     pub steps: Vec<Step>,
+    /// Of the load with one round.
     pub duration: Duration,
+    /// How often the steps are taken. Each round is another chance for a rare order of events.
+    pub rounds: u32,
     pub clients: u32,
     pub keys: u32,
 }
 
-/// What is compared to find the smaller plan: faults, duration, the length of all faults, clients, keys, and times that are not round.
-pub type Size = (usize, Duration, Duration, u32, u32, usize);
+/// What is compared to find the smaller plan: the faults of all rounds, those of one, duration, the length of all faults, clients, keys, faults that
+/// were not given a role, and times that are not round.
+pub type Size = (usize, usize, Duration, Duration, u32, u32, usize, usize);
 
 /// The longest times without a fault.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +70,35 @@ impl Plan {
         // Rounding must not make a plan larger.
         let lengths = self.steps.iter().map(|step| round(step.until) - round(step.at)).sum();
         let odd = self.steps.iter().filter(|step| round(step.at) != step.at).count();
-        (self.steps.len(), round(self.duration), lengths, self.clients, self.keys, odd)
+        let unaimed = self.steps.iter().filter(|step| step.aim == Aim::AsWritten).count();
+        let count = self.steps.len();
+        (
+            count * self.rounds as usize,
+            count,
+            round(self.duration),
+            lengths,
+            self.clients,
+            self.keys,
+            unaimed,
+            odd,
+        )
+    }
+
+    /// With so many rounds, if all its faults end before the load does.
+    pub fn repeated(&self, rounds: u32) -> Option<Plan> {
+        let can_repeat = !self.steps.is_empty() && self.last_end() < self.duration;
+        can_repeat.then(|| Plan { rounds, ..self.clone() })
+    }
+
+    /// The same with the steps of all rounds as one.
+    pub fn unrolled(&self) -> Plan {
+        let first = self.steps.first().map_or(Duration::ZERO, |step| step.at);
+        let period = round(self.last_end() - first + BETWEEN_ROUNDS);
+        let later = |by: Duration| {
+            self.steps.iter().map(move |step| Step { at: step.at + by, until: step.until + by, ..*step })
+        };
+        let steps = (0..self.rounds).flat_map(|round| later(period * round)).collect();
+        Plan { steps, duration: self.duration + period * (self.rounds - 1), rounds: 1, ..*self }
     }
 
     /// When the last fault is lifted.
@@ -76,11 +109,13 @@ impl Plan {
     /// With those steps that `keeps` chooses by their place, at the same times.
     pub fn only(&self, keeps: impl Fn(usize) -> bool) -> Plan {
         let steps = self.steps.iter().enumerate().filter(|(place, _)| keeps(*place));
-        Plan { steps: steps.map(|(_, step)| *step).collect(), ..*self }
+        let steps: Vec<Step> = steps.map(|(_, step)| *step).collect();
+        Plan { rounds: if steps.is_empty() { 1 } else { self.rounds }, steps, ..*self }
     }
 
+    /// Without one step in all rounds. Nothing else changes, not even the time between rounds, so the two can be compared.
     pub fn without(&self, place: usize) -> Plan {
-        self.only(|other| other != place)
+        self.unrolled().only(|other| other % self.steps.len() != place)
     }
 
     /// With one step changed.

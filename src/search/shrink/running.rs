@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use super::decide::{Attempt, MEASURED, Search};
+use super::decide::{Attempt, MEASURED, Purpose, Search};
 use super::failure::Failure;
 use super::plan::Plan;
 use super::tally::{BARS, Outcome, Tally};
 use crate::check::{MAX_VIOLATIONS, Verdict};
+use crate::document::units::show_duration;
+use crate::history::model::Agreement;
 use crate::output::file::folder_of;
 use crate::report::results::Results;
 use crate::report::shrunk::{Extent, KeptFault, Need, Runs, Shrinking};
@@ -20,7 +22,7 @@ use crate::runner::progress::{Board, LiveLine};
 use crate::runner::{self, Jobs, Stop};
 use crate::search::kind::ViolationKind;
 use crate::search::paths;
-use crate::search::trial::{Trial, Trials};
+use crate::search::trial::{Trial, Trials, Until};
 use crate::workload::PlainWorkload;
 
 /// How often a log says that the search is alive.
@@ -80,7 +82,13 @@ pub fn shrink(
     let is_over = || stop() || Instant::now() >= deadline;
     runner::run(&mut shrinker, trials.capacity(&failure.workload), &is_over, |job| {
         let is_stopped = || is_over() || job.is_cancelled.load(Ordering::Relaxed);
-        let trial = trials.run(&job.workload, &is_stopped);
+        // The runs that measure the result are whole ones, like those of its user, and one of them is kept.
+        let until = if job.attempt.purpose == Purpose::Measure {
+            Until::End
+        } else {
+            Until::Violation(&failure.kind)
+        };
+        let trial = trials.run(&job.workload, until, &is_stopped);
         (trial.results.is_ok() || !is_stopped()).then_some(trial)
     });
     let run = shrinker.search.result().and_then(|plan| shrinker.failed.remove(plan));
@@ -91,6 +99,7 @@ pub fn shrink(
 struct Job {
     attempt: Attempt,
     workload: PlainWorkload,
+    is_hasty: bool,
     is_cancelled: Arc<AtomicBool>,
 }
 
@@ -129,8 +138,13 @@ impl Jobs for Shrinker<'_> {
         let live = running.iter().filter(|job| !job.is_cancelled.load(Ordering::Relaxed));
         let attempt = self.search.next(&live.map(|job| &job.attempt).collect::<Vec<_>>());
         let attempt = attempt.filter(|_| !self.is_hopeless())?;
-        let job =
-            Job { workload: self.failure.workload_of(&attempt.plan), attempt, is_cancelled: Arc::default() };
+        let mut workload = self.failure.workload_of(&attempt.plan);
+        let haste =
+            self.failure.haste(self.deadline - self.began).filter(|_| self.search.may_be_hasty(&attempt));
+        if let Some(after) = haste {
+            workload.set("settle", "after", show_duration(after));
+        }
+        let job = Job { workload, attempt, is_hasty: haste.is_some(), is_cancelled: Arc::default() };
         self.running.push(job.clone());
         self.show();
         Some(job)
@@ -142,7 +156,10 @@ impl Jobs for Shrinker<'_> {
         let kind = &self.failure.kind;
         self.runs += 1;
         self.busy += trial.took;
-        self.others.extend(trial.kinds().into_iter().filter(|other| other != kind));
+        let end = trial.results.as_ref().ok().and_then(|results| results.settle.end);
+        let lacked_time = job.is_hasty && end.is_some_and(|end| end.how != Agreement::Agreed);
+        let is_proved = |kind: &ViolationKind| !lacked_time || kind.is_timeless();
+        self.others.extend(trial.kinds().into_iter().filter(|other| other != kind && is_proved(other)));
         let outcome = trial.results.as_ref().map_or(Outcome::Unclear, |results| judge(kind, results));
         match &trial.results {
             Err(why) => self.broken = (self.broken.0 + 1, Some(why.clone())),
@@ -154,8 +171,13 @@ impl Jobs for Shrinker<'_> {
         if trial.overload.is_some() && !kind.is_timeless() {
             self.overloaded += 1;
         } else {
+            // The report of such a run would have other violations that are none, so even a timeless one is not kept.
+            let outcome =
+                if outcome == Outcome::Failed && lacked_time { Outcome::Suspected } else { outcome };
             self.search.record(&job.attempt, outcome);
-            if outcome == Outcome::Failed {
+            if outcome == Outcome::Failed
+                && (job.attempt.purpose == Purpose::Measure || !self.failed.contains_key(&job.attempt.plan))
+            {
                 self.failed.insert(job.attempt.plan, trial);
             }
         }
@@ -193,13 +215,15 @@ impl Shrinker<'_> {
 
     /// Leaves enough time to measure the result, and ends the runs that have become needless.
     fn keep_time(&mut self) {
-        let result = self.search.result().filter(|_| !self.search.is_measuring());
-        if let Some((plan, run)) = result.and_then(|plan| Some((plan, self.failed.get(plan)?))) {
+        if let Some(plan) = self.search.favourite().filter(|_| !self.search.is_measuring()) {
+            // A whole run starts and settles as the failed one did.
+            let whole = Duration::from_millis(self.failure.results.duration_ms);
+            let took = plan.unrolled().duration + whole.saturating_sub(self.failure.plan().duration);
             let at_once = (self.busy.as_secs_f64() / self.began.elapsed().as_secs_f64()).max(1.0);
             let runs = f64::from(MEASURED) + f64::from(BARS[0].controls) * plan.steps.len().min(3) as f64;
             // A long plan is hardly worth measuring.
             let most = (self.deadline - self.began).mul_f64(if plan.steps.len() <= 3 { 0.4 } else { 0.2 });
-            let needed = run.took.mul_f64(runs / at_once + 1.0).min(most);
+            let needed = took.mul_f64(runs / at_once + 1.0).min(most);
             if Instant::now() + needed >= self.deadline {
                 self.search.hurry();
             }
@@ -214,11 +238,16 @@ impl Shrinker<'_> {
     fn show(&mut self) {
         let elapsed = self.began.elapsed().as_secs();
         let result = self.search.result().cloned();
-        let best = result.as_ref().map_or_else(
+        let best = self.search.favourite().map_or_else(
             || "the violation has not returned yet".to_owned(),
             |plan| {
                 let tally = self.search.tally(plan);
-                format!("{} failed in {} of {}", extent(plan), tally.failed, tally.runs())
+                let suspected = if tally.suspected > 0 {
+                    format!(" ({} only suspected)", tally.suspected)
+                } else {
+                    String::new()
+                };
+                format!("{} failed in {} of {}{suspected}", extent(plan), tally.failed, tally.runs())
             },
         );
         let doing = if self.search.is_measuring() { "measuring; " } else { "" };
@@ -265,9 +294,10 @@ impl Shrinker<'_> {
             before: extent(&whole),
             after: extent(plan),
             kept: kept.collect(),
+            rounds: plan.rounds,
             removed: removed.map(|(_, fault)| fault.label.clone()).collect(),
-            searched: runs(self.search.tally(plan)),
-            measured: runs(self.search.fresh()),
+            searched: runs(self.search.tally(plan).proved()),
+            measured: runs(self.search.fresh(plan)),
             runs: self.runs,
             overloaded: self.overloaded,
             others: self.others.iter().map(ViolationKind::to_string).collect(),
@@ -283,11 +313,12 @@ fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-fn runs(Tally { failed, passed, unclear }: Tally) -> Runs {
+fn runs(Tally { failed, passed, unclear, .. }: Tally) -> Runs {
     Runs { failed, passed, undecided: unclear }
 }
 
 fn extent(plan: &Plan) -> Extent {
+    let plan = plan.unrolled();
     Extent {
         faults: plan.steps.len(),
         duration_ms: millis(plan.duration),

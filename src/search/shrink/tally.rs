@@ -5,6 +5,8 @@
 pub enum Outcome {
     /// With the violation.
     Failed,
+    /// With it, but the replicas were given too little time to agree. That is enough to guide the search, and proves nothing.
+    Suspected,
     /// Without it, although it could have been found.
     Passed,
     /// It was broken or undecided. That speaks against the plan as a test, but does not show that the violation is gone.
@@ -14,6 +16,8 @@ pub enum Outcome {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     pub failed: u32,
+    /// How many of those are only suspected.
+    pub suspected: u32,
     pub passed: u32,
     pub unclear: u32,
 }
@@ -22,9 +26,16 @@ impl Tally {
     pub fn add(&mut self, outcome: Outcome) {
         match outcome {
             Outcome::Failed => self.failed += 1,
+            Outcome::Suspected => (self.failed, self.suspected) = (self.failed + 1, self.suspected + 1),
             Outcome::Passed => self.passed += 1,
             Outcome::Unclear => self.unclear += 1,
         }
+    }
+
+    /// With the suspected failures as unclear.
+    pub fn proved(self) -> Self {
+        let Tally { failed, suspected, passed, unclear } = self;
+        Tally { failed: failed - suspected, suspected: 0, passed, unclear: unclear + suspected }
     }
 
     pub fn missed(self) -> u32 {
@@ -57,12 +68,16 @@ pub struct Bar {
     pub controls: u32,
 }
 
-/// Nearly always, in half of the runs, and in one of six. A lower one applies only while no plan reaches those above.
-pub const BARS: [Bar; 3] = [
+/// Nearly always, often, in half of the runs, and in one of six. A lower one applies only while no plan reaches those above.
+pub const BARS: [Bar; 4] = [
     Bar { tries: 1, misses: 0.072, confirmed: 9, controls: 5 },
+    OFTEN,
     Bar { tries: 3, misses: 1.0, confirmed: 4, controls: 10 },
     Bar { tries: 10, misses: 5.0, confirmed: 2, controls: 25 },
 ];
+
+/// In four of five runs. A small plan that fails less often is made stronger, even if that makes it larger.
+pub const OFTEN: Bar = Bar { tries: 2, misses: 0.25, confirmed: 8, controls: 10 };
 
 impl Bar {
     fn excess(&self, tally: Tally) -> f64 {

@@ -22,7 +22,7 @@ fn chaos(count: usize, rng: &mut Rng) -> Clues {
     let mut suspects: Vec<usize> = (0..count).collect();
     rng.shuffle(&mut suspects);
     Clues {
-        plan: Plan { steps, duration: ms(1_000 * count as u64 + 7_000), clients: 6, keys: 8 },
+        plan: Plan { steps, duration: ms(1_000 * count as u64 + 7_000), rounds: 1, clients: 6, keys: 8 },
         suspects,
         under: Vec::new(),
         aims: vec![Vec::new(); count],
@@ -38,6 +38,16 @@ fn simulate(
     rng: &mut Rng,
     most: u32,
     system: impl Fn(&Plan, &mut Rng) -> Outcome,
+) -> (Search, u32) {
+    simulate_haste(clues, rng, most, |plan, _, rng| system(plan, rng))
+}
+
+/// The same for a system that is told whether a run is hasty.
+fn simulate_haste(
+    clues: Clues,
+    rng: &mut Rng,
+    most: u32,
+    system: impl Fn(&Plan, bool, &mut Rng) -> Outcome,
 ) -> (Search, u32) {
     let (mut search, mut running, mut runs) = (Search::new(clues), Vec::<Attempt>::new(), 0);
     while runs < most {
@@ -57,7 +67,7 @@ fn simulate(
             break;
         }
         let attempt = running.swap_remove(rng.below(running.len() as u64) as usize);
-        search.record(&attempt, system(&attempt.plan, rng));
+        search.record(&attempt, system(&attempt.plan, search.may_be_hasty(&attempt), rng));
         running.retain(|attempt| !search.is_needless(attempt));
         runs += 1;
     }
@@ -100,7 +110,11 @@ fn no_subset_of_the_result_fails_and_each_of_its_faults_is_called_needed() {
             assert!(!fails(&result.only(|place| subset >> place & 1 == 1)), "seed {seed}: {result:?}");
         }
         assert!((0..count).all(|place| search.control(result, place).is_needed), "seed {seed}");
-        assert_eq!((search.fresh().failed, result.clients, result.keys), (MEASURED, 3, 1), "seed {seed}");
+        assert_eq!(
+            (search.fresh(result).failed, result.clients, result.keys),
+            (MEASURED, 3, 1),
+            "seed {seed}"
+        );
     }
 }
 
@@ -150,9 +164,50 @@ fn a_failure_that_is_rare_anyway_is_shrunk_too() {
         for (place, step) in result.steps.iter().enumerate() {
             assert!(!search.control(result, place).is_needed || cause.contains(&step.fault), "seed {seed}");
         }
-        exact += u32::from(faults(result) == cause);
+        exact += u32::from(has_all(result, &cause) && result.steps.len() == cause.len());
     }
     assert!(exact >= 8, "{exact}");
+}
+
+#[test]
+fn what_happens_in_one_round_of_three_is_aimed_and_repeated_until_it_fails_often() {
+    let mut often = 0;
+    for seed in 0..10 {
+        let rng = &mut Rng::new(seed, "rounds");
+        let aims = vec![vec![Aim::Follower, Aim::Leader]; 8];
+        let clues = Clues { under: vec![vec![3, 4, 5]], aims, ..chaos(8, rng) };
+        let rate = |plan: &Plan| {
+            let hits = |fault| match plan.steps.iter().find(|step| step.fault == fault).map(|step| step.aim) {
+                Some(Aim::Follower) => 1.0_f64,
+                Some(Aim::AsWritten) => 0.8,
+                _ => 0.0,
+            };
+            1.0 - (1.0 - 0.35 * hits(3) * hits(4)).powi(plan.rounds as i32)
+        };
+        let (search, _) = simulate(clues, rng, 3_000, |plan, rng| with_rate(rate(plan), rng));
+        let result = search.result().unwrap();
+        assert!(search.is_over(), "seed {seed}");
+        often += u32::from(faults(result) == [3, 4] && rate(result) >= 0.7);
+    }
+    assert!(often >= 8, "{often}");
+}
+
+#[test]
+fn a_fault_after_which_the_replicas_only_agree_late_is_never_handed_out() {
+    for seed in 0..10 {
+        let rng = &mut Rng::new(seed, "haste");
+        let (slow, cause) = (1, [4, 6]);
+        let system = |plan: &Plan, is_hasty: bool, _: &mut Rng| match has_all(plan, &cause) {
+            true if !is_hasty => Outcome::Failed,
+            fails if is_hasty && (fails || has_all(plan, &[slow])) => Outcome::Suspected,
+            _ => Outcome::Passed,
+        };
+        for most in [5, 20, 60, 2_000] {
+            let (search, _) = simulate_haste(chaos(8, rng), rng, most, system);
+            assert!(search.result().is_none_or(|result| has_all(result, &cause)), "seed {seed}");
+            assert!(most < 2_000 || faults(search.result().unwrap()) == cause, "seed {seed}");
+        }
+    }
 }
 
 #[test]
@@ -184,7 +239,7 @@ fn undecided_runs_and_too_few_runs_make_no_fault_needed() {
     search.hurry();
     let result = search.result().unwrap();
     assert!(search.is_measuring() && search.was_cut_short() && !search.control(result, 0).is_needed);
-    assert_eq!(search.fresh().runs(), 0);
+    assert_eq!(search.fresh(result).runs(), 0);
 }
 
 #[test]
@@ -194,6 +249,14 @@ fn a_failure_that_does_not_return_ends_the_search_without_a_result() {
     let whole = clues.plan.clone();
     let (search, _) = simulate(clues, rng, 2_000, |_, _| Outcome::Passed);
     assert!(search.is_over() && search.result().is_none() && search.tally(&whole).passed >= 10);
+}
+
+#[test]
+fn a_run_without_a_fault_of_several_rounds_differs_in_nothing_else() {
+    let plan = chaos(2, &mut Rng::new(1, "control")).plan.repeated(4).unwrap();
+    let (with, without) = (plan.unrolled(), plan.without(0).unrolled());
+    let others: Vec<Step> = with.steps.iter().copied().filter(|step| step.fault != 0).collect();
+    assert_eq!((with.steps.len(), without.duration, without.steps), (8, with.duration, others));
 }
 
 #[test]

@@ -76,13 +76,17 @@ fn measure(binary: &str, settings: &[String]) -> Result<String, Error> {
     let count = |outcome: &str| results["load"][outcome].as_u64().unwrap_or_default();
     let operations = count("ok") + count("fail") + count("info");
     let history = folder.path().join("outage/latest/history.jsonl").metadata()?.len();
+    let page = folder.path().join("outage/latest/report.html").metadata()?.len();
     Ok(format!(
-        "{} {:.1} s after the load; {operations} operations, {} failed; {} MB, {descriptors} descriptors; history {} bytes an operation",
+        "{} {:.1} s after the load; {operations} operations, {} failed; {} MB, {} bytes an operation; {descriptors} descriptors; \
+         history {} bytes an operation; page {:.1} MB",
         results["verdict"].as_str().unwrap_or("?"),
         took_s - heal_ms / 1e3,
         count("fail"),
         peak_kb * 1024 / 1_000_000,
+        peak_kb * 1024 / operations.max(1),
         history / operations.max(1),
+        page as f64 / 1e6,
     ))
 }
 

@@ -9,9 +9,8 @@
 //! never used again: if a write to it is lost, the key is missing at the end. The others share a few keys, which are
 //! overwritten often. What becomes of an operation and its key is up to the load's [`Generator`].
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::spec::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
@@ -63,6 +62,8 @@ pub struct Plan {
     subscribers: u64,
     once: f64,
     is_long: bool,
+    /// For each key that is written only once, whether a stream has planned an operation on it. Empty without `once`.
+    used_own_keys: Arc<[AtomicBool]>,
     /// How many turns all clients have taken, where [`Plan::common_time`] counts them.
     turns: Arc<AtomicU64>,
     common: Arc<Common>,
@@ -78,6 +79,8 @@ impl Plan {
 
     /// The plan of `spec` for a cluster of `nodes` nodes.
     pub fn new(spec: &LoadSpec, seed: u64, nodes: usize) -> Self {
+        let is_long = spec.duration > LONG;
+        let own_keys = if is_long { LONG_KEYS } else { MOST_OWN_KEYS };
         let plan = Self {
             seed,
             clients: spec.clients.max(1),
@@ -99,7 +102,8 @@ impl Plan {
             status_probes: false,
             subscribers: 0,
             once: spec.once,
-            is_long: spec.duration > LONG,
+            is_long,
+            used_own_keys: (0..own_keys).take_while(|_| spec.once > 0.0).map(|_| false.into()).collect(),
             turns: Arc::default(),
             common: Arc::new(Common::new(spec.keys)),
             prefix: Arc::default(),
@@ -266,7 +270,7 @@ impl Plan {
         }
     }
 
-    /// Every key that an operation scheduled up to `until` may have used: rotated keys, then those written only once.
+    /// Every key that an operation may have used: the rotated keys up to `until`, then those that its streams have written only once.
     pub fn keys_until(&self, until: Duration) -> Vec<Arc<str>> {
         if let Some(keys) = self.drawn_keys() {
             return keys;
@@ -277,7 +281,8 @@ impl Plan {
         let all = (0..=last).flat_map(|era| (0..self.keys).map(move |slot| (era, slot)));
         let used = all.filter(|(era, slot)| *era <= self.era(*slot, until));
         let mut keys: Vec<Arc<str>> = used.map(|(era, slot)| self.key(era, slot)).collect();
-        keys.extend(self.own_keys_until(until));
+        let own = (0..).zip(&*self.used_own_keys).filter(|(_, is_used)| is_used.load(Ordering::Relaxed));
+        keys.extend(own.map(|(place, _)| self.own_key(place)));
         keys
     }
 
@@ -291,45 +296,14 @@ impl Plan {
         (0..self.keys).map(|slot| self.key(self.era(slot, at), slot)).collect()
     }
 
-    /// The keys that are written only once, or in only one burst.
-    fn own_keys_until(&self, until: Duration) -> BTreeSet<Arc<str>> {
-        let mut keys = BTreeSet::new();
-        if self.once <= 0.0 {
-            return keys;
-        }
+    /// The place of the key that only operation `number` of `group` uses, until all places have had their turn.
+    fn own_place(&self, group: u32, number: u64) -> usize {
         let groups = u64::from(self.clients.div_ceil(self.burst));
-        let turns = until.as_nanos() / self.period().as_nanos().max(1) * u128::from(groups);
-        // To draw all operations again would take longer than to name every key.
-        if turns >= u128::from(MOST_OWN_KEYS) {
-            return (0..self.own_keys()).map(|place| self.own_key_at(place)).collect();
-        }
-        let plan = Arc::new(self.clone());
-        let groups = (0..self.clients).step_by(self.burst as usize);
-        let mut streams: Vec<Stream> = groups.map(|client| plan.stream(client)).collect();
-        while !streams.is_empty() {
-            streams.retain(|stream| stream.next_at() <= until);
-            for stream in &mut streams {
-                let number = stream.number;
-                let planned = stream.next_planned();
-                keys.extend(Some(planned.key).filter(|key| **key == *plan.own_key(stream.group, number)));
-            }
-        }
-        keys
+        ((number * groups + u64::from(group)) % self.used_own_keys.len() as u64) as usize
     }
 
-    /// The key that is used only by operation `number` of `group`.
-    fn own_key(&self, group: u32, number: u64) -> Arc<str> {
-        let groups = u64::from(self.clients.div_ceil(self.burst));
-        self.own_key_at((number * groups + u64::from(group)) % self.own_keys())
-    }
-
-    fn own_key_at(&self, place: u64) -> Arc<str> {
+    fn own_key(&self, place: usize) -> Arc<str> {
         format!("{}w{}", self.prefix, place + 1).into()
-    }
-
-    /// After so many operations, the keys that are written only once are used again.
-    fn own_keys(&self) -> u64 {
-        if self.is_long { LONG_KEYS } else { MOST_OWN_KEYS }
     }
 
     fn offset(&self, first_of_burst: u32) -> Duration {
@@ -434,7 +408,9 @@ impl Stream {
             here
         });
         let is_burst = plan.burst > 1;
-        let mut own_key = once.then(|| plan.own_key(self.group, number));
+        let offered =
+            once.then(|| plan.own_place(self.group, number)).map(|place| (place, plan.own_key(place)));
+        let mut own_key = offered.as_ref().map(|(_, key)| Arc::clone(key));
         // All operations of a burst have the same key.
         let key = own_key.take_if(|_| is_burst).unwrap_or_else(|| plan.key(plan.era(slot, at), slot));
         let Invoke { op, key, input, elsewhere } = self.generator.next(Turn {
@@ -445,6 +421,9 @@ impl Stream {
             is_burst,
             number: number * u64::from(plan.clients) + u64::from(self.client) + 1,
         });
+        if let Some((place, _)) = offered.filter(|(_, offered)| *offered == key) {
+            plan.used_own_keys[place].store(true, Ordering::Relaxed);
+        }
         let route = plan.spec.route(op.name);
         let node = match route {
             Route::Sticky | Route::Any | Route::Leader => self.client as usize,
@@ -499,7 +478,7 @@ struct Draws {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
+    use std::collections::{BTreeMap, BTreeSet};
 
     use super::*;
     use histories::history::Sessions;
@@ -510,12 +489,15 @@ mod tests {
     }
 
     fn operations(spec: &LoadSpec, seed: u64, each: usize) -> Vec<(u32, Planned)> {
-        let plan = Arc::new(Plan::new(spec, seed, 3));
+        operations_of(&Arc::new(Plan::new(spec, seed, 3)), each)
+    }
+
+    fn operations_of(plan: &Arc<Plan>, each: usize) -> Vec<(u32, Planned)> {
         let client = |client| {
             let mut stream = plan.stream(client);
             (0..each).map(move |_| (client, stream.next_planned())).collect::<Vec<_>>()
         };
-        (0..spec.clients).flat_map(client).collect()
+        (0..plan.clients).flat_map(client).collect()
     }
 
     #[test]
@@ -728,9 +710,9 @@ mod tests {
     #[test]
     fn a_share_of_the_keys_is_written_only_once() {
         for burst in [1, 3] {
-            let planned = operations(&LoadSpec { once: 0.5, burst, ..spec() }, 3, 300);
+            let plan = Arc::new(Plan::new(&LoadSpec { once: 0.5, burst, ..spec() }, 3, 3));
+            let planned = operations_of(&plan, 300);
             let last = planned.iter().map(|(_, planned)| planned.at).max().unwrap();
-            let plan = Plan::new(&LoadSpec { once: 0.5, burst, ..spec() }, 3, 3);
             let named = plan.keys_until(last);
             assert_eq!(named.iter().collect::<BTreeSet<_>>().len(), named.len());
             let mut writes: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
@@ -750,26 +732,25 @@ mod tests {
     fn a_long_load_uses_its_keys_again() {
         let rotate = Some(Duration::from_millis(100));
         let spec = LoadSpec { duration: LONG * 24, rotate, once: 0.3, ..spec() };
-        let plan = Plan::new(&spec, 3, 3);
-        let planned = operations(&spec, 3, 20_000);
+        let plan = Arc::new(Plan::new(&spec, 3, 3));
+        let planned = operations_of(&plan, 20_000);
         let last = planned.iter().map(|(_, planned)| planned.at).max().unwrap();
         let used: BTreeSet<_> = planned.iter().map(|(_, planned)| planned.key.clone()).collect();
         let named = plan.keys_until(last);
         assert_eq!(named.len() as u64, 2 * LONG_KEYS);
         assert_eq!(used, named.into_iter().collect());
         // Not before the others have been used.
-        let early = operations(&spec, 3, 300);
-        let last = early.iter().map(|(_, planned)| planned.at).max().unwrap();
-        let short = Plan::new(&LoadSpec { duration: LONG, ..spec }, 3, 3);
-        assert_eq!(plan.keys_until(last), short.keys_until(last));
+        let short = LoadSpec { duration: LONG, ..spec.clone() };
+        assert_eq!(operations(&spec, 3, 300), operations(&short, 3, 300));
     }
 
     #[test]
-    fn a_fast_load_has_no_more_keys_than_a_snapshot_can_hold() {
-        let plan = Plan::new(&LoadSpec { rate: 0.0, once: 0.3, ..spec() }, 3, 3);
-        let named = plan.own_keys_until(plan.period() * 1_000_000);
-        assert_eq!(named.len() as u64, MOST_OWN_KEYS);
-        assert!([7, 999_999].iter().all(|number| named.contains(&plan.own_key(1, *number))));
+    fn a_fast_load_names_the_keys_that_it_has_used_and_no_more_than_a_snapshot_can_hold() {
+        let plan = Arc::new(Plan::new(&LoadSpec { rate: 0.0, once: 0.3, ..spec() }, 3, 3));
+        let used: BTreeSet<_> = operations_of(&plan, 20_000).into_iter().map(|(_, it)| it.key).collect();
+        assert_eq!(used, plan.keys_until(Duration::ZERO).into_iter().collect());
+        let numbers = used.iter().filter_map(|key| key.strip_prefix('w')?.parse::<u64>().ok());
+        assert!(numbers.max().is_some_and(|last| (MOST_OWN_KEYS - 100..=MOST_OWN_KEYS).contains(&last)));
     }
 
     #[test]

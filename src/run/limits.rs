@@ -11,6 +11,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use super::context::RunContext;
+use crate::cluster::ProcessTable;
 use crate::history::History;
 use crate::history::nemesis::Event;
 use crate::report::results::Failure;
@@ -86,13 +87,13 @@ fn watch(shared: &RunContext, mut nodes: BTreeMap<String, NodeUsage>, done: &Ato
     loop {
         // One more check after the end, for what was refused since the previous one.
         let last = done.load(Ordering::Relaxed);
-        let began = cpu_time();
+        let (began, table) = (cpu_time(), ProcessTable::default());
         for (node, watched) in &mut nodes {
             let pid = shared.cluster.pid(node).map(u64::from);
             if last {
                 watched.files_at = None;
             }
-            let Some(limit) = exceeded(shared, node, watched) else { continue };
+            let Some(limit) = exceeded(shared, &table, node, watched) else { continue };
             // The process may have ended without the cluster having noticed yet.
             let Some(pid) = pid.filter(|pid| ended.insert(*pid)) else { continue };
             shared.recorder.nemesis(Some(node), &Event::Limit { pid, limit: limit.clone() });
@@ -130,9 +131,14 @@ pub fn add_file_size_failures(history: &mut History, limits: &Limits, failures: 
 }
 
 /// The limit that a node exceeds, such as `memory 512 MiB exceeded (631 MiB)`.
-fn exceeded(shared: &RunContext, node: &str, watched: &mut NodeUsage) -> Option<String> {
+fn exceeded(
+    shared: &RunContext,
+    table: &ProcessTable,
+    node: &str,
+    watched: &mut NodeUsage,
+) -> Option<String> {
     let limits = watched.limits;
-    let pids = shared.cluster.program_pids(node);
+    let pids = shared.cluster.program_pids_in(table, node);
     let refused = shared.cluster.refusals(node);
     let before = std::mem::replace(&mut watched.refused, refused);
     if let Some(most) = limits.processes {

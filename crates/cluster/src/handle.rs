@@ -19,7 +19,7 @@ use super::cpu_waits::CpuWaits;
 use super::drain::Drain;
 use super::error::ClusterError;
 use super::life::{ClusterState, Life, NodeProcess, Stage};
-use super::process::{self, NODE_VARIABLE, Pid, RUN_VARIABLE};
+use super::process::{self, NODE_VARIABLE, Pid, ProcessTable, RUN_VARIABLE};
 use super::wire::{Inbox, Report, Request};
 use super::{
     ExitStatus, Launch, LogStats, NodeEvent, NodeSpec, NodeState, Signal, SignalEvidence, StopEvidence,
@@ -417,20 +417,29 @@ impl Cluster {
 
     /// The node's living processes according to the process table. Empty if it is not running.
     pub fn processes(&self, node: &str) -> Vec<super::Process> {
+        self.processes_in(&ProcessTable::default(), node)
+    }
+
+    fn processes_in(&self, table: &ProcessTable, node: &str) -> Vec<super::Process> {
         let Some(known) = self.shared.nodes.get(node) else { return Vec::new() };
         let (stage, leader) = {
             let life = known.lock();
             (life.stage, life.pid)
         };
         match stage {
-            Stage::Running | Stage::Ending(_) => self.shared.processes(known, leader),
+            Stage::Running | Stage::Ending(_) => self.shared.processes_in(table, known, leader),
             Stage::Never | Stage::Starting | Stage::Ended(_) => Vec::new(),
         }
     }
 
     /// Ids of the node's living processes, without the helper processes of its sandbox (see [`crate::sandbox`]).
     pub fn program_pids(&self, node: &str) -> Vec<u32> {
-        let mut processes = self.processes(node);
+        self.program_pids_in(&ProcessTable::default(), node)
+    }
+
+    /// The same according to `table`.
+    pub fn program_pids_in(&self, table: &ProcessTable, node: &str) -> Vec<u32> {
+        let mut processes = self.processes_in(table, node);
         let Some(known) = self.shared.nodes.get(node).filter(|node| node.spec.jail.is_alone()) else {
             return processes.into_iter().map(|process| process.pid.cast_unsigned()).collect();
         };

@@ -57,7 +57,7 @@ pub use error::{ClusterError, PortError};
 pub use handle::Cluster;
 pub use log::{Forbidden, LogLine, LogStats, LoggedError, MAX_LINE_BYTES, Mark, RING_LINES};
 pub use nix::sys::signal::Signal;
-pub use process::Process;
+pub use process::{Process, ProcessTable};
 pub use stray::list_descendants;
 
 /// Number of last log lines in [`NodeEvent::Exited`].

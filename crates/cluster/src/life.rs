@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 
 use super::drain::Drain;
 use super::error::ClusterError;
-use super::process::{self, Pid, Process};
+use super::process::{self, Pid, Process, ProcessTable};
 use super::wire::{self, Request};
 use super::{ExitStatus, NodeEvent, NodeSpec};
 use crate::log::Log;
@@ -146,11 +146,15 @@ impl ClusterState {
 
     /// The node's living processes according to the current process table.
     pub(crate) fn processes(&self, node: &NodeProcess, leader: Pid) -> Vec<Process> {
+        self.processes_in(&ProcessTable::default(), node, leader)
+    }
+
+    /// The same according to `table`.
+    pub(crate) fn processes_in(&self, table: &ProcessTable, node: &NodeProcess, leader: Pid) -> Vec<Process> {
         if !self.hosts.is_empty() {
             return Vec::new();
         }
-        let table = process::table();
-        let mut found = process::of_node(&table, self.warden, leader, &self.mark, &node.spec.id);
+        let mut found = process::of_node(table.rows(), self.warden, leader, &self.mark, &node.spec.id);
         found.retain(Process::is_alive);
         found
     }

@@ -37,6 +37,17 @@ impl Process {
     }
 }
 
+/// The process table, read when it is first needed. That takes milliseconds on a busy machine, so questions about several nodes
+/// may share one.
+#[derive(Debug, Default)]
+pub struct ProcessTable(std::cell::OnceCell<Vec<Process>>);
+
+impl ProcessTable {
+    pub(crate) fn rows(&self) -> &[Process] {
+        self.0.get_or_init(table)
+    }
+}
+
 /// Lists all processes. Not an atomic snapshot: processes can start and end while it is read, so callers that
 /// kill processes must repeat until none is left.
 #[cfg(target_os = "linux")]

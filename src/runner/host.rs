@@ -59,8 +59,6 @@ struct Windows {
     stopped: bool,
     /// The last samples, oldest first.
     recent: VecDeque<CurrentLoad>,
-    /// The number of runs that take place now.
-    runs: usize,
 }
 
 /// The load of the machine in the last moments.
@@ -70,7 +68,7 @@ pub struct CurrentLoad {
     pub busy: f64,
     /// The number of CPUs that this process may use.
     pub cpus: f64,
-    /// How many runs took place meanwhile, on average.
+    /// How many runs were monitored meanwhile, on average.
     pub runs: f64,
     /// Whether a thread had to wait for a CPU.
     pub is_late: bool,
@@ -153,10 +151,9 @@ impl HostWatch {
         HostWatch { folder, shared, thread }
     }
 
-    /// Notes how many `runs` take place from now on, and returns the current load; `None`: it was not measured yet, or cannot be.
-    pub fn load(&self, runs: usize) -> Option<CurrentLoad> {
-        let mut windows = self.shared.lock();
-        windows.runs = runs;
+    /// The current load; `None`: it was not measured yet, or cannot be.
+    pub fn load(&self) -> Option<CurrentLoad> {
+        let windows = self.shared.lock();
         let recent = &windows.recent;
         let last = *recent.back()?;
         let mean = |of: fn(&CurrentLoad) -> f64| recent.iter().map(of).sum::<f64>() / recent.len() as f64;
@@ -200,7 +197,7 @@ impl HostSamples {
             windows = self.stop.wait_timeout(windows, NAP).unwrap_or_else(PoisonError::into_inner).0;
             let late = asleep.elapsed().saturating_sub(NAP);
             is_late |= late >= LATE;
-            run_seconds += windows.runs as f64 * asleep.elapsed().as_secs_f64();
+            run_seconds += windows.open.len() as f64 * asleep.elapsed().as_secs_f64();
             let mut space = Space::default();
             if looked.elapsed() > SAMPLE_EVERY {
                 space = Space::now(folder);

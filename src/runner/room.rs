@@ -41,7 +41,7 @@ impl Capacity<'_> {
     pub(super) fn has_room(&self, ages: impl ExactSizeIterator<Item = Duration>) -> bool {
         let running = ages.len();
         let cold = ages.filter(|age| *age <= WARM_UP).count();
-        self.by_load.is_none_or(|host| has_room(host.load(running), (running, cold), self.are_alike))
+        self.by_load.is_none_or(|host| has_room(host.load(), (running, cold), self.are_alike))
             && running < self.most
     }
 }

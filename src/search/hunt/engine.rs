@@ -282,8 +282,10 @@ impl Hunt<'_> {
         let saved = SavedWorkload { path: &file, rerun: (self.options.rerun)(&file) };
         let others =
             |trial: &Trial| trial.kinds().into_iter().filter(|other| *other != kind).collect::<Vec<_>>();
-        let failure =
-            Failure::new(workload.clone(), results.clone(), kind.clone(), trial.folder().as_deref());
+        let is_shrunk = !self.options.shrink_time.is_zero() && kind != outcome::failure();
+        let failure = is_shrunk.then(|| {
+            Failure::new(workload.clone(), results.clone(), kind.clone(), trial.folder().as_deref())
+        });
         let mut finding = Finding {
             kind: kind.clone(),
             story: story(&kind, &results),
@@ -295,7 +297,7 @@ impl Hunt<'_> {
             after_ms: earlier.map_or(tried.took_ms, |earlier| earlier.after_ms),
         };
         self.save(&finding, &workload.to_string());
-        if !self.options.shrink_time.is_zero() && !stop() && kind != outcome::failure() {
+        if let Some(failure) = failure.filter(|_| !stop()) {
             let deadline = Instant::now() + self.options.shrink_time;
             // The last write follows, and reports its error.
             let mut on_better = |better: &Shrunk| drop(self.files.write(&name, &better.text(&file)));

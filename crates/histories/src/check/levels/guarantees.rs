@@ -80,7 +80,20 @@ const MAX_UNPROVEN: usize = 200;
 
 /// The first of the violations that `check` reports. For a session guarantee that takes a fraction of the time on a long history.
 pub fn first_violation(check: &PlainCheck, calls: &Calls) -> Option<PlainViolation> {
-    Arranged::new(calls).first_violation(check)
+    match guarantee_of(check) {
+        Some(_) => Arranged::new(calls).first_violation(check),
+        None => check.judge(calls, &CheckOptions::default()).ok()?.proofs.into_iter().next(),
+    }
+}
+
+fn guarantee_of(check: &PlainCheck) -> Option<Guarantee> {
+    let guarantees = [
+        (&READ_YOUR_WRITES, Guarantee::ReadYourWrites),
+        (&MONOTONIC_READS, Guarantee::MonotonicReads),
+        (&MONOTONIC_WRITES, Guarantee::MonotonicWrites),
+        (&WRITES_FOLLOW_READS, Guarantee::WritesFollowReads),
+    ];
+    guarantees.into_iter().find(|(known, _)| std::ptr::eq(*known, check)).map(|(_, guarantee)| guarantee)
 }
 
 /// A history in the form in which all four guarantees are judged, which takes as long to make as they take to judge.
@@ -97,20 +110,9 @@ impl<'c> Arranged<'c> {
 
     /// See [`first_violation`].
     pub fn first_violation(&self, check: &PlainCheck) -> Option<PlainViolation> {
-        let guarantees = [
-            (&READ_YOUR_WRITES, Guarantee::ReadYourWrites),
-            (&MONOTONIC_READS, Guarantee::MonotonicReads),
-            (&MONOTONIC_WRITES, Guarantee::MonotonicWrites),
-            (&WRITES_FOLLOW_READS, Guarantee::WritesFollowReads),
-        ];
-        let options = CheckOptions::default();
-        let result = match guarantees.iter().find(|(known, _)| std::ptr::eq(*known, check)) {
-            Some((_, guarantee)) => {
-                search(self.calls, self.registers.as_ref()?, &options, *guarantee, Wanted::First)
-            }
-            None => check.judge(self.calls, &options).ok()?,
-        };
-        result.proofs.into_iter().next()
+        let Some(guarantee) = guarantee_of(check) else { return first_violation(check, self.calls) };
+        let (registers, options) = (self.registers.as_ref()?, CheckOptions::default());
+        search(self.calls, registers, &options, guarantee, Wanted::First).proofs.into_iter().next()
     }
 }
 

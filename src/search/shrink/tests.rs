@@ -164,7 +164,7 @@ fn a_failure_that_is_rare_anyway_is_shrunk_too() {
         for (place, step) in result.steps.iter().enumerate() {
             assert!(!search.control(result, place).is_needed || cause.contains(&step.fault), "seed {seed}");
         }
-        exact += u32::from(has_all(result, &cause) && result.steps.len() == cause.len());
+        exact += u32::from(faults(result) == cause);
     }
     assert!(exact >= 8, "{exact}");
 }

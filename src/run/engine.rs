@@ -8,7 +8,7 @@ use super::node_data::Disposable;
 pub use super::options::Options;
 use super::outcome::Outcome;
 pub use super::phases::Control;
-use super::phases::{self, Running};
+use super::phases::{self, Ending, Running};
 use super::{at, conclude, plan};
 use crate::report::results::Results;
 use crate::report::verdict::EXIT_INVALID;
@@ -52,11 +52,13 @@ pub fn run_controlled(
     let disposable = Disposable::find(directories.filter(|_| workload.cluster.discards_data));
     let mut outcome = Outcome { notes: workload.assumed.clone(), ..Outcome::default() };
 
+    let mut is_whole = false;
     if let Some(system) = phases::set_up(workload, options, &folder, &mut outcome)? {
         let mut running =
             Running::begin((workload, options, &folder), system, control.is_some(), &mut outcome)?;
         running.main(control, &mut outcome);
         let ending = running.heal_and_settle(&mut outcome);
+        is_whole = ending == Ending::Settled && !options.interrupt.asked();
         running.shut_down(ending, &mut outcome);
     }
     if workload.runs_already() || workload.has_hosts() {
@@ -66,7 +68,8 @@ pub fn run_controlled(
 
     options.interrupt.set_judging(true);
     let interrupted = options.interrupt.asked();
-    if interrupted {
+    // One that comes while the nodes are stopped takes nothing from the history.
+    if interrupted && !is_whole {
         outcome.fail(INTERRUPTED);
     }
     let is_ended_early = outcome.is_ended_early;

@@ -84,7 +84,7 @@ pub(super) async fn settle(
         }
     }
     if settled.is_some() && has_others && !asks_others {
-        asks_others = pass_on_answers(waiting, &mut probers, &last).await;
+        asks_others = pass_on_answers(waiting, &mut probers, &last).await?;
     }
     settled.map(|settled| Settled { asks_others, reads_ask_others, ..settled })
 }
@@ -140,12 +140,12 @@ async fn sent_during(shared: &RunContext, value: &Value, asked: impl Future) -> 
 
 /// Whether a node fetches its snapshot from peers: it receives one of the values on every request, and rarely
 /// otherwise. Periodic full-state gossip requires many trials; with constant gossip or on a slow machine, every
-/// interval has such a message, with or without a request.
+/// interval has such a message, with or without a request. `None`: it was cut short.
 async fn pass_on_answers<C: Fn() -> bool>(
     waiting: &SettleWait<'_, C>,
     probers: &mut [Prober],
     answers: &[Answer],
-) -> bool {
+) -> Option<bool> {
     const TIMES: usize = 20;
     // Searching heavy traffic may be slower than real time. After this long, a few control intervals suffice for a
     // negative result; a positive one needs all.
@@ -153,7 +153,7 @@ async fn pass_on_answers<C: Fn() -> bool>(
     let known = waiting.shared.targets.written();
     let mut shown = answers.iter().filter_map(|answer| answer.snapshot.as_deref()).flatten();
     let Some((key, Held { value, .. })) = shown.find(|(_, held)| known.has_value(&held.value)) else {
-        return false;
+        return Some(false);
     };
     let keys = [Arc::clone(key)];
     let was_sent = |sent: &[FirstMessage], node: &str| sent.iter().any(|message| *message.to == *node);
@@ -169,8 +169,11 @@ async fn pass_on_answers<C: Fn() -> bool>(
         };
         let sent = sent_during(waiting.shared, value, asked).await;
         asking.retain(|(node, _)| was_sent(&sent, node));
-        if asking.is_empty() || (waiting.cut_short)() {
-            return false;
+        if asking.is_empty() {
+            return Some(false);
+        }
+        if (waiting.cut_short)() {
+            return None;
         }
         // The control interval follows at once, as traffic varies over time.
         let sent = sent_during(waiting.shared, value, tokio::time::sleep(lasted)).await;
@@ -179,7 +182,7 @@ async fn pass_on_answers<C: Fn() -> bool>(
             asking.retain(|(_, unasked)| 2 * unasked < times);
         }
     }
-    !asking.is_empty()
+    Some(!asking.is_empty())
 }
 
 /// The last snapshot of each node; `None`: it did not answer.

@@ -97,11 +97,12 @@ pub(super) fn report(folder: &Folder, record: &RunRecord, results: &mut Results)
 }
 
 /// Gives freed memory back to the system. The C library would keep what the snapshots of the nodes or the tables of one step have
-/// taken, although the large tables of the next step cannot use it.
+/// taken, although the large tables of the next step cannot use it. From now on it maps each large table by itself, for the same reason.
 fn release_memory() {
-    // SAFETY: malloc_trim(3) has no preconditions.
+    // SAFETY: mallopt(3) and malloc_trim(3) have no preconditions.
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 1 << 20);
         libc::malloc_trim(0)
     };
 }

@@ -14,6 +14,7 @@ use crate::report::RunFacts;
 use crate::report::page::{self, RunFiles};
 use crate::report::results::{Results, Versions};
 use crate::run::live;
+use crate::run::so_far::read_so_far;
 
 /// The most violations in a summary. The report has more.
 const SHOWN: usize = 10;
@@ -73,7 +74,7 @@ fn free_memory() {
 /// Checks the first `length` bytes of the history.
 fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String), String> {
     let sent = session.shared().ok().and_then(|shared| shared.traffic.so_far(&shared.search_scope()).ok());
-    let mut record = live::read_so_far(&session.folder.join("history.jsonl"), length, sent)?;
+    let mut record = read_so_far(&session.folder.join("history.jsonl"), length, sent)?;
     check::early::trust_open_faults(&mut record);
     // A session may have a power loss, but need not.
     let applies = |name: &str| {

@@ -38,6 +38,7 @@ pub mod rig;
 pub mod routed;
 pub mod settle;
 pub mod setup;
+pub mod so_far;
 pub mod stage;
 mod starved;
 pub mod steps;

@@ -20,6 +20,7 @@ use super::messages::MessageLog;
 use super::operator::RealOperator;
 use super::options::Options;
 use super::outcome::Outcome;
+use super::so_far::MemoryWatch;
 use super::stage::{self, Stage, WATCH_POLL};
 use super::system::{Events, SetupError, System, WARDEN_LOST, exit_of, note_error};
 use super::undeclared::Undeclared;
@@ -186,13 +187,23 @@ impl<'a> Running<'a> {
         // Nobody would hear of it otherwise.
         let is_told = fails_fast || control.is_some() || stage.options.progress != ProgressMode::Quiet;
         let mut judge = if is_told { LiveJudge::new(&stage) } else { LiveJudge::Done };
+        let (mut memory, mut is_too_long) = (MemoryWatch::default(), false);
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
             if let Some(proved) = judge.poll(&stage) {
                 shared.progress.event(&RunEvent::Violation(proved.headline, proved.kind));
                 outcome.is_ended_early = fails_fast;
             }
-            if stage.is_cut_short() || outcome.is_ended_early {
+            if !is_too_long && let Some(left) = memory.is_needed(|| shared.recorder.written()) {
+                is_too_long = true;
+                outcome.fail(format!(
+                    "the load was ended after {} s, as a longer history could not be judged in the {} MiB of memory that were left; \
+                     lower `rate` or `duration` in [load], or make several shorter runs with --repeat",
+                    epoch.elapsed().as_secs(),
+                    left >> 20
+                ));
+            }
+            if stage.is_cut_short() || outcome.is_ended_early || is_too_long {
                 self.stop.send_replace(true);
                 requests.abort_all();
             } else if let Some(control) = &mut control {

@@ -32,6 +32,11 @@ pub fn cpus() -> usize {
     Allowance::here().job_cpus().map_or(own, |job| own.min(job as usize))
 }
 
+/// See [`Allowance::memory_left`].
+pub(crate) fn memory_left() -> Option<u64> {
+    Allowance::here().memory_left()
+}
+
 impl Allowance<'_> {
     pub fn here() -> Allowance<'static> {
         Allowance {

@@ -5,18 +5,16 @@
 
 mod recent;
 
-use std::fs::File;
-use std::io::{BufReader, Read as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use self::recent::Recent;
+use super::so_far::read_so_far;
 use super::stage::Stage;
 use crate::check::CheckMode;
 use crate::check::early::{self, Awaited, Proved};
-use crate::history::sent::SentWrites;
-use crate::loads::{Replica, RunRecord};
+use crate::loads::Replica;
 
 /// The shortest pause between two looks.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -36,15 +34,6 @@ pub fn yield_to_nodes() {
     unsafe {
         libc::setpriority(libc::PRIO_PROCESS, 0, NICE)
     };
-}
-
-/// The first `length` bytes of the history at `path`, which is still being written.
-///
-/// # Errors
-/// It cannot be read.
-pub fn read_so_far(path: &Path, length: u64, sent: Option<SentWrites>) -> Result<RunRecord, String> {
-    let file = File::open(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    RunRecord::read_from(BufReader::new(file.take(length)), path, sent).map_err(|error| error.to_string())
 }
 
 /// One look at a time, each on a thread of its own. Nobody waits for the last one.

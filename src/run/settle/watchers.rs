@@ -3,15 +3,13 @@
 //! What a watcher is still owed depends on the promise, on positions and on compactions. So the check itself is asked, with the
 //! history so far: the run then waits for just that which the check would miss.
 
-use std::fs::File;
-use std::io::{BufReader, Read as _};
 use std::time::Duration;
 
 use super::timer::Observation;
 use super::wait::SettleWait;
 use crate::check::{Run, watchers_owed};
-use crate::loads::RunRecord;
 use crate::run::context::RunContext;
+use crate::run::so_far::read_so_far;
 use crate::workload::{Settle, Workload};
 
 /// The shortest pause between two readings of the history.
@@ -37,10 +35,9 @@ pub async fn await_watchers(workload: &Workload, shared: &RunContext, cut_short:
 
 /// `None`: the history cannot be read.
 fn look(shared: &RunContext) -> Option<Observation> {
-    let (recorder, path) = (&shared.recorder, shared.recorder.path());
+    let recorder = &shared.recorder;
     recorder.flush();
-    let so_far = File::open(path).ok()?.take(recorder.written().bytes);
-    let mut record = RunRecord::read_from(BufReader::new(so_far), path, None).ok()?;
+    let mut record = read_so_far(recorder.path(), recorder.written().bytes, None).ok()?;
     let owed = watchers_owed(&Run::prepared(&mut record));
     Some(Observation {
         silent: owed.unsubscribed,

@@ -67,8 +67,14 @@ pub(super) fn check(
     // The programs are those of the workload, not of the history, to which a node without isolation could write.
     let logs = folder.checkers();
     let programs = Programs { logs: Some(&logs), ..Programs::new(&workload.checkers) };
-    let (checked, mistakes) = checkers::judge_run(&judged, asked, true, programs);
+    let (mut checked, mistakes) = checkers::judge_run(&judged, asked, true, programs);
     outcome.failures.extend(mistakes);
+    // Their own reasons would advise changes to a workload that was not performed.
+    for (name, _, result) in checked.iter_mut().filter(|_| outcome.is_ended_early) {
+        if result.verdict == check::Verdict::Unknown && check::find(name).is_some() {
+            result.reason = Some("--fail-fast ended the run too early for it".to_owned());
+        }
+    }
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
             mode.forbids_violations() && result.verdict == check::Verdict::Invalid

@@ -77,7 +77,7 @@ pub fn run_controlled(
         let took = outcome.load_took.as_secs_f64();
         outcome
             .notes
-            .push(format!("--fail-fast ended the load after {took:.1} s, so the final states were not read"));
+            .push(format!("--fail-fast ended the load after {took:.1} s, so later faults were skipped and the final states were not read"));
     }
     let (record, mut results) = conclude::check((workload, options, &folder), start, outcome);
     if is_ended_early && results.exit_code != EXIT_INVALID {

@@ -188,7 +188,10 @@ fn a_run_that_was_ended_early_has_the_verdicts_that_its_folder_gets() {
         let again = lab.command().args(["check", "--json"]).arg(lab.folder()).output().unwrap();
         assert_eq!(again.status.code(), Some(1), "{bug}");
         let again: Json = serde_json::from_slice(&again.stdout).unwrap();
-        assert_eq!(verdicts(&ended.expect_code(1).json()), verdicts(&again), "{bug}");
+        let results = ended.expect_code(1).json();
+        assert_eq!(verdicts(&results), verdicts(&again), "{bug}");
+        let convergence = results["checks"].as_array().unwrap().iter().find(|it| it["name"] == "convergence");
+        assert_eq!(convergence.unwrap()["reason"], "--fail-fast ended the run too early for it", "{bug}");
     }
 }
 

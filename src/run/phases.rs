@@ -198,7 +198,7 @@ impl<'a> Running<'a> {
                 is_too_long = true;
                 outcome.fail(format!(
                     "the load was ended after {} s, as a longer history could not be judged in the {} MiB of memory that were left; \
-                     lower `rate` or `duration` in [load], or make several shorter runs with --repeat",
+                     shorten `duration` or limit `rate` in [load], or make several shorter runs with --repeat",
                     epoch.elapsed().as_secs(),
                     left >> 20
                 ));

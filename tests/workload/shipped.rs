@@ -379,6 +379,8 @@ fn the_commands_in_the_documentation_fit_the_shipped_workloads() {
             // Flags of `run` and `try` that do not change the workload, and user-supplied files.
             let flags = [
                 "--isolation full",
+                "--fail-fast",
+                "--confidence 99%",
                 "--compose compose.yaml",
                 "--write my.toml",
                 "--protocol my.toml",

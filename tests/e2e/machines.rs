@@ -59,9 +59,10 @@ fn a_power_loss_takes_what_was_not_synced_and_a_node_that_needs_it_does_not_star
 #[test]
 #[ignore = "slow tier: needs a rename during the load"]
 fn with_posix_a_synced_file_is_lost_at_a_rename_unless_its_folder_was_synced() {
-    // The script goes on renaming, so that the fault finds its call.
+    // The script goes on renaming, so that the fault finds its call. It begins after the node's first write: if both changed
+    // names at once, the order would be unknown, and all names would count as durable.
     let script = "[ -e sub ] || { mkdir sub; sync .; echo x > sub/mark; sync sub/mark; }; [ -s sub/mark ] || exit 3; \
-                  (while : > next; do mv next state; sleep 0.05; done) & :";
+                  (until [ -s lww-*.log ]; do sleep 0.05; done; while : > next; do mv next state; sleep 0.05; done) & :";
     let spec = Spec { checks: "availability = \"reported\"", settle: "100ms", ..writing("posix") };
     let spec = Spec { load: "rate = 20\nduration = \"2s\"", ..after(script, spec) };
     let spec = spec.fault("0s", "10ms", "power-loss = { node = \"B\", at-rename = 1, path = \"state\" }");

@@ -58,12 +58,13 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
                 let result = session_view.confirm(check, understood.judge(check));
                 let result = crate::excuses::apply(run, check, result);
                 let result = seen::earned(run, check, saw_the_end(run, check, result));
-                match run.ran_already {
+                let result = match run.ran_already {
                     true => unobserved::apply(run, check, result, |other| {
                         saw_the_end(other, check, DecodedHistory::new(other).of(other).judge(check))
                     }),
                     false => with_observed_causes(run, result),
-                }
+                };
+                with_early_end(run, result)
             })
             .unwrap_or_else(CheckResult::unknown),
             (None, _) => CheckResult::unknown(crate::unchecked::reason(name)),
@@ -75,6 +76,14 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
         return asked.iter().map(made).collect();
     }
     in_pairs::map(history, &asked, made)
+}
+
+/// The reason of an undecided check may advise a change to a workload that was not performed to its end.
+fn with_early_end(run: &Run, mut result: CheckResult) -> CheckResult {
+    if let (Verdict::Unknown, Some(by), Some(reason)) = (result.verdict, run.cut_short, &mut result.reason) {
+        *reason = format!("{by} ended the load early, so this may not hold for a whole run: {reason}");
+    }
+    result
 }
 
 /// What a power loss took was observed, so it replaces a cause that was inferred. Lost messages explain what has no other.

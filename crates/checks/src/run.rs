@@ -48,6 +48,8 @@ pub struct Run<'h> {
     pub ran_already: bool,
     /// Why a violation may be the doing of the harness or of its hosts.
     pub doubt: Option<&'h str>,
+    /// What has ended the load before its time.
+    pub cut_short: Option<&'h str>,
     /// What watchers are promised, if the run had any.
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
@@ -94,6 +96,7 @@ impl<'h> Run<'h> {
             is_crash_state: observed.declared.crash_state,
             ran_already: observed.declared.ran_already,
             doubt: observed.doubt.as_deref(),
+            cut_short: observed.cut_short.as_deref(),
             ..Self::of(history, load, *goals)
         }
     }
@@ -133,6 +136,7 @@ impl<'h> Run<'h> {
             is_crash_state: false,
             ran_already: false,
             doubt: None,
+            cut_short: None,
             delivery: None,
             watched: None,
             facts: OnceLock::new(),

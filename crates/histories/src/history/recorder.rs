@@ -342,6 +342,12 @@ impl Recorder {
         self.of_harness(None, &serde_json::json!({ "f": "doubt", "value": why }))
     }
 
+    /// Records what has ended the load before its time.
+    #[doc(hidden)]
+    pub fn cut_short(&self, by: &str) -> u64 {
+        self.of_harness(None, &serde_json::json!({ "f": "cut-short", "value": by }))
+    }
+
     /// Records how the wait for watchers has ended.
     #[doc(hidden)]
     pub fn watched(&self, how: &super::model::Settled) -> u64 {

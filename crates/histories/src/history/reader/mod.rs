@@ -67,6 +67,9 @@ pub struct Observed {
     /// Why a violation may be the doing of the harness or of its hosts.
     #[doc(hidden)]
     pub doubt: Option<String>,
+    /// What has ended the load before its time.
+    #[doc(hidden)]
+    pub cut_short: Option<String>,
 }
 
 /// As [`read`], with what faults did to machines.
@@ -173,6 +176,10 @@ impl Reader {
                 observed
                     .doubt
                     .get_or_insert_with(|| why.as_str().unwrap_or("the run is in doubt").to_owned());
+                Ok(())
+            }
+            (Process::Nemesis, _) if &*line.f == "cut-short" => {
+                observed.cut_short = line.members.value.to_json().as_str().map(str::to_owned);
                 Ok(())
             }
             (Process::Nemesis, _) if &*line.f == "watched" => {

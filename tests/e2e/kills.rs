@@ -40,6 +40,11 @@ fn count(lab: &Lab, event: &[&str]) -> usize {
     text.lines().filter(|line| event.iter().all(|part| line.contains(part))).count()
 }
 
+fn warden(lab: &Lab) -> nix::unistd::Pid {
+    let warden = lab.processes().into_iter().find(|(_, line)| line.trim_end().ends_with(" warden"));
+    nix::unistd::Pid::from_raw(warden.expect("the run has a warden").0 as i32)
+}
+
 /// Checks that the history can be read and judged.
 fn is_readable(lab: &Lab, path: &Path) {
     let (code, out, err) = lab.check(path);
@@ -206,6 +211,19 @@ fn an_interrupt_ends_the_settle_phase() {
 }
 
 #[test]
+fn an_interrupt_after_the_last_answer_takes_nothing_from_the_verdict() {
+    let lab = Spec::new("late").lab();
+    let mut running = lab.start(&["--quiet"]);
+    recorded(&lab, &mut running, WRITTEN);
+    // The run then waits for its warden in vain, which leaves seconds for the signal.
+    nix::sys::signal::kill(warden(&lab), Signal::SIGSTOP).unwrap();
+    recorded(&lab, &mut running, &["\"phase\"", "\"done\""]);
+    interrupt(&lab, running, Signal::SIGINT);
+    let results = lab.last_results();
+    assert_eq!(results["verdict"], "valid", "{results}");
+}
+
+#[test]
 fn the_second_interrupt_ends_the_run_at_once() {
     let lab = busy("twice").lab();
     let mut running = lab.start(&["--quiet"]);
@@ -229,10 +247,8 @@ fn a_killed_warden_breaks_the_run_and_is_reported() {
     let lab = busy("warden").lab();
     let mut running = lab.start(&[]);
     recorded(&lab, &mut running, &["\"kill\""]);
-    let warden = lab.processes().into_iter().find(|(_, line)| line.trim_end().ends_with(" warden"));
-    let (warden, _) = warden.expect("the run has a warden");
-    assert_ne!(warden, running.pid());
-    nix::sys::signal::kill(nix::unistd::Pid::from_raw(warden as i32), Signal::SIGKILL).unwrap();
+    assert_ne!(warden(&lab).as_raw() as u32, running.pid());
+    nix::sys::signal::kill(warden(&lab), Signal::SIGKILL).unwrap();
     let ended = running.wait();
     lab.nothing_left();
     ended.expect_code(4);

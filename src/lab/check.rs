@@ -13,8 +13,8 @@ use crate::history::History;
 use crate::report::RunFacts;
 use crate::report::page::{self, RunFiles};
 use crate::report::results::{Results, Versions};
-use crate::run::live;
 use crate::run::so_far::read_so_far;
+use crate::run::{live, memory};
 
 /// The most violations in a summary. The report has more.
 const SHOWN: usize = 10;
@@ -47,7 +47,7 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
         live::yield_to_nodes();
         // Fails if the request was dropped.
         let _ = done.send(judge(&judging, &session, length));
-        free_memory();
+        memory::release();
     };
     let failed = |why: String| Refusal { status: 500, detail: why };
     std::thread::Builder::new()
@@ -60,15 +60,6 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
     let summary = summary(&results, if settle { "after settling" } else { "so far" });
     lab.view.checked(summary.clone());
     Ok(summary)
-}
-
-/// Returns freed memory to the system: a history of a million operations takes a gigabyte.
-fn free_memory() {
-    #[cfg(target_env = "gnu")]
-    // SAFETY: malloc_trim(3) takes no pointers and is thread-safe.
-    unsafe {
-        libc::malloc_trim(0)
-    };
 }
 
 /// Checks the first `length` bytes of the history.

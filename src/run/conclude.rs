@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::time::{Instant, SystemTime};
 
 use super::folder::Folder;
-use super::limits;
 use super::options::Options;
 use super::outcome::Outcome;
+use super::{limits, memory};
 use crate::check::{self, Checked, Need};
 use crate::checkers::{self, Programs};
 use crate::history::History;
@@ -36,9 +36,9 @@ pub(super) fn check(
     (started, began): (SystemTime, Instant),
     mut outcome: Outcome,
 ) -> (RunRecord, Results) {
-    release_memory();
+    memory::release();
     let mut record = read_record(folder, &mut outcome);
-    release_memory();
+    memory::release();
     limits::add_file_size_failures(&mut record.history, &workload.cluster.limits, &mut outcome.exceeded);
     // Exceeded limits come first: they are probably the cause of the others.
     outcome.failures.splice(..0, std::mem::take(&mut outcome.exceeded));
@@ -67,14 +67,8 @@ pub(super) fn check(
     // The programs are those of the workload, not of the history, to which a node without isolation could write.
     let logs = folder.checkers();
     let programs = Programs { logs: Some(&logs), ..Programs::new(&workload.checkers) };
-    let (mut checked, mistakes) = checkers::judge_run(&judged, asked, true, programs);
+    let (checked, mistakes) = checkers::judge_run(&judged, asked, true, programs);
     outcome.failures.extend(mistakes);
-    // Their own reasons would advise changes to a workload that was not performed.
-    for (name, _, result) in checked.iter_mut().filter(|_| outcome.is_ended_early) {
-        if result.verdict == check::Verdict::Unknown && check::find(name).is_some() {
-            result.reason = Some("--fail-fast ended the run too early for it".to_owned());
-        }
-    }
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
             mode.forbids_violations() && result.verdict == check::Verdict::Invalid
@@ -83,7 +77,7 @@ pub(super) fn check(
     }
     let results = Results::build(&judged, checked, facts(workload, options, folder, started, began, outcome));
     drop(judged);
-    release_memory();
+    memory::release();
     (record, results)
 }
 
@@ -100,17 +94,6 @@ pub(super) fn report(folder: &Folder, record: &RunRecord, results: &mut Results)
     write(folder.page(), &|_| page.clone());
     write(folder.junit(), &junit::render);
     write(folder.results(), &Results::to_json);
-}
-
-/// Gives freed memory back to the system. The C library would keep what the snapshots of the nodes or the tables of one step have
-/// taken, although the large tables of the next step cannot use it. From now on it maps each large table by itself, for the same reason.
-fn release_memory() {
-    // SAFETY: mallopt(3) and malloc_trim(3) have no preconditions.
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    unsafe {
-        libc::mallopt(libc::M_MMAP_THRESHOLD, 1 << 20);
-        libc::malloc_trim(0)
-    };
 }
 
 fn full_disk(what: String) -> Failure {

@@ -20,6 +20,7 @@ pub mod libraries;
 mod limits;
 pub mod live;
 mod machines;
+pub(crate) mod memory;
 mod messages;
 mod node_data;
 mod operator;

@@ -16,11 +16,11 @@ use super::context::RunContext;
 use super::folder::Folder;
 use super::limits::LimitWatch;
 use super::live::LiveJudge;
+use super::memory::MemoryWatch;
 use super::messages::MessageLog;
 use super::operator::RealOperator;
 use super::options::Options;
 use super::outcome::Outcome;
-use super::so_far::MemoryWatch;
 use super::stage::{self, Stage, WATCH_POLL};
 use super::system::{Events, SetupError, System, WARDEN_LOST, exit_of, note_error};
 use super::undeclared::Undeclared;
@@ -36,6 +36,7 @@ use crate::loads::Replica;
 use crate::output::disk;
 use crate::report::progress::{ProgressMode, RunEvent};
 use crate::report::results::Failure;
+use crate::runner::allowance::memory_left;
 use crate::workload::Workload;
 
 /// Called every few milliseconds in the main phase.
@@ -187,23 +188,28 @@ impl<'a> Running<'a> {
         // Nobody would hear of it otherwise.
         let is_told = fails_fast || control.is_some() || stage.options.progress != ProgressMode::Quiet;
         let mut judge = if is_told { LiveJudge::new(&stage) } else { LiveJudge::Done };
-        let (mut memory, mut is_too_long) = (MemoryWatch::default(), false);
+        let mut memory = MemoryWatch::new(workload.load.kind.replica);
         while !self.load.is_finished() || !requests.is_empty() {
             while requests.try_join_next().is_some() {}
             if let Some(proved) = judge.poll(&stage) {
                 shared.progress.event(&RunEvent::Violation(proved.headline, proved.kind));
-                outcome.is_ended_early = fails_fast;
+                if fails_fast {
+                    shared.recorder.cut_short("--fail-fast");
+                    outcome.is_ended_early = true;
+                }
             }
-            if !is_too_long && let Some(left) = memory.is_needed(|| shared.recorder.written()) {
-                is_too_long = true;
-                outcome.fail(format!(
-                    "the load was ended after {} s, as a longer history could not be judged in the {} MiB of memory that were left; \
-                     shorten `duration` or limit `rate` in [load], or make several shorter runs with --repeat",
+            if let Some(left) = memory.poll(|| shared.recorder.written(), memory_left) {
+                let why = format!(
+                    "the load was ended after {} s, as a longer history could not be judged in the {} MiB of memory that the machine, \
+                     container or job had left; shorten `duration` or limit `rate` in [load], or make several shorter runs with --repeat",
                     epoch.elapsed().as_secs(),
                     left >> 20
-                ));
+                );
+                shared.recorder.cut_short("a lack of memory");
+                shared.progress.event(&RunEvent::Warning(why.clone()));
+                outcome.fail(why);
             }
-            if stage.is_cut_short() || outcome.is_ended_early || is_too_long {
+            if stage.is_cut_short() || outcome.is_ended_early || memory.is_used_up() {
                 self.stop.send_replace(true);
                 requests.abort_all();
             } else if let Some(control) = &mut control {

@@ -179,7 +179,9 @@ fn fail_fast_ends_the_run_at_its_violation_and_stops_repeats() {
 fn a_run_that_was_ended_early_has_the_verdicts_that_its_folder_gets() {
     let verdicts = |results: &Json| -> Vec<Json> {
         let checks = results["checks"].as_array().unwrap().iter();
-        checks.map(|check| json!([check["name"], check["verdict"], check["violations_total"]])).collect()
+        checks
+            .map(|check| json!([check["name"], check["verdict"], check["violations_total"], check["reason"]]))
+            .collect()
     };
     for (seed, bug) in [("1", "no-tick"), ("2", "ack-before-apply"), ("3", "cached-reads")] {
         let checks = "convergence = \"required\"\nlww = \"required\"\nread-your-writes = \"required\"";
@@ -191,8 +193,24 @@ fn a_run_that_was_ended_early_has_the_verdicts_that_its_folder_gets() {
         let results = ended.expect_code(1).json();
         assert_eq!(verdicts(&results), verdicts(&again), "{bug}");
         let convergence = results["checks"].as_array().unwrap().iter().find(|it| it["name"] == "convergence");
-        assert_eq!(convergence.unwrap()["reason"], "--fail-fast ended the run too early for it", "{bug}");
+        let reason = convergence.unwrap()["reason"].as_str().unwrap();
+        assert!(
+            reason.starts_with("--fail-fast ended the load early") && reason.contains("final state"),
+            "{reason}"
+        );
     }
+}
+
+#[test]
+#[ignore = "slow tier: writes a large history"]
+fn a_load_that_would_outgrow_the_memory_is_ended_and_judged() {
+    let load = "rate = 0\nduration = \"30m\"\nkeys = 6\nvalue-size = \"16KiB\"";
+    let lab = Spec { load, client: "timeout = \"20s\"", settle: "2m", ..Spec::new("outgrown") }.lab();
+    let mut command = lab.command();
+    command.env("SLURM_MEM_PER_NODE", "100").arg("run").arg(lab.file());
+    let ended = lab.start_command(command).wait();
+    assert!(ended.expect_code(4).stderr.contains("warning: the load was ended after"), "{}", ended.stderr);
+    assert_eq!(check(&lab.last_results(), "convergence")["verdict"], "valid");
 }
 
 /// (f, key, value) of each client's operations in order, across its successive processes.

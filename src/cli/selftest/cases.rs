@@ -39,7 +39,12 @@ impl Case {
 
     /// A cause must contain one of these; empty: none is expected.
     pub fn causes(&self) -> &'static [&'static str] {
-        self.bug.map_or(&[], |bug| causes::expected(self.system(), bug))
+        match (self.bug, self.workload) {
+            // The kills may lose only messages that a follower has forwarded, and no cause follows those to the leader. The case with
+            // a partition loses the leader's own, and demands the cause.
+            (Some("ack-before-commit"), "pubsub/leader-kill.toml") | (None, _) => &[],
+            (Some(bug), _) => causes::expected(self.system(), bug),
+        }
     }
 
     /// Values for `--set`, with which a busy machine still shows the bug.

@@ -192,8 +192,7 @@ fn a_run_that_was_ended_early_has_the_verdicts_that_its_folder_gets() {
         let again: Json = serde_json::from_slice(&again.stdout).unwrap();
         let results = ended.expect_code(1).json();
         assert_eq!(verdicts(&results), verdicts(&again), "{bug}");
-        let convergence = results["checks"].as_array().unwrap().iter().find(|it| it["name"] == "convergence");
-        let reason = convergence.unwrap()["reason"].as_str().unwrap();
+        let reason = check(&results, "convergence")["reason"].as_str().unwrap();
         assert!(
             reason.starts_with("--fail-fast ended the load early") && reason.contains("final state"),
             "{reason}"

@@ -247,8 +247,9 @@ fn a_killed_warden_breaks_the_run_and_is_reported() {
     let lab = busy("warden").lab();
     let mut running = lab.start(&[]);
     recorded(&lab, &mut running, &["\"kill\""]);
-    assert_ne!(warden(&lab).as_raw() as u32, running.pid());
-    nix::sys::signal::kill(warden(&lab), Signal::SIGKILL).unwrap();
+    let warden = warden(&lab);
+    assert_ne!(warden.as_raw() as u32, running.pid());
+    nix::sys::signal::kill(warden, Signal::SIGKILL).unwrap();
     let ended = running.wait();
     lab.nothing_left();
     ended.expect_code(4);

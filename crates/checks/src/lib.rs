@@ -13,6 +13,7 @@ mod checks;
 mod decoded;
 mod downtime;
 pub mod early;
+pub mod evidence;
 mod excuses;
 mod facts;
 mod findings;

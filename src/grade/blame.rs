@@ -12,7 +12,7 @@
 //! | the harness was suspended | as on an overloaded machine |
 //! | a fault tested nothing, and no check failed | run again, alone; then undecided |
 //! | the harness failed, was killed, or took too long | undecided |
-//! | a fault did not take effect, or there was nothing to judge | undecided |
+//! | a fault did not take effect, or the run has not seen all that it must | undecided |
 //!
 //! Only failures caused by the machine are rerun. If a submission could force a rerun, by not responding or by exiting, it
 //! could choose which of its runs count.
@@ -24,12 +24,12 @@
 use super::record::{Blame, CheckMark, Mark, UnitRecord};
 use super::rubric::RubricItem;
 use super::run_unit::{RunEnd, RunOutcome};
+use crate::check::evidence::{self, Because};
 use crate::check::{self, CheckMode, Need, Verdict};
 use crate::report::finding::{self, Finding};
 use crate::report::results::{CheckRow, ExitRow, Results};
 use crate::report::style::{clean, one_line};
-use crate::report::untested;
-use crate::report::verdict::{Basis, Conclusion};
+use crate::report::verdict::{self, Basis, Conclusion};
 
 /// If the run used at least this share of all CPU time, it caused the load itself.
 const OWN_LOAD: f64 = 0.7;
@@ -69,7 +69,7 @@ struct OwnFailure {
 /// Judges attempt `number` of a unit of `item`. `alone`: nothing else was running.
 pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) -> Judgement {
     let overload = attempt.machine.overload.as_deref().filter(|_| !(alone && is_own_load(attempt)));
-    let suspension = attempt.results.as_ref().and_then(|results| untested::suspension(results.suspended_ms));
+    let suspension = attempt.results.as_ref().and_then(|results| verdict::suspension(results.suspended_ms));
     let overload = suspension.as_deref().or(overload);
     // A thread that mostly sleeps still wakes up in time then, but a node that computes a lot falls behind.
     let crowded =
@@ -113,7 +113,8 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
         undecided || checks.iter().any(|check| check.mark == Mark::Failed && !is_timeless(check));
     let crowded = crowded.filter(|_| may_be_slowness && own.as_ref().is_none_or(|own| !own.stopped));
     let again = overload.filter(|_| failed || undecided).or(crowded).map(str::to_owned).or(doubt);
-    let again = again.or_else(|| untested::reasons(&results.faults).into_iter().next().filter(|_| !failed));
+    let idle = evidence::open(&results.evidence).find(|(because, _)| *because == Because::Fault && !failed);
+    let again = again.or(idle.map(|(_, why)| why.to_owned()));
     if let Some(overload) = overload {
         for check in checks.iter_mut().filter(|check| check.mark == Mark::Failed) {
             if !is_timeless(check) {

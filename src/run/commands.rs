@@ -171,3 +171,13 @@ impl Situations {
             .map_err(|error| format!("the command {}", error.message))
     }
 }
+
+/// The versions with which every node would be started just as with the initial one.
+pub(super) fn same_versions(plan: &ClusterPlan) -> Vec<String> {
+    let Some((workload, facts)) = &plan.later else { return Vec::new() };
+    let rendered = |version: &str| -> Vec<_> {
+        let now = Situation { version: version.to_owned(), ..Situation::default() };
+        facts.iter().enumerate().map(|(place, facts)| render_node_in(workload, place, facts, &now)).collect()
+    };
+    workload.versions.keys().filter(|version| rendered(version) == rendered("")).cloned().collect()
+}

@@ -415,6 +415,7 @@ pub(super) fn record_contract(
     declared.maelstrom = workload.client.maelstrom.as_ref().map(|spec| spec.dialect.name().to_owned());
     declared.crash_state = is_crash_state;
     declared.ran_already = workload.runs_already();
+    declared.reads_to_the_end = true;
     declared.from_flags = workload.is_from_flags;
     declared.client_program = protocol.is_program();
     declared.checkers.clone_from(&workload.checkers);

@@ -14,19 +14,22 @@ use super::at;
 use super::context::RunContext;
 use super::folder::Folder;
 use super::options::Options;
-use super::settle::{LastLook, READ_BACK_WITHIN, written_keys};
+use super::settle::{LastLook, written_keys};
 use super::time_limit::CpuAwareTimeout;
 use crate::fault::world::Message;
 use crate::history::Phase;
-use crate::load::{LoadSpeed, Plan, Prober, Subscribers, read_back};
+use crate::load::{Extent, LoadSpeed, Plan, Prober, Subscribers};
 use crate::loads::Replica;
-use crate::workload::Workload;
+use crate::workload::{Settle, Workload};
 
 /// How often the run checks whether it should stop.
 pub(super) const WATCH_POLL: Duration = Duration::from_millis(10);
 
 /// How long a killed process may take to exit: it cannot while it waits for a disk.
 const HEAL_WITHIN: Duration = Duration::from_secs(60);
+
+/// A node with a damaged file may refuse reads for this long, before the file is repaired.
+const REFUSES_FOR: Duration = Duration::from_secs(2);
 
 /// A running system under load.
 pub struct Stage<'a> {
@@ -131,7 +134,10 @@ impl Stage<'_> {
                 Some(mut prober) => prober.snapshot(&keys).await.snapshot.is_some(),
                 None => true,
             };
-            read_back(self.plan, &shared.targets, &keys, READ_BACK_WITHIN).await && is_shown
+            let settle = self.workload.settle;
+            let patience = Settle { after: None, within: settle.within.min(REFUSES_FOR), ..settle };
+            let is_served = self.last_look(&|| self.is_cut_short()).finish(Extent::Shared, patience).await;
+            is_served == Some(true) && is_shown
         };
         let serves = || shared.readiness.is_ready(node) && (!is_readable || self.runtime.block_on(answers()));
         (shared.machines.can_repair(node) && !serves()).then_some(node)
@@ -165,11 +171,17 @@ impl Stage<'_> {
 
     /// Waits until the replicas agree. Returns false if it was cut short.
     fn settle(&self, healed: Instant) -> bool {
-        let shared = self.shared;
         self.traffic.borrow().abort();
-        let Stage { workload, plan, subscribers, runtime, .. } = *self;
-        let cut_short = &|| self.is_cut_short();
-        LastLook { workload, shared, plan, subscribers, runtime, cut_short }.perform(healed)
+        self.last_look(&|| self.is_cut_short()).perform(healed)
+    }
+
+    fn last_look<'s>(&'s self, cut_short: &'s dyn Fn() -> bool) -> LastLook<'s> {
+        let Stage { workload, shared, plan, subscribers, runtime, .. } = *self;
+        // Maelstrom reads each node once, and counts these reads in the messages per operation.
+        let is_counted = workload.client.maelstrom.as_ref().is_some_and(|spec| {
+            workload.is_from_flags || workload.settle.after.is_some() || spec.goals != Default::default()
+        });
+        LastLook { workload, shared, plan, subscribers, runtime, is_thorough: !is_counted, cut_short }
     }
 
     /// Settles as at the end of a run, then returns to the main phase. The load must be stopped. Returns the history's

@@ -113,6 +113,8 @@ pub enum DetectedMistake {
     MissedWrites,
     /// Writes that are lost everywhere, in a store with a write quorum.
     LostWrites,
+    /// Writes that no replica has in the end, although they have the highest version.
+    DroppedWrites,
     /// Plain reads that are older than what their node had shown.
     ReadsOfNode,
     /// Reads that are older than what their client had written.

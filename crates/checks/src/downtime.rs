@@ -7,7 +7,6 @@ use crate::Run;
 use crate::facts::followers::follows;
 use crate::facts::outages::main_phase;
 use crate::findings::text::list;
-use crate::service::MIN_OPERATIONS;
 use histories::history::{Fault, History, Impact, Life, Op};
 use loads::spec_in;
 
@@ -15,6 +14,8 @@ use loads::spec_in;
 const OUTAGE_NS: u64 = 3_000_000_000;
 /// How long a node must have had to become ready, ns.
 const START_NS: u64 = 2_000_000_000;
+/// A node that got fewer writes is not named.
+const MIN_OPERATIONS: usize = 10;
 /// "Nearly all" writes, in percent.
 const NEARLY_ALL: usize = 90;
 /// The most faults that a sentence names.

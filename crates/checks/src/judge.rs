@@ -8,8 +8,8 @@ use crate::facts::{failover, final_answers};
 use crate::levels::Arranged;
 use crate::plain::PlainCheck;
 use crate::{
-    Check, CheckMode, CheckResult, DecodedHistory, Run, Verdict, Violation, catch_panic, in_pairs, seen,
-    unobserved,
+    Check, CheckMode, CheckResult, DecodedHistory, Need, Run, Verdict, Violation, catch_panic, evidence,
+    in_pairs, unobserved,
 };
 use histories::history::calls::Calls;
 use histories::history::{History, Outcome};
@@ -50,6 +50,15 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
             (Some(check), _) if !run.shards.is_empty() && check.needs_whole_replicas() => {
                 CheckResult::unknown("it cannot judge a cluster of shards")
             }
+            (Some(check), _)
+                if check.needs.contains(&Need::FinalReads)
+                    && run.ending.is_some()
+                    && history.settled.is_none() =>
+            {
+                CheckResult::unknown(
+                    "the run did not wait for its replicas; that needs this check in `[checks]`",
+                )
+            }
             // A single request may use an operation that is not in the mix.
             (Some(_), Some(op)) => {
                 CheckResult::unknown(format!("it cannot judge a history with `{}`", op.name))
@@ -57,7 +66,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
             (Some(check), None) => catch_panic(name, || {
                 let result = session_view.confirm(check, understood.judge(check));
                 let result = crate::excuses::apply(run, check, result);
-                let result = seen::earned(run, check, saw_the_end(run, check, result));
+                let result = evidence::earned(run, check, saw_the_end(run, check, result));
                 let result = match run.ran_already {
                     true => unobserved::apply(run, check, result, |other| {
                         saw_the_end(other, check, DecodedHistory::new(other).of(other).judge(check))

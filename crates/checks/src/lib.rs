@@ -25,8 +25,6 @@ pub mod operations;
 pub mod own;
 pub mod power;
 mod run;
-mod seen;
-mod service;
 mod setup;
 pub mod start;
 mod stops;
@@ -46,6 +44,7 @@ pub use decoded::DecodedHistory;
 pub use downtime::downtime;
 pub use facts::ends::{End, excuses_end};
 pub use facts::failover::hides_nodes;
+pub use facts::outages::client_ops;
 pub use facts::routed::{BROADCAST, operations as routed_operations};
 pub use findings::diagram::{Diagram, DiagramEvent, space_time};
 pub use findings::text::{at, counted, counted_as, cut, list};
@@ -55,10 +54,14 @@ pub use histories::check::{
 };
 pub use judge::{Checked, judge};
 pub use run::Run;
-pub use service::unserved;
 pub use setup::Setup;
 pub use stops::right_stops;
 pub use unchecked::weaker_level;
+
+/// Why operations of the run count as not served.
+pub fn unserved(run: &Run) -> Vec<String> {
+    evidence::unserved(&evidence::of(run, &[]))
+}
 
 /// How a check's verdict affects the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

@@ -5,7 +5,7 @@
 //! - a *write* that did not reach one of the other replicas is noticed if the replicas hold it at the end, because the
 //!   one without it differs. An overwritten write is not noticed;
 //! - a *write* that is lost everywhere, in a store with a write quorum or with its node's disk, is noticed if it was the last of its key, and
-//!   what is there instead is known to be older;
+//!   what is there instead is known to be older; or if a read that must return the newest value came before the next write;
 //! - a *read* that returns an older value is noticed if the node had already shown, or acknowledged, the newer one, or if
 //!   its client had written or read that at the node; for a session read if its client had written the newer one; for a
 //!   strong read, and where every read has to be linearizable, if the newer one had been acknowledged.
@@ -25,7 +25,7 @@ use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, Write, WriteId};
 use crate::{Check, DetectedMistake, Run, find};
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{History, Level, Op, Phase, Value};
+use histories::history::{History, Level, Op, Outcome, Phase, Value};
 use loads::{Effect, Replica};
 
 /// Share of affected operations for which reports state the probability.
@@ -37,6 +37,8 @@ pub struct Power {
     /// Writes; for broadcasts and logs, messages.
     pub writes: u64,
     pub reads: u64,
+    /// Whether the `writes` would be noticed only if they missed some replicas. Replicas that all lack one still agree.
+    pub only_replication: bool,
 }
 
 impl Power {
@@ -44,12 +46,12 @@ impl Power {
     pub fn of(run: &Run, checks: &[&str]) -> Option<Self> {
         let checks: Vec<&Check> = checks.iter().filter_map(|name| find(name)).collect();
         if checks.iter().any(|check| check.reads(Replica::Deliveries)) {
-            return Some(Power { writes: total_order::blamable(run.history), reads: 0 });
+            return Some(Power { writes: total_order::blamable(run.history), ..Power::default() });
         }
         if checks.iter().any(|check| check.is_of_messages()) {
             // It counts by comparing nodes.
             return (run.history.contract.nodes.len() != 1)
-                .then(|| Power { writes: messages(run.history), reads: 0 });
+                .then(|| Power { writes: messages(run.history), ..Power::default() });
         }
         // What follows is of registers that are only written and read.
         let load = run.load;
@@ -68,13 +70,15 @@ impl Power {
             all: notice(DetectedMistake::AllReads),
         };
         let facts = run.facts();
-        let writes = run.finals().map_or(0, |finals| {
+        let (replicated, kept) = run.finals().map_or((0, 0), |finals| {
             let replicated =
                 if notice(DetectedMistake::MissedWrites) { replicated(facts, finals) } else { 0 };
             let kept = if notice(DetectedMistake::LostWrites) { kept(facts, finals) } else { 0 };
-            replicated.max(kept)
+            (replicated, kept)
         });
-        Some(Power { writes, reads: reads(facts, judged) })
+        let kept = kept.max(read_back(run, judged));
+        let only_replication = replicated > kept && !notice(DetectedMistake::DroppedWrites);
+        Some(Power { writes: replicated.max(kept), reads: reads(facts, judged), only_replication })
     }
 }
 
@@ -144,6 +148,30 @@ fn kept(facts: &Facts, finals: &Finals) -> u64 {
         })
     };
     facts.keys.all().filter(|key| !finals.busy(*key) && counts(key)).count() as u64
+}
+
+/// Writes whose value a read had to return: no other change of their key was open from their beginning to the end of that read.
+fn read_back(run: &Run, judged: JudgedReads) -> u64 {
+    /// Of one key: when all its changes were over, the end of the last if it was alone, and the end of the first read after that.
+    #[derive(Default)]
+    struct Key {
+        quiet_ns: u64,
+        alone_ns: Option<u64>,
+        read_ns: Option<u64>,
+    }
+    let (mut keys, mut count) = (FastMap::<_, Key>::default(), 0);
+    for op in run.history.ops.iter().take_while(|_| judged.strong).filter(|op| op.outcome != Outcome::Fail) {
+        let key = keys.entry(&op.key).or_default();
+        let is_judged = op.level() == Some(Level::Strong) || judged.all && op.level() == Some(Level::Plain);
+        if op.changes() {
+            count += u64::from(key.read_ns.take().is_some_and(|ns| ns < op.invoked_ns));
+            key.alone_ns = (op.writes() && key.quiet_ns <= op.invoked_ns).then(|| op.end_ns());
+            key.quiet_ns = key.quiet_ns.max(op.end_ns());
+        } else if is_judged && op.is_ok() && key.alone_ns.is_some_and(|ns| ns < op.invoked_ns) {
+            key.read_ns.get_or_insert(op.end_ns());
+        }
+    }
+    count + keys.values().filter(|key| key.read_ns.is_some()).count() as u64
 }
 
 /// Kinds of reads that the selected checks judge.

@@ -10,6 +10,7 @@ use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
 use histories::history::assertion::Assertions;
 use histories::history::calls::Calls;
 use histories::history::checker::Checker;
+use histories::history::ending::Ending;
 use histories::history::machine::MachineEvidence;
 use histories::history::model::Settled;
 use histories::history::routed::Goals;
@@ -54,6 +55,10 @@ pub struct Run<'h> {
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
     pub watched: Option<(u64, Settled)>,
+    /// Whether it was to end with final operations at each node. Older runs are not held to that.
+    pub reads_to_the_end: bool,
+    /// `None`: it did not end so.
+    pub ending: Option<&'h Ending>,
     facts: OnceLock<Facts<'h>>,
     finals: OnceLock<Result<Finals<'h>, String>>,
     calls: OnceLock<Option<Calls>>,
@@ -93,6 +98,9 @@ impl<'h> Run<'h> {
             setup,
             delivery: observed.declared.delivery.as_deref().and_then(Promise::from_name),
             watched: observed.watched,
+            reads_to_the_end: observed.declared.reads_to_the_end,
+            // The lab goes on after an ending.
+            ending: observed.ending.as_ref().filter(|_| done_ns < u64::MAX),
             is_crash_state: observed.declared.crash_state,
             ran_already: observed.declared.ran_already,
             doubt: observed.doubt.as_deref(),
@@ -139,6 +147,8 @@ impl<'h> Run<'h> {
             cut_short: None,
             delivery: None,
             watched: None,
+            reads_to_the_end: false,
+            ending: None,
             facts: OnceLock::new(),
             finals: OnceLock::new(),
             calls: OnceLock::new(),

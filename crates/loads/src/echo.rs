@@ -16,6 +16,7 @@ pub static ECHO: Load = Load {
     keys: Keys::Absent,
     generator: |settings| Box::new(Caller { size: settings.size }),
     final_ops: |_, _| Vec::new(),
+    last_call: Some(|key, number| Invoke::new(&REPEAT, key, Value::Text(format!("Goodbye {number}").into()))),
     replica: Replica::Nothing,
     // Nothing is stored.
     shows_change: |_| true,

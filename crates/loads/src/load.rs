@@ -13,6 +13,7 @@ use crate::op::{OpSpec, Shape};
 /// Stands for every operation that is not of a load.
 pub(crate) static OTHER: OpSpec = OpSpec { output: Shape::Nothing, may_fail: true, ..OpSpec::reading("") };
 
+type MakeCall = fn(&Arc<str>, u64) -> Invoke;
 type MakeCatchUp = fn(&Settings) -> Box<dyn CatchUp>;
 
 /// A kind of load.
@@ -43,6 +44,9 @@ pub struct Load {
     /// What shows the state of a key in the end, given the operations of the mix. Settling, the lab and `harness try`
     /// perform these.
     pub final_ops: fn(&Arc<str>, &[&'static OpSpec]) -> Vec<Invoke>,
+    /// If it has no reads: the operation by which a node shows that it still serves, given a key and a number that no other
+    /// attempt has.
+    pub last_call: Option<MakeCall>,
     /// For checks that need to see all that was acknowledged at every node, if [`Load::replica`] does not show that.
     pub catch_up: Option<MakeCatchUp>,
     pub replica: Replica,
@@ -75,8 +79,7 @@ pub enum Replica {
     Logs,
     /// In what the final operations take away. They are repeated at each node until they return null.
     Drained,
-    /// Nowhere: the answers to clients are all there is to judge, so there is no settle phase. Final operations are performed
-    /// once, as those of clients are.
+    /// Nowhere: the answers to clients are all there is to judge, so nothing is compared.
     Nothing,
 }
 
@@ -105,6 +108,7 @@ impl Load {
         final_ops: |key, mix| {
             mix.iter().filter(|op| !op.mutates()).map(|op| Invoke::new(op, key, Value::Nil)).collect()
         },
+        last_call: None,
         catch_up: None,
         replica: Replica::Answers,
         parts: |output| vec![output.clone()],
@@ -144,6 +148,15 @@ impl Load {
         }
     }
 
+    /// Each of the reads among `ops`, on each of `keys`.
+    pub fn reads_of(&self, settings: &Settings, keys: &[Arc<str>], ops: &[&'static OpSpec]) -> Vec<Invoke> {
+        let Some(declared) = self.custom else {
+            return keys.iter().flat_map(|key| (Load::DEFAULT.final_ops)(key, ops)).collect();
+        };
+        let reads: Vec<String> = ops.iter().filter(|op| !op.mutates()).map(|op| op.name.into()).collect();
+        Drawer::new(self.ops, declared, settings).each(&reads, keys)
+    }
+
     /// Its operation of this name.
     pub fn op(&self, name: &str) -> Option<&'static OpSpec> {
         self.ops.iter().copied().find(|op| op.name == name)
@@ -155,15 +168,15 @@ impl Load {
         self.op(f).unwrap_or(&OTHER)
     }
 
-    /// Whether a node showed anything that clients had changed: in an answer, a snapshot or a delivery.
-    pub fn is_changed_in(&self, history: &History) -> bool {
+    /// The index of an answer, a snapshot or a delivery in which a node showed something that clients had changed.
+    pub fn first_change_in(&self, history: &History) -> Option<u64> {
         let shows = |op: &Op| match &op.snapshot {
             Some(held) => held.values().any(|held| !held.value.is_nil()),
             None => op.is_load() && (self.shows_change)(op),
         };
         // The events of a watched register say nothing about its reads.
-        self.has_messages() && !history.deliveries.is_empty()
-            || history.ops.iter().any(|op| op.is_ok() && shows(op))
+        let delivered = history.deliveries.first().filter(|_| self.has_messages()).map(|it| it.index);
+        delivered.or_else(|| history.ops.iter().find(|op| op.is_ok() && shows(op)).map(|op| op.index))
     }
 
     /// Whether it sends messages, whose length is `load.size`.

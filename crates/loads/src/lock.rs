@@ -25,6 +25,11 @@ pub static LOCK: Load = Load {
     default_mix: &[(&ACQUIRE, 1), (&WRITE, 1), (&RELEASE, 1)],
     always: &[&ACQUIRE, &RELEASE],
     generator: |settings| Box::new(Client { size: settings.size, last: None, releases_left: 0 }),
+    // A client of the load may still hold its lock, so all attempts but the first ask for new ones.
+    last_call: Some(|key, number| {
+        let key = if number == 0 { Arc::clone(key) } else { format!("{key}{number:05}").into() };
+        Invoke::new(&ACQUIRE, &key, Value::Nil)
+    }),
     replica: Replica::Nothing,
     // Nothing reads a lock. A system that forgets its holder lets the next client in, which the checks find.
     shows_change: |_| true,

@@ -1,7 +1,8 @@
 //! `unique-ids`: clients ask for ids, of which no two may be equal.
 
-use histories::history::Keys;
+use histories::history::{Keys, Value};
 
+use crate::generator::Invoke;
 use crate::load::{Load, Replica};
 use crate::op::{Effect, OpSpec, Shape};
 
@@ -17,6 +18,7 @@ pub static UNIQUE_IDS: Load = Load {
     ops: &[&GENERATE],
     default_mix: &[(&GENERATE, 1)],
     keys: Keys::Absent,
+    last_call: Some(|key, _| Invoke::new(&GENERATE, key, Value::Nil)),
     replica: Replica::Nothing,
     // An id that differs from all others is all that there is to see.
     shows_change: |_| true,

@@ -6,9 +6,9 @@ use super::results::{
     BypassRow, CheckRow, ExitRow, FaultRow, MessagesRow, NodeRow, PhaseRow, Results, SCHEMA, SettleRow,
 };
 pub use super::run_facts::RunFacts;
-use super::verdict::Basis;
-use super::{assertions, load, machines, power, settled, untested, violation_row};
-use checks::{CheckMode, Checked, Run, Verdict, Violation, downtime, hides_nodes, unserved};
+use super::verdict::{self, Basis};
+use super::{assertions, load, machines, power, settled, violation_row};
+use checks::{CheckMode, Checked, Run, Verdict, Violation, client_ops, downtime, evidence, hides_nodes};
 use histories::history::{Fault, History, Life, Op, Phase};
 
 /// Below this share of time spent waiting for a CPU, a node is hardly affected.
@@ -20,9 +20,10 @@ impl Results {
     /// Combines the results of one run. `checks` are in the workload's order.
     pub fn build(run: &Run, checks: Vec<Checked>, facts: RunFacts) -> Self {
         let history = run.history;
+        let evidence = evidence::of(run, &checks);
         let mut checks: Vec<CheckRow> = checks.into_iter().map(|checked| check_row(run, checked)).collect();
         let starved = starved(history);
-        let suspension = untested::suspension(run.suspended_ms());
+        let suspension = verdict::suspension(run.suspended_ms());
         if let Some(suspension) = &suspension {
             checks
                 .iter_mut()
@@ -40,14 +41,14 @@ impl Results {
             .iter()
             .map(|(from, to, seen)| BypassRow { from: from.to_string(), to: to.to_string(), seen: *seen })
             .collect();
-        let unserved = unserved(run);
+        let unserved = evidence::unserved(&evidence);
         let nodes = node_rows(run);
         let conclusion = Basis {
             checks: &checks,
             faults: &faults,
             bypasses: &bypasses,
             failures: &facts.failures,
-            unserved: &unserved,
+            evidence: &evidence,
             nodes: &nodes,
             suspended_ms: run.suspended_ms(),
         }
@@ -123,6 +124,7 @@ impl Results {
             not_understood: facts.not_understood,
             // Nothing works while the harness stands still.
             downtime: if suspension.is_some() { Vec::new() } else { downtime(run, &unserved) },
+            evidence,
             unserved,
             failures: facts.failures,
             isolation: facts.isolation,
@@ -130,14 +132,6 @@ impl Results {
         }
         .shortened()
     }
-}
-
-/// Operations of the load: those between the start of the main phase and the heal, except those of the
-/// harness itself. In a history without phases (such as an imported one), all operations.
-fn client_ops(history: &History) -> impl Iterator<Item = &Op> {
-    let from_ns = history.phase_began_ns(Phase::Main).unwrap_or(0);
-    let to_ns = history.phase_began_ns(Phase::Heal).unwrap_or(u64::MAX);
-    history.ops.iter().filter(move |op| op.is_load() && op.invoked_ns >= from_ns && op.invoked_ns <= to_ns)
 }
 
 /// The node that waited longest for a CPU (`None`: the harness), and for how many percent of the time.
@@ -213,7 +207,7 @@ fn fault_row(run: &Run, client_ops: &[&Op], fault: &Fault) -> FaultRow {
         evidence: fault.evidence.clone(),
         machines: machines::of_fault(run.machines, fault.id),
         overlapping_ops: client_ops.iter().filter(overlapping).count() as u64,
-        untested: untested::of(run, client_ops, fault),
+        untested: evidence::untested(run, fault),
     }
 }
 

@@ -30,7 +30,6 @@ pub mod shrunk;
 pub mod style;
 pub mod table;
 pub mod trace;
-pub mod untested;
 pub mod verdict;
 
 mod evidence;

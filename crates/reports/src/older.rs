@@ -1,11 +1,22 @@
 //! Results up to 0.2.0 have some facts only in their sentences. Nothing else reads those, and the words here never change.
 
 use super::results::{FaultRow, Results};
+use checks::evidence::{Because, Entry};
 use checks::isolation::{Edge, is_cycle};
 
 impl Results {
     /// Fills the fields that such results lack, and leaves later ones as they are.
     pub(crate) fn complete_older(&mut self) {
+        if self.evidence.is_empty() {
+            let idle = self
+                .why
+                .iter()
+                .filter(|why| why.starts_with("the fault ") && why.contains(" tested nothing: "));
+            let open = idle
+                .map(|why| (Because::Fault, why))
+                .chain(self.unserved.iter().map(|why| (Because::Operation, why)));
+            self.evidence = open.map(|(because, why)| Entry::new(because, "", Err(why.clone()))).collect();
+        }
         // All later versions write this field.
         if self.settle.compared.is_some() {
             return;

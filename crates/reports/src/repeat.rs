@@ -8,8 +8,9 @@ use super::power;
 use super::results::{PowerRow, Results, SCHEMA, json_text};
 use super::style::{Paint, Style};
 use super::verdict::{EXIT_BROKEN, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
+use checks::evidence::{self, Because, Entry};
 use checks::power::{FAULT_SHARE, detection_probability};
-use checks::{CheckMode, Verdict};
+use checks::{CheckMode, Verdict, counted};
 
 /// Maximum number of seeds per row.
 const SHOWN_SEEDS: usize = 8;
@@ -32,6 +33,9 @@ pub struct RepeatSummary {
     /// What all valid runs together would have detected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub power: Option<PowerRow>,
+    /// What `--confidence` had to see.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub evidence: Vec<Entry>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -79,6 +83,7 @@ impl RepeatSummary {
             runs: Vec::new(),
             checks: Vec::new(),
             power: None,
+            evidence: Vec::new(),
         }
     }
 
@@ -110,8 +115,7 @@ impl RepeatSummary {
             }
         }
         if let Some(own) = results.power.as_ref().filter(|_| results.verdict == Verdict::Valid) {
-            let before = self.power.take().unwrap_or_default();
-            self.power = Some(power::of_counts(before.writes + own.writes, before.reads + own.reads));
+            self.power = Some(self.power.take().map_or_else(|| own.clone(), |before| before.and(own)));
         }
         self.verdict = self.verdict.max(results.verdict);
         if rank(results.exit_code) > rank(self.exit_code) {
@@ -129,17 +133,32 @@ impl RepeatSummary {
         });
     }
 
-    /// The probability that a fault of 1 write in 100, or of 1 read in 100, would have been seen, whichever is lower. A kind of
-    /// operation of which none was judged does not count; `None`: neither was.
-    pub fn detection(&self) -> Option<f64> {
-        let counts = self.power.iter().flat_map(|power| [power.writes, power.reads]);
-        counts.filter(|count| *count > 0).min().map(|count| detection_probability(count, FAULT_SHARE))
+    /// The probability that a fault of 1 write in 100, or of 1 read in 100, would have been seen, whichever is lower.
+    pub fn detection(&self) -> f64 {
+        let least = self.power.iter().flat_map(PowerRow::counts).map(|(_, count)| count).min();
+        detection_probability(least.unwrap_or(0), FAULT_SHARE)
     }
 
-    /// Notes that the runs have shown less than was asked for.
-    pub fn leave_undecided(&mut self) {
+    /// Demands the `wanted` probability for each kind of operation. Returns why the runs are undecided then, if they are.
+    pub fn demand(&mut self, wanted: f64) -> Option<String> {
+        let runs = counted(self.runs.len(), "run");
+        let entry = |(kind, count)| {
+            let seen = match count {
+                0 => Err(format!(
+                    "--confidence cannot be reached: with these checks and operations, no {kind} is known to be noticed if it goes wrong"
+                )),
+                _ if detection_probability(count, FAULT_SHARE) >= wanted => Ok(Vec::new()),
+                _ => Err(format!("--confidence was not reached in {runs}: allow more with --repeat")),
+            };
+            Entry::new(Because::Confidence, format!("enough {kind}s are judged"), seen)
+        };
+        let mut counts: Vec<_> = self.power.clone().unwrap_or_default().counts().collect();
+        counts.sort_by_key(|(_, count)| *count);
+        self.evidence = counts.into_iter().map(entry).collect();
+        let (_, why) = evidence::open(&self.evidence).next()?;
         (self.verdict, self.exit_code) =
             (self.verdict.max(Verdict::Unknown), worse(self.exit_code, EXIT_UNKNOWN));
+        Some(why.to_owned())
     }
 
     /// Formats as JSON, indented, with a final newline.

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use super::ci_log::{Escape, defuse};
+use checks::evidence::Entry;
+pub use checks::evidence::Untested;
 use checks::isolation::Edge;
 use checks::{Check, CheckMode, Measures, Verdict};
 use histories::history::assertion::Kind;
@@ -111,7 +113,10 @@ pub struct Results {
     /// Answers that did not match the protocol file.
     #[serde(default)]
     pub not_understood: Vec<NotUnderstood>,
-    /// One sentence for each kind of operation that nodes did not serve although no fault was in force.
+    /// What the run had to see to be valid, and whether it did.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub evidence: Vec<Entry>,
+    /// The reasons of its open entries that say that operations were not served.
     #[serde(default)]
     pub unserved: Vec<String>,
     /// Sentences about what did not work for a long time, also under faults. They do not affect the verdict.
@@ -374,28 +379,6 @@ pub struct FaultRow {
     pub untested: Option<Untested>,
 }
 
-/// Why a fault tested nothing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Untested {
-    /// The harness stood still while it was due or in force.
-    Suspended,
-    /// No operation ran meanwhile.
-    NoLoad,
-    /// It is a power loss, and the tracer had seen nothing that it could have taken.
-    Unwritten,
-}
-
-impl Untested {
-    pub fn words(self) -> &'static str {
-        match self {
-            Self::Suspended => "the harness was suspended",
-            Self::NoLoad => "no operation ran meanwhile",
-            Self::Unwritten => "no write to a file was seen under the load",
-        }
-    }
-}
-
 impl FaultRow {
     /// Whether it took effect and could have brought out a bug.
     pub fn has_tested(&self) -> bool {
@@ -534,6 +517,12 @@ pub struct PowerRow {
     pub reads: u64,
     /// The probability of detecting a fault that affects each read with probability 0.01.
     pub one_read_in_100: f64,
+    /// Whether `writes` holds only for a write that misses some replicas, and not for one that all lose.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_replication: bool,
+    /// Whether the load had no reads of values, so that nothing is said of them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub without_reads: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

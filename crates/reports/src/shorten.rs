@@ -71,6 +71,7 @@ impl Results {
         }
         let sentences = [&mut self.why, &mut self.unserved, &mut self.downtime, &mut self.notes];
         sentences.into_iter().flatten().chain(&mut self.answer_versions).for_each(in_place);
+        self.evidence.iter_mut().flat_map(|entry| &mut entry.open).for_each(in_place);
         self.failures.iter_mut().for_each(|failure| in_place(&mut failure.what));
         self.load.not_ok.iter_mut().for_each(|reason| in_place(&mut reason.why));
         self.not_understood.iter_mut().for_each(|answer| in_place(&mut answer.why));

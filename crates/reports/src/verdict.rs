@@ -2,8 +2,9 @@
 //!
 //! Everything that keeps a run from being valid is a [`Ground`]. The first of them, in the order of that type, decides.
 
+use super::problems;
 use super::results::{BypassRow, CheckRow, Failure, FaultRow, NodeRow, Results};
-use super::{problems, untested};
+use checks::evidence::{self, Because, Entry};
 use checks::{CheckMode, Verdict, list};
 use histories::history::machine::Seen;
 use histories::history::{Harm, Impact, Maintenance};
@@ -41,10 +42,10 @@ enum Ground {
     Violated,
     /// A fault did not take effect, a link was bypassed, or the harness failed otherwise.
     Broken,
-    /// A fault tested nothing, although the harness did its part: the system had no leader to kill, say.
+    /// A fault found no target, although the harness did its part: the system had no leader to kill, say.
     Untested,
-    /// The nodes did not serve a kind of operation. A system that serves nobody keeps all promises.
-    Unserved,
+    /// The run has not seen all that it must.
+    Unseen,
     /// A check that was expected to fail is valid. That proves something only if none of the above kept the anomaly away.
     NoAnomaly,
     /// A check that counts is unknown.
@@ -56,7 +57,7 @@ impl Ground {
         match self {
             Ground::Slipped | Ground::Violated | Ground::NoAnomaly => (Verdict::Invalid, EXIT_INVALID),
             Ground::Disturbed | Ground::Broken => (Verdict::Unknown, EXIT_BROKEN),
-            Ground::Untested | Ground::Unserved | Ground::Undecided => (Verdict::Unknown, EXIT_UNKNOWN),
+            Ground::Untested | Ground::Unseen | Ground::Undecided => (Verdict::Unknown, EXIT_UNKNOWN),
         }
     }
 
@@ -78,8 +79,7 @@ pub struct Basis<'r> {
     pub faults: &'r [FaultRow],
     pub bypasses: &'r [BypassRow],
     pub failures: &'r [Failure],
-    /// See [`checks::unserved`].
-    pub unserved: &'r [String],
+    pub evidence: &'r [Entry],
     pub nodes: &'r [NodeRow],
     /// How long the harness stood still, ms.
     pub suspended_ms: u64,
@@ -99,7 +99,7 @@ impl<'r> Basis<'r> {
         // That is the likely reason why too little was seen.
         let ended = ended_by_themselves(self.nodes).filter(|_| exit_code == EXIT_UNKNOWN);
         // Any time limit may have passed in a suspension, so nothing is known to be broken.
-        let suspension = untested::suspension(self.suspended_ms).filter(|_| verdict == Verdict::Unknown);
+        let suspension = suspension(self.suspended_ms).filter(|_| verdict == Verdict::Unknown);
         let exit_code = if suspension.is_some() { EXIT_UNKNOWN } else { exit_code };
         let why = suspension
             .into_iter()
@@ -120,11 +120,16 @@ impl<'r> Basis<'r> {
         let failures = self.failures.iter().map(|failure| (Ground::of(failure), failure.what.clone()));
         let idle = faults.iter().filter(|fault| !fault.took_effect && !is_aimless(fault));
         let absent = of(checks, CheckMode::ExpectedToFail, Verdict::Valid);
+        let violated = violated(checks);
+        // After a violation or a failure, it is no news that the run has not ended well.
+        let is_sound = violated.is_empty() && self.failures.is_empty();
+        let unseen = evidence::open(self.evidence)
+            .filter(|(because, _)| is_sound || !matches!(because, Because::Heal | Because::Loss));
         let others = [
-            (Ground::Violated, violated(checks)),
+            (Ground::Violated, violated),
             (Ground::Broken, idle.map(without_effect).chain(self.bypassed().map(void)).collect()),
-            (Ground::Untested, [untested::reasons(faults), aimless(faults)].concat()),
-            (Ground::Unserved, self.unserved.to_vec()),
+            (Ground::Untested, aimless(faults)),
+            (Ground::Unseen, unseen.map(|(_, why)| why.to_owned()).collect()),
             (Ground::NoAnomaly, absent.map(missing_anomaly).collect()),
             (Ground::Undecided, checks.iter().filter(|check| is_open(check, checks)).map(unknown).collect()),
         ];
@@ -132,6 +137,11 @@ impl<'r> Basis<'r> {
             |(ground, sentences): (Ground, Vec<String>)| sentences.into_iter().map(move |it| (ground, it));
         failures.chain(others.into_iter().flat_map(each)).collect()
     }
+}
+
+/// Says how long the harness stood still, if it did.
+pub fn suspension(suspended_ms: u64) -> Option<String> {
+    (suspended_ms > 0).then(|| format!("the harness was suspended for {:.1} s", suspended_ms as f64 / 1e3))
 }
 
 /// Everything besides the checks that affects the verdict of a run.
@@ -146,8 +156,8 @@ pub fn beside_findings(results: &Results) -> Vec<String> {
 
 impl Results {
     pub fn basis(&self) -> Basis<'_> {
-        let Results { checks, faults, bypasses, failures, unserved, nodes, .. } = self;
-        Basis { checks, faults, bypasses, failures, unserved, nodes, suspended_ms: self.suspended_ms }
+        let Results { checks, faults, bypasses, failures, evidence, nodes, .. } = self;
+        Basis { checks, faults, bypasses, failures, evidence, nodes, suspended_ms: self.suspended_ms }
     }
 
     /// Adds a failure that occurred after the verdict, and updates the verdict accordingly.
@@ -439,7 +449,8 @@ mod tests {
     #[test]
     fn a_system_that_refuses_operations_is_not_valid() {
         let unserved = ["B did not serve 34 of 35 operations `write`".to_owned()];
-        let with = |check| Basis { checks: &[check], unserved: &unserved, ..Basis::default() }.conclude();
+        let evidence = [Entry::new(Because::Operation, "", Err(unserved[0].clone()))];
+        let with = |check| Basis { checks: &[check], evidence: &evidence, ..Basis::default() }.conclude();
         let of = |verdict| with(check(Required, verdict));
         let codes = VERDICTS.map(|verdict| (of(verdict).verdict, of(verdict).exit_code));
         assert_eq!(codes, [(Unknown, 3), (Unknown, 3), (Invalid, 1)]);

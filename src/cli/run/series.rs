@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use super::args::{DEFAULT_RESULTS, RunArgs};
 use super::output::{command, print};
-use crate::check::counted;
 use crate::cli::overrides::{flags, show_errors};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::output::OwnFiles;
@@ -158,7 +157,9 @@ impl Jobs for Series<'_> {
         self.worst = worse(self.worst, code);
         self.has_failed |= code != EXIT_VALID;
         if let Some(wanted) = self.args.confidence {
-            is_last |= code != EXIT_VALID || self.summary.detection().is_none_or(|reached| reached >= wanted);
+            let reached = self.summary.detection();
+            // More runs of a workload that judges nothing of some kind would not help.
+            is_last |= code != EXIT_VALID || reached == 0.0 || reached >= wanted;
             if is_last {
                 self.conclude_by(wanted, code);
             }
@@ -200,21 +201,9 @@ impl Series<'_> {
     /// Ends the repeats for `--confidence` after a run with this exit code. Valid runs that have not shown enough are undecided.
     fn conclude_by(&mut self, wanted: f64, code: u8) {
         self.row.omit(u64::from(self.args.repeats() - self.next.number));
-        let why = match self.summary.detection() {
-            _ if code != EXIT_VALID => return,
-            Some(reached) if reached >= wanted => return,
-            Some(_) => format!(
-                "--confidence was not reached in {}: allow more with --repeat",
-                counted(self.next.number, "run")
-            ),
-            None => {
-                "--confidence cannot be reached: no probability is estimated for these checks and operations"
-                    .to_owned()
-            }
-        };
+        let Some(why) = (code == EXIT_VALID).then(|| self.summary.demand(wanted)).flatten() else { return };
         eprintln!("error: {why}");
         self.row.push_error(&why, EXIT_UNKNOWN);
-        self.summary.leave_undecided();
         self.worst = worse(self.worst, EXIT_UNKNOWN);
     }
 

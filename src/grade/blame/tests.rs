@@ -325,6 +325,7 @@ fn a_run_whose_fault_tested_nothing_earns_no_points_and_is_repeated() {
             run["suspended_ms"] = json!(suspended_ms);
             run["faults"] = json!([{"f": "partition", "target": "A|B", "label": "partition A | B", "began_ms": 9000,
                                     "ended_ms": 9001, "took_effect": true, "overlapping_ops": 0, "untested": why}]);
+            run["evidence"] = json!([{"because": "fault", "what": "", "open": "the fault tested nothing"}]);
         })))
     };
     let suspended = run(["valid", "valid"], "suspended", 12_000);

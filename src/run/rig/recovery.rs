@@ -69,7 +69,15 @@ impl Rig<'_> {
         plan.recall(&before.ops);
         let workload = if is_patient { self.workload } else { &self.hasty };
         let cut_short = &|| stop() || !shared.cluster.is_started(&node) || shared.is_program_broken();
-        let look = LastLook { workload, shared: &shared, plan, subscribers: None, runtime, cut_short };
+        let look = LastLook {
+            workload,
+            shared: &shared,
+            plan,
+            subscribers: None,
+            runtime,
+            is_thorough: false,
+            cut_short,
+        };
         if only_starts || look.perform(healed) {
             self.phase(Phase::Done);
         }

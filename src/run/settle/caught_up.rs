@@ -38,6 +38,9 @@ pub(super) async fn settle(
     waiting
         // What a node has shown is not asked for again, so all answers are recorded.
         .until(POLL, async |_| {
+            if readers.iter().all(|reader| reader.reads.missing() == 0) {
+                readers.iter_mut().for_each(NodeReader::read_all_again);
+            }
             let answered = join_all(readers.iter_mut().map(|reader| reader.round(&is_over))).await;
             if compares {
                 for key in differing(&readers) {
@@ -49,7 +52,7 @@ pub(super) async fn settle(
             let first = losses.next().flatten();
             Observation {
                 silent,
-                is_lost: silent == 0 && first.is_some() && losses.all(|other| other == first),
+                awaits_no_retry: silent == 0 && first.is_some() && losses.all(|other| other == first),
                 missing: readers.iter().map(|reader| reader.reads.missing()).sum(),
                 passed_on: readers.iter().map(|reader| reader.parts).sum(),
             }
@@ -66,6 +69,11 @@ fn differing(readers: &[NodeReader]) -> BTreeSet<Arc<str>> {
 }
 
 impl NodeReader {
+    fn read_all_again(&mut self) {
+        let keys: Vec<Arc<str>> = self.reads.shown().into_iter().flat_map(|it| it.keys().cloned()).collect();
+        keys.iter().for_each(|key| self.reads.read_again(key));
+    }
+
     /// Returns whether the node answered. One that does not would cost a timeout for each further read.
     async fn round(&mut self, is_over: &impl Fn() -> bool) -> bool {
         for first in self.reads.round() {

@@ -1,24 +1,32 @@
-//! The last look at nodes that run and have no faults: settling, and the final operations.
+//! The ending of every load, at nodes that run and have no faults: the replicas settle, each node serves the final operations,
+//! and watchers catch up. Each step has the patience of `[settle]`.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::runtime::Runtime;
 
+use super::settle;
+use super::streak::Streak;
+use super::timer::Observation;
 use super::values::written_keys;
+use super::wait::SettleWait;
 use super::watchers::await_watchers;
-use super::{POLL, settle};
 use crate::check::{self, Need};
 use crate::history::Phase;
-use crate::history::model::Agreement;
+use crate::history::ending::Ending;
+use crate::history::model::{Agreement, Settled};
 use crate::history::nemesis::Event;
-use crate::load::{Plan, Subscribers, finish, read_back};
+use crate::load::{Extent, FinalOperations, Plan, Route, Subscribers};
 use crate::loads::{Replica, register};
+use crate::run::commands::same_versions;
 use crate::run::context::RunContext;
-use crate::workload::Workload;
+use crate::workload::{Settle, Workload};
 
-/// How long the keys are read after the replicas have settled.
-pub const READ_BACK_WITHIN: Duration = Duration::from_secs(5);
+/// The shortest pause between two attempts at a final operation.
+const RETRY: Duration = Duration::from_millis(200);
+const READ_ON: Duration = Duration::from_secs(1);
 
 pub struct LastLook<'a> {
     pub workload: &'a Workload,
@@ -26,81 +34,137 @@ pub struct LastLook<'a> {
     pub plan: &'a Arc<Plan>,
     pub subscribers: Option<&'a Subscribers>,
     pub runtime: &'a Runtime,
+    /// Whether nodes are read again after they have answered well.
+    pub is_thorough: bool,
     pub cut_short: &'a dyn Fn() -> bool,
 }
 
 impl LastLook<'_> {
     /// `healed`: when the faults were lifted. Returns false if it was cut short.
     pub fn perform(&self, healed: Instant) -> bool {
-        let shared = self.shared;
-        let protocol = shared.targets.protocol();
-        let replica = self.workload.load.kind.replica;
-        if let Some(declared) = self.workload.load.kind.custom {
-            return declared.end.is_empty() || self.finish();
-        }
-        let catches_up = self.workload.checks.iter().any(|(name, _)| check::needs(name, Need::FinalReads));
-        if replica == Replica::Nothing && !catches_up
-            || replica == Replica::Values && !protocol.shows_replicas()
-        {
-            self.read_back();
-            return self.await_watchers();
-        }
-        self.shared.phase(Phase::Settle);
-        let began = healed.elapsed();
-        let settling = settle(self.workload, shared, self.plan, self.subscribers, &self.cut_short);
-        let Some(settled) = self.runtime.block_on(settling) else { return false };
-        if settled.how == Agreement::Agreed {
-            // Excludes the local-read detection that follows convergence.
-            let ms = u64::try_from(began.as_millis()).unwrap_or(u64::MAX).saturating_add(settled.took_ms);
-            shared.recorder.nemesis(None, &Event::Converged { ms });
-        }
-        shared.recorder.nemesis(None, &Event::Settled(settled));
-        if !catches_up {
-            self.read_back();
-        }
-        self.await_watchers()
+        self.runtime.block_on(self.steps(healed)).is_some()
     }
 
-    /// Waits while watchers catch up, if a check judges them. Returns false if it was cut short.
-    fn await_watchers(&self) -> bool {
-        !self.workload.checks.iter().any(|(name, _)| check::needs(name, Need::Events))
-            || self.runtime.block_on(await_watchers(self.workload, self.shared, &self.cut_short))
-    }
-
-    /// Performs the final operations of a custom load. Only the user's checker can tell whether the nodes agree, so nothing
-    /// waits for that. Returns false if it was cut short.
-    fn finish(&self) -> bool {
-        let (settle, keys) = (self.workload.settle, written_keys(self.shared, self.plan));
-        self.shared.phase(Phase::Settle);
-        let finishing = async {
-            tokio::time::sleep(settle.after.unwrap_or_default()).await;
-            let all = finish(self.plan, &self.shared.targets, &keys, settle.within);
-            // After `at-most` the checks judge what has been answered.
-            let _ = tokio::time::timeout(settle.at_most, all).await;
-        };
-        let cut_short = async {
-            while !(self.cut_short)() {
-                tokio::time::sleep(POLL).await;
+    async fn steps(&self, healed: Instant) -> Option<()> {
+        let (workload, shared, load) = (self.workload, self.shared, self.workload.load.kind);
+        if load.custom.is_some() && self.is_thorough {
+            self.read_on().await;
+        }
+        shared.phase(Phase::Settle);
+        let (members, streak) = (self.members(), Cell::new(Streak::default()));
+        let waiting = SettleWait::new(workload.settle, &members, shared, &self.cut_short);
+        let has_replicas = match load.replica {
+            Replica::Values => shared.targets.protocol().shows_replicas(),
+            Replica::Nothing => {
+                load.catch_up.is_some() && (self.needs(Need::FinalReads) || !load.has_transactions())
             }
+            _ => true,
         };
-        self.runtime.block_on(async {
-            tokio::select! {
-                () = finishing => true,
-                () = cut_short => false,
+        let mut patience = Settle { after: None, ..workload.settle };
+        if has_replicas {
+            // Queues and consumers move on by being read, and deliveries are not read at all.
+            let is_repeatable =
+                load.replica.is_shown() && load.replica != Replica::Deliveries || load.has_transactions();
+            let waiting =
+                SettleWait { streak: (self.is_thorough && is_repeatable).then_some(&streak), ..waiting };
+            let began = healed.elapsed();
+            let settled = settle(&waiting, workload, self.plan, self.subscribers).await?;
+            self.record(settled, began);
+            if settled.how != Agreement::Agreed {
+                // The nodes have had their time.
+                patience.after = Some(Duration::ZERO);
             }
-        })
+        } else {
+            waiting.rest().await?;
+        }
+        // All other replicas were read as clients read them.
+        if load.replica == Replica::Values || !has_replicas {
+            self.finish(self.extent(), patience).await?;
+        }
+        if self.needs(Need::Events) {
+            await_watchers(workload, shared, &self.cut_short).await?;
+        }
+        shared.recorder.ending(&self.ending(streak.get()));
+        Some(())
     }
 
-    /// Reads all keys as clients do, if a check expects the newest values of these reads, or the load is of transactions.
-    fn read_back(&self) {
+    /// Performs the final operations as clients do, and tells whether all succeeded. `None`: it was cut short.
+    pub async fn finish(&self, extent: Extent, patience: Settle) -> Option<bool> {
+        let members = self.members();
+        let mut waiting = SettleWait::new(patience, &members, self.shared, &self.cut_short);
+        let mut invokes = self.plan.last_ops(&written_keys(self.shared, self.plan));
+        if extent != Extent::InOrder {
+            invokes.sort_by_key(|invoke| invoke.op.name);
+        }
+        let until = Instant::now() + patience.at_most;
+        let is_over = || (self.cut_short)() || Instant::now() >= until;
+        let (mut finals, mut is_whole) =
+            (FinalOperations::new(self.plan, &self.shared.targets, extent), true);
+        for of_one_kind in invokes.chunk_by(|one, next| one.op == next.op) {
+            finals.begin(of_one_kind);
+            waiting.settle.at_most = until.saturating_duration_since(Instant::now());
+            let rounds = waiting.until(RETRY, async |_| {
+                let done = finals.round(&is_over).await;
+                Observation {
+                    silent: done.silent,
+                    missing: done.left,
+                    passed_on: done.served,
+                    awaits_no_retry: true,
+                }
+            });
+            is_whole &= rounds.await?.how == Agreement::Agreed;
+        }
+        Some(is_whole)
+    }
+
+    /// Lets the reads of a custom load go on for a moment. Its final ones cannot be repeated to catch a node that is right only by
+    /// turns, as a checker may count on each to succeed once at a node.
+    async fn read_on(&self) {
+        let mut reads = FinalOperations::new(self.plan, &self.shared.targets, Extent::Thorough);
+        reads.begin(&self.plan.reads(&written_keys(self.shared, self.plan)));
+        let until = Instant::now() + READ_ON;
+        reads.round(&|| (self.cut_short)() || Instant::now() >= until).await;
+    }
+
+    /// All keys are read if a check judges what clients read. The others have the snapshots, so each node only has to serve.
+    fn extent(&self) -> Extent {
         let Workload { load, checks, .. } = self.workload;
-        let is_judged = |name: &str| check::find(name).is_some_and(|check| check.plain.is_some());
-        let is_asked = checks.iter().any(|(name, _)| is_judged(name))
-            || self.plan.operations().any(|op| *op == register::STRONG_READ);
-        if load.kind.replica == Replica::Values && is_asked || load.kind.has_transactions() {
-            let keys = written_keys(self.shared, self.plan);
-            let reading = read_back(self.plan, &self.shared.targets, &keys, READ_BACK_WITHIN);
-            self.runtime.block_on(reading);
+        let is_judged = checks.iter().any(|(name, _)| check::find(name).is_none_or(|it| it.plain.is_some()))
+            || self.plan.operations().any(|op| *op == register::STRONG_READ)
+            || load.kind.has_transactions();
+        match load.kind.custom {
+            Some(_) => Extent::InOrder,
+            None if !is_judged || load.kind.last_call.is_some() => Extent::Sample,
+            None if self.is_thorough => Extent::Thorough,
+            None => Extent::Shared,
         }
+    }
+
+    fn needs(&self, need: Need) -> bool {
+        self.workload.checks.iter().any(|(name, _)| check::needs(name, need))
+    }
+
+    fn members(&self) -> Vec<String> {
+        self.shared.targets.members().into_iter().map(|place| self.shared.plan.ids[place].clone()).collect()
+    }
+
+    /// `began`: when the wait for the replicas began, since the heal.
+    fn record(&self, settled: Settled, began: Duration) {
+        if settled.how == Agreement::Agreed {
+            let ms = u64::try_from(began.as_millis()).unwrap_or(u64::MAX).saturating_add(settled.took_ms);
+            self.shared.recorder.nemesis(None, &Event::Converged { ms });
+        }
+        self.shared.recorder.nemesis(None, &Event::Settled(settled));
+    }
+
+    fn ending(&self, streak: Streak) -> Ending {
+        let load = &self.workload.load;
+        let to_leader = load.kind.op_names().into_iter().filter(|f| load.route(f) == Route::Leader);
+        let mut ending = Ending::default();
+        (ending.rounds, ending.relapses) = (streak.rounds, streak.relapses);
+        ending.to_leader = to_leader.map(str::to_owned).collect();
+        ending.referring = self.shared.targets.referring();
+        ending.same_versions = same_versions(&self.shared.plan);
+        ending
     }
 }

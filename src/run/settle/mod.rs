@@ -7,6 +7,7 @@ mod drained;
 mod final_look;
 mod last_look;
 mod logs;
+mod streak;
 mod timer;
 mod values;
 mod wait;
@@ -15,10 +16,9 @@ mod watchers;
 use std::sync::Arc;
 
 pub(super) use self::deliveries::delivered;
-pub(super) use self::last_look::{LastLook, READ_BACK_WITHIN};
+pub(super) use self::last_look::LastLook;
 pub(super) use self::values::written_keys;
 use self::wait::{POLL, SettleWait};
-use super::context::RunContext;
 use crate::check::{self, Need};
 use crate::history::model::Settled;
 use crate::load::{Plan, Subscribers};
@@ -26,34 +26,30 @@ use crate::loads::Replica;
 use crate::workload::Workload;
 
 /// Waits until the replicas agree, make no more progress or the time is up. `None`: it was cut short.
-pub async fn settle(
+async fn settle(
+    waiting: &SettleWait<'_, impl Fn() -> bool>,
     workload: &Workload,
-    shared: &RunContext,
     plan: &Arc<Plan>,
     subscribers: Option<&Subscribers>,
-    cut_short: &impl Fn() -> bool,
 ) -> Option<Settled> {
-    let members: Vec<String> =
-        shared.targets.members().into_iter().map(|place| shared.plan.ids[place].clone()).collect();
-    let waiting = SettleWait { settle: workload.settle, nodes: &members, shared, cut_short };
+    let shared = waiting.shared;
     match workload.load.kind.replica {
         Replica::Nothing => {
             let compares = workload.checks.iter().any(|(name, _)| check::needs(name, Need::SameReads));
-            caught_up::settle(&waiting, plan, compares).await
+            caught_up::settle(waiting, plan, compares).await
         }
         Replica::Answers => {
-            answers::settle(&waiting, workload.load.kind, &plan.final_ops(&written_keys(shared, plan))).await
+            answers::settle(waiting, workload.load.kind, &plan.final_ops(&written_keys(shared, plan))).await
         }
         Replica::Deliveries => {
             waiting.until(POLL, async |_| delivered(shared, workload.cluster.own_messages)).await
         }
         Replica::Drained => {
-            drained::settle(&waiting, plan, &plan.final_ops(&written_keys(shared, plan))).await
+            drained::settle(waiting, plan, &plan.final_ops(&written_keys(shared, plan))).await
         }
         Replica::Logs => {
-            logs::settle(&waiting, &plan.final_ops(&shared.targets.all_keys(plan.topics())), subscribers)
-                .await
+            logs::settle(waiting, &plan.final_ops(&shared.targets.all_keys(plan.topics())), subscribers).await
         }
-        Replica::Values => values::settle(&waiting, &written_keys(shared, plan), &workload.shards()).await,
+        Replica::Values => values::settle(waiting, &written_keys(shared, plan), &workload.shards()).await,
     }
 }

@@ -28,8 +28,9 @@ pub struct Observation {
     pub missing: u64,
     /// Writes replicated since the first poll. Bounded, as each write counts once per pair of nodes.
     pub passed_on: u64,
-    /// Whether all nodes answer alike, without a write that one of them had shown. No retry that waits for a timer has it then.
-    pub is_lost: bool,
+    /// Whether no retry that waits for a timer can bring what is missing, as when all nodes answer alike, without a write that
+    /// one of them had shown.
+    pub awaits_no_retry: bool,
 }
 
 /// Process state consulted when there is no progress.
@@ -97,6 +98,11 @@ impl SettleTimer {
         }
     }
 
+    /// Lets the next look count as progress, whatever it shows.
+    pub fn begin_anew(&mut self) {
+        self.least = None;
+    }
+
     /// Time since the last progress.
     pub fn unchanged(&self, now: Duration) -> Duration {
         now.saturating_sub(self.changed)
@@ -146,8 +152,8 @@ impl SettleTimer {
             self.slept = Duration::ZERO;
         }
         let unchanged = self.unchanged(now);
-        let wake_within = || (!look.is_lost).then(|| processes.wake_within()).flatten();
-        if unchanged >= ASLEEP_AFTER.min(self.within) && (self.woken.is_none() || look.is_lost) {
+        let wake_within = || (!look.awaits_no_retry).then(|| processes.wake_within()).flatten();
+        if unchanged >= ASLEEP_AFTER.min(self.within) && (self.woken.is_none() || look.awaits_no_retry) {
             self.wait_for(wake_within(), now);
         }
         if unchanged >= ASLEEP_AFTER.min(self.within / 2) {
@@ -297,7 +303,8 @@ mod tests {
     #[test]
     fn no_timer_is_waited_for_while_all_nodes_lack_what_one_had_shown() {
         let ended = |lost: std::ops::Range<u64>| {
-            let looks = (0..).map(|second| Observation { is_lost: lost.contains(&second), ..missing(1) });
+            let looks =
+                (0..).map(|second| Observation { awaits_no_retry: lost.contains(&second), ..missing(1) });
             waited(&mut SettleTimer::new(s(20), s(600), s(0)), looks, &Sleeping(Some(s(300)))).0
         };
         assert_eq!([ended(0..0), ended(10..999), ended(100..999), ended(5..10)], [305, 20, 100, 323]);
@@ -416,7 +423,7 @@ mod tests {
             let (mut least, mut most) = (None, 0);
             let mut ended = None;
             for (gap, silent, missing, passed_on) in steps {
-                let look = Observation { silent, missing, passed_on, is_lost: false };
+                let look = Observation { silent, missing, passed_on, awaits_no_retry: false };
                 if least.is_none_or(|least| (silent, missing) < least) || passed_on > most {
                     changed = now;
                     least = Some(least.map_or((silent, missing), |least: (u64, u64)| least.min((silent, missing))));

@@ -68,7 +68,7 @@ pub(super) async fn settle(
                     shards.iter().map(in_shard).sum()
                 },
                 passed_on: passed_on.count,
-                is_lost: false,
+                awaits_no_retry: false,
             };
             last = answers;
             look

@@ -1,10 +1,12 @@
 //! The loop that looks at the replicas until they agree or make no more progress.
 
+use std::cell::Cell;
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::{Duration, Instant};
 
 use super::final_look::FinalLook;
+use super::streak::Streak;
 use super::timer::{LONGEST_RETRY, Observation, Processes, SettleTimer};
 use crate::cluster::CpuWaits;
 use crate::history::model::{Agreement, Settled};
@@ -15,6 +17,8 @@ use crate::workload::Settle;
 
 /// The shortest pause between two reads of the replicas' state.
 pub(super) const POLL: Duration = Duration::from_millis(50);
+/// The pause between two rounds in which they agree.
+const CONFIRM: Duration = Duration::from_millis(20);
 /// The pause grows to 1 / this of the elapsed time, so that a long wait needs no more polls than a short one.
 const PAUSE_SHARE: u32 = 20;
 /// The longest pause.
@@ -32,9 +36,27 @@ pub(super) struct SettleWait<'a, C> {
     pub nodes: &'a [String],
     pub shared: &'a RunContext,
     pub cut_short: &'a C,
+    /// Gets the rounds of agreement. `None`: one is enough.
+    pub streak: Option<&'a Cell<Streak>>,
 }
 
-impl<C: Fn() -> bool> SettleWait<'_, C> {
+impl<'a, C: Fn() -> bool> SettleWait<'a, C> {
+    pub fn new(settle: Settle, nodes: &'a [String], shared: &'a RunContext, cut_short: &'a C) -> Self {
+        Self { settle, nodes, shared, cut_short, streak: None }
+    }
+
+    /// Leaves the nodes alone for `settle.after`. `None`: it was cut short.
+    pub async fn rest(&self) -> Option<()> {
+        let began = Instant::now();
+        while let Some(left) = self.settle.after.and_then(|after| after.checked_sub(began.elapsed())) {
+            if (self.cut_short)() {
+                return None;
+            }
+            tokio::time::sleep(left.min(POLL)).await;
+        }
+        Some(())
+    }
+
     /// Repeats `look` until the wait ends. Its argument says whether to record the answers. The first and the last look are
     /// always recorded, so that the history shows why the wait ended.
     pub async fn until(
@@ -53,12 +75,8 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
         let damaged = self.shared.machines.damaged();
         let mut record_from = Duration::ZERO;
         self.shared.traffic.restart();
-        while let Some(left) = self.settle.after.and_then(|after| after.checked_sub(began.elapsed())) {
-            if (self.cut_short)() {
-                return None;
-            }
-            tokio::time::sleep(left.min(POLL)).await;
-        }
+        self.rest().await?;
+        let mut streak = Streak::default();
         loop {
             let (asked, recorded) = (began.elapsed(), self.shared.recorder.written().bytes);
             let is_recorded = asked >= record_from;
@@ -72,6 +90,21 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
             sent.sent(self.shared);
             seen.passed_on += sent.count;
             let now = began.elapsed();
+            if is_recorded {
+                let recorded = self.shared.recorder.written().bytes - recorded;
+                record_from = now + Duration::from_secs_f64(recorded as f64 / MAX_RECORDED_RATE);
+            }
+            if seen.silent > 0 || seen.missing > 0 {
+                if streak.end() {
+                    settle_timer.begin_anew();
+                }
+            } else if !streak.extend(now) && self.streak.is_some() {
+                if (self.cut_short)() {
+                    return None;
+                }
+                tokio::time::sleep(CONFIRM).await;
+                continue;
+            }
             let how = match &mut final_look {
                 None => settle_timer.judge(seen, now, &nodes),
                 // A look that was cut short has not seen everything.
@@ -84,16 +117,19 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
                     record_from = Duration::ZERO;
                     continue;
                 }
+                self.streak.iter().for_each(|kept| kept.set(streak));
+                // The later rounds have only confirmed it.
+                let ended = if how == Agreement::Agreed { streak.since } else { now };
                 let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
                 return Some(Settled {
                     how,
                     missing: seen.missing,
-                    took_ms: ms(now),
+                    took_ms: ms(ended),
                     // With `after`, nobody has watched for changes.
                     unchanged_ms: if self.settle.after.is_some() {
                         0
                     } else {
-                        ms(settle_timer.unchanged(now))
+                        ms(settle_timer.unchanged(ended))
                     },
                     starved_ms: ms(nodes.cpu_waits().longest_since(&waits_before)),
                     look_ms: ms(now - asked),
@@ -111,10 +147,6 @@ impl<C: Fn() -> bool> SettleWait<'_, C> {
             self.shared.progress.event(&RunEvent::Unsettled(left));
             // Pauses at least as long as the nodes took to answer, to spare slow ones.
             let pause = (now / PAUSE_SHARE).max(now - asked).min(LONGEST_POLL);
-            if is_recorded {
-                let recorded = self.shared.recorder.written().bytes - recorded;
-                record_from = now + Duration::from_secs_f64(recorded as f64 / MAX_RECORDED_RATE);
-            }
             let rate_limit = record_from.saturating_sub(now).min(LONGEST_RATE_PAUSE);
             tokio::time::sleep(pause.max(poll).max(rate_limit)).await;
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::timer::Observation;
 use super::wait::SettleWait;
-use crate::check::{Run, watchers_owed};
+use crate::check::{Run, evidence, watchers_owed};
 use crate::run::context::RunContext;
 use crate::run::so_far::read_so_far;
 use crate::workload::{Settle, Workload};
@@ -15,22 +15,26 @@ use crate::workload::{Settle, Workload};
 /// The shortest pause between two readings of the history.
 const POLL: Duration = Duration::from_millis(250);
 
-/// Waits until watchers are owed nothing or make no more progress, and records which. Returns false if it was cut short.
-pub async fn await_watchers(workload: &Workload, shared: &RunContext, cut_short: &impl Fn() -> bool) -> bool {
+/// Waits until watchers are owed nothing or make no more progress, and records which. `None`: it was cut short.
+pub async fn await_watchers(
+    workload: &Workload,
+    shared: &RunContext,
+    cut_short: &impl Fn() -> bool,
+) -> Option<()> {
     let settle = Settle { after: None, ..workload.settle };
-    let waiting = SettleWait { settle, nodes: &shared.plan.ids, shared, cut_short };
+    let waiting = SettleWait::new(settle, &shared.plan.ids, shared, cut_short);
     let mut is_seen = true;
     let looking = waiting.until(POLL, async |_| {
         let look = look(shared);
         is_seen &= look.is_some();
         look.unwrap_or_default()
     });
-    let Some(ended) = looking.await else { return false };
+    let ended = looking.await?;
     // Without this event the check is `unknown`.
     if is_seen {
         shared.recorder.watched(&ended);
     }
-    true
+    Some(())
 }
 
 /// `None`: the history cannot be read.
@@ -38,11 +42,12 @@ fn look(shared: &RunContext) -> Option<Observation> {
     let recorder = &shared.recorder;
     recorder.flush();
     let mut record = read_so_far(recorder.path(), recorder.written().bytes, None).ok()?;
-    let owed = watchers_owed(&Run::prepared(&mut record));
+    let run = Run::prepared(&mut record);
+    let owed = watchers_owed(&run);
     Some(Observation {
-        silent: owed.unsubscribed,
+        silent: owed.unsubscribed.max(evidence::shut_out(&run).len() as u64),
         missing: owed.events,
         passed_on: owed.received,
-        is_lost: false,
+        awaits_no_retry: false,
     })
 }

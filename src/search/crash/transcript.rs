@@ -95,7 +95,9 @@ fn event(rest: &str, shift: i64) -> (Role, Arc<str>) {
     };
     let role = match (event["f"].as_str(), event["value"].as_str()) {
         (Some("phase"), Some("done")) => Role::Done,
-        (Some("phase"), Some("heal" | "settle")) | (Some("converged" | "settled"), _) => Role::Ending,
+        (Some("phase"), Some("heal" | "settle")) | (Some("converged" | "settled" | "ending"), _) => {
+            Role::Ending
+        }
         _ => Role::Other,
     };
     let mut is_moved = false;

@@ -16,7 +16,7 @@ use crate::findings::by_kind;
 use crate::findings::last_words::last_words;
 use crate::findings::text::at;
 use crate::{Check, CheckMode, CheckResult, MAX_VIOLATIONS, Run, Setup, Verdict, Violation, counts};
-use histories::history::{Durability, Fault, Harm, History, Impact, Life, Phase};
+use histories::history::{Durability, Fault, Harm, History, Impact, Life, Maintenance, Phase};
 
 /// How long a node may take to act on what it finds when a fault is lifted, or when it has opened its port, ns.
 const REACTS_WITHIN_NS: u64 = 1_000_000_000;
@@ -60,6 +60,7 @@ enum Finding {
 enum Doubt {
     Foreign,
     Starved,
+    Commanded,
     NotRestarted,
     Hindered,
     StillStarting,
@@ -191,6 +192,9 @@ impl Process<'_, '_> {
             Some(End::Fatal(_)) => Finding::Crashed,
             _ if is_unpowered && history.asked.contains_key(RECOVERY.name) => Finding::AfterPowerLoss,
             None => Finding::Doubt(Doubt::StillStarting),
+            _ if !forbids_stops && !is_starting && self.has_met_only_commands() => {
+                Finding::Doubt(Doubt::Commanded)
+            }
             // A watchdog kills a node that has lost its lease. That is allowed, whoever has sent the signal.
             Some(End::Foreign)
                 if !forbids_stops && self.life.limit.is_none() && is_disturbed() && comes_back() =>
@@ -255,6 +259,19 @@ impl Process<'_, '_> {
     /// The faults to which its end may be the reaction.
     fn faults(&self) -> impl Iterator<Item = &Fault> {
         self.faults_since(self.provoked_ns())
+    }
+
+    /// Whether nothing but the user's commands may explain its end. They may have done nothing, unless one ran at this node, which
+    /// then shut down in good order.
+    fn has_met_only_commands(&self) -> bool {
+        let is_any_command = |fault: &Fault| {
+            Maintenance::of(&fault.f) == Some(Maintenance::Command)
+                && !(self.life.code == Some(0) && fault.target.iter().any(|node| &**node == self.node))
+        };
+        self.life.limit.is_none()
+            && self.faults().next().is_some()
+            && self.faults().all(is_any_command)
+            && !self.misses_a_peer()
     }
 
     fn peers(&self) -> impl Iterator<Item = &[Life]> {
@@ -328,6 +345,10 @@ impl Process<'_, '_> {
             Doubt::Starved => format!(
                 "{node} ended {end} on a machine so busy that it was as good as paused; repeat the run{}",
                 setup.key_or_flag(", or with fewer `--jobs`", "")
+            ),
+            Doubt::Commanded => format!(
+                "{node} ended {end} with no fault in force but your own commands, which need not be the reason; if they are \
+                 meant to end it, `crashes = \"reported\"` allows that"
             ),
             Doubt::NotRestarted => format!(
                 "{node} stopped itself {end}, too late to be started again; faults that end earlier, or a longer \

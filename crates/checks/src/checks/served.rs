@@ -15,10 +15,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::facts::followers::follows;
-use crate::facts::outages::{Outages, main_phase};
+use crate::facts::outages::{Outages, RECOVERS_NS, main_phase};
 use crate::findings::proofs::{Proofs, node};
 use crate::findings::text::{at, duration};
-use crate::service::RECOVERS_NS;
 use crate::{Check, CheckResult, Run, Sight, counts};
 use histories::history::model::Agreement;
 use histories::history::starved::counted;
@@ -108,6 +107,8 @@ fn served(run: &Run) -> CheckResult {
             });
         }
         if let Some(last) = ops.last().filter(|last| last.invoked_ns >= settle_ns && !last.is_ok())
+            // Otherwise the evidence of the run tells, which knows the nodes that need not serve.
+            && run.ending.is_none()
             && !follows(history, node)
         {
             proofs.doubt(format!("{node} did not serve its final `{}` ({})", last.f, error(last)));

@@ -93,7 +93,9 @@ impl<'h> Finals<'h> {
     /// its regular end shows that the states are final.
     pub fn new(facts: &Facts<'h>) -> Result<Self, String> {
         let history = facts.history;
-        let Some(settle_ns) = history.phase_began_ns(Phase::Settle) else {
+        let was_asked =
+            |_: &u64| history.settled.is_some() || history.ops.iter().rev().any(|op| &*op.f == "snapshot");
+        let Some(settle_ns) = history.phase_began_ns(Phase::Settle).filter(was_asked) else {
             return Err(no_final_reads(facts).into());
         };
         if let Some(reason) = history.unfinished() {

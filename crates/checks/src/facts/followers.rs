@@ -1,12 +1,15 @@
 //! Nodes that may refuse operations because another one leads.
 
-use histories::history::History;
+use histories::history::{History, Op};
 
-/// Whether a node said that it does not lead or that another node does.
+/// Whether a node ever said that it does not lead or that another node does.
 pub fn follows(history: &History, node: &str) -> bool {
-    let own = history.ops.iter().filter(|op| op.node.as_deref() == Some(node));
-    own.filter_map(|op| op.claim.as_ref()).any(|claim| {
-        let another = claim.leader.as_deref().is_some_and(|leader| leader != node);
-        another || claim.role.is_some() && !claim.leads()
+    history.ops.iter().any(|op| names_another(op) && op.node.as_deref() == Some(node))
+}
+
+/// Whether the answer to `op` says so.
+pub fn names_another(op: &Op) -> bool {
+    op.claim.as_ref().is_some_and(|claim| {
+        claim.leader.is_some() && claim.leader != op.node || claim.role.is_some() && !claim.leads()
     })
 }

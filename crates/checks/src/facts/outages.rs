@@ -1,7 +1,18 @@
 //! Counts the nodes that were out of service over time.
 
 use crate::facts::reach::merge;
-use histories::history::{History, Impact, Life, Phase};
+use histories::history::{History, Impact, Life, Op, Phase};
+
+/// A system may need this long after a fault to serve again, ns.
+pub const RECOVERS_NS: u64 = 5_000_000_000;
+
+/// Operations of the load: those between the start of the main phase and the heal, except those of the
+/// harness itself. In a history without phases (such as an imported one), all operations.
+pub fn client_ops(history: &History) -> impl Iterator<Item = &Op> {
+    let from_ns = history.phase_began_ns(Phase::Main).unwrap_or(0);
+    let to_ns = history.phase_began_ns(Phase::Heal).unwrap_or(u64::MAX);
+    history.ops.iter().filter(move |op| op.invoked_ns >= from_ns && op.invoked_ns <= to_ns && op.is_load())
+}
 
 /// The main phase; the whole history if it has no phases.
 pub fn main_phase(history: &History) -> std::ops::Range<u64> {

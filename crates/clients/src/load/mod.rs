@@ -11,6 +11,7 @@
 
 mod binary;
 mod clock;
+mod finals;
 mod leaders;
 mod live;
 mod manual;
@@ -28,6 +29,7 @@ mod written;
 
 pub(crate) use binary::is_binary;
 pub use clock::{LoadClock, LoadSpeed};
+pub use finals::{Extent, FinalOperations};
 pub use leaders::Leaders;
 pub use live::{Counts, Live, LoadStats, NodeStats, Sample, SessionState};
 pub use manual::ManualClient;
@@ -39,5 +41,5 @@ pub use spec::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
 pub use status::StatusWatch;
 pub use subscriber::{Numbers, Subscribers};
 pub use targets::Targets;
-pub use unscheduled::{Drainer, finish, read_back, set_up, write_one};
+pub use unscheduled::{Drainer, set_up, write_one};
 pub use written::{BinaryWrite, WrittenValues};

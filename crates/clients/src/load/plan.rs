@@ -204,6 +204,25 @@ impl Plan {
         self.spec.kind.final_ops_of(&self.settings(0), keys, &mix)
     }
 
+    /// What clients perform after the heal: the final operations, or without any the load's last call or its reads.
+    pub fn last_ops(&self, keys: &[Arc<str>]) -> Vec<Invoke> {
+        match (self.final_ops(keys), self.spec.kind.last_call) {
+            (finals, _) if !finals.is_empty() => finals,
+            (_, Some(call)) => vec![call(&keys.last().cloned().unwrap_or_default(), 0)],
+            (_, None) => self.reads(keys),
+        }
+    }
+
+    /// Each read that clients perform under the load, on each of `keys`.
+    pub fn reads(&self, keys: &[Arc<str>]) -> Vec<Invoke> {
+        let drawn: Vec<_> = self.mix.iter().filter(|(_, weight)| *weight > 0).map(|(op, _)| *op).collect();
+        self.spec.kind.reads_of(&self.settings(0), keys, &drawn)
+    }
+
+    pub(super) fn kind(&self) -> &'static loads::Load {
+        self.spec.kind
+    }
+
     /// An operation outside the schedule, sent by its route from the node with index `node`.
     pub(super) fn unscheduled(&self, Invoke { op, key, input, .. }: Invoke, node: usize) -> Planned {
         Planned {

@@ -193,6 +193,7 @@ impl Prober {
         targets.recorder.complete(asked, answer.completion());
         targets.live.probed(self.place, f, &answer);
         targets.shown(op, key, &answer);
+        targets.note_referral(self.place, &answer);
         answer
     }
 

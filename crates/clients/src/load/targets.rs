@@ -43,6 +43,8 @@ pub(super) struct Target {
     way: NodeRoute,
     permits: Option<Semaphore>,
     is_member: AtomicBool,
+    /// Whether it has answered its last final operation by naming another node.
+    refers: AtomicBool,
 }
 
 impl Targets {
@@ -65,6 +67,7 @@ impl Targets {
                 way: way.clone().into(),
                 permits: permits(),
                 is_member,
+                refers: AtomicBool::new(false),
             });
         }
         let leaders = Leaders::new(list.iter().map(|target| &target.id), protocol.has("status"));
@@ -121,6 +124,19 @@ impl Targets {
         let at: Vec<_> = at.collect();
         let is_meant = |name: &str| at.len() == 1 || name.eq_ignore_ascii_case(authority);
         at.iter().find(|(_, address)| address.name().is_none_or(is_meant)).map(|(place, _)| *place)
+    }
+
+    /// Notes and tells whether the node with index `place` has named another one in its `answer` to a final operation.
+    pub(super) fn note_referral(&self, place: usize, answer: &Answer) -> bool {
+        let refers = answer.hints.iter().any(|hint| !hint.is_empty() && self.place_of(hint) != Some(place));
+        self.list[place].refers.store(refers, Ordering::Relaxed);
+        refers
+    }
+
+    /// The nodes that did so last.
+    pub fn referring(&self) -> Vec<String> {
+        let referring = self.list.iter().filter(|target| target.refers.load(Ordering::Relaxed));
+        referring.map(|target| target.id.to_string()).collect()
     }
 
     /// Whether the node with index `place` is a member. Others get no operations and no probes.

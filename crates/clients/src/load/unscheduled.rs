@@ -4,19 +4,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 use super::clock::LoadClock;
-use super::plan::{Plan, Planned};
+use super::plan::Plan;
 use super::session::Session;
 use super::targets::Targets;
 use histories::history::{Outcome, Value};
-use loads::{Invoke, Shape};
+use loads::Invoke;
 
-/// The time between two attempts at an operation of the set-up, or at a final transaction.
+/// The time between two attempts at an operation of the set-up.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// The longest time between two attempts at the final operations of a custom load, which may fail for good.
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Performs the load's set-up, in order. An operation that fails is tried again at the next node, until `within` is over.
 ///
@@ -46,89 +43,6 @@ pub async fn set_up(plan: &Arc<Plan>, targets: &Arc<Targets>, within: Duration) 
         }
     }
     Ok(())
-}
-
-/// Performs the load's final operations on each of `keys` once. Ends after `within`, even if keys are left.
-///
-/// If not all replicas can be read, as in stores that serve reads only at the leader, only this detects the loss of a
-/// write that was never read. A transaction is tried until it succeeds, at one node after the other: it may be aborted, and
-/// no settle phase has waited for a leader. Returns whether all that was asked was answered.
-pub async fn read_back(
-    plan: &Arc<Plan>,
-    targets: &Arc<Targets>,
-    keys: &[Arc<str>],
-    within: Duration,
-) -> bool {
-    let until = Instant::now() + within;
-    let nodes = targets.list.len();
-    let mut readers = JoinSet::new();
-    for place in 0..nodes {
-        let (plan, targets) = (Arc::clone(plan), Arc::clone(targets));
-        let keys: Vec<Arc<str>> = keys.iter().skip(place).step_by(nodes).cloned().collect();
-        readers.spawn(async move {
-            let mut session = session(&plan, &targets, place);
-            let mut is_answered = true;
-            for invoke in plan.final_ops(&keys) {
-                let mut has_failed = false;
-                for node in (0..nodes).cycle().skip(place) {
-                    if Instant::now() >= until || targets.recorder.is_full() {
-                        return is_answered && !has_failed;
-                    }
-                    let answer = session.perform(&plan.unscheduled(invoke.clone(), node), true).await;
-                    has_failed = answer.is_none_or(|answer| answer.outcome != Outcome::Ok);
-                    if invoke.op.input != Shape::Steps || !has_failed {
-                        break;
-                    }
-                    tokio::time::sleep(RETRY_INTERVAL).await;
-                }
-                is_answered &= !has_failed;
-            }
-            is_answered
-        });
-    }
-    let mut is_answered = true;
-    while let Some(reader) = readers.join_next().await {
-        is_answered &= reader.unwrap_or(false);
-    }
-    is_answered
-}
-
-/// Performs the final operations of a custom load at each node, each on all `keys` before the next one. Those that fail are
-/// tried again, until none of their name has succeeded at that node for `within`.
-pub async fn finish(plan: &Arc<Plan>, targets: &Arc<Targets>, keys: &[Arc<str>], within: Duration) {
-    let mut clients = JoinSet::new();
-    for place in targets.members().into_iter().take(targets.separate_nodes()) {
-        let planned = plan.final_ops(keys).into_iter().map(|invoke| plan.unscheduled(invoke, place));
-        let (planned, mut session) = (Vec::from_iter(planned), session(plan, targets, place));
-        clients.spawn(async move {
-            for of_one_name in planned.chunk_by(|one, next| one.op == next.op) {
-                until_done(&mut session, of_one_name.iter().collect(), within).await;
-            }
-        });
-    }
-    while clients.join_next().await.is_some() {}
-}
-
-async fn until_done(session: &mut Session, mut open: Vec<&Planned>, within: Duration) {
-    let (mut succeeded, mut pause) = (Instant::now(), RETRY_INTERVAL);
-    loop {
-        for planned in std::mem::take(&mut open) {
-            match session.perform(planned, true).await.map_or(Outcome::Fail, |answer| answer.outcome) {
-                Outcome::Ok => succeeded = Instant::now(),
-                Outcome::Fail => open.push(planned),
-                // It could take effect twice.
-                Outcome::Info => {}
-            }
-            if succeeded.elapsed() >= within {
-                return;
-            }
-        }
-        if open.is_empty() || succeeded.elapsed() + pause >= within {
-            return;
-        }
-        tokio::time::sleep(pause).await;
-        pause = LONGEST_PAUSE.min(2 * pause);
-    }
 }
 
 /// Performs one of `writes` after the other at the first node, until one succeeds. They are spread over `within`, unless it
@@ -179,6 +93,7 @@ impl Drainer {
         // A broken node may never run out of values.
         for _ in 0..=self.targets.messages.count_added(&take.key) {
             let answer = self.session.perform(&planned, true).await;
+            self.targets.note_referral(self.place, answer.as_ref()?);
             if answer.filter(|answer| answer.outcome == Outcome::Ok && !is_over())?.value.is_nil() {
                 return Some(true);
             }
@@ -188,7 +103,7 @@ impl Drainer {
 }
 
 /// A session that is never stopped. It has the process number of the prober of the node with index `place`, which is idle.
-fn session(plan: &Arc<Plan>, targets: &Arc<Targets>, place: usize) -> Session {
+pub(super) fn session(plan: &Arc<Plan>, targets: &Arc<Targets>, place: usize) -> Session {
     let clock = LoadClock::from(Instant::now());
     let mut session = Session::new(place as u32, plan, targets, clock, watch::channel(false).1);
     session.process = u64::from(plan.clients()) + place as u64;

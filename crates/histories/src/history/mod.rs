@@ -8,6 +8,8 @@ pub mod assertion;
 pub mod calls;
 pub mod checker;
 mod contract;
+#[doc(hidden)]
+pub mod ending;
 pub mod event;
 mod excuses;
 pub mod export;

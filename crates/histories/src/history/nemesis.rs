@@ -129,6 +129,10 @@ pub struct Declared {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ran_already: bool,
+    /// Whether the run was to end with final operations at each node, whatever its load.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reads_to_the_end: bool,
     /// Whether a client program performed the operations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub client_program: bool,

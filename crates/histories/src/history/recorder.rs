@@ -348,6 +348,12 @@ impl Recorder {
         self.of_harness(None, &serde_json::json!({ "f": "cut-short", "value": by }))
     }
 
+    /// Records that the final operations are over.
+    #[doc(hidden)]
+    pub fn ending(&self, ending: &super::ending::Ending) -> u64 {
+        self.of_harness(None, &serde_json::json!({ "f": super::ending::EVENT, "value": ending }))
+    }
+
     /// Records how the wait for watchers has ended.
     #[doc(hidden)]
     pub fn watched(&self, how: &super::model::Settled) -> u64 {

@@ -73,7 +73,7 @@ pub static LWW: Check = Check {
     name: "lww",
     about: "The write with the greatest Lamport timestamp wins everywhere, ties by origin; no acknowledged update is lost to a lesser one.",
     needs: &[Need::Versions, Need::FinalStates],
-    notices: &[DetectedMistake::ReadsOfNode],
+    notices: &[DetectedMistake::DroppedWrites, DetectedMistake::ReadsOfNode],
     default_mode: |history| history.contract.write_quorum.is_none().then_some(CheckMode::Required),
     counted: &[
         ("versioned_writes", "of them with a version", "of them with a version"),

@@ -64,6 +64,9 @@ pub struct Observed {
     /// When the last wait for watchers ended (ns), and how.
     #[doc(hidden)]
     pub watched: Option<(u64, Settled)>,
+    /// The last end of the final operations.
+    #[doc(hidden)]
+    pub ending: Option<super::ending::Ending>,
     /// Why a violation may be the doing of the harness or of its hosts.
     #[doc(hidden)]
     pub doubt: Option<String>,
@@ -184,6 +187,10 @@ impl Reader {
             }
             (Process::Nemesis, _) if &*line.f == "watched" => {
                 observed.watched = harness::watched(line);
+                Ok(())
+            }
+            (Process::Nemesis, _) if &*line.f == super::ending::EVENT => {
+                observed.ending = serde_json::from_value(line.members.value.to_json()).ok();
                 Ok(())
             }
             // The fault of that name declares nothing.

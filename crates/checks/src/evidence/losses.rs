@@ -1,0 +1,85 @@
+//! After the last fault that can destroy data, a check must see a read of what was acknowledged before it.
+
+use super::sights::informs;
+use super::{Because, Entry, keys};
+use crate::findings::text::at;
+use crate::{Check, Run, Sight};
+use histories::history::checker::Role;
+use histories::history::hash::FastMap;
+use histories::history::{Fault, Harm, Impact, Maintenance, Op};
+use loads::Replica;
+
+/// `decided`: the checks on which the verdict rests. `None`: they promise nothing of data, or there was none to lose.
+pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
+    // A message that was delivered cannot be asked for again.
+    run.ending.filter(|_| run.load.replica != Replica::Deliveries)?;
+    let history = run.history;
+    let of_values: Vec<&Check> =
+        decided.iter().copied().filter(|check| check.must_see.contains(&Sight::AnswerAfterFault)).collect();
+    let destructive = history.faults.iter().filter(|fault| fault.took_effect && can_destroy(run, fault));
+    let fault = destructive.max_by_key(|fault| fault.ended_ns).filter(|_| !of_values.is_empty())?;
+    let ended_ns = fault.ended_ns?;
+
+    let before = history.ops.iter().filter(|op| op.end_ns() < fault.began_ns);
+    let changed: FastMap<_, u64> =
+        before.flat_map(|op| keys(run, op, true).into_iter().map(|key| (key, op.index))).collect();
+    let last_change = *changed.values().max()?;
+    let change_under = |op: &Op| {
+        keys(run, op, false).iter().find_map(|key| match key {
+            None => Some(last_change),
+            key => changed.get(key).or(changed.get(&None)).copied(),
+        })
+    };
+    let shown = |op: &Op| {
+        let mut judges = of_values.iter().filter(|check| judges(run, check, op));
+        // Sessions go on with the keys of their time, and a lock cannot be read while it is held.
+        let is_any_key = |check: &Check| check.across_nodes.is_some() || run.load.last_call.is_some();
+        let change =
+            judges.find_map(|check| change_under(op).or(is_any_key(check).then_some(last_change)))?;
+        Some(vec![change, op.index])
+    };
+    let later = &history.ops[history.ops.partition_point(|op| op.invoked_ns < ended_ns)..];
+    let seen = later.iter().rev().find_map(shown).ok_or_else(|| {
+        let advice = match later.iter().any(|op| op.is_ok() && (op.is_load() || op.snapshot.is_some())) {
+            true if run.load.custom.is_some() => "; `final` in `[load]` names the operations that read it",
+            true => run.setup.key_or_flag(
+                "; that needs reads in `mix` of `[load]`, and a fault that ends earlier or a check such as `durability`",
+                "",
+            ),
+            false => "",
+        };
+        format!(
+            "after \"{}\" had ended at {}, no check saw a read of what was acknowledged before it, so a loss would have gone \
+             unnoticed{advice}",
+            fault.label,
+            at(ended_ns)
+        )
+    });
+    let what = format!("what was acknowledged before \"{}\" is read after it", fault.label);
+    Some(Entry::new(Because::Loss, what, seen))
+}
+
+fn can_destroy(run: &Run, fault: &Fault) -> bool {
+    fault.does(&[Impact::EndsProcess])
+        || Harm::of(&fault.f) == Some(Harm::FailsDisk)
+        || Maintenance::of(&fault.f) == Some(Maintenance::Leave)
+        // There, commands are the only way to end a node.
+        || run.ran_already
+}
+
+/// Whether `op` shows the state, and `check` is given it.
+fn judges(run: &Run, check: &Check, op: &Op) -> bool {
+    let (load, spec) = (run.load, run.load.spec(&op.f));
+    let is_model = || run.checkers.iter().any(|own| own.name == check.name && own.role != Role::Checker);
+    let shows_state = match load.custom {
+        _ if op.snapshot.is_some() => !is_model(),
+        // Where every operation changes something, each answer may tell of the state too.
+        Some(declared) => {
+            !spec.mutates()
+                || declared.end.iter().any(|name| name == spec.name)
+                || load.ops.iter().all(|op| op.mutates())
+        }
+        None => spec.has_output() || (load.shows_change)(op),
+    };
+    shows_state && informs(run.history, check, op)
+}

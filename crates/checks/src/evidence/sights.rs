@@ -1,0 +1,79 @@
+//! What each check must see ([`Check::must_see`]).
+
+use super::{Because, Entry};
+use crate::{Check, CheckResult, Run, Sight, Verdict, plain};
+use histories::history::{History, Op};
+
+/// `None`: the check judges only processes.
+pub(super) fn entry(run: &Run, check: &Check) -> Option<Entry> {
+    let what = match check.must_see.last()? {
+        Sight::Answer => "an operation that succeeded",
+        Sight::Effect | Sight::AnswerAfterFault => {
+            "data that a client has changed, also once faults have begun"
+        }
+    };
+    let seen: Result<Vec<_>, _> = check.must_see.iter().filter_map(|it| it.seen(run, check)).collect();
+    Some(Entry::new(Because::Check, format!("`{}` sees {what}", check.name), seen.map(histories::sorted)))
+}
+
+/// Turns a `valid` of `check` into `unknown` while its entry is open.
+pub(crate) fn earned(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
+    match (result.verdict == Verdict::Valid).then(|| entry(run, check)?.open).flatten() {
+        Some(reason) => CheckResult { verdict: Verdict::Unknown, reason: Some(reason), ..result },
+        None => result,
+    }
+}
+
+impl Sight {
+    /// The operation or delivery that shows it, or else how to get one. `None`: it does not apply to this run.
+    fn seen(self, run: &Run, check: &Check) -> Option<Result<u64, String>> {
+        let (history, tracer) = (run.history, run.setup.tracer());
+        Some(match self {
+            Sight::Answer => {
+                let answer = history.ops.iter().find(|op| op.is_load() && op.is_ok());
+                answer.map(|op| op.index).ok_or_else(|| {
+                    format!("no operation of a client succeeded; {tracer} shows requests and answers")
+                })
+            }
+            Sight::Effect => run.load.first_change_in(history).ok_or_else(|| {
+                let mix = run.setup.key_or_flag("`mix` in `[load]` needs changes and reads, and ", "");
+                format!(
+                    "no answer showed anything that a client had changed, so a system that stores nothing would pass too; \
+                     {mix}{tracer} shows whether the nodes keep what they acknowledge"
+                )
+            }),
+            Sight::AnswerAfterFault => {
+                let faults = history.faults.iter().filter(|fault| fault.took_effect);
+                let first = faults.min_by_key(|fault| fault.began_ns)?;
+                answer_after(history, check, first.began_ns).ok_or_else(|| {
+                    format!(
+                        "no read was answered after \"{}\" had begun, so it was not seen what faults do to them; with a longer \
+                         {} some are",
+                        first.label,
+                        run.setup.duration()
+                    )
+                })
+            }
+        })
+    }
+}
+
+fn answer_after(history: &History, check: &Check, ns: u64) -> Option<u64> {
+    let answer = history.ops.iter().find(|op| op.end_ns() > ns && informs(history, check, op));
+    let delivery = || history.deliveries.iter().find(|delivery| delivery.time_ns > ns);
+    let is_of_operations = check.plain.is_some() || check.across_nodes.is_some();
+    answer.map(|op| op.index).or_else(|| delivery().filter(|_| !is_of_operations).map(|it| it.index))
+}
+
+/// Whether `check` learns anything from the answer to `op`.
+pub(super) fn informs(history: &History, check: &Check, op: &Op) -> bool {
+    // The clients of the final operations have written nothing, so no session guarantee binds their reads.
+    let is_of_session = || super::ending::began_ns(history).is_none_or(|ns| op.invoked_ns < ns);
+    op.is_ok()
+        && match check.plain.or_else(|| plain::registration(check.across_nodes?.name)) {
+            Some(plain) => {
+                op.is_load() && plain.is_informed_by(&op.f) && (check.plain.is_some() || is_of_session())
+            }
+            None => op.is_load() || op.snapshot.is_some(),
+        }
+}

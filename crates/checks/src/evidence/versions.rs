@@ -1,0 +1,125 @@
+//! Each version that nodes were upgraded to, and each node that has joined, is seen to serve.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use super::operations::{are_telling, grouped, is_disturbed};
+use super::{Because, Entry, demanded, errors};
+use crate::Run;
+use crate::facts::followers::follows;
+use crate::findings::text::{counted, list};
+use histories::history::machine::Seen;
+use histories::history::{Fault, Maintenance, Op};
+
+/// The version of `[vars]`, which the load begins with.
+const INITIAL: &str = "initial";
+
+/// A node, and the time in which one of its processes was up, ns.
+type Tenure<'h> = (&'h str, Range<u64>);
+
+pub(super) fn entries(run: &Run) -> Vec<Entry> {
+    let switches = run.machines.iter().filter_map(|evidence| match &evidence.seen {
+        Seen::Version { version, at_ms } => Some((&*evidence.node, &**version, *at_ms)),
+        _ => None,
+    });
+    let mut tenures: BTreeMap<&str, Vec<Tenure>> = BTreeMap::new();
+    for (node, lives) in &run.history.lives {
+        for life in lives {
+            // A version runs from the next start of its node on.
+            let mut own = switches.clone().filter(|(own, ..)| *own == &**node);
+            let Some((_, version, _)) = own.rfind(|(.., ms)| *ms <= life.started_ns / 1_000_000) else {
+                continue;
+            };
+            let ended_ns = life.ended_ns.unwrap_or(u64::MAX);
+            // The harness stops asking whether a node is ready after `ready-within`, which a fault may outlast.
+            let has_answered = |op: &&Op| {
+                op.invoked_ns > life.started_ns && op.end_ns() < ended_ns && op.node.as_ref() == Some(node)
+            };
+            let up_ns = life.ready_ns.or_else(|| Some(run.history.ops.iter().find(has_answered)?.invoked_ns));
+            tenures.entry(version).or_default().push((node, up_ns.unwrap_or(u64::MAX)..ended_ns));
+        }
+    }
+    tenures.remove(INITIAL);
+    let of_version = |(version, tenures): (&str, Vec<Tenure>)| {
+        let what = format!("the version {version} differs from the initial one, and serves");
+        Entry::new(Because::Version, what, served(run, version, &tenures))
+    };
+    let newcomers = run.history.contract.nodes.iter().filter_map(|node| newcomer(run, node));
+    tenures.into_iter().map(of_version).chain(newcomers).collect()
+}
+
+fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, String> {
+    let history = run.history;
+    if run.ending.is_some_and(|ending| ending.same_versions.iter().any(|same| same == version)) {
+        return Err(format!(
+            "with the version {version}, nodes have the same command, environment and files as before, so no upgrade was tested; \
+             `[versions.{version}]` has to change a variable that these use"
+        ));
+    }
+    let nodes = histories::sorted(tenures.iter().map(|(node, _)| *node));
+    let is_in = |op: &Op, up: &Range<u64>| {
+        up.contains(&op.invoked_ns) && op.returned_ns.is_some_and(|ns| ns < up.end)
+    };
+    let meanwhile = history.ops.iter().filter(|op| tenures.iter().any(|(_, up)| is_in(op, up)));
+    let is_own =
+        |op: &&Op| tenures.iter().any(|(node, up)| op.node.as_deref() == Some(node) && is_in(op, up));
+    // A node without clients, or a follower, serves through the others.
+    let mut asked: Vec<&Op> = meanwhile.clone().filter(|op| op.is_load()).filter(is_own).collect();
+    if asked.is_empty() || nodes.iter().all(|node| follows(history, node)) {
+        asked = meanwhile.clone().filter(|op| op.is_load()).collect();
+    }
+    if asked.is_empty() {
+        asked.extend(meanwhile.filter(|op| op.snapshot.is_some()));
+    }
+    let unseen =
+        |what: String| format!("the version {version} was not seen to work at {}: {what}", list(&nodes));
+    let Some(op) = asked.iter().find(|op| op.is_ok()) else {
+        return Err(unseen(match asked.len() {
+            0 if tenures.iter().all(|(_, up)| up.is_empty()) => "it never became ready".to_owned(),
+            0 => "no operation was sent while it ran".to_owned(),
+            count => format!("it served none of {}{}", counted(count, "operation"), errors(run, &asked)),
+        }));
+    };
+    let kinds = grouped(asked.iter().copied(), |op| Some(&op.f));
+    let refused = kinds.into_iter().find_map(|(f, ops)| Some((f, all_refused(run, ops)?)));
+    match refused.filter(|_| demanded(run).is_none()) {
+        Some((f, ops)) => {
+            Err(unseen(format!("it served none of {} operations `{f}`{}", ops.len(), errors(run, &ops))))
+        }
+        None => Ok(vec![op.index]),
+    }
+}
+
+/// Those of `ops` that had to succeed, if none did and that is no mishap.
+fn all_refused<'h>(run: &Run, mut ops: Vec<&'h Op>) -> Option<Vec<&'h Op>> {
+    let is_served = ops.iter().any(|op| op.is_ok());
+    ops.retain(|op| !run.load.spec(&op.f).may_fail && !is_disturbed(run.history, op, 0));
+    (!is_served && are_telling(&ops)).then_some(ops)
+}
+
+/// The entry for the last join or upgrade of `node`, if clients came to it afterwards.
+fn newcomer(run: &Run, node: &str) -> Option<Entry> {
+    let history = run.history;
+    let starts_anew = |fault: &&Fault| {
+        fault.took_effect
+            && matches!(Maintenance::of(&fault.f), Some(Maintenance::Join | Maintenance::Upgrade))
+            && fault.target.iter().any(|id| &**id == node)
+    };
+    let fault = history.faults.iter().rfind(starts_anew)?;
+    let since = &history.ops[history.ops.partition_point(|op| Some(op.invoked_ns) <= fault.ended_ns)..];
+    let asked: Vec<&Op> =
+        since.iter().filter(|op| op.is_load() && op.node.as_deref() == Some(node)).collect();
+    let is_excused = demanded(run).is_some_and(|mode| !mode.forbids_violations());
+    let seen = match asked.iter().find(|op| op.is_ok()) {
+        Some(op) => Ok(vec![op.index]),
+        None if is_excused || !history.is_final_member(node) || follows(history, node) => return None,
+        None => {
+            let ops = all_refused(run, asked)?;
+            let (count, errors, label) = (ops.len(), errors(run, &ops), &fault.label);
+            Err(format!(
+                "{node} served none of {count} operations{errors} after \"{label}\", so that was not seen to work"
+            ))
+        }
+    };
+    Some(Entry::new(Because::Operation, format!("{node} serves after \"{}\"", fault.label), seen))
+}

@@ -1,0 +1,75 @@
+//! When the agreement of replicas counts. Reads that are repeated until they agree would let any node pass that is right by
+//! turns, so they have to agree in several rounds in a row.
+
+use std::time::Duration;
+
+/// A replica that is wrong in two reads of five, at random, gets through so many rounds in fewer than 1 run of 200.
+const ROUNDS: u32 = 12;
+/// If rounds are slow, so many are enough once they have taken [`LONG`].
+const SLOW_ROUNDS: u32 = 4;
+const LONG: Duration = Duration::from_secs(2);
+/// So many relapses may be accidents: a write of unknown outcome has arrived late, or a leader has changed.
+const ACCIDENTS: u32 = 2;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Streak {
+    /// The rounds in a row in which the replicas have agreed.
+    pub rounds: u32,
+    /// The end of the first of them.
+    pub since: Duration,
+    /// How often a round has disagreed after one that had agreed.
+    pub relapses: u32,
+}
+
+impl Streak {
+    /// Counts a round that has agreed at `now`, and tells whether there were enough. Each relapse doubles what is asked, as it
+    /// has given luck another try.
+    pub fn extend(&mut self, now: Duration) -> bool {
+        if self.rounds == 0 {
+            self.since = now;
+        }
+        self.rounds += 1;
+        let factor = 1 << self.relapses.min(ACCIDENTS + 1);
+        self.rounds >= ROUNDS * factor
+            || self.rounds >= SLOW_ROUNDS * factor && now - self.since >= LONG * factor
+    }
+
+    /// Counts a round that has not agreed, and tells whether the nodes get all their time again.
+    pub fn end(&mut self) -> bool {
+        let is_relapse = std::mem::take(&mut self.rounds) > 0;
+        self.relapses += u32::from(is_relapse);
+        is_relapse && self.relapses <= ACCIDENTS
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::seed::Rng;
+
+    /// The first of 1000 rounds, each of `ms`, after which the agreement counts.
+    fn accepted(ms: u64, mut agrees: impl FnMut(u64) -> bool) -> Option<u64> {
+        let mut streak = Streak::default();
+        (1..=1000).find(|round| {
+            let is_agreed = agrees(*round);
+            if !is_agreed {
+                streak.end();
+            }
+            is_agreed && streak.extend(Duration::from_millis(round * ms))
+        })
+    }
+
+    #[test]
+    fn agreement_that_lasts_counts_also_after_a_relapse() {
+        assert_eq!([accepted(20, |_| true), accepted(3000, |_| true)], [Some(12), Some(4)]);
+        assert_eq!([accepted(20, |round| round > 5), accepted(20, |round| round != 5)], [Some(17), Some(29)]);
+    }
+
+    #[test]
+    fn agreement_by_turns_does_not_count() {
+        assert!((2..=12).all(|period| accepted(20, |round| round % period > 0).is_none()));
+        let mut rng = Rng::new(1, "turns");
+        let lucky = (0..2000).filter(|_| accepted(20, |_| rng.below(5) >= 2).is_some()).count();
+        assert!(lucky <= 14, "{lucky} of 2000");
+    }
+}

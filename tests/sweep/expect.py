@@ -1,0 +1,33 @@
+"""Which verdicts a run may have, by the notes of its store. No result of a check is used."""
+
+from enum import Enum
+
+from plan import Plan
+
+
+class Store(Enum):
+    RIGHT = "right"
+    UNSTRUCK = "flaw never struck"
+    # It deviated, but all traces may be overwritten or explained by operations of unknown outcome.
+    DOUBTFUL = "flaw left no sure trace"
+    FLAWED = "flawed"
+
+    def forbids(self, verdict: str) -> bool:
+        wrong = {Store.RIGHT: "invalid", Store.UNSTRUCK: "invalid", Store.FLAWED: "valid"}
+        return verdict in ("broken", wrong.get(self))
+
+
+def classify(plan: Plan, unknown_outcomes: int) -> Store:
+    if not plan.store["flaw"]:
+        return Store.RIGHT
+    notes = plan.folder / "notes"
+    withheld = [int(lines[-1]) for path in notes.glob("*.struck") if (lines := path.read_text().split())]
+    # These last for good, so a final read would have met them. Ids cannot be read.
+    if plan.has("hangs refuses exits") and (notes / "on").exists() and not plan.has("unique-ids"):
+        return Store.FLAWED
+    if not withheld:
+        return Store.UNSTRUCK
+    # Each operation of unknown outcome explains at most one change that is missing.
+    if plan.has("forgets stale") and max(withheld) <= unknown_outcomes:
+        return Store.DOUBTFUL
+    return Store.FLAWED

@@ -1,0 +1,260 @@
+"""All that a seed can switch on, in tables, and the drawing from them."""
+
+import shlex
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+
+from plan import Plan, ms, python
+from wire import Json
+
+Change = Callable[[Plan], None]
+
+
+@dataclass
+class Feature:
+    name: str
+    # Its probability in `OPTIONS` and `FAULTS`, and its weight in the tables of which one row is drawn.
+    chance: float
+    change: Change
+    # Of the features drawn before it, one of `needs` must be on, and none of `unless`.
+    needs: str = ""
+    unless: str = ""
+
+    def fits(self, plan: Plan) -> bool:
+        return (not self.needs or plan.has(self.needs)) and not plan.has(self.unless)
+
+    def switch_on(self, plan: Plan) -> None:
+        plan.features.append(self.name)
+        self.change(plan)
+
+
+def sets(keys: Json) -> Change:
+    return lambda plan: plan.workload.update(keys)
+
+
+def shape(nodes: str, holder: str, others: str) -> Change:
+    def change(plan: Plan) -> None:
+        at = "groups.data[0]" if holder == "db" else "all[0]"
+        arguments = " ".join("{{ " + word + " }}" for word in ("id", "version", "port", f"{at}.host", f"{at}.port"))
+        command = python("store.py", f"{shlex.quote(str(plan.folder / 'store.json'))} {arguments}")
+        plan.workload.update({"cluster.nodes": list(nodes), "cluster.command": command})
+        plan.nodes = list(dict.fromkeys([holder, *nodes]))
+        plan.store.update(holder=holder, others=others)
+        if holder == "db":
+            plan.workload["group"] = [{"name": "data", "nodes": ["db"], "command": command, "clients": False}]
+
+    return change
+
+
+def operation(f: str, kind: str) -> Json:
+    """Its table in a protocol file."""
+    key = "" if f in ("txn", "generate") else ', "key": {{ key }}'
+    value = "" if f in ("read", "list", "dequeue", "generate") else ', "value": {{ value }}'
+    table: Json = {"method": "POST", "path": "/", "body": f'{{"f": "{f}"{key}{value}}}'}
+    table["answer"] = [{"status": 503, "outcome": "fail"}]
+    if not value or f == "txn":
+        table["entries" if kind in ("set", "bank") else "value"] = "/value"
+    if (kind, f) == ("register", "read"):
+        table["answer"].append({"status": 200, "at": "/value", "null": True, "outcome": "miss"})
+    return table
+
+
+def load(kind: str, operations: str, checks: str, keys: Json | None = None, lagging: bool = False) -> Change:
+    def change(plan: Plan) -> None:
+        plan.workload.update({"load.kind": kind, **(keys or {})})
+        plan.workload.update({f"checks.{check}": "required" for check in checks.split()})
+        plan.protocol = {"kind": kind, **{f: operation(f, kind) for f in operations.split()}}
+        plan.store.update(kind=kind, lagging=lagging)
+
+    return change
+
+
+def join(plan: Plan) -> None:
+    plan.workload["cluster.nodes"].append("D")
+    plan.workload.update({"members.spare": ["D"], "members.join": "true"})
+    plan.fault("join", "D")
+
+
+def leave(plan: Plan) -> None:
+    plan.workload["cluster.nodes"].append("C")
+    if plan.rng.random() < 0.7:
+        plan.workload["members.leave"] = "true"
+    plan.fault("leave", "C")
+
+
+def rejoin(plan: Plan) -> None:
+    plan.workload["members.leave"] = "true"
+    plan.fault("leave", "B", then_s=0.2)
+    plan.fault("join", "B")
+
+
+def versions(*names: str) -> Change:
+    def change(plan: Plan) -> None:
+        plan.workload["versions.v2.version"] = "v2"
+        nodes = plan.rng.choice([plan.nodes, [plan.node()]])
+        for name in names:
+            plan.fault("upgrade", {"node": nodes, "to": name}, then_s=0.2 * len(nodes) + (0.5 if name == "v2" else 0))
+
+    return change
+
+
+def damage(plan: Plan, node: str) -> None:
+    how: Json = {"flip": 1} if plan.rng.random() < 0.5 else {"truncate": True}
+    plan.fault("corrupt-file", {"node": node, "path": "log", **how})
+
+
+def chaos(plan: Plan) -> None:
+    kinds = ["kill", "pause"] if plan.has("single") else ["kill", "pause", "partition", "delay"]
+    targets = "all" if plan.has("single") else ["one", "all"]
+    plan.workload["chaos"] = {"faults": kinds, "targets": targets, "every": "700ms", "for": ["200ms", "400ms"], "quiet": "500ms"}
+
+
+def flaw(plan: Plan) -> None:
+    """Gives the flaw that was just drawn to one node or all, among those at which it would show."""
+    nodes = plan.nodes
+    if plan.has("forgets stale") and plan.has("fronts queue unique-ids"):
+        nodes = nodes[:1]
+    # A node that has lost files may end or refuse.
+    if plan.has("wipe corrupt-file") and not plan.has(BAD_VERSIONS):
+        nodes = [node for node in nodes if node != "B"]
+    if plan.rng.random() < 0.6 and not plan.has(BAD_VERSIONS):
+        nodes = [plan.rng.choice(nodes)]
+    plan.store.update(flaw=plan.features[-1], flawed=nodes)
+
+
+def exits_once(plan: Plan) -> None:
+    flaw(plan)
+    # Only this mode forbids an exit under a fault. A command at another node is no excuse in any mode.
+    commands_at = [fault.get("run", {}).get("node") for fault in plan.workload["fault"]]
+    if plan.has("chaos") or any(node in (None, *plan.store["flawed"]) for node in commands_at):
+        plan.workload["checks.crashes"] = "required"
+
+
+def from_restart(plan: Plan) -> None:
+    plan.store["moment"] = "restart"
+    plan.fault("kill", plan.store["flawed"], plan.rng.choice([0, 0.2]))
+
+
+def from_heal(plan: Plan) -> None:
+    undo = shlex.join(["sh", "-c", 'touch "$0"; sleep 0.1', str(plan.folder / "notes/on")])
+    run = {"node": plan.nodes[0], "command": "true", "undo": undo}
+    plan.workload["fault"].append({"at": ms(plan.duration_s() - 0.2), "for": "200ms", "run": run})
+
+
+BAD_VERSIONS = "mute-version dead-version"
+LAST_COPY = "wipe-last-copy corrupt-last-copy"
+CLIENT = {"client.command": python("programs.py", "client")}
+CUSTOM = {
+    "load.mix": {"put": 2, "list": 1},
+    "load.final": ["list"],
+    "load.operations.list.read-only": True,
+    "checkers.kept.command": python("programs.py", "checker"),
+}
+# Keys that are written once keep a loss from being overwritten.
+ONCE = {"load.once": 0.3}
+
+SHAPES = [
+    Feature("single", 2, shape("A", "A", "")),
+    Feature("replicas", 4, shape("ABE", "A", "replica")),
+    Feature("fronts", 3, shape("AB", "db", "front")),
+]
+LOADS = [
+    Feature("linearizability", 2, load("register", "write read", "linearizability", ONCE)),
+    Feature("convergence", 3, load("register", "write read", "convergence", ONCE, lagging=True), needs="replicas"),
+    Feature("model", 1, load("register", "write read", "", {**ONCE, "checkers.mine.model": python("programs.py", "model")})),
+    Feature("watchers", 1, load("register", "write read", "watch linearizability", {**ONCE, "load.subscribers": 1})),
+    Feature("set", 2, load("set", "add read", "set", lagging=True)),
+    # With equal amounts, an addition of unknown outcome can hide only one that was lost.
+    Feature("counter", 1, load("counter", "add read", "counter", {"load.amounts": [1, 1]}, lagging=True)),
+    Feature("queue", 1, load("queue", "enqueue dequeue", "queue", {"load.mix": {"enqueue": 3, "dequeue": 1}})),
+    Feature("bank", 1, load("bank", "open transfer read", "bank", lagging=True)),
+    Feature("txn", 2, load("txn", "txn", "strict-serializable", {"load.burst": 2})),
+    Feature("unique-ids", 1, load("unique-ids", "generate", "unique-ids")),
+    Feature("custom", 2, load("custom", "put list", "", CUSTOM)),
+]
+CLIENTS = [
+    Feature("protocol-file", 4, sets({"client.protocol": "protocol.toml"}), unless="watchers"),
+    Feature("client-program", 1, sets(CLIENT), unless="watchers"),
+    Feature("shared-client", 2, sets({**CLIENT, "client.shared": True})),
+]
+OPTIONS = [
+    Feature("roaming", 0.3, sets({"load.sessions": "roaming"})),
+    Feature("slow-start", 0.15, lambda p: p.store.update(start_s=0.3)),
+    Feature("slow-answers", 0.15, lambda p: p.store.update(answer_s=0.04)),
+    Feature("refuses-a-while", 0.15, lambda p: p.store.update(busy_s=[begin := p.rng.uniform(0.6, 2), begin + 0.5])),
+    Feature("warms-up", 0.15, lambda p: p.store.update(warm_up_s=0.8)),
+]
+# They come in any order. The holder never leaves, and loses files only if no other node has a copy.
+FAULTS = [
+    Feature("kill", 0.2, lambda p: p.fault("kill", p.node(), 0.2)),
+    Feature("pause", 0.15, lambda p: p.fault("pause", p.node(), 0.3, 0.1)),
+    Feature("partition", 0.2, lambda p: p.fault("partition", {"isolate": p.node()}, 0.4, 0.1), unless="single"),
+    Feature("delay", 0.15, lambda p: p.fault("delay", "50ms", 0.4, 0.1), unless="single"),
+    Feature("power-loss", 0.15, lambda p: p.fault("power-loss", p.rng.choice([p.nodes, p.nodes[0]]), 0.2)),
+    Feature("wipe", 0.12, lambda p: p.fault("wipe", "B"), needs="replicas"),
+    Feature("corrupt-file", 0.12, lambda p: damage(p, "B"), needs="replicas"),
+    Feature("wipe-last-copy", 0.01, lambda p: p.fault("wipe", p.nodes[0]), unless="replicas"),
+    Feature("corrupt-last-copy", 0.01, lambda p: damage(p, p.nodes[0]), unless="replicas"),
+    Feature("command", 0.25, lambda p: p.fault("run", {"node": p.node(), "command": "true"}, then_s=0.1)),
+    Feature("join", 0.12, join, unless="single"),
+    Feature("leave", 0.12, leave, unless="single"),
+    Feature("rejoin", 0.15, rejoin, unless="single"),
+    Feature("upgrade", 0.12, versions("v2"), unless="rollback"),
+    # A version that is rolled back while it warms up has rightly shown nothing.
+    Feature("rollback", 0.15, versions("v2", "initial"), unless="upgrade warms-up"),
+    Feature("chaos", 0.12, chaos),
+]
+FLAWS = [
+    Feature("right", 10, lambda p: None),
+    Feature("right-down-until-heal", 3, lambda p: p.fault("kill", p.node())),
+    Feature("hangs", 2, flaw, unless=LAST_COPY),
+    Feature("refuses", 2, flaw, unless=LAST_COPY),
+    Feature("exits", 1, flaw, unless=LAST_COPY),
+    Feature("exits-once", 1, exits_once, unless=f"{LAST_COPY} rejoin"),
+    Feature("forgets", 4, flaw, unless=LAST_COPY),
+    # A bank may show old balances, and the other two have no reads.
+    Feature("stale", 3, flaw, unless=f"{LAST_COPY} bank queue unique-ids"),
+    Feature("mute-version", 4, flaw, needs="upgrade rollback", unless=LAST_COPY),
+    Feature("dead-version", 3, flaw, needs="upgrade rollback", unless=LAST_COPY),
+]
+MOMENTS = [
+    Feature("from-mid-load", 1, lambda p: p.store.update(moment_s=p.rng.uniform(0.4, p.duration_s() - 1))),
+    Feature("from-last-second", 1, lambda p: p.store.update(moment_s=p.duration_s() - p.rng.uniform(0.2, 1))),
+    Feature("from-restart", 1, from_restart, unless="exits-once"),
+    Feature("from-heal", 1, from_heal, unless="exits-once"),
+]
+
+
+def draw(seed: int, folder: Path) -> Plan:
+    plan = Plan(Random(seed), folder)
+    plan.store = {"notes": str(folder / "notes"), "clients": 5, "flaw": "", "flawed": [], "moment": ""}
+    plan.workload = {
+        "name": "sweep",
+        "seed": seed,
+        "vars.version": "v1",
+        "cluster.shared": ["notes"],
+        "cluster.ready-within": "5s",
+        "load.clients": plan.store["clients"],
+        "load.rate": 50,
+        "load.keys": 2,
+        "settle.within": "2s",
+        "settle.at-most": "10s",
+        "fault": [],
+    }
+
+    def one_of(table: list[Feature]) -> None:
+        fitting = [feature for feature in table if feature.fits(plan)]
+        plan.rng.choices(fitting, [feature.chance for feature in fitting])[0].switch_on(plan)
+
+    for table in (SHAPES, LOADS, CLIENTS):
+        one_of(table)
+    for feature in OPTIONS + plan.rng.sample(FAULTS, len(FAULTS)):
+        if plan.rng.random() < feature.chance and feature.fits(plan) and plan.clock_s < 2.5:
+            feature.switch_on(plan)
+    one_of(FLAWS)
+    if plan.store["flaw"] and not plan.has(BAD_VERSIONS):
+        one_of(MOMENTS)
+    plan.workload["load.duration"] = ms(plan.duration_s())
+    return plan

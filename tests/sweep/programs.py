@@ -1,0 +1,65 @@
+"""What a user would write for the test store: programs.py client|checker|model."""
+
+import json
+import sys
+import threading
+from typing import Any
+
+from wire import Json, ask
+
+PRINTING = threading.Lock()
+
+
+def say(message: object) -> None:
+    with PRINTING:
+        print(json.dumps(message), flush=True)
+
+
+def watch(node: Json, request: Json) -> Json:
+    """Reports events until the node fails to answer. A position is a length of the log."""
+    poll = {"f": "watch", "after": request.get("after"), "wait_s": 0}
+    while (answer := ask(node["host"], node["port"], poll, 0.8))["type"] == "ok":
+        if not poll["wait_s"]:
+            say({"id": request["id"], "type": "ok", "position": answer["after"]})
+        for position, op in enumerate(answer["value"], answer["after"] + 1):
+            if op["key"] == request["key"]:
+                say({"id": request["id"], "type": "event", "value": op["value"], "position": position})
+        poll.update(after=answer["after"] + len(answer["value"]), wait_s=0.2)
+    return answer
+
+
+def perform(node: Json, request: Json) -> None:
+    answer = watch(node, request) if request["f"] == "subscribe" else ask(node["host"], node["port"], request, 0.8)
+    say({"id": request["id"], **answer})
+
+
+def client() -> None:
+    nodes = {node["id"]: node for node in json.loads(sys.stdin.readline())["nodes"]}
+    for request in map(json.loads, sys.stdin):
+        threading.Thread(target=perform, args=(nodes[request["node"]], request), daemon=True).start()
+
+
+def checker() -> None:
+    """A list has all that was put before it was asked for."""
+    done = [op for op in map(json.loads, sys.stdin) if op["type"] == "ok"]
+    puts, lists = ([op for op in done if op["f"] == f] for f in ("put", "list"))
+    owed = [(put, op) for put in puts for op in lists if put["key"] == op["key"] and put["returned_ns"] < op["invoked_ns"]]
+    lost = [[put["index"], op["index"]] for put, op in owed if put["input"] not in op["output"]]
+    say({"judged": len(owed), "violations": [{"kind": "gone", "ops": ops, "story": "An item is gone."} for ops in lost]})
+
+
+def model() -> None:
+    """A register."""
+
+    def step(state: Any, op: Json) -> list[Any]:
+        if op["f"] == "write":
+            return [op["input"]]
+        return [state] if op["type"] == "info" or op["output"] == state else []
+
+    say({"initial": None, "read_only": ["read"], "overwrites": ["write"]})
+    for line in sys.stdin:
+        say([step(state, op) for op, states in json.loads(line) for state in states])
+
+
+if __name__ == "__main__":
+    {"client": client, "checker": checker, "model": model}[sys.argv[1]]()

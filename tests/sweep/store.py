@@ -1,0 +1,136 @@
+"""A node of the test store: store.py SETTINGS ID VERSION PORT HOLDER_HOST HOLDER_PORT.
+
+Why it is right without a flaw: one fixed node, the holder, puts all changes into one log, and syncs each before anybody
+sees it. The others pass a change on, once. A front passes reads on too. A replica has a prefix of the log, and catches
+up before each read, or with `lagging` before its first. So the store is linearizable, but for lagging reads, and loses
+nothing while the holder keeps its file.
+"""
+
+import json
+import os
+import socket
+import sys
+import threading
+import time
+from binascii import crc32
+
+from flaw import Flaw
+from state import apply, reads_only, replay
+from wire import STATUS, Json, ask, receive, send
+
+REFUSAL = {"type": "fail", "error": "not now"}
+
+
+class Node:
+    def __init__(self, settings: Json, name: str, version: str, holder: tuple[str, int]) -> None:
+        self.settings, self.holder = settings, holder
+        self.role = "holder" if name == settings["holder"] else settings["others"]
+        self.flaw = Flaw(name, version, settings)
+        self.changed = threading.Condition()
+        self.log: list[Json] = []
+        self.caught_up = False
+        if self.role != "front":
+            self.recover()
+        time.sleep(settings.get("start_s", 0))
+        self.serves_from = time.monotonic() + (settings.get("warm_up_s", 0) if self.flaw.restarted else 0)
+
+    def recover(self) -> None:
+        self.file = os.open("log", os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o644)
+        whole = 0
+        with open("log", "rb") as lines:
+            for line in lines:
+                if line[:8] != b"%08x" % crc32(line[8:]):
+                    os.ftruncate(self.file, whole)
+                    break
+                self.log.append(json.loads(line[8:]))
+                whole += len(line)
+        # The last process may have been killed between a write and its sync.
+        os.fsync(self.file)
+        self.flaw.forgotten(self.log)
+
+    def append(self, ops: list[Json]) -> None:
+        lines = [json.dumps(op).encode() + b"\n" for op in ops]
+        os.write(self.file, b"".join(b"%08x" % crc32(line) + line for line in lines))
+        os.fsync(self.file)
+        self.log += ops
+        self.flaw.forgotten(self.log)
+        self.changed.notify_all()
+
+    def catch_up(self, wait_s: float) -> bool:
+        after = len(self.log)
+        answer = ask(*self.holder, {"f": "replicate", "after": after, "wait_s": wait_s}, 0.6)
+        if answer["type"] != "ok":
+            return False
+        with self.changed:
+            if new := answer["value"][len(self.log) - after :]:
+                self.append(new)
+        self.caught_up = True
+        return True
+
+    def replicate(self) -> None:
+        while self.role == "replica":
+            self.catch_up(0.2)
+            time.sleep(0.05)
+
+    def forget_unasked(self) -> None:
+        """A loss has to be noted even if the harness never asks again."""
+        while self.flaw.name == "forgets" and not self.flaw.due("forgets"):
+            time.sleep(0.03)
+        with self.changed:
+            self.flaw.forgotten(self.log)
+
+    def tail(self, request: Json) -> Json:
+        with self.changed:
+            after = len(self.log) if request["after"] is None else request["after"]
+            self.changed.wait_for(lambda: len(self.log) > after, request["wait_s"])
+            return {"type": "ok", "after": after, "value": self.log[after:]}
+
+    def answer(self, op: Json) -> Json:
+        if op["f"] == "replicate":
+            return self.tail(op)
+        reading = reads_only(op)
+        if not reading and op["f"] not in ("open", "dequeue", "watch") and "passed" not in op:
+            self.flaw.see_change()
+        begin_s, end_s = self.settings.get("busy_s", (0, 0))
+        if self.flaw.refuses() or time.monotonic() < self.serves_from or begin_s < self.flaw.load_s() < end_s:
+            return REFUSAL
+        time.sleep(self.settings.get("answer_s", 0))
+        if self.role == "front" or (self.role == "replica" and not reading):
+            return ask(*self.holder, {**op, "passed": True}, 0.6)
+        if op["f"] == "watch":
+            return self.tail(op)
+        if self.role == "replica" and not (self.settings["lagging"] and self.caught_up) and not self.catch_up(0):
+            return REFUSAL
+        with self.changed:
+            kind = self.settings["kind"]
+            answer = apply(kind, replay(kind, self.log[self.flaw.forgotten(self.log) :]), op)
+            if reading:
+                return self.flaw.stale(self.log, op) or answer
+            if answer["type"] == "ok":
+                self.append([op])
+            return answer
+
+    def serve(self, peer: socket.socket) -> None:
+        with peer, peer.makefile("rb") as stream:
+            try:
+                while True:
+                    request = receive(stream)
+                    answer = self.answer(request) if request else {"type": "ok"}
+                    send(peer, f"HTTP/1.1 {STATUS[answer['type']]}", answer)
+            except (ConnectionError, json.JSONDecodeError):
+                pass
+
+
+def main() -> None:
+    path, name, version, port, holder_host, holder_port = sys.argv[1:]
+    with open(path) as file:
+        node = Node(json.load(file), name, version, (holder_host, int(holder_port)))
+    listener = socket.create_server(("", int(port)))
+    threading.Thread(target=node.replicate, daemon=True).start()
+    threading.Thread(target=node.forget_unasked, daemon=True).start()
+    while True:
+        threading.Thread(target=node.serve, args=(listener.accept()[0],), daemon=True).start()
+
+
+if __name__ == "__main__":
+    main()

@@ -10,6 +10,8 @@ from plan import Plan, ms, python
 from wire import Json
 
 Change = Callable[[Plan], None]
+# The time that a replica gets to fill its file again, so that the next fault finds data in it.
+REFILL_S = 0.7
 
 
 @dataclass
@@ -87,7 +89,7 @@ def leave(plan: Plan) -> None:
 def rejoin(plan: Plan) -> None:
     plan.workload["members.leave"] = "true"
     plan.fault("leave", "B", then_s=0.2)
-    plan.fault("join", "B")
+    plan.fault("join", "B", then_s=REFILL_S)
 
 
 def versions(*names: str) -> Change:
@@ -193,10 +195,10 @@ FAULTS = [
     Feature("partition", 0.2, lambda p: p.fault("partition", {"isolate": p.node()}, 0.4, 0.1), unless="single"),
     Feature("delay", 0.15, lambda p: p.fault("delay", "50ms", 0.4, 0.1), unless="single"),
     Feature("power-loss", 0.15, lambda p: p.fault("power-loss", p.rng.choice([p.nodes, p.nodes[0]]), 0.2)),
-    Feature("wipe", 0.12, lambda p: p.fault("wipe", "B"), needs="replicas"),
+    Feature("wipe", 0.12, lambda p: p.fault("wipe", "B", then_s=REFILL_S), needs="replicas"),
     Feature("corrupt-file", 0.12, lambda p: damage(p, "B"), needs="replicas"),
-    Feature("wipe-last-copy", 0.01, lambda p: p.fault("wipe", p.nodes[0]), unless="replicas"),
-    Feature("corrupt-last-copy", 0.01, lambda p: damage(p, p.nodes[0]), unless="replicas"),
+    Feature("wipe-last-copy", 0.005, lambda p: p.fault("wipe", p.nodes[0]), unless="replicas"),
+    Feature("corrupt-last-copy", 0.005, lambda p: damage(p, p.nodes[0]), unless="replicas"),
     Feature("command", 0.25, lambda p: p.fault("run", {"node": p.node(), "command": "true"}, then_s=0.1)),
     Feature("join", 0.12, join, unless="single"),
     Feature("leave", 0.12, leave, unless="single"),
@@ -216,7 +218,7 @@ FLAWS = [
     Feature("forgets", 4, flaw, unless=LAST_COPY),
     # A bank may show old balances, and the other two have no reads.
     Feature("stale", 3, flaw, unless=f"{LAST_COPY} bank queue unique-ids"),
-    Feature("mute-version", 4, flaw, needs="upgrade rollback", unless=LAST_COPY),
+    Feature("mute-version", 8, flaw, needs="upgrade rollback", unless=LAST_COPY),
     Feature("dead-version", 3, flaw, needs="upgrade rollback", unless=LAST_COPY),
 ]
 MOMENTS = [

@@ -19,6 +19,7 @@ mod direct;
 mod downtime;
 mod early;
 mod events;
+mod evidence;
 mod foreign;
 mod foreign_forms;
 mod foreign_limits;

@@ -75,8 +75,14 @@ fn only_visible_faults_count() {
         .write_as("info", 2, "C", ("k2", 3), "", [10, 900])
         .agree(&[("k1", 2, "2A")])
         .parse();
-    assert_eq!(Power::of(&Run::new(&build), &REQUIRED), Some(Power { writes: 1, reads: 2 }));
-    assert_eq!(Power::of(&Run::new(&build), &["convergence"]), Some(Power { writes: 1, reads: 0 }));
+    assert_eq!(
+        Power::of(&Run::new(&build), &REQUIRED),
+        Some(Power { writes: 1, reads: 2, only_replication: false })
+    );
+    assert_eq!(
+        Power::of(&Run::new(&build), &["convergence"]),
+        Some(Power { writes: 1, reads: 0, only_replication: true })
+    );
     assert_eq!(Power::of(&Run::new(&build), &["availability"]), None);
     let percent = |operations| (detection_probability(operations, 0.01) * 100.0).round();
     assert_eq!([0, 1, 69, 299].map(percent), [0.0, 1.0, 50.0, 95.0]);
@@ -100,7 +106,10 @@ fn reads_that_any_required_check_judges_count() {
         .read(1, "B", ("k1", Some(1)), "1A", [30, 40])
         .read(1, "B", ("k1", Some(1)), "1A", [50, 60])
         .parse();
-    assert_eq!(Power::of(&Run::new(&versioned), &["monotonic-reads"]), Some(Power { writes: 0, reads: 1 }));
+    assert_eq!(
+        Power::of(&Run::new(&versioned), &["monotonic-reads"]),
+        Some(Power { reads: 1, ..Power::default() })
+    );
 }
 
 #[test]
@@ -121,7 +130,22 @@ fn writes_whose_loss_would_show_count_with_a_write_quorum() {
 #[test]
 fn messages_that_two_nodes_have_count() {
     let both = chat("").sent(10, "A", "x").sent(11, "A", "y").all_got(20, &["x"]).got(30, "A", "y");
-    assert_eq!(Power::of(&Run::new(&both.history()), &["total-order"]), Some(Power { writes: 1, reads: 0 }));
+    assert_eq!(
+        Power::of(&Run::new(&both.history()), &["total-order"]),
+        Some(Power { writes: 1, ..Power::default() })
+    );
+}
+
+#[test]
+fn a_write_counts_for_linearizability_only_if_a_read_had_to_return_it() {
+    let writes = |first: [u64; 2], read: [u64; 2]| {
+        let build =
+            history("disk").write(0, "A", ("k1", 1), "", first).write(1, "A", ("k1", 2), "", [50, 60]);
+        let build = build.read(2, "B", ("k1", Some(2)), "", read).write(0, "A", ("k1", 3), "", [100, 110]);
+        Power::of(&Run::new(&build.parse()), &["linearizability"]).unwrap().writes
+    };
+    assert_eq!(writes([10, 20], [70, 80]), 1);
+    assert_eq!([writes([10, 55], [70, 80]), writes([10, 20], [55, 80]), writes([10, 20], [70, 105])], [0; 3]);
 }
 
 in_both_tiers!(faults_are_found_as_often_as_the_power_predicts);

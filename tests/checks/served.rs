@@ -176,7 +176,7 @@ fn a_few_early_answers_are_not_enough() {
         })
     };
     for mode in ["required", "optional"] {
-        assert!(told(mode, silent()).starts_with("no operation succeeded after 0.105 s"), "{mode}");
+        assert!(told(mode, silent()).starts_with("no `write` succeeded after 0.105 s"), "{mode}");
         assert_eq!(told(mode, silent().isolate("A", 3_000, 12_000)), "");
         assert_eq!(told(mode, silent().write(8, "A", ("k", 998), "", [15_000, 15_005])), "");
     }

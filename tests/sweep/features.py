@@ -97,7 +97,7 @@ def versions(*names: str) -> Change:
         plan.workload["versions.v2.version"] = "v2"
         nodes = plan.rng.choice([plan.nodes, [plan.node()]])
         for name in names:
-            plan.fault("upgrade", {"node": nodes, "to": name}, then_s=0.2 * len(nodes) + (0.5 if name == "v2" else 0))
+            plan.fault("upgrade", {"node": nodes, "to": name}, then_s=0.2 * len(nodes) + (1 if name == "v2" else 0))
 
     return change
 

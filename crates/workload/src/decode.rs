@@ -103,7 +103,7 @@ pub(super) const KEYS: &[Key] = &[
     ),
     key(
         "settle",
-        "how long the run waits for the replicas to agree once the load has ended and all faults are healed",
+        "how long the run waits for the replicas to agree, and for nodes to serve, once the load has ended and all faults are healed",
         || table_schema(sections::SETTLE, &[]),
     )
     .or("{}"),

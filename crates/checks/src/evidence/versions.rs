@@ -7,7 +7,7 @@ use super::operations::{are_telling, grouped, is_disturbed};
 use super::{Because, Entry, demanded, errors};
 use crate::Run;
 use crate::facts::followers::follows;
-use crate::findings::text::{counted, list};
+use crate::findings::text::{counted, duration, list};
 use histories::history::machine::Seen;
 use histories::history::{Fault, Maintenance, Op};
 
@@ -74,10 +74,18 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
     let unseen =
         |what: String| format!("the version {version} was not seen to work at {}: {what}", list(&nodes));
     let Some(op) = asked.iter().find(|op| op.is_ok()) else {
+        let last_ns = history.ops.last().map_or(0, |op| op.invoked_ns);
+        let up = duration(
+            tenures.iter().map(|(_, up)| up.end.min(last_ns).saturating_sub(up.start)).max().unwrap_or(0),
+        );
         return Err(unseen(match asked.len() {
             0 if tenures.iter().all(|(_, up)| up.is_empty()) => "it never became ready".to_owned(),
-            0 => "no operation was sent while it ran".to_owned(),
-            count => format!("it served none of {}{}", counted(count, "operation"), errors(run, &asked)),
+            0 => format!("no operation was sent in the {up} for which it was up"),
+            count => format!(
+                "in the {up} for which it was up, it served none of {}{}",
+                counted(count, "operation"),
+                errors(run, &asked)
+            ),
         }));
     };
     let kinds = grouped(asked.iter().copied(), |op| Some(&op.f));

@@ -92,7 +92,7 @@ fn or_default<T>(
 pub(super) const SETTLE: &[Key] = &[
     key(
         "within",
-        "replicas that still differ after nothing has changed for this long count as diverged",
+        "replicas that still differ after nothing has changed for this long count as diverged; final operations are tried for as long",
         duration_schema,
     )
     .or("10s"),
@@ -101,7 +101,7 @@ pub(super) const SETTLE: &[Key] = &[
         .or("false"),
     key(
         "after",
-        "in place of `within`: nothing is asked for this long after the heal, and then each node is read once. What it lacks \
+        "in place of `within`: nothing is asked for this long after the heal, and then the nodes are read. What one lacks \
          then is lost",
         duration_schema,
     ),

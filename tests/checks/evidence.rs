@@ -1,0 +1,169 @@
+//! What a run must see before it is valid.
+
+use std::path::Path;
+
+use harness::check::evidence::{self, Because};
+use harness::check::{CheckMode, Run, judge};
+use harness::loads::RunRecord;
+use harness::report::{Results, RunFacts};
+use serde_json::{Value as Json, json};
+
+use crate::build::{Build, history};
+use crate::events;
+
+const NODES: [&str; 3] = ["A", "B", "C"];
+
+/// A client has written k1 at A and read it, and the settle phase has begun.
+fn loaded() -> Build {
+    let build =
+        history("disk").write(0, "A", ("k1", 7), "", [10, 20]).read(0, "A", ("k1", Some(7)), "", [30, 40]);
+    let contract = json!({"nodes": NODES, "load": "register", "reads_to_the_end": true}).to_string();
+    Build { contract, ..build }.event(1001, "phase", None, "\"settle\"")
+}
+
+/// Adds a read, which is answered rightly or refused.
+fn asked(build: Build, node: &str, key: &str, is_served: bool, ms: u64) -> Build {
+    let head = format!(r#""process":{ms},"f":"read","key":"{key}","node":"{node}""#);
+    match is_served {
+        true => build.read(ms, node, (key, (key == "k1").then_some(7)), "", [ms, ms + 1]),
+        false => build
+            .raw(ms, &format!(r#"{head},"type":"invoke""#))
+            .raw(ms + 1, &format!(r#"{head},"type":"fail""#)),
+    }
+}
+
+/// Each node is asked for `key` in the end, and those in `serving` answer.
+fn read_at(build: Build, key: &str, serving: &str) -> Build {
+    let reads = NODES.into_iter().zip([1100, 1110, 1120]);
+    reads.fold(build, |build, (node, ms)| asked(build, node, key, serving.contains(node), ms))
+}
+
+fn ended(build: Build, ending: Json) -> Build {
+    build.event(1900, "ending", None, &ending.to_string()).event(1901, "phase", None, "\"done\"")
+}
+
+fn results(build: &Build, check: &str) -> Results {
+    let mut record = RunRecord::read_from(build.text().as_bytes(), Path::new("h"), None).unwrap();
+    let run = Run::prepared(&mut record);
+    let results = Results::build(&run, judge([(check, CheckMode::Required)], &run), RunFacts::default());
+    assert!(
+        results.evidence.iter().flat_map(|entry| &entry.ops).all(|index| run.history.op(*index).is_some())
+    );
+    results
+}
+
+/// The open entries of a run that breaks no promise. They alone must decide it, and its report must name them.
+fn open(build: &Build) -> Vec<Because> {
+    let results = results(build, "linearizability");
+    let (open, why): (Vec<_>, Vec<_>) = evidence::open(&results.evidence).unzip();
+    assert_eq!(results.why, why);
+    assert_eq!(results.exit_code, if open.is_empty() { 0 } else { 3 });
+    open
+}
+
+/// Tries all ways in which three nodes can serve or refuse two rounds of final reads.
+#[test]
+fn a_run_is_valid_exactly_if_each_node_that_must_serve_has_served_its_last_read() {
+    for bits in 0..64_u64 {
+        let is_served = |turn: u64| bits >> turn & 1 == 1;
+        let build = (0..6).fold(loaded(), |build, turn| {
+            asked(build, NODES[turn as usize % 3], "k1", is_served(turn), 1100 + 10 * turn)
+        });
+        let [a, b, c] = [3, 4, 5].map(is_served);
+        for (ending, is_valid) in [
+            (json!({}), a && b && c),
+            (json!({"referring": ["B"]}), a && c),
+            (json!({"referring": NODES}), a || b || c),
+            (json!({"to_leader": ["read"]}), a || b || c),
+        ] {
+            assert_eq!(
+                open(&ended(build.clone(), ending.clone())).is_empty(),
+                is_valid,
+                "{bits:06b} {ending}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_node_may_fail_only_on_a_key_that_holds_nothing() {
+    let refusing = |served, refused| asked(read_at(loaded(), served, "ABC"), "B", refused, false, 1200);
+    assert_eq!(open(&ended(refusing("k1", "k2"), json!({}))), []);
+    assert_eq!(open(&ended(refusing("k2", "k1"), json!({}))), [Because::Heal]);
+}
+
+#[test]
+fn only_a_run_that_was_to_read_to_the_end_is_held_to_that() {
+    assert_eq!(open(&loaded()), [Because::Heal]);
+    assert_eq!(open(&Build { contract: history("disk").contract, ..loaded() }), []);
+}
+
+#[test]
+fn what_was_acknowledged_is_read_after_the_last_kill() {
+    let killed = || loaded().restart("B", 25, 28).restart("A", 500, 1000);
+    let read = |key| ended(read_at(killed(), key, "ABC"), json!({}));
+    assert_eq!([open(&read("k1")), open(&read("k2"))], [vec![], vec![Because::Loss]]);
+    // No session has read since.
+    let of_sessions = results(&read("k1"), "read-your-writes");
+    assert!(
+        evidence::open(&of_sessions.evidence).any(|(because, _)| because == Because::Loss),
+        "{of_sessions:#?}"
+    );
+}
+
+#[test]
+fn replicas_that_have_agreed_must_stay_so() {
+    let after = |how: &str, relapses: u32| {
+        let settled = json!({"how": how, "missing": 0, "took_ms": 1, "unchanged_ms": 1, "starved_ms": 0});
+        let build = read_at(loaded(), "k1", "ABC").event(1050, "settled", None, &settled.to_string());
+        open(&ended(build, json!({"relapses": relapses})))
+    };
+    assert_eq!(
+        [after("agreed", 1), after("stuck", 0), after("stuck", 3)],
+        [vec![], vec![], vec![Because::Agreement]]
+    );
+}
+
+#[test]
+fn a_version_must_differ_and_serve_although_it_is_rolled_back() {
+    let switch = |build: Build, version: &str, ms: u64| {
+        let seen = json!({"of_fault": ms, "node": "B", "what": "version", "version": version, "at_ms": ms});
+        build.event(ms, "machine", None, &seen.to_string()).restart("B", ms, ms + 10)
+    };
+    let rolled_back = || read_at(switch(switch(loaded(), "v2", 200), "initial", 600), "k1", "ABC");
+    let up = |is_served| asked(rolled_back().event(220, "ready", Some("B"), "{}"), "B", "k1", is_served, 300);
+    let beside = |build| asked(build, "A", "k1", true, 400);
+    assert_eq!(open(&ended(up(true), json!({}))), []);
+    for (build, ending) in
+        [(up(true), json!({"same_versions": ["v2"]})), (up(false), json!({})), (rolled_back(), json!({}))]
+    {
+        assert_eq!(open(&ended(beside(build), ending)), [Because::Version]);
+    }
+}
+
+#[test]
+fn a_watcher_is_shut_out_unless_it_was_subscribed_at_the_last_write_or_later() {
+    let count = |outcomes: &[&str]| {
+        let build = outcomes.iter().zip(50..).fold(loaded(), |build, (outcome, ms)| {
+            let head =
+                format!(r#""process":{ms},"f":"subscribe","key":"k1","node":"B","value":{{"watcher":50}}"#);
+            build
+                .raw(ms, &format!(r#"{head},"type":"invoke""#))
+                .raw(ms, &format!(r#"{head},"type":"{outcome}""#))
+        });
+        evidence::shut_out(&Run::new(&build.parse())).len()
+    };
+    assert_eq!([count(&["fail", "fail"]), count(&["fail", "ok"])], [1, 0]);
+}
+
+#[test]
+fn a_command_excuses_only_an_orderly_exit_of_its_own_node() {
+    let exit_code = |target: &str, code: i32| {
+        let mut build = loaded().event(520, "exit", Some("B"), &json!({"pid": 1, "code": code}).to_string());
+        build.events.extend(events::fault("run", [500, 510], &json!([target]).to_string(), "run", ""));
+        let back =
+            build.event(1000, "start", Some("B"), r#"{"pid":2}"#).event(1001, "ready", Some("B"), "{}");
+        results(&ended(read_at(back, "k1", "ABC"), json!({})), "crashes").exit_code
+    };
+    assert_eq!([exit_code("A", 0), exit_code("B", 1), exit_code("B", 0)], [3, 3, 0]);
+}

@@ -341,6 +341,17 @@ fn nothing_is_valid_without_a_look() {
     assert!(reason(late).contains("was used up"));
 }
 
+#[test]
+fn null_is_an_empty_list_as_go_prints_it() {
+    let first = r#"{"initial": null, "read_only": null, "overwrites": null}"#;
+    let go = replying(first, |questions| {
+        Json::from_iter(questions.into_iter().map(|(state, op)| register(state, op)))
+            .to_string()
+            .replace("[]", "null")
+    });
+    assert_eq!(judged(&stale(), go).unwrap().verdict, Verdict::Invalid);
+}
+
 #[track_caller]
 fn assert_mistake(result: Result<CheckResult, Mistake>, words: &str) {
     let Mistake(said) = result.unwrap_err();

@@ -1,6 +1,6 @@
 //! The output of a checker. It is read strictly, because a misspelt `violations` would pass every system.
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use super::lines::Subject;
 
@@ -19,6 +19,7 @@ const EXPECTED: &str =
 pub struct Answer {
     /// How many things it has looked at that could have been wrong.
     pub(super) judged: u64,
+    #[serde(deserialize_with = "list")]
     pub(super) violations: Vec<Found>,
     /// Why it cannot decide, if it has found no violation.
     pub(super) unknown: Option<String>,
@@ -29,8 +30,14 @@ pub struct Answer {
 pub(super) struct Found {
     pub kind: String,
     /// The indices of the lines that prove it.
+    #[serde(deserialize_with = "list")]
     pub ops: Vec<u64>,
     pub story: String,
+}
+
+/// A list that must be there. Go prints an empty one as `null`.
+fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Vec<T>, D::Error> {
+    Option::deserialize(from).map(Option::unwrap_or_default)
 }
 
 impl Answer {
@@ -55,6 +62,8 @@ impl Answer {
                 quoted(&error.to_string())
             )
         })?;
+        // Go prints a string that was never set as an empty one.
+        answer.unknown.take_if(|why| why.is_empty());
         for found in &mut answer.violations {
             let is_plain = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
             if !(1..=MAX_KIND).contains(&found.kind.len()) || !found.kind.chars().all(is_plain) {

@@ -70,6 +70,8 @@ fn valid_needs_something_judged_and_a_violation_counts_whatever_else_is_said() {
     for (judged_count, violations, more, verdict) in [
         (3, "[]", "", Verdict::Valid),
         (3, "[]", r#","unknown":null"#, Verdict::Valid),
+        (3, "null", r#","unknown":"""#, Verdict::Valid),
+        (3, r#"[{"kind":"k","ops":null,"story":""}]"#, "", Verdict::Invalid),
         (0, "[]", "", Verdict::Unknown),
         (3, "[]", r#","unknown":"no final read""#, Verdict::Unknown),
         (0, found, r#","unknown":"no final read""#, Verdict::Invalid),

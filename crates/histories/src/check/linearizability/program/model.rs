@@ -37,10 +37,8 @@ pub trait Dialogue {
 #[serde(deny_unknown_fields)]
 struct Greeting {
     initial: Box<RawValue>,
-    #[serde(default)]
-    read_only: Vec<String>,
-    #[serde(default)]
-    overwrites: Vec<String>,
+    read_only: Option<Vec<String>>,
+    overwrites: Option<Vec<String>>,
 }
 
 /// What the model promises of the operations with one name.
@@ -147,12 +145,12 @@ impl<'a> Model<'a> {
         }
         let greeting: Greeting =
             serde_json::from_str(&line).map_err(|error| unexpected(error.to_string()))?;
-        if let Some(both) = greeting.read_only.iter().find(|f| greeting.overwrites.contains(f)) {
+        let [read_only, overwrites] =
+            [greeting.read_only, greeting.overwrites].map(Option::unwrap_or_default);
+        if let Some(both) = read_only.iter().find(|f| overwrites.contains(f)) {
             return Err(format!("the model has `{}` in both `read_only` and `overwrites`", printable(both)));
         }
-        let promise = |f: &str| match [&greeting.read_only, &greeting.overwrites]
-            .map(|all| all.iter().any(|name| name == f))
-        {
+        let promise = |f: &str| match [&read_only, &overwrites].map(|all| all.iter().any(|name| name == f)) {
             [true, _] => Promise::ReadOnly,
             [_, true] => Promise::Overwrites,
             _ => Promise::Nothing,
@@ -343,7 +341,8 @@ impl<'a> Model<'a> {
     }
 
     fn read_line(&mut self, questions: &[u64], line: &str) -> Result<(), String> {
-        let answers: Vec<Vec<&RawValue>> = serde_json::from_str(line).map_err(|error| {
+        // Go prints an empty list as `null`.
+        let answers: Vec<Option<Vec<&RawValue>>> = serde_json::from_str(line).map_err(|error| {
             format!(
                 "the model answered `{}` ({}); expected a list with a list of next states for each question, such as [[3],[]]",
                 printable(line.trim_end()),
@@ -358,7 +357,7 @@ impl<'a> Model<'a> {
             ));
         }
         let mut members = Vec::new();
-        for (asked, answer) in questions.iter().zip(answers) {
+        for (asked, answer) in questions.iter().zip(answers.into_iter().map(Option::unwrap_or_default)) {
             if answer.len() > MAX_NEXT {
                 let what = format!("{} next states; expected at most {MAX_NEXT}", answer.len());
                 return Err(self.answered(*asked, &what));

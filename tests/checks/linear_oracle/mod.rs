@@ -4,6 +4,7 @@
 
 mod long;
 mod sequential;
+mod stories;
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -371,6 +372,10 @@ fn compare(model: Model, distinct: bool, search_only: bool, cases: u32) -> (u32,
         }
         if let Some(failure) = judgement.failure {
             prop_assert!(failure.minimal);
+            stories::assert_true(model, &history, &failure);
+            // Without a minimal proof, the story comes from where the search got stuck.
+            options.prove = false;
+            stories::assert_true(model, &history, &judge(&calls, &options).unwrap().failure.unwrap());
             // Each operation has its own process, so the text identifies operations. For one outside the proof, only its
             // invocation is known.
             for named in named(&failure.story) {

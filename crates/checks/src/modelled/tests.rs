@@ -132,22 +132,45 @@ fn shown(calls: &Calls, call: &Call) -> Json {
     json!({"f": calls.name(call), "input": input, "output": output, "type": kind})
 }
 
-/// The definition: tries every order that respects real time, and every next state.
 fn is_linearizable(calls: &Calls, step: Step, initial: &Json) -> bool {
-    let ops: Vec<_> = calls.calls.iter().filter(|call| call.outcome != Outcome::Fail).collect();
-    let (mut left, mut seen) = (vec![(initial.clone(), 0_u32)], HashSet::new());
+    !states_at(OPEN, calls, step, initial).is_empty()
+}
+
+/// The definition: tries every order that respects real time, and every next state. It leaves out the operation that completes
+/// at the position `now`.
+fn states_at(now: u32, calls: &Calls, step: Step, initial: &Json) -> Vec<Json> {
+    let counts =
+        |call: &&Call| call.outcome == Outcome::Info || call.outcome == Outcome::Ok && call.ret != now;
+    let ops: Vec<_> = calls.calls.iter().filter(counts).collect();
+    let (mut left, mut seen, mut found) = (vec![(initial.clone(), 0_u32)], HashSet::new(), Vec::new());
     while let Some((state, done)) = left.pop() {
         let pending = || ops.iter().enumerate().filter(|(at, _)| done & 1 << at == 0);
-        let first_end = pending().map(|(_, call)| call.ret).min().unwrap_or(OPEN);
+        let first_end = pending().map(|(_, call)| call.ret).fold(now, u32::min);
+        found.extend((first_end == now).then(|| state.clone()));
         if first_end == OPEN {
-            return true;
+            break;
         }
         for (at, call) in pending().filter(|(_, call)| call.invoke < first_end) {
             let next = step(&state, &shown(calls, call)).into_iter().map(|next| (next, done | 1 << at));
             left.extend(next.filter(|(next, done)| seen.insert((Value::from_json(next), *done))));
         }
     }
-    false
+    found
+}
+
+/// Whether a story that claims to have all states at the completion of its operation has them.
+fn has_all_states(violation: &Violation, calls: &Calls, step: Step, initial: &Json) -> bool {
+    let story = &violation.story;
+    let is_told =
+        |state: &Json| [',', '}'].iter().any(|end| story.contains(&format!("\"at\":{}{end}", state["at"])));
+    let is_named = |call: &&Call| {
+        violation.ops.contains(&call.invoke.into()) && story.starts_with(&format!("p{}'s", call.process))
+    };
+    let now = calls.calls.iter().rfind(is_named).unwrap().ret;
+    !story.contains(" only ")
+        || story.contains('…')
+        || story.contains("or what")
+        || states_at(now, calls, step, initial).iter().all(is_told)
 }
 
 /// The history in which the outcome of each `ok` operation but these is unknown.
@@ -189,6 +212,10 @@ fn an_odd_model_gives_the_verdicts_and_proofs_of_brute_force() {
             valid += usize::from(result.verdict == Verdict::Valid);
             let Some(violation) = result.violations.first() else { continue };
             invalid += 1;
+            assert!(
+                has_all_states(violation, &calls, step, &initial),
+                "case {case}, seed {seed}: {violation:?}"
+            );
             assert!(
                 !is_linearizable(&alone(&calls, &violation.ops), step, &initial),
                 "case {case}, seed {seed}"

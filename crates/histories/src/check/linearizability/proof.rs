@@ -62,7 +62,7 @@ pub(super) fn explain(
                     let late = late_delete(calls, options, order, &proof, &last).unwrap_or_default();
                     (story_from_proof(calls, &last) + &late, last.states)
                 }
-                None => story_from_history(calls, stuck, &proof, subject),
+                None => story_from_history(calls, order, stuck, &proof, subject),
             };
             let is_cut_off = states.iter().any(|state| state.chars().count() > MAX_STATE_CHARS);
             let story =
@@ -168,37 +168,44 @@ fn late_delete(
 }
 
 /// Describes where the whole history got stuck, and the possible states there, if the proof is too large to compute its
-/// own states. If that operation is not part of the proof or was stuck only because of lookahead, or the states are not
-/// known, names the last completion of the proof instead.
+/// own states. If that operation is not part of the proof, or the states are not
+/// known, names the last completion of the proof instead. The states are returned only if there were no others.
 pub(super) fn story_from_history(
     calls: &Calls,
+    order: &[u32],
     stuck: &DeadEnd,
     proof: &[u32],
     subject: fn(&Calls, u32) -> String,
 ) -> (String, Vec<String>) {
-    let foreseen = stuck.until > calls.calls[stuck.call as usize].ret;
-    if foreseen || stuck.states.is_empty() || !proof.contains(&stuck.call) {
+    if stuck.states.is_empty() || !proof.contains(&stuck.call) {
         let ret = |call: &u32| Some(calls.calls[*call as usize].ret).filter(|ret| *ret != OPEN);
         let last = proof.iter().copied().max_by_key(ret).unwrap_or(stuck.call);
         let story = format!(
-            "{} fits no order: not after the other {} operations of the proof, whatever all others did",
+            "{} fits no order with the other {} operations of the proof, whatever all others did",
             subject(calls, last),
             proof.len().saturating_sub(1)
         );
         return (story, Vec::new());
     }
-    let others = stuck.open.iter().filter(|open| **open != stuck.call).count();
-    let order = match others {
-        0 => String::new(),
-        1 => ", and no order of it and the one operation open beside it explains it".into(),
-        count => format!(", and no order of it and the {count} operations open beside it explains it"),
+    let now = calls.calls[stuck.call as usize].ret;
+    let others = order.iter().map(|call| &calls.calls[*call as usize]);
+    let pending = others.filter(|call| {
+        call.invoke < now && (call.outcome == Outcome::Info || call.outcome == Outcome::Ok && call.ret > now)
+    });
+    let (further, states) = match pending.count() {
+        0 => (String::new(), stuck.states.clone()),
+        1 => (", or what the one operation that could still take effect made of that".into(), Vec::new()),
+        count => (
+            format!(", or what the {count} operations that could still take effect made of that"),
+            Vec::new(),
+        ),
     };
     let story = format!(
-        "{} fits no order: when it completed, everything before it left only {} possible{order}",
+        "{} fits no order: when it completed, everything before it left only {} possible{further}",
         subject(calls, stuck.call),
         show_states(&stuck.states, " or ", MAX_STATE_CHARS),
     );
-    (story, stuck.states.clone())
+    (story, states)
 }
 
 /// For each value observed by the proof, the first operation that wrote it.
@@ -268,7 +275,14 @@ fn from_zones(
         Conflict::Phantom { read } => match proof.iter().find(|index| **index != read) {
             Some(failed) => {
                 let process = call(*failed).process;
-                format!("{}, which only p{process} had tried to write, and failed", reading(read))
+                match failed_writes(call(read).output).iter().all(|other| call(*other).process == process) {
+                    true => {
+                        format!("{}, which only p{process} had tried to write, and failed", reading(read))
+                    }
+                    false => {
+                        format!("{}, but each write of it failed, such as that of p{process}", reading(read))
+                    }
+                }
             }
             None => format!("{}, which nobody had written", reading(read)),
         },

@@ -5,15 +5,15 @@
 //! Beside a proof those would be misleading, because the proof holds without that restriction.
 //!
 //! Unlike the search, this tracks all states that were possible at a moment, not only those needed by a completion.
-//! Proofs are small, and most relaxed operations are removed as unobserved; if the limits are exceeded, story and
-//! diagram omit the states.
+//! Proofs are small, and most relaxed operations are removed as unobserved, to be [put back](add_unobserved) in the end. If the
+//! limits are exceeded, story and diagram omit the states.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, VecDeque};
 
 use crate::check::machine::{Machine, NONE, SearchOp};
 use crate::history::calls::{Calls, OPEN};
-use crate::history::hash::FastMap;
+use crate::history::hash::{FastMap, FastSet};
 
 /// Maximum number of steps between configurations.
 const MAX_STEPS: usize = 200_000;
@@ -58,6 +58,7 @@ pub(super) fn steps(
             items.extend(machine.item(calls, *index, proof.binary_search(index).is_err()).ok()?);
         }
     }
+    let unpruned = items.len();
     machine.prune(&mut items);
     if items.iter().filter(|item| item.ret != OPEN).count() > MAX_CERTAIN {
         return None;
@@ -83,11 +84,42 @@ pub(super) fn steps(
         let fits = step.fits;
         steps.push(step);
         if !fits {
+            if items.len() < unpruned {
+                add_unobserved(calls, machine, order, &items, &mut steps);
+            }
             return Some(steps);
         }
     }
     // Every proof ends in a contradiction, so this one was truncated.
     None
+}
+
+/// Adds the values of the writes that are not among the `tracked` items. No operation of the proof saw them, but the object may
+/// have held each until another write, or an operation of the proof, had certainly followed it.
+fn add_unobserved(
+    calls: &Calls,
+    machine: &mut dyn Machine,
+    order: &[u32],
+    tracked: &[SearchOp],
+    steps: &mut [Step],
+) {
+    let tracked: FastSet<u32> = tracked.iter().map(|item| item.call).collect();
+    let mut writes: Vec<SearchOp> =
+        order.iter().filter_map(|call| machine.item(calls, *call, false).ok()?).collect();
+    writes.retain(|item| !machine.is_read_only(item.kind) && machine.settles(item.kind));
+    // What completed before this position has been replaced.
+    let mut replaced = 0;
+    for step in steps {
+        let call = &calls.calls[step.call as usize];
+        let completed = writes.iter().filter(|write| write.ret < call.ret).map(|write| write.invoke);
+        replaced = completed.chain(step.fits.then_some(call.invoke)).fold(replaced, u32::max);
+        let mut known: FastSet<String> = step.states.iter().cloned().collect();
+        for write in writes.iter().rev().filter(|write| write.invoke < call.ret && write.ret > replaced) {
+            let state = machine.resulting_state(write.kind).filter(|_| !tracked.contains(&write.call));
+            step.states
+                .extend(state.map(|state| machine.show(state)).filter(|state| known.insert(state.clone())));
+        }
+    }
 }
 
 struct StateTracker<'a> {

@@ -61,7 +61,8 @@ pub(super) struct Limits<'a> {
 pub(super) struct DeadEnd {
     /// The call whose completion contradicts all configurations.
     pub(super) call: u32,
-    /// States of the object just before, as text, which include the possible ones; empty if they are not known.
+    /// States of the object just before, as text; empty if they are not known. Each possible one is among them, or follows
+    /// from one by operations that are open or of unknown outcome.
     pub(super) states: Vec<String>,
     /// Calls open at that moment.
     pub(super) open: Vec<u32>,
@@ -571,7 +572,8 @@ impl<'a, const W: usize> Sweep<'a, W> {
     pub(super) fn dead_end(&self) -> DeadEnd {
         let Frontier { configs, open, completed, now, .. } = &self.frontier;
         let mut states = crate::sorted(configs.iter().map(|config| config.state));
-        states.truncate(if states.contains(&ANY) { 0 } else { MAX_SHOWN });
+        // Lookahead drops states that were possible.
+        states.truncate(if states.contains(&ANY) || self.lookahead.horizon > 0 { 0 } else { MAX_SHOWN });
         DeadEnd {
             call: self.items[self.completions[*completed] as usize].call,
             states: states.into_iter().map(|state| self.machine.show(state)).collect(),

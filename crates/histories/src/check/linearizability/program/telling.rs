@@ -30,9 +30,10 @@ pub(super) fn tell(
     proof: Proof,
 ) -> (PlainViolation, Option<String>) {
     let mut steps = proof.steps.unwrap_or_default();
-    let of_history = story_from_history(calls, stuck, &proof.ops, subject);
+    let of_history = story_from_history(calls, order, stuck, &proof.ops, subject);
     // With all others relaxed, nearly any state may be possible. Then those of the whole history say more.
-    if !of_history.1.is_empty() && steps.last().is_some_and(|last| last.states.len() > MAX_STATES) {
+    let has_states = !stuck.states.is_empty() && proof.ops.contains(&stuck.call);
+    if has_states && steps.last().is_some_and(|last| last.states.len() > MAX_STATES) {
         steps.clear();
     }
     let (story, states) = match steps.last() {

@@ -423,6 +423,7 @@ pub(super) fn record_contract(
     declared.file_system = Some(workload.cluster.file_system)
         .filter(|model| *model != tracer::FileSystem::default())
         .map(|model| model.name().to_owned());
+    declared.opaque_errors = true;
     declared.shards = workload.shards();
     declared.hints.clone_from(&workload.hints);
     recorder.begin(&run, &declared);

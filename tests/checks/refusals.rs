@@ -19,6 +19,10 @@ fn refused(build: Build, error: &str) -> Build {
 
 /// Whether the write counts as refused, so that its effect is a violation.
 fn is_violation(build: &Build, sent: &[u64]) -> bool {
+    is_violation_in(false, build, sent)
+}
+
+fn is_violation_in(is_new_run: bool, build: &Build, sent: &[u64]) -> bool {
     let mut history = build.parse();
     let message = |ms: &u64| SentWrite {
         time: ms * 1_000_000,
@@ -32,7 +36,9 @@ fn is_violation(build: &Build, sent: &[u64]) -> bool {
         lost: false,
     };
     history.sent = Some(SentWrites::new(sent.iter().map(message), true));
-    let checked = judge([("convergence", CheckMode::Required)], &Run::prepared(&mut history.into()));
+    let mut record = harness::loads::RunRecord::from(history);
+    record.observed.declared.opaque_errors = is_new_run;
+    let checked = judge([("convergence", CheckMode::Required)], &Run::prepared(&mut record));
     checked[0].2.violations.iter().any(|violation| violation.kind == "failed-write-visible")
 }
 
@@ -50,7 +56,26 @@ fn a_changed_outcome_is_explained() {
 }
 
 #[test]
-fn a_deposed_leader_does_not_know_what_becomes_of_its_writes() {
+fn roles_and_terms_decide_whatever_the_error_says() {
+    for error in ["is no longer the leader", "was not the leader any more", "no"] {
+        for (before, after, term, sent, is_refused) in [
+            ("leader", "follower", 2, &[][..], false),
+            ("leader", "leader", 3, &[], false),
+            ("leader", "leader", 1, &[1_050], true),
+            ("follower", "follower", 3, &[1_050], false),
+            ("follower", "follower", 3, &[], true),
+            ("follower", "follower", 1, &[1_050], true),
+        ] {
+            let build = quorum("disk", 2, 2).status(9, "A", before, Some(1), [100, 105]);
+            let build = refused(build.status(9, "A", after, Some(term), [1_200, 1_205]), error);
+            assert_eq!(is_violation_in(true, &build, sent), is_refused, "{error}: {before}, {after} {term}");
+        }
+        assert!(is_violation_in(true, &refused(quorum("disk", 2, 2), error), &[1_050]), "nobody leads");
+    }
+}
+
+#[test]
+fn older_runs_keep_their_verdicts() {
     let said = |role| quorum("disk", 2, 2).status(9, "A", role, Some(1), [100, 105]);
     const DEPOSED: &str = "status 503: not the leader";
     assert!(

@@ -73,7 +73,7 @@ impl<'h> Run<'h> {
         if load.custom.is_none() {
             past_links::note(history);
         }
-        refusals::note(history, load);
+        refusals::note(history, load, observed.declared.opaque_errors);
         let done_ns = history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX);
         let count = observed.suspensions.partition_point(|suspension| suspension.began_ns() < done_ns);
         let (machines, suspensions) = (&observed.machines[..], &observed.suspensions[..count]);

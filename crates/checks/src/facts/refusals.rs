@@ -1,8 +1,7 @@
 //! Refusals that leave a write's outcome unknown.
 //!
-//! A "not leader" response proves that the write failed only if the node was not leader when it received the request. A
-//! leader may replicate or log the write before it learns that it is deposed, and its successor may commit it. The outcome
-//! is then unknown, unless the response also says that nothing was done.
+//! A leader may replicate or log a write before it learns that it is deposed, and refuse it then. Its successor may still commit
+//! the write. Whether a node may have been deposed meanwhile shows in the roles and terms that it reported before and after.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,26 +9,47 @@ use std::sync::Arc;
 use histories::history::{History, Op, Outcome, SentWrites};
 use loads::Load;
 
-/// Gives such operations the outcome [`Outcome::Info`], and says so in a remark.
-pub fn note(history: &mut History, load: &Load) {
-    // Whether each node last said that it leads, and when, ns.
-    let mut led: BTreeMap<Arc<str>, Vec<(u64, bool)>> = BTreeMap::new();
+/// What a node said of itself in an operation.
+struct Standing {
+    asked_ns: u64,
+    answered_ns: u64,
+    leads: bool,
+    term: Option<u64>,
+}
+
+/// Gives such operations the outcome [`Outcome::Info`], and says so in a remark. Runs that were recorded without `opaque_errors`
+/// keep the rule by which they were judged.
+pub fn note(history: &mut History, load: &Load, opaque_errors: bool) {
+    let mut standings: BTreeMap<Arc<str>, Vec<Standing>> = BTreeMap::new();
     for op in &history.ops {
         let says = op.claim.as_ref().filter(|claim| claim.role.is_some());
         if let (Some(claim), Some(node), true) = (says, &op.node, op.is_ok()) {
-            led.entry(Arc::clone(node)).or_default().push((op.end_ns(), claim.leads()));
+            let standing = Standing {
+                asked_ns: op.invoked_ns,
+                answered_ns: op.end_ns(),
+                leads: claim.leads(),
+                term: claim.term,
+            };
+            standings.entry(Arc::clone(node)).or_default().push(standing);
         }
     }
-    led.values_mut().for_each(|said| said.sort_unstable());
-    let had_led = |op: &Op| {
-        let said = op.node.as_ref().and_then(|node| led.get(node)).map_or(&[][..], Vec::as_slice);
-        let before = said.partition_point(|(ns, _)| *ns <= op.invoked_ns);
-        before.checked_sub(1).is_some_and(|last| said[last].1)
+    standings.values_mut().for_each(|said| said.sort_unstable_by_key(|it| (it.answered_ns, it.leads)));
+    let is_in_doubt = |op: &Op| {
+        let said = op.node.as_ref().and_then(|node| standings.get(node)).map_or(&[][..], Vec::as_slice);
+        let (earlier, later) = said.split_at(said.partition_point(|it| it.answered_ns <= op.invoked_ns));
+        let (before, after) = (earlier.last(), later.iter().find(|it| Some(it.asked_ns) >= op.returned_ns));
+        // A follower may have led in between, unless its term is known to be the same.
+        let is_steady = before.zip(after).is_some_and(|(before, after)| {
+            (before.leads, before.term) == (after.leads, after.term)
+                && (before.leads || before.term.is_some())
+        });
+        let may_be_deposed =
+            if opaque_errors { !said.is_empty() && !is_steady } else { speaks_of_leader(op) };
+        may_be_deposed && (before.is_some_and(|it| it.leads) || was_sent_on(history.sent.as_ref(), load, op))
     };
     let mut changed = 0;
     for op in &mut history.ops {
-        let refused = op.outcome == Outcome::Fail && loads::spec_in(load, &op.f).mutates();
-        if refused && speaks_of_leader(op) && (had_led(op) || was_sent_on(history.sent.as_ref(), load, op)) {
+        if op.outcome == Outcome::Fail && loads::spec_in(load, &op.f).mutates() && is_in_doubt(op) {
             op.outcome = Outcome::Info;
             changed += 1;
         }
@@ -42,7 +62,7 @@ pub fn note(history: &mut History, load: &Load) {
     }
 }
 
-/// Whether the node refused because it does not lead, and did not say that nothing was done.
+/// The rule of older runs: whether the node refused because it does not lead, and did not say that nothing was done.
 fn speaks_of_leader(op: &Op) -> bool {
     let Some(error) = &op.error else { return false };
     let error = error.to_lowercase();

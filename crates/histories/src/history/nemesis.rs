@@ -140,6 +140,10 @@ pub struct Declared {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file_system: Option<String>,
+    /// Whether the words of an error say nothing of an operation's outcome. In older runs they do.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub opaque_errors: bool,
     /// The nodes of each shard, which need to agree only with each other. Empty: all nodes hold all data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shards: Vec<Vec<String>>,

@@ -33,6 +33,7 @@ mod decode;
 pub mod fault;
 mod file;
 mod layout;
+mod operators;
 mod other_nodes;
 mod plain;
 mod render;

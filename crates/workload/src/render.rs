@@ -124,7 +124,7 @@ pub fn render_command(
     (place, facts): (usize, &NodeFacts),
     now: &Situation,
 ) -> Result<Vec<String>, TemplateError> {
-    let argv = words(&template::render(command, &values(layout, place, facts, now))?)?;
+    let argv = words_of_action(&template::render(command, &values(layout, place, facts, now))?)?;
     Ok(with_absolute_paths(argv, layout, place))
 }
 
@@ -148,7 +148,7 @@ pub(super) fn render_step(
 ) -> Result<Vec<String>, TemplateError> {
     let (cluster, values) = (layout.cluster, values(layout, step.node, facts, &layout.first_situation()));
     match &step.action {
-        Action::Run(command) => words(&template::render(command, &values)?),
+        Action::Run(command) => words_of_action(&template::render(command, &values)?),
         Action::Request { method, path, body } => {
             let path = template::render(path, &values)?;
             let body = body.as_ref().map(|body| template::render(body, &values)).transpose()?;
@@ -186,6 +186,19 @@ pub(super) fn render_with_vars(text: &str, vars: &BTreeMap<String, String>) -> R
         vars.iter().map(|(name, value)| (name.clone(), Value::from(value.clone()))).collect();
     values.insert("harness".to_owned(), Value::from(harness_word()));
     template::render(text, &values)
+}
+
+/// The [`words`] of a command whose exit code is all that shows whether it did its work.
+fn words_of_action(text: &str) -> Result<Vec<String>, TemplateError> {
+    let is_program = |word: &str| {
+        word.starts_with("./") || find_command(word, &[], std::env::var_os("PATH").as_deref()).is_ok()
+    };
+    let Some(operator) = crate::operators::first(text, is_program) else { return words(text) };
+    Err(TemplateError {
+        message: format!("has `{operator}`, but no shell runs it"),
+        hint: "write `sh -c '…'` around the command, or quote what is meant as an argument".to_owned(),
+        range: None,
+    })
 }
 
 /// Splits a command line into words as a shell does; at least one.

@@ -39,6 +39,7 @@ fn describe(event: &RunEvent, session: &Session) -> Option<(&'static str, String
         RunEvent::NodeReady { node, after } => {
             ("node", format!("{node} answers, {:.1} s after its start", after.as_secs_f64()))
         }
+        RunEvent::NodeUnready { node, why } => ("node", format!("{node} is not ready yet: {why}")),
         RunEvent::NodeExited { node, expected: true, how } => ("node", format!("{node} ended: {how}")),
         RunEvent::NodeExited { node, how, .. } => ("bad", format!("{node} ended by itself: {how}")),
         RunEvent::FaultBegan { label, .. } => ("fault", label.clone()),

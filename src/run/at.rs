@@ -99,8 +99,11 @@ pub(super) fn await_nodes(shared: &RunContext, when: &str) -> Result<(), Failure
             let waited = shared.runtime.block_on(async {
                 loop {
                     match ask().await {
-                        Err(_) if Instant::now() < until && !is_cut_short() => sleep(POLL).await,
-                        answer => return answer,
+                        Err(why) if Instant::now() < until && !is_cut_short() => {
+                            shared.note_unready(&shared.plan.ids[place], &why);
+                            sleep(POLL).await;
+                        }
+                        answer => return answer.inspect(|()| shared.unready.forget(&shared.plan.ids[place])),
                     }
                 }
             });

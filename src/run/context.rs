@@ -14,6 +14,7 @@ use super::outages::Outages;
 use super::plan::ClusterPlan;
 use super::remote::Remote;
 use super::routed::Routing;
+use super::unready::Unready;
 use crate::check::End;
 use crate::client::program::Programs;
 use crate::cluster::{Cluster, CpuWaits};
@@ -140,6 +141,8 @@ pub struct RunContext {
     pub recorder: Arc<Recorder>,
     /// Nodes that have answered.
     pub readiness: Readiness,
+    /// Why the others have not.
+    pub unready: Unready,
     /// How long nodes could not reach each other.
     pub outages: Outages,
     /// Connections that bypassed a link.
@@ -218,10 +221,20 @@ impl RunContext {
             Some(routing) => routing.start(&self.cluster, node)?,
             None => self.cluster.start(node).map_err(|error| error.to_string())?,
         };
+        self.unready.forget(node);
         self.readiness.started(node, pid);
         self.recorder.nemesis(Some(node), &Event::Start { pid: u64::from(pid) });
         self.progress.event(&RunEvent::NodeStarted { node: node.to_owned(), pid: u64::from(pid) });
         Ok(pid)
+    }
+
+    /// Keeps and displays why `node` is not ready. What follows an interruption may be its result.
+    pub fn note_unready(&self, node: &str, why: &str) {
+        if !self.interrupt.asked()
+            && let Some(event) = self.unready.note(node, why, Instant::now())
+        {
+            self.progress.event(&event);
+        }
     }
 
     /// Lets a node that is down, and whose files were set back, start as on a new machine.

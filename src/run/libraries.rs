@@ -63,6 +63,7 @@ pub(super) async fn await_answer(
         {
             return Err(library.silence());
         }
+        shared.note_unready(node, &library.silence());
         if answered.is_some() {
             tokio::time::sleep(END_POLL).await;
         }

@@ -47,5 +47,6 @@ mod suspended;
 pub mod system;
 pub mod time_limit;
 pub mod undeclared;
+mod unready;
 mod wipe;
 pub mod world;

@@ -312,6 +312,9 @@ fn leave(
 }
 
 fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, outcome: &mut Outcome) {
+    if shared.interrupt.asked() {
+        outcome.notes.extend(shared.unready.notes());
+    }
     if let Some(all) = &shared.programs {
         let mistake = all.conclude().map(programs::failure);
         outcome.is_program_broken = mistake.is_some();

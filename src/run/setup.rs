@@ -296,6 +296,7 @@ fn assemble(
         remote,
         recorder: Arc::clone(recorder),
         readiness: Readiness::default(),
+        unready: Default::default(),
         outages: Outages::default(),
         bypasses: Arc::default(),
         traffic: TrafficLog::create(&folder.sent()).map_err(SetupError::Folder)?,

@@ -83,6 +83,7 @@ impl RunContext {
                 Ok(()) => return self.note_ready(node, pid, started),
                 Err(why) => last = why,
             }
+            self.note_unready(&node, &last);
             // A daemon's process seems to end while it changes its parent, so only a confirmed exit ends the wait.
             if !self.cluster.is_started(&node) {
                 break;
@@ -96,6 +97,7 @@ impl RunContext {
         self.network.node_answered(&node).map_err(|error| error.to_string())?;
         let record = || _ = self.recorder.nemesis(Some(&node), &Event::Ready {});
         if self.readiness.answered(&node, pid, record) {
+            self.unready.forget(&node);
             self.outages.note(&[&node], true, Instant::now());
             self.progress.event(&RunEvent::NodeReady { node, after: started.elapsed() });
         }

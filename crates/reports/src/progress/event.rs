@@ -17,6 +17,8 @@ pub enum RunEvent {
         /// Time since its start.
         after: Duration,
     },
+    /// A node has not been ready for a while, and this is the latest reason.
+    NodeUnready { node: String, why: String },
     /// A node's process ended.
     NodeExited {
         node: String,

@@ -96,6 +96,10 @@ impl RunStatus {
             RunEvent::NodeReady { node, after } => {
                 format!("{node} is ready after {:.1} s", after.as_secs_f64())
             }
+            RunEvent::NodeUnready { node, why } => {
+                self.lasting = self.phase == Phase::Setup;
+                format!("{node} is not ready yet: {why}")
+            }
             RunEvent::NodeExited { expected: true, .. } => return None,
             RunEvent::NodeExited { node, how, .. } => {
                 self.lasting = true;

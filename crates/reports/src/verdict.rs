@@ -169,16 +169,19 @@ pub fn conclude(
 }
 
 /// Whether the check, one of `checks`, makes the run inconclusive. An optional one does so only if no other check was
-/// decided: such a run has shown nothing.
+/// decided, as such a run has shown nothing, or if an assertion could not be read.
 pub fn is_open(check: &CheckRow, checks: &[CheckRow]) -> bool {
     // That nodes ran says nothing about their answers.
     let is_decided = |check: &CheckRow| {
         check.mode != CheckMode::Reported && check.verdict != Verdict::Unknown && !check.is_of_processes()
     };
+    let may_have_failed = check.is_of_assertions() && check.evidence.contains_key(checks::assertions::UNREAD);
     check.verdict == Verdict::Unknown
         && match check.mode {
             CheckMode::Required | CheckMode::ExpectedToFail => true,
-            CheckMode::Optional => check.is_of_every_run() || !checks.iter().any(is_decided),
+            CheckMode::Optional => {
+                check.is_of_every_run() || may_have_failed || !checks.iter().any(is_decided)
+            }
             CheckMode::Reported => false,
         }
 }

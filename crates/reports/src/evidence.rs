@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use histories::history::Maintenance;
+use histories::history::machine::{MachineEvidence, Seen};
 use histories::history::nemesis::{Evidence, Exit, LinkTotals, Links};
 use serde_json::{Map, Value as Json};
 
@@ -102,13 +103,34 @@ fn counted(name: &str, count: u64) -> String {
     }
 }
 
+impl FaultRow {
+    /// Whether it was carried out, but met no message and no file. That alone decides no verdict, as a right system may have
+    /// nothing to send or to store.
+    pub(crate) fn touched_no_data(&self) -> bool {
+        let has_lost = |it: &MachineEvidence| matches!(&it.seen, Seen::PowerLoss { files, names, .. } if !files.is_empty() || !names.is_empty());
+        let is_spared = |link| COUNTERS.iter().all(|(counter, _)| counter(link) == 0);
+        self.took_effect
+            && match (self.evidence.idle, &self.evidence.links) {
+                // Of a leave, `idle` says nothing of data.
+                (Some(true), _) => Maintenance::of(&self.f).is_none() && !self.machines.iter().any(has_lost),
+                // By chance, a fault may spare all datagrams that pass.
+                (Some(false), Links::Counted(links)) => !links.is_empty() && links.values().all(is_spared),
+                _ => false,
+            }
+    }
+
+    /// Whether reports count it among the faults that took effect.
+    pub(crate) fn has_struck(&self) -> bool {
+        self.has_tested() && !self.touched_no_data()
+    }
+}
+
 /// Formats the evidence that a fault took effect: `B ended by signal 9 (pid 4012)`, `A seen stopped`, `4
 /// links: 812 bytes held`.
 pub fn describe_fault(fault: &FaultRow) -> String {
     let mut phrases = Vec::from_iter(fault.untested.map(|why| format!("tested nothing: {}", why.words())));
     phrases.extend(fault.machines.iter().filter_map(machines::describe));
-    // Of a leave, `idle` says nothing of data.
-    let idle = fault.evidence.idle.filter(|_| Maintenance::of(&fault.f).is_none());
+    let idle = Some(fault.touched_no_data());
     phrases.extend(
         Some(describe_evidence(&Evidence { idle, ..fault.evidence.clone() })).filter(|rest| !rest.is_empty()),
     );
@@ -170,23 +192,25 @@ fn describe_exits(exits: &BTreeMap<String, Exit>) -> Vec<String> {
     ways.into_iter().map(phrase).collect()
 }
 
+type Counter = fn(&LinkTotals) -> u64;
+/// What a fault can do to the traffic of a link.
+const COUNTERS: [(Counter, &str); 12] = [
+    (|link| link.held_bytes, "bytes held"),
+    (|link| link.held_connections, "connections held"),
+    (|link| link.lost_connects, "attempts to connect lost"),
+    (|link| link.delayed_bytes, "bytes delayed"),
+    (|link| link.reset_connections, "connections reset"),
+    (|link| link.datagrams.cut, "datagrams lost"),
+    (|link| link.datagrams.delayed, "datagrams delayed"),
+    (|link| link.datagrams.dropped, "datagrams dropped"),
+    (|link| link.datagrams.duplicated, "datagrams duplicated"),
+    (|link| link.datagrams.reordered, "datagrams reordered"),
+    (|link| link.datagrams.corrupted, "datagrams damaged"),
+    (|link| link.bypasses, "connections or datagrams past the link"),
+];
+
 /// Names the links of a fault, with the sums of their counters, without zeros.
 fn describe_links(links: &Links) -> Option<String> {
-    type Counter = fn(&LinkTotals) -> u64;
-    const COUNTERS: [(Counter, &str); 12] = [
-        (|link| link.held_bytes, "bytes held"),
-        (|link| link.held_connections, "connections held"),
-        (|link| link.lost_connects, "attempts to connect lost"),
-        (|link| link.delayed_bytes, "bytes delayed"),
-        (|link| link.reset_connections, "connections reset"),
-        (|link| link.datagrams.cut, "datagrams lost"),
-        (|link| link.datagrams.delayed, "datagrams delayed"),
-        (|link| link.datagrams.dropped, "datagrams dropped"),
-        (|link| link.datagrams.duplicated, "datagrams duplicated"),
-        (|link| link.datagrams.reordered, "datagrams reordered"),
-        (|link| link.datagrams.corrupted, "datagrams damaged"),
-        (|link| link.bypasses, "connections or datagrams past the link"),
-    ];
     let which = match links.all()[..] {
         [] => return None,
         [only] => only.clone().into(),

@@ -150,6 +150,7 @@ fn faults(results: &Results) -> String {
             seconds(fault.began_ms),
             fault.ended_ms.map_or_else(|| "the end".to_owned(), seconds),
             match fault.took_effect {
+                true if fault.touched_no_data() => "no",
                 true => "yes",
                 false if fault.is_unobserved() => "unknown",
                 false => "**no**",

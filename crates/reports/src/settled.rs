@@ -10,7 +10,7 @@ use loads::Replica;
 /// Reading the state of all nodes usually takes less.
 const SLOW_LOOK_MS: u64 = 1_000;
 
-/// Whether the settle phase compared what several nodes hold. Otherwise it only waited for all that was acknowledged.
+/// Whether the settle phase compared what several nodes hold. Otherwise its end shows nothing by itself.
 pub(super) fn were_compared(run: &Run, checks: &[CheckRow]) -> bool {
     let history = run.history;
     let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
@@ -45,9 +45,12 @@ pub(super) fn settled(results: &Results) -> Option<String> {
             false => ("", String::new()),
         };
         let after = evidence::duration(ms as f64);
+        // A single node agrees with itself whatever it has lost. Only a check can say that nothing is missing.
+        if settle.compared == Some(false) {
+            return Some(format!("Settling ended {after} after the heal{promised}"));
+        }
         // Nodes that query each other can agree although their replicas differ.
         let agreed = match settle.end.is_some_and(|end| end.asks_others) {
-            _ if settle.compared == Some(false) => "Nothing that was acknowledged was missing",
             _ if results.checks.iter().any(|check| check.reads(Replica::Deliveries)) => {
                 "No delivery was outstanding"
             }

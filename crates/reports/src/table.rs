@@ -314,7 +314,7 @@ fn faults(results: &Results, style: &Style) -> String {
     let hidden = listed.len().saturating_sub(SHOWN_FAULTS);
     if hidden > 0 {
         // A stable sort: faults without effect first, otherwise in order of time.
-        listed.sort_by_key(|fault| fault.has_tested());
+        listed.sort_by_key(|fault| fault.has_struck());
         listed.truncate(SHOWN_FAULTS);
     }
     let rows: Vec<Vec<String>> = listed.iter().map(|fault| fault_cells(fault).to_vec()).collect();
@@ -347,7 +347,8 @@ fn faults_in_a_line(results: &Results, style: &Style) -> String {
         list_faults(|fault| !fault.took_effect && !fault.is_unobserved(), "did NOT take effect"),
         list_faults(FaultRow::is_unobserved, "still in force at the end"),
         list_faults(|fault| fault.took_effect && !fault.has_tested(), "tested nothing"),
-        list_faults(FaultRow::has_tested, "took effect"),
+        list_faults(|fault| fault.has_tested() && fault.touched_no_data(), "touched no data"),
+        list_faults(FaultRow::has_struck, "took effect"),
     ];
     let lines: String = lines.into_iter().flatten().collect();
     if lines.is_empty() { lines } else { format!("\n{lines}") }
@@ -361,6 +362,7 @@ fn fault_cells(fault: &FaultRow) -> [String; 4] {
     };
     let evidence = shortened(&describe_fault(fault), 160);
     let effect = match (fault.took_effect, evidence.is_empty()) {
+        _ if fault.touched_no_data() => format!("no: {evidence}"),
         (true, true) => "yes".to_owned(),
         (true, false) => evidence,
         (false, _) if fault.is_unobserved() => "unknown: the run ended first".to_owned(),
@@ -593,9 +595,12 @@ fn describe_valid(results: &Results) -> String {
         2 => "both required checks held".to_owned(),
         count => format!("all {count} required checks held"),
     };
-    let took = results.faults.iter().filter(|fault| fault.has_tested()).count();
+    let took = results.faults.iter().filter(|fault| fault.has_struck()).count();
+    let are_all_idle = results.faults.iter().all(FaultRow::touched_no_data);
     let faults = match results.faults.len() {
         0 => "; no fault was injected".to_owned(),
+        1 if are_all_idle => ", but the fault touched no data".to_owned(),
+        count if are_all_idle => format!(", but the {count} faults touched no data"),
         // A fault drawn by `[chaos]` may not apply to the program.
         count if took < count => format!(", and {took} of {count} faults took effect"),
         1 => ", and the fault took effect".to_owned(),

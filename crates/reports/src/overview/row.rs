@@ -286,7 +286,7 @@ fn what_held(results: &Results) -> String {
         0 => "no check had to hold".to_owned(),
         count => format!("{} held", counted(count, "check")),
     };
-    match results.faults.iter().filter(|fault| fault.has_tested()).count() {
+    match results.faults.iter().filter(|fault| fault.has_struck()).count() {
         0 => {}
         count => text += &format!(" under {}", counted(count, "fault")),
     }

@@ -235,6 +235,7 @@ fn faults(results: &Results) -> String {
         .enumerate()
         .map(|(at, fault)| {
             let took = match fault.took_effect {
+                true if fault.touched_no_data() => ("unknown", "no"),
                 true => ("valid", "yes"),
                 false if fault.is_unobserved() => ("unknown", "unknown"),
                 false => ("invalid", "no"),

@@ -295,6 +295,25 @@ fn a_drawn_fault_that_found_nothing_is_not_counted() {
 }
 
 #[test]
+fn a_fault_that_touched_no_data_is_not_said_to_have_taken_effect() {
+    for (f, evidence, has_struck) in [
+        ("partition", json!({"links": {"A→B": {}}, "idle": true}), false),
+        ("partition", json!({"links": {"A→B": {"held_bytes": 1}}, "idle": false}), true),
+        ("drop", json!({"links": {"A→B": {"datagrams": 3}}, "idle": false}), false),
+        ("wipe", json!({"idle": true}), false),
+    ] {
+        let mut history = history();
+        (history.faults[0].f, history.faults[0].evidence) = (f.into(), of_fault(evidence));
+        let results =
+            Results::build(&Run::new(&history), vec![valid("lww", json!({"writes": 1190}))], facts());
+        let text = plain(&results);
+        let end = if has_struck { "and the fault took effect" } else { "but the fault touched no data" };
+        assert!(text.contains(&format!("VALID the required check held, {end}")), "{text}");
+        assert_eq!(text.contains("┆ no: "), !has_struck, "{text}");
+    }
+}
+
+#[test]
 fn a_fault_in_force_when_a_run_is_interrupted_is_not_said_to_have_had_no_effect() {
     let mut history = history();
     (history.faults[0].took_effect, history.faults[0].ended_ns) = (false, None);

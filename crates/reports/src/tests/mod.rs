@@ -430,5 +430,5 @@ fn replicas_that_may_differ_are_explained() {
     results.settle.after_ms = Some(10_000);
     assert_eq!(told(&results), "The replicas agreed in the final reads, 45.3 s after the load");
     results.settle.compared = Some(false);
-    assert!(told(&results).starts_with("Nothing that was acknowledged was missing in the final reads"));
+    assert_eq!(told(&results), "Settling ended 45.3 s after the heal");
 }

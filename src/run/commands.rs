@@ -33,16 +33,18 @@ impl Purpose {
     }
 }
 
-/// The further processes of `nodes`, which have no tracers yet. `log` gives the path of a log.
-pub(super) fn specs(nodes: &[NodeSpec], log: impl Fn(&str) -> PathBuf) -> Vec<NodeSpec> {
+/// The further processes of the nodes, from their specs for each purpose, which have no tracers yet. `log` gives the path of a log.
+pub(super) fn specs(
+    for_faults: &[NodeSpec],
+    for_readiness: &[NodeSpec],
+    log: impl Fn(&str) -> PathBuf,
+) -> Vec<NodeSpec> {
     let spec = |node: &NodeSpec, purpose: Purpose| {
         let id = purpose.name(&node.id);
         NodeSpec { log_path: log(&id), id, console: None, ports: Vec::new(), ..node.clone() }
     };
-    nodes
-        .iter()
-        .flat_map(|node| [Purpose::Fault, Purpose::Readiness].map(|purpose| spec(node, purpose)))
-        .collect()
+    let of_faults = for_faults.iter().map(|node| spec(node, Purpose::Fault));
+    of_faults.chain(for_readiness.iter().map(|node| spec(node, Purpose::Readiness))).collect()
 }
 
 #[derive(Debug)]

@@ -119,7 +119,7 @@ pub struct RunContext {
     /// What the nodes are made of.
     pub plan: ClusterPlan,
     /// Dropped before the processes are, as it must not record what they make of each other's ends.
-    pub assertions: AssertionWatch,
+    pub assertions: Arc<AssertionWatch>,
     pub cluster: Cluster,
     /// The processes of the user's commands, if the workload may have any.
     pub commands: Option<Commands>,

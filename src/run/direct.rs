@@ -30,15 +30,20 @@ struct Started {
 }
 
 impl DirectCommands {
-    /// Starts `argv` with the environment and the working directory of `node`.
-    pub fn begin(&mut self, node: &ProcessPlan, argv: &[String]) -> Result<(), String> {
+    /// Starts `argv` in the working directory of `node`.
+    pub fn begin(
+        &mut self,
+        node: &ProcessPlan,
+        argv: &[String],
+        env: &BTreeMap<String, String>,
+    ) -> Result<(), String> {
         let (program, arguments) = argv.split_first().ok_or("the command is empty")?;
         let log = node.dir.with_file_name(format!("{}+commands.log", node.id));
         let start = || {
             let output = File::options().create(true).append(true).open(&log)?;
             let offset = output.metadata()?.len();
             let mut command = Command::new(program);
-            command.args(arguments).envs(&node.env).current_dir(&node.cwd);
+            command.args(arguments).envs(env).current_dir(&node.cwd);
             // In a group of its own, Ctrl-C does not end it halfway.
             command.process_group(0).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
             io::Result::Ok(Started { child: command.spawn()?, log: log.clone(), offset })

@@ -5,8 +5,9 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use super::assertions::files;
 use super::folder::Folder;
-use super::jail::{assertions_place, machine};
+use super::jail::machine;
 use super::options::Options;
 use super::plan::ProcessPlan;
 use super::provision;
@@ -74,9 +75,8 @@ pub(super) fn prepare(
     places.extend(
         [&dir].into_iter().chain(&process.confinement.shared).map(|real| (real.clone(), real.clone())),
     );
-    places.extend(
-        process.confinement.assertions.iter().map(|file| (file.clone(), assertions_place(file, &jail))),
-    );
+    places
+        .extend(process.confinement.assertions.iter().map(|file| (file.clone(), files::place(file, &jail))));
     let image = Some(GuestFiles { root: image.root.clone(), owner, folders });
     Ok((jail, HostConfig { folder: machine, places, image, ..HostConfig::default() }))
 }

@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use super::assertions::files;
 use super::folder::Folder;
 use super::options::Options;
 use super::plan::ProcessPlan;
@@ -45,8 +46,8 @@ pub fn jail(
         limits,
     };
     let (mut jail, temporary) = program.confine(isolation)?;
-    if let Some(file) = &process.confinement.assertions {
-        let place = assertions_place(file, &jail);
+    for file in &process.confinement.assertions {
+        let place = files::place(file, &jail);
         jail.room.iter_mut().for_each(|room| room.places.push((file.clone(), place.clone())));
         jail.writable.iter_mut().for_each(|writable| writable.push(place.clone()));
     }
@@ -57,12 +58,6 @@ pub fn jail(
         env.entry("HOME".to_owned()).or_insert(home);
     }
     Ok(jail)
-}
-
-/// Where a node finds the file for its assertions. In a view of its own, the real path may lead through its temporary folder, and
-/// the mount point would count as its data.
-pub(super) fn assertions_place(file: &Path, jail: &Jail) -> PathBuf {
-    if jail.has_user_namespace() { "/dev/assertions.jsonl".into() } else { file.to_owned() }
 }
 
 /// The folder for the private system files of a process, next to its own directory; created if missing.

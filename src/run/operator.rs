@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinHandle;
 
+use super::assertions::files;
 use super::commands::Purpose;
 use super::context::RunContext;
 use super::direct::DirectCommands;
@@ -15,6 +16,7 @@ use crate::fault::world::{CommandEnd, Operator};
 use crate::history::Outcome;
 use crate::history::machine::{MachineEvidence, Seen};
 use crate::report::results::Failure;
+use crate::sandbox::Jail;
 use crate::workload::{Needs, Workload};
 
 /// How long the check of `[needs]` may take, and how often it is looked at.
@@ -101,8 +103,13 @@ impl Operator for RealOperator {
             return Ok(());
         }
         let argv = situations.words(plan, node, &command.text, subject)?;
+        let (assertions, writer) = (&self.shared.assertions, files::commands(node));
+        assertions.before_start(&writer);
         if let Some((direct, place)) = self.direct.as_mut().zip(plan.place_of(node)) {
-            return direct.begin(&plan.nodes[place].process, &argv);
+            let process = &plan.nodes[place].process;
+            let mut env = process.env.clone();
+            assertions.announce(&writer, &Jail::default(), &mut env).map_err(|error| error.to_string())?;
+            return direct.begin(process, &argv, &env);
         }
         let env = situations.render_anew(plan, node)?.map(|now| now.env).unwrap_or_default();
         commands.as_ref().ok_or("the workload has no commands")?.begin(node, Purpose::Fault, argv, env)

@@ -352,6 +352,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     if let Err(error) = shared.cluster.shutdown() {
         outcome.fail(error.to_string());
     }
+    shared.assertions.remove();
     // Not failures of the run: no check needs these files.
     let listed = messages.end();
     if let Err(error) = shared.traffic.end(&shared.search_scope(), matches!(listed, Ok(0))) {

@@ -4,11 +4,12 @@
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use regex::Regex;
 
+use super::assertions::files;
 use super::folder::Folder;
 use crate::cluster::UNBUFFERED;
 use crate::fault::roster::Roster;
@@ -21,9 +22,6 @@ use crate::workload::{
 
 /// The address on which nodes listen that have no network of their own.
 pub(super) const SHARED_HOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
-
-/// Names the file to which Antithesis's SDKs write.
-pub(super) const ASSERTIONS_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 
 /// What the network has given the nodes. Templates need it, so the links exist before the plan.
 pub struct Addresses<'a> {
@@ -119,8 +117,8 @@ pub struct Confinement {
     pub limits: Limits,
     /// Folders that all can write to.
     pub shared: Vec<PathBuf>,
-    /// The file for the assertions of a node; `None`: they are not read.
-    pub assertions: Option<PathBuf>,
+    /// The files for its assertions and those of its commands, or their folder. Empty: they are not read.
+    pub assertions: Vec<PathBuf>,
     /// The directories of nodes outside the run's folder. It sees only its own.
     pub outside: Vec<PathBuf>,
     /// The workload's file, beside which may be files that it needs.
@@ -233,7 +231,7 @@ impl ClusterPlan {
             later: needs_operator(workload).then(|| (workload.clone(), all_facts)),
             nodes,
             setup,
-            program: program(workload, &folder.nodes().join(CLIENTS), addresses)?,
+            program: program(workload, folder, addresses)?,
             hosts,
             leader: cluster.nodes.iter().position(|id| Some(id) == cluster.leader.as_ref()),
             probe: workload.client.probe,
@@ -323,8 +321,12 @@ fn node(
         // As under Maelstrom: unbuffered, Python would hide a missing flush, and mix up the lines of its threads.
         rendered.env.entry(UNBUFFERED.to_owned()).or_default();
     }
-    let assertions = (!rendered.env.contains_key(ASSERTIONS_VARIABLE))
-        .then(|| folder.nodes().join(format!("{}.assertions.jsonl", roster[place])));
+    let assertions = match rendered.env.contains_key(files::FILE_VARIABLE) {
+        true => Vec::new(),
+        false => [&roster[place], &files::commands(&roster[place])]
+            .map(|writer| files::of(&files::root(folder), writer))
+            .into(),
+    };
     let process = ProcessPlan {
         id: roster[place].clone(),
         argv: rendered.argv,
@@ -377,22 +379,23 @@ fn node(
 
 fn program(
     workload: &Workload,
-    dir: &Path,
+    folder: &Folder,
     addresses: &Addresses<'_>,
 ) -> Result<Option<ProgramPlan>, String> {
     let Workload { cluster, client, load, .. } = workload;
     let Some(program) = &client.program else { return Ok(None) };
+    let (dir, assertions) = (folder.nodes().join(CLIENTS), vec![files::root(folder).join(CLIENTS)]);
     let process = ProcessPlan {
         id: CLIENTS.to_owned(),
         argv: program.argv.clone(),
         env: BTreeMap::new(),
-        dir: dir.to_owned(),
+        dir: dir.clone(),
         files: program.built_in.iter().map(|(name, text)| (name.clone(), (*text).to_owned())).collect(),
-        cwd: dir.to_owned(),
+        cwd: dir,
         hostname: CLIENTS.to_owned(),
         container: None,
         log_limit: cluster.log_limit,
-        confinement: confinement(workload, cluster, workload.roster.len()),
+        confinement: Confinement { assertions, ..confinement(workload, cluster, workload.roster.len()) },
     };
     let probers = workload.roster.with_clients * (1 + usize::from(client.probe.is_some()));
     let watchers =
@@ -412,7 +415,7 @@ fn confinement(workload: &Workload, cluster: &ClusterSpec, number: usize) -> Con
         number,
         limits: cluster.limits,
         shared: workload.cluster.shared.clone(),
-        assertions: None,
+        assertions: Vec::new(),
         outside: workload.roster.iter().filter_map(|id| Some(declared_parent(workload)?.join(id))).collect(),
         source: workload.file.clone(),
         common_cwd: cluster.cwd.clone(),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::assertions::{AssertionWatch, note_on_unread};
+use super::assertions::{AssertionWatch, files, notes_on_unread};
 use super::commands::{self, Commands};
 use super::folder::Folder;
 use super::jail::{Hosts, jail};
@@ -35,6 +35,7 @@ pub(super) struct Surroundings<'a> {
     pub network: &'a Network,
     pub remote: Option<&'a Remote>,
     pub recorder: &'a Arc<Recorder>,
+    pub assertions: &'a Arc<AssertionWatch>,
 }
 
 impl Surroundings<'_> {
@@ -71,6 +72,12 @@ impl Surroundings<'_> {
         })
     }
 
+    /// `spec` with the file for the assertions of `writer`.
+    pub fn asserting(&self, writer: &str, mut spec: NodeSpec) -> Result<NodeSpec, SetupError> {
+        self.assertions.announce(writer, &spec.jail, &mut spec.env).map_err(SetupError::Folder)?;
+        Ok(spec)
+    }
+
     pub fn log(&self, name: &str) -> PathBuf {
         self.folder.nodes().join(format!("{name}.log"))
     }
@@ -89,7 +96,6 @@ impl Surroundings<'_> {
 
 /// The nodes and the steps of the setup, ready to be started.
 pub(super) struct Nodes {
-    pub assertions: AssertionWatch,
     pub cluster: Cluster,
     pub commands: Option<Commands>,
     pub machines: NodeMachines,
@@ -107,7 +113,6 @@ pub(super) fn prepare(
     if !plan.at.is_empty() {
         return without_nodes(around, events);
     }
-    let assertions = AssertionWatch::start(&plan.nodes, around.recorder).map_err(SetupError::Folder)?;
     for (place, node) in plan.nodes.iter().enumerate() {
         if node.may_be_wiped {
             wipe::refuse_if_unsafe(&node.process).map_err(SetupError::harness)?;
@@ -132,15 +137,17 @@ pub(super) fn prepare(
     }
     around.remote.iter().try_for_each(|remote| remote.furnish(&plan.nodes)).map_err(SetupError::harness)?;
     // Before the nodes get their tracers: steps are not traced.
+    let beside = specs.iter().map(|spec| around.asserting(&files::commands(&spec.id), spec.clone()));
+    let beside = beside.collect::<Result<Vec<_>, _>>()?;
     let steps = plan.setup.iter().enumerate().map(|(number, step)| NodeSpec {
         id: steps::name(number),
         argv: step.argv.clone(),
         log_path: around.log(&format!("setup-{}", number + 1)),
         console: None,
-        ..if step.is_request { outside_its_image(&specs[step.node]) } else { specs[step.node].clone() }
+        ..if step.is_request { outside_its_image(&specs[step.node]) } else { beside[step.node].clone() }
     });
     let mut all: Vec<NodeSpec> = steps.collect();
-    let commands = plan.later.as_ref().map(|_| commands::specs(&specs, |name| around.log(name)));
+    let commands = plan.later.as_ref().map(|_| commands::specs(&beside, &specs, |name| around.log(name)));
     // Nobody listens for their events: their ends are asked for.
     let commands = commands
         .map(|specs| {
@@ -148,8 +155,8 @@ pub(super) fn prepare(
             around.launch(specs, mpsc::channel().0).map(|cluster| Commands::new(cluster, logs))
         })
         .transpose()?;
-    for (node, spec) in plan.nodes.iter().zip(&mut specs) {
-        assertions.announce(node, spec).map_err(SetupError::Folder)?;
+    for spec in &mut specs {
+        around.assertions.announce(&spec.id, &spec.jail, &mut spec.env).map_err(SetupError::Folder)?;
     }
     let mut machines =
         NodeMachines::prepare(&plan.nodes, &mut specs, around.folder).map_err(SetupError::harness)?;
@@ -158,20 +165,19 @@ pub(super) fn prepare(
     shared.dedup();
     let mut notes = hosts.notes(&shared.concat());
     notes.extend(note_on_reboots(plan, &specs));
-    notes.extend(note_on_unread(&plan.nodes));
+    notes.extend(notes_on_unread(&plan.nodes));
     all.extend(specs);
     let cluster = around.launch(all, events)?;
     for node in plan.nodes.iter().filter(|node| !node.forbid_in_log.is_empty()) {
         forbid_in_log(node, &cluster, around.recorder);
     }
-    Ok(Nodes { assertions, cluster, commands, machines, hosts, notes })
+    Ok(Nodes { cluster, commands, machines, hosts, notes })
 }
 
 /// For a cluster that already runs: only the directories, in which the user's commands run.
 fn without_nodes(around: &Surroundings<'_>, events: Sender<NodeEvent>) -> Result<Nodes, SetupError> {
     around.plan.nodes.iter().try_for_each(|node| fill_directory(node, around.options))?;
     Ok(Nodes {
-        assertions: AssertionWatch::start(&[], around.recorder).map_err(SetupError::Folder)?,
         cluster: around.launch(Vec::new(), events)?,
         commands: None,
         machines: NodeMachines::prepare(&[], &mut [], around.folder).map_err(SetupError::harness)?,

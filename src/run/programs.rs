@@ -4,11 +4,12 @@
 //! system under test.
 
 use std::io::{PipeReader, PipeWriter};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Weak, mpsc};
 use std::time::{Duration, Instant};
 
 use tokio::runtime::Handle;
 
+use super::assertions::{AssertionWatch, files};
 use super::jail::Hosts;
 use super::options::Options;
 use super::processes::Surroundings;
@@ -41,8 +42,9 @@ pub(super) fn prepare(
     }
     let common = around.confine(process, &mut hosts).map_err(SetupError::Folder)?;
     let spec = |number| NodeSpec { id: name(number), log_path: around.log(&name(number)), ..common.clone() };
+    let specs = (0..program.count).map(|number| around.asserting(&files::client(number), spec(number)));
     // The end of a process shows in its pipes, so nobody listens for events.
-    let cluster = around.launch((0..program.count).map(spec).collect(), mpsc::channel().0);
+    let cluster = around.launch(specs.collect::<Result<_, _>>()?, mpsc::channel().0);
     let links = around
         .plan
         .replicas()
@@ -50,7 +52,12 @@ pub(super) fn prepare(
         .filter(|_| around.plan.at.is_empty() && around.remote.is_none())
         .map(|id| around.network.meter(CLIENTS, id).map_err(SetupError::harness));
     let links = links.collect::<Result<_, _>>()?;
-    let launcher = Arc::new(ClusterLauncher { cluster: cluster?, links, _hosts: hosts });
+    let launcher = Arc::new(ClusterLauncher {
+        cluster: cluster?,
+        assertions: Arc::downgrade(around.assertions),
+        links,
+        _hosts: hosts,
+    });
 
     let settings = ProgramSettings {
         nodes: addresses(&program.nodes),
@@ -118,6 +125,8 @@ fn name(number: usize) -> String {
 #[derive(Debug)]
 struct ClusterLauncher {
     cluster: Cluster,
+    /// Weak, as the watch must end before any process does.
+    assertions: Weak<AssertionWatch>,
     /// From the clients to each node; none to a cluster that already runs.
     links: Vec<LinkMeter>,
     /// The private files; dropped after the processes.
@@ -126,6 +135,9 @@ struct ClusterLauncher {
 
 impl Launcher for ClusterLauncher {
     fn start(&self, number: usize) -> Result<(PipeWriter, PipeReader), String> {
+        if let Some(assertions) = self.assertions.upgrade() {
+            assertions.before_start(&files::client(number));
+        }
         self.cluster.start_piped(&name(number)).map_err(|error| match error {
             ClusterError::Start { command, error, .. } => format!("`{command}`: {error}"),
             other => other.to_string(),

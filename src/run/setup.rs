@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::runtime::Handle;
 
+use super::assertions::AssertionWatch;
 use super::bring_up::{StartedNodes, bring_up};
 use super::commands::Situations;
 use super::context::{Readiness, RunContext};
@@ -142,7 +143,7 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
 
 /// Ends the nodes of a start that has to be repeated.
 fn abandon(system: System) -> Result<(), SetupError> {
-    system.shared.assertions.end();
+    system.shared.assertions.remove();
     system.shared.cluster.shutdown().map_err(SetupError::harness)?;
     system.shared.machines.clear().map_err(SetupError::Folder)
 }
@@ -255,7 +256,9 @@ fn assemble(
         },
     };
     let plan = ClusterPlan::resolve(workload, folder, &addresses).map_err(SetupError::harness)?;
+    let assertions = Arc::new(AssertionWatch::start(&plan, folder, recorder).map_err(SetupError::Folder)?);
     let around = Surroundings {
+        assertions: &assertions,
         name: &workload.name,
         plan: &plan,
         options,
@@ -280,8 +283,7 @@ fn assemble(
         progress.event(&RunEvent::Phase(Phase::Setup));
     }
     let (outbox, events) = mpsc::channel();
-    let Nodes { assertions, cluster, commands, machines, hosts, notes } =
-        processes::prepare(&around, &targets, outbox)?;
+    let Nodes { cluster, commands, machines, hosts, notes } = processes::prepare(&around, &targets, outbox)?;
     let shared = Arc::new(RunContext {
         situations: Situations::of(&plan),
         plan,

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use super::assertions::files;
 use super::options::Options;
 use super::system::{LOG_LINES, SetupError, System, WARDEN_LOST, note_error};
 use super::time_limit::CpuAwareTimeout;
@@ -29,6 +30,7 @@ pub fn carry_out(options: &Options, system: &System) -> Result<(), SetupError> {
             let log = system.shared.cluster.log_tail(&name(number), LOG_LINES);
             SetupError::System(Failure { what, log, ..Failure::default() })
         };
+        system.shared.assertions.before_start(&files::commands(&plan.ids[step.node]));
         let step = format!("step {} of the setup, `{}` at {},", number + 1, step.label, plan.ids[step.node]);
         system.shared.cluster.start(&name(number)).map_err(|error| fail(format!("{step}: {error}")))?;
         let within = system.shared.ready_within;

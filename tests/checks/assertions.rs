@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use harness::check::{CheckMode, Run, Verdict, assertions, judge};
+use harness::check::{CheckMode, Run, Verdict, assertions, early, judge};
 use harness::loads::RunRecord;
 use harness::report::page::{self, RunFiles};
 use harness::report::{Results, RunFacts, Style, junit, table};
@@ -69,6 +69,29 @@ fn it_needs_no_configuration_and_leaves_other_runs_alone() {
     let modes = [None, Some(CheckMode::Reported), Some(CheckMode::ExpectedToFail)];
     assert_eq!(modes.map(|mode| results(&failed, mode).exit_code), [1, 0, 0]);
     assert_eq!(results(&history("disk"), Some(CheckMode::Required)).exit_code, 3);
+}
+
+#[test]
+fn a_failure_is_proved_early_unless_the_workload_allows_it() {
+    let text = seen(history("disk"), (50, "A"), "always", "x", Some(false)).text();
+    let proved = [None, Some(("assertions", CheckMode::Reported))].map(|asked| {
+        let record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
+        early::proved(asked, &early::Awaited::default(), record).map(|proved| proved.kind)
+    });
+    assert_eq!(proved, [Some("assertion-failed"), None]);
+}
+
+#[test]
+fn what_could_not_be_read_keeps_a_run_from_being_valid_although_another_check_held() {
+    let idle = seen(history("disk"), (50, "A"), "sometimes", "x", Some(true));
+    let unread = idle.clone().event(60, "assertions-unread", Some("A"), r#"{"why":"long-line"}"#);
+    let codes = [idle, unread].map(|build| {
+        let row = results(&build, None).checks.remove(0);
+        let mut held = row.clone();
+        (held.name, held.verdict) = ("lww".into(), Verdict::Valid);
+        harness::report::verdict::conclude(&[row, held], &[], &[], &[]).exit_code
+    });
+    assert_eq!(codes, [0, 3]);
 }
 
 #[test]

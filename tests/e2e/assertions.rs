@@ -32,7 +32,33 @@ fn a_failure_outlasts_a_restart_and_fails_a_run_that_does_not_name_the_check() {
     let results = lab.run(&["--json", "--quiet"]).expect_code(1).json();
     assert_eq!(check(&results, "assertions")["violations"][0]["nodes"], json!(["B"]), "{results}");
     assert_eq!(results["assertions"][0]["true_at"], json!(["A", "B", "C"]), "{results}");
-    assert!(!lab.folder().join("nodes/B.assertions.jsonl").exists());
+    assert!(!lab.folder().join("nodes/+assertions").exists());
+}
+
+#[test]
+fn client_programs_and_commands_assert_too_and_need_no_sdk() {
+    let lab = Lab::new("everywhere");
+    let script = r#"
+        echo '{"antithesis_assert":{"assert_type":"always","hit":true,"must_hit":true,"condition":false,"message":"'$1'"}}' \
+            > "$ANTITHESIS_OUTPUT_DIR/sdk.jsonl"
+        while [ $1 = client ] && read -r line; do
+            echo "$line" | sed -n 's/^{"id":\([0-9]*\),.*/{"id":\1,"type":"ok","value":null}/p'
+        done
+        [ $1 != node ] || exec sleep 600"#;
+    std::fs::write(lab.dir.path().join("claim.sh"), script).unwrap();
+    let workload = r#"
+        cluster = { nodes = ["A"], command = "sh claim.sh node", ready = "true" }
+        client = { command = "sh claim.sh client" }
+        load = { clients = 2, rate = 20, duration = "500ms", keys = 1 }
+        setup = [{ run = "sh claim.sh step" }]
+        fault = [{ at = "0s", run = { node = "A", command = "sh claim.sh fault" } }]
+        checks = { availability = "reported" }"#;
+    std::fs::write(lab.file(), workload).unwrap();
+    let results = lab.run(&["--json", "--quiet"]).expect_code(1).json();
+    let violations = check(&results, "assertions")["violations"].as_array().unwrap().iter();
+    let found: serde_json::Value =
+        violations.map(|it| (it["assertion"].as_str().unwrap(), it["nodes"][0].clone())).collect();
+    assert_eq!(found, json!({"node": "A", "client": "clients", "step": "A+commands", "fault": "A+commands"}));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Judges a run that is still going on, by the same checks as in its end. Operations that are open count as unknown.
 
-use crate::{CheckMode, Run, Verdict, Violation, judge, kinds};
+use crate::{CheckMode, Run, Verdict, Violation, assertions, judge, kinds};
 use loads::RunRecord;
 
 /// A violation that the whole history will have too.
@@ -46,10 +46,12 @@ pub fn proved<'a>(
     mut record: RunRecord,
 ) -> Option<Proved> {
     trust_open_faults(&mut record);
+    let (run, mut asked) = (Run::prepared(&mut record), Vec::from_iter(asked));
+    asked.extend(assertions::implied(&run, asked.iter().map(|(name, _)| *name)));
     let asked = asked.into_iter().filter(|(name, mode)| {
         mode.forbids_violations() && is_due(name) && awaited.check.as_ref().is_none_or(|check| check == name)
     });
-    let checked = judge(asked, &Run::prepared(&mut record));
+    let checked = judge(asked, &run);
     let invalid = checked.iter().filter(|(.., result)| result.verdict == Verdict::Invalid);
     let found = invalid.flat_map(|(check, _, result)| {
         result.violations.iter().filter(|it| awaited.has(it)).map(move |it| (check, it.kind))

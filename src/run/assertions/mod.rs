@@ -1,38 +1,64 @@
-//! Recording the assertions inside the nodes, which Antithesis's SDKs write to the file that [`ASSERTIONS_VARIABLE`] names.
+//! Recording the assertions inside nodes, client programs and commands, which write them to [`files`].
 
+pub(super) mod files;
 mod line;
 mod output;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
+use self::files::{FILE_VARIABLE, FOLDER_VARIABLE};
 use self::output::Output;
-use super::jail::assertions_place;
-use super::plan::{ASSERTIONS_VARIABLE, NodePlan};
-use crate::cluster::NodeSpec;
+use super::folder::Folder;
+use super::plan::{ClusterPlan, NodePlan};
+use crate::fault::CLIENTS;
 use crate::history::recorder::Recorder;
+use crate::sandbox::Jail;
 
 /// The lines have no times, so this is how exactly these are known.
 const POLL: Duration = Duration::from_millis(10);
 
-/// Reads the files of all nodes on a thread of its own.
+/// By writer.
+type Outputs = BTreeMap<String, Output>;
+
+/// Reads all files on a thread of its own.
 pub struct AssertionWatch {
-    outputs: Arc<Mutex<Vec<Output>>>,
+    outputs: Arc<Mutex<Outputs>>,
     recorder: Arc<Recorder>,
+    root: PathBuf,
+    /// Afterwards the folder may be that of another start.
+    removal: Once,
 }
 
 impl AssertionWatch {
     /// Creates the files, which must exist before the sandboxes that show them.
-    pub(super) fn start(nodes: &[NodePlan], recorder: &Arc<Recorder>) -> io::Result<Self> {
-        let create = |NodePlan { process, .. }: &NodePlan| {
-            Some(Output::create(&process.id, process.confinement.assertions.as_ref()?))
+    pub(super) fn start(plan: &ClusterPlan, folder: &Folder, recorder: &Arc<Recorder>) -> io::Result<Self> {
+        let watch = AssertionWatch {
+            outputs: Arc::default(),
+            recorder: Arc::clone(recorder),
+            root: files::root(folder),
+            removal: Once::new(),
         };
-        let all = nodes.iter().filter_map(create).collect::<io::Result<Vec<_>>>()?;
-        let outputs = Arc::new(Mutex::new(all));
-        let watch = AssertionWatch { outputs: Arc::clone(&outputs), recorder: Arc::clone(recorder) };
+        let create = |writer: &str, name: &str| {
+            let output = Output::create(name, &files::of(&watch.root, writer));
+            output.map(|output| _ = lock(&watch.outputs).insert(writer.to_owned(), output))
+        };
+        for NodePlan { process, .. } in
+            plan.nodes.iter().filter(|node| !node.process.confinement.assertions.is_empty())
+        {
+            [&process.id, &files::commands(&process.id)]
+                .into_iter()
+                .try_for_each(|writer| create(writer, writer))?;
+        }
+        for number in plan.program.iter().flat_map(|program| 0..program.count) {
+            create(&files::client(number), CLIENTS)?;
+        }
+        let outputs = Arc::clone(&watch.outputs);
         let recorder = Arc::clone(recorder);
         std::thread::Builder::new().name("assertions".into()).spawn(move || {
             loop {
@@ -41,7 +67,7 @@ impl AssertionWatch {
                 if outputs.is_empty() {
                     return;
                 }
-                for output in outputs.iter_mut() {
+                for output in outputs.values_mut() {
                     output.look(&recorder);
                 }
             }
@@ -49,56 +75,71 @@ impl AssertionWatch {
         Ok(watch)
     }
 
-    /// Tells a node of its file. Commands that run beside it must not know of it, as their SDK may truncate it.
-    pub(super) fn announce(&self, node: &NodePlan, spec: &mut NodeSpec) -> io::Result<()> {
-        let Some(path) = &node.process.confinement.assertions else { return Ok(()) };
-        spec.env
-            .insert(ASSERTIONS_VARIABLE.to_owned(), assertions_place(path, &spec.jail).display().to_string());
-        let Some(user) = spec.jail.other_user() else { return Ok(()) };
+    /// Tells a process in `jail` of the file of `writer`, by adding to its `env`.
+    pub(super) fn announce(
+        &self,
+        writer: &str,
+        jail: &Jail,
+        env: &mut BTreeMap<String, String>,
+    ) -> io::Result<()> {
         let outputs = lock(&self.outputs);
-        outputs.iter().filter(|output| output.node == spec.id).try_for_each(|output| output.give_to(user))
+        let Some(output) = outputs.get(writer) else { return Ok(()) };
+        let file = files::place(&files::of(&self.root, writer), jail);
+        for (variable, path) in [FILE_VARIABLE, FOLDER_VARIABLE].into_iter().zip(file.ancestors()) {
+            env.entry(variable.to_owned()).or_insert_with(|| path.display().to_string());
+        }
+        jail.other_user().map_or(Ok(()), |user| output.give_to(user))
     }
 
-    /// Records the rest of what the last process of `node` wrote, which the next one may erase.
-    pub(super) fn before_start(&self, node: &str) {
-        if let Some(output) = lock(&self.outputs).iter_mut().find(|output| output.node == node) {
+    /// Records the rest of what the last process of `writer` wrote, which the next one may erase.
+    pub(super) fn before_start(&self, writer: &str) {
+        if let Some(output) = lock(&self.outputs).get_mut(writer) {
             output.close_off(&self.recorder);
         }
     }
 
     /// Records what the nodes have written so far. From now on the history is another one, which knows none of that.
     pub(super) fn hand_over(&self) {
-        for output in lock(&self.outputs).iter_mut() {
+        for output in lock(&self.outputs).values_mut() {
             output.look(&self.recorder);
             output.forget();
         }
     }
 
-    /// Records the rest and removes the files. It must be called before the nodes are ended, as they see each other go.
+    /// Records the rest. It must be called before the nodes are ended, as they see each other go.
     pub(super) fn end(&self) {
         let outputs = std::mem::take(&mut *lock(&self.outputs));
-        outputs.into_iter().for_each(|mut output| output.close_off(&self.recorder));
+        outputs.into_values().for_each(|mut output| output.close_off(&self.recorder));
+    }
+
+    /// Also removes the files. A process that opens its file after that fails.
+    pub(super) fn remove(&self) {
+        self.end();
+        // A file that stays does no harm.
+        self.removal.call_once(|| _ = std::fs::remove_dir_all(&self.root));
     }
 }
 
 impl Drop for AssertionWatch {
     fn drop(&mut self) {
-        self.end();
+        self.remove();
     }
 }
 
-fn lock(outputs: &Mutex<Vec<Output>>) -> MutexGuard<'_, Vec<Output>> {
+fn lock(outputs: &Mutex<Outputs>) -> MutexGuard<'_, Outputs> {
     outputs.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A note for the report, if the workload sends the assertions of some nodes elsewhere.
-pub(super) fn note_on_unread(nodes: &[NodePlan]) -> Option<String> {
-    let unread = nodes.iter().filter(|node| node.process.confinement.assertions.is_none());
-    let unread: Vec<&str> = unread.map(|node| node.process.id.as_str()).collect();
-    (!unread.is_empty()).then(|| {
-        format!(
-            "the assertions of {} were not read, as the workload sets {ASSERTIONS_VARIABLE}",
-            crate::check::list(&unread)
-        )
+/// Notes for the report, if the workload sends the assertions of some nodes elsewhere.
+pub(super) fn notes_on_unread(nodes: &[NodePlan]) -> impl Iterator<Item = String> {
+    [(FILE_VARIABLE, ""), (FOLDER_VARIABLE, " in sdk.jsonl")].into_iter().filter_map(|(variable, which)| {
+        let unread = nodes.iter().filter(|node| node.process.env.contains_key(variable));
+        let unread: Vec<&str> = unread.map(|node| node.process.id.as_str()).collect();
+        (!unread.is_empty()).then(|| {
+            format!(
+                "the assertions of {}{which} were not read, as the workload sets {variable}",
+                crate::check::list(&unread)
+            )
+        })
     })
 }

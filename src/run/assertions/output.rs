@@ -1,4 +1,4 @@
-//! The file to which the SDK of one node writes.
+//! The file to which the SDK of one process writes.
 //!
 //! The harness creates it and reads only through the descriptor that it got then, so whatever a node puts in its place is never
 //! opened. It cannot be a pipe, which Go's SDK fails to truncate and then does not use. Some SDKs append, and others truncate it
@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 use std::fs::{self, File, Metadata};
 use std::io;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _, fchown};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use super::line;
@@ -24,9 +24,9 @@ const MAX_FAILURES: usize = 1000;
 /// So many bytes before the next line are compared, to notice that the file was written anew.
 const COMPARED: usize = 256;
 
-/// Dropping it removes the file.
 pub(super) struct Output {
-    pub(super) node: String,
+    /// Who the history says has written it.
+    node: String,
     path: PathBuf,
     file: File,
     reading: Reading,
@@ -50,6 +50,12 @@ struct Reading {
 
 impl Output {
     pub(super) fn create(node: &str, path: &Path) -> io::Result<Self> {
+        let missing: Vec<&Path> = path.ancestors().skip(1).take_while(|folder| !folder.exists()).collect();
+        for folder in missing.into_iter().rev() {
+            // The process may be of another user, whatever the umask.
+            fs::create_dir(folder)
+                .and_then(|()| fs::set_permissions(folder, fs::Permissions::from_mode(0o755)))?;
+        }
         Ok(Output {
             node: node.to_owned(),
             path: path.to_owned(),
@@ -183,13 +189,6 @@ impl Output {
     fn is_in_place(&self) -> bool {
         let inode = |about: io::Result<Metadata>| about.ok().map(|about| (about.dev(), about.ino()));
         inode(self.path.symlink_metadata()) == inode(self.file.metadata())
-    }
-}
-
-impl Drop for Output {
-    fn drop(&mut self) {
-        // A file that stays does no harm.
-        let _ = fs::remove_file(&self.path);
     }
 }
 

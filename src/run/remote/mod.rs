@@ -14,10 +14,11 @@ use std::time::{Duration, Instant};
 
 pub use self::filters::Filters;
 use self::survey::{Place, addresses, at_once};
+use super::assertions::files::FILE_VARIABLE;
 use super::folder::Folder;
 use super::options::Options;
 use super::outcome::Outcome;
-use super::plan::{ASSERTIONS_VARIABLE, NodePlan};
+use super::plan::NodePlan;
 use crate::cluster::remote::protocol::{Call, Listener, Peer, Rules};
 use crate::cluster::remote::{ADDRESS_VARIABLE, Session};
 use crate::fault::CLIENTS;
@@ -118,7 +119,7 @@ impl Remote {
                 (&process.dir, copy.as_deref()),
                 place.listens_at,
                 &projects,
-                ASSERTIONS_VARIABLE,
+                FILE_VARIABLE,
             );
             let copied = copied
                 .and_then(|()| place.session.write(&process.files, true))

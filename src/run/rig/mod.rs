@@ -253,7 +253,7 @@ impl<'a> Rig<'a> {
 impl Drop for Rig<'_> {
     fn drop(&mut self) {
         let System { shared, waits, .. } = &self.system;
-        shared.assertions.end();
+        shared.assertions.remove();
         waits.abort();
         // The warden ends what is left.
         let _ = shared.programs.as_ref().map(|programs| programs.shut_down());

@@ -62,9 +62,9 @@ pub(crate) fn start(
     std::thread::Builder::new().name("input".into()).spawn(forward).map(drop).map_err(failed)
 }
 
-/// Whether `path` is beside the node's log.
+/// Whether `path` is within the folder of the node's log.
 fn is_of_run(node: &NodeProcess, path: &str) -> bool {
-    std::path::Path::new(path).parent() == node.spec.log_path.parent()
+    node.spec.log_path.parent().is_some_and(|folder| std::path::Path::new(path).starts_with(folder))
 }
 
 /// Notes the start or the end of a process; `None`: its host is lost.

@@ -61,7 +61,8 @@ pub(super) struct Start {
     pub has_terminal: bool,
     /// Whether its standard input stays open.
     pub has_input: bool,
-    /// A variable that is to name a new file, whose content comes back as [`Stream::Followed`].
+    /// A variable that is to name a new file, whose content comes back as [`Stream::Followed`]. The file keeps its name, and
+    /// variables that name its folder move with it.
     pub follow: Option<String>,
 }
 

@@ -113,9 +113,15 @@ fn live(
     tell: &Tell,
 ) -> Result<(), ClusterError> {
     let failed = |error| ClusterError::Io { node: name.clone(), error };
-    let create = |variable| {
-        env.insert(variable, followed.display().to_string());
-        File::create(&followed).and_then(|_| File::open(&followed))
+    let create = |variable: String| {
+        let original = PathBuf::from(env.remove(&variable).unwrap_or_default());
+        let file = followed.join(original.file_name().unwrap_or_default());
+        for value in env.values_mut().filter(|value| original.parent() == Some(value.as_ref())) {
+            *value = followed.display().to_string();
+        }
+        env.insert(variable, file.display().to_string());
+        std::fs::create_dir_all(&followed)?;
+        File::create(&file).and_then(|_| File::open(&file))
     };
     let mut followed = follow.map(create).transpose().map_err(failed)?;
     let (out, stdout) = match has_terminal.then(terminal::open) {

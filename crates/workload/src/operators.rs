@@ -6,10 +6,10 @@
 /// The first such operator. `is_program` tells `a|sort` from a pattern.
 pub(super) fn first(command: &str, is_program: impl Fn(&str) -> bool) -> Option<&'static str> {
     let bare = unquoted(command);
+    let words: Vec<&str> = bare.split_whitespace().collect();
     // ssh hands its arguments to a shell.
-    let words: Vec<&str> =
-        bare.split_whitespace().take_while(|word| word.rsplit('/').next() != Some("ssh")).collect();
-    words.iter().enumerate().find_map(|(at, word)| {
+    let local = words.iter().take_while(|word| word.rsplit('/').next() != Some("ssh"));
+    local.enumerate().find_map(|(at, word)| {
         let next = words.get(at + 1).copied();
         let is_operator = |operator: &&str| {
             let Some((before, after)) = word.split_once(*operator) else { return false };

@@ -312,6 +312,9 @@ fn leave(
 }
 
 fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, outcome: &mut Outcome) {
+    if shared.interrupt.asked() {
+        outcome.notes.extend(shared.unready.notes());
+    }
     if let Some(all) = &shared.programs {
         let mistake = all.conclude().map(programs::failure);
         outcome.is_program_broken = mistake.is_some();
@@ -349,6 +352,7 @@ fn shut_down(shared: Arc<RunContext>, runtime: Runtime, messages: MessageLog, ou
     if let Err(error) = shared.cluster.shutdown() {
         outcome.fail(error.to_string());
     }
+    shared.assertions.remove();
     // Not failures of the run: no check needs these files.
     let listed = messages.end();
     if let Err(error) = shared.traffic.end(&shared.search_scope(), matches!(listed, Ok(0))) {

@@ -12,21 +12,21 @@ use crate::build::{Build, history};
 use crate::events;
 
 impl Build {
-    fn harm(mut self, f: &str, node: &str, times: [u64; 2]) -> Self {
+    pub fn harm(mut self, f: &str, node: &str, times: [u64; 2]) -> Self {
         self.events.extend(events::fault(f, times, &format!(r#"["{node}"]"#), &format!("{f} {node}"), ""));
         self
     }
 
-    fn exit(self, node: &str, ms: u64, is_expected: bool) -> Self {
+    pub fn exit(self, node: &str, ms: u64, is_expected: bool) -> Self {
         let how = if is_expected { r#""signal":9,"expected":true"# } else { r#""code":1,"log":["bad wal"]"# };
         self.event(ms, "exit", Some(node), &format!(r#"{{"pid":1,{how}}}"#))
     }
 
-    fn start(self, node: &str, ms: u64) -> Self {
+    pub fn start(self, node: &str, ms: u64) -> Self {
         self.event(ms, "start", Some(node), r#"{"pid":1}"#)
     }
 
-    fn ready(self, node: &str, ms: u64) -> Self {
+    pub fn ready(self, node: &str, ms: u64) -> Self {
         self.event(ms, "ready", Some(node), "{}")
     }
 
@@ -41,7 +41,7 @@ impl Build {
         down.event(502, "machine", None, &seen).start("A", 600).ready("A", 610)
     }
 
-    fn judged(&self, check: &str) -> CheckResult {
+    pub fn judged(&self, check: &str) -> CheckResult {
         let mut record = RunRecord::read_from(self.text().as_bytes(), Path::new("h"), None).unwrap();
         judge([(check, CheckMode::Required)], &Run::prepared(&mut record)).remove(0).2
     }
@@ -277,7 +277,7 @@ fn a_suspension_excuses_what_depends_on_time_and_nothing_else() {
 
 impl Build {
     /// `node` is wiped for 100 ms from `at`.
-    fn wipe(self, node: &str, at: u64) -> Self {
+    pub fn wipe(self, node: &str, at: u64) -> Self {
         self.wipe_with(node, at, "{}")
     }
 
@@ -323,16 +323,16 @@ fn only_a_wiped_node_may_refuse_to_run() {
 
 impl Build {
     /// A `join` or `leave` of `node` at `at`. `end`: the members of its last line besides those that name it.
-    fn change(self, f: &str, node: &str, at: u64, end: &str) -> Self {
+    pub fn change(self, f: &str, node: &str, at: u64, end: &str) -> Self {
         let line =
             |edge: &str, more: &str| format!(r#"{{"fault":{at},"edge":"{edge}","target":["{node}"]{more}}}"#);
         self.event(at, f, None, &line("begin", "")).event(at + 20, f, None, &line("end", end))
     }
 }
 
-const AGREED: &str = r#","took_effect":true"#;
+pub const AGREED: &str = r#","took_effect":true"#;
 const FAILED: &str = r#","took_effect":false"#;
-const STOPPED: &str = r#","took_effect":true,"evidence":{"exits":{"A":{"signal":15}}}"#;
+pub const STOPPED: &str = r#","took_effect":true,"evidence":{"exits":{"A":{"signal":15}}}"#;
 
 #[test]
 fn only_a_leave_to_which_a_system_with_disks_has_agreed_must_keep_what_its_node_held() {

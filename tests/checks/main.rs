@@ -12,6 +12,7 @@ mod cli;
 #[expect(dead_code, reason = "these tests need no other program")]
 mod common;
 mod convert;
+mod copies;
 mod corpus;
 mod counted;
 mod crashes;

@@ -1,26 +1,33 @@
-//! Violations that the harness may have caused itself: by standing still, or by damaging or wiping files. They leave a check `unknown`.
+//! Violations that the harness may have caused itself: by standing still, or by taking copies of data. They leave a check `unknown`.
 
-use histories::history::machine::Seen;
-use histories::history::{Fault, Harm, History, Life, Op};
+use histories::history::{History, Op, Outcome};
+use loads::{Effect, Shape};
 
+use crate::copies::{How, Loss};
+use crate::facts::final_answers;
+use crate::facts::silence::answered_alone;
 use crate::findings::text::at;
 use crate::{Check, CheckResult, DecodedHistory, Need, Run, Verdict, Violation};
 
 /// For how long after a suspension nodes may still be electing, reconnecting and catching up, ns.
 const AFTERMATH_NS: u64 = 10_000_000_000;
-/// How many operations are judged again in all, in the search for a violation that no damage explains.
+/// How many operations are judged again in all, in the search for a violation that no loss explains.
 const MAX_JUDGED_AGAIN: usize = 2_000_000;
 
 /// Takes from the result of `check` the violations that are not the nodes' fault.
 pub fn apply(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
-    in_doubt(run, after_suspension(run, check, after_damage(run, check, result)))
+    in_doubt(run, after_suspension(run, check, after_losses(run, check, result)))
 }
 
 /// The same for a program of the user, which cannot be asked again about a part of the history.
 pub fn apply_to_own(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
-    let damages = damages(run);
-    let result = without(result, |violation| excuse_by_damage(run.history, &damages, violation));
+    let result = without(result, |violation| Proof::of_own(run, violation).excuse());
     in_doubt(run, after_suspension(run, check, result))
+}
+
+/// Whether a loss of copies may explain what a program of the user has found. It is quick, as it does not look for who had the write.
+pub fn may_excuse_own(run: &Run, violation: &Violation) -> bool {
+    Proof { write: None, ..Proof::of_own(run, violation) }.explained_by().is_some()
 }
 
 /// A host was lost or late, or a port had no link. What was valid in spite of that stays so.
@@ -46,95 +53,155 @@ fn after_suspension(run: &Run, check: &Check, result: CheckResult) -> CheckResul
     })
 }
 
-/// A node cannot tell a damaged end of its log from a torn one, so it may go on without what it had acknowledged. Checks of
-/// operations know nothing of nodes, and take that for a violation. What nobody wrote is proved without an earlier operation.
-fn after_damage(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult {
-    let (history, damages) = (run.history, damages(run));
-    if damages.is_empty() || check.plain.is_none() && !check.needs.contains(&Need::FinalReads) {
+/// Checks of operations know nothing of nodes, and take any loss for a violation. Nor do the checks of sessions know where a read that
+/// asks others has got its answer.
+fn after_losses(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult {
+    let history = run.history;
+    let asks_others = history.settled.is_some_and(|settled| settled.asks_others || settled.reads_ask_others);
+    let is_blind = check.plain.is_some()
+        || check.needs.contains(&Need::FinalReads)
+        || check.across_nodes.is_some() && asks_others;
+    if !is_blind || result.verdict != Verdict::Invalid {
         return result;
     }
-    let excuse = |violation: &Violation| excuse_by_damage(history, &damages, violation);
+    let excuse = |violation: &Violation| Proof::of(run, violation).excuse();
     let first = without(result.clone(), excuse);
-    // A check may show only its first violation, which must not hide one of another key.
+    // A check may show only its first violation, which must not hide one at another node, of a later write or of another key.
     let (mut rest, mut judged) = (None, 0);
     while result.verdict == Verdict::Invalid && judged < MAX_JUDGED_AGAIN {
-        let keys: Vec<String> =
-            result.violations.iter().filter_map(|violation| violation.key.clone()).collect();
-        let left = without(result, excuse);
+        let left = without(result.clone(), excuse);
         if left.verdict == Verdict::Invalid {
             return CheckResult { evidence: first.evidence, ..left };
         }
         let rest: &mut History = rest.get_or_insert_with(|| history.clone());
-        let count = rest.ops.len();
-        rest.ops.retain(|op| !keys.iter().any(|key| op.key.as_deref() == Some(key.as_str())));
-        if rest.ops.len() == count {
+        judged += rest.ops.len();
+        if result.violations.iter().filter(|violation| set_aside(run, violation, &mut rest.ops)).count() == 0
+        {
             break;
         }
-        judged += count;
         let part = run.part(rest);
         result = DecodedHistory::new(&part).of(&part).judge(check);
     }
     first
 }
 
-/// The faults after which a node went on without data that it had. A repair counts as one: it too changes a file behind the back of
-/// a node, which may have built on what it found there.
-fn damages(run: &Run) -> Vec<Fault> {
-    let history = run.history;
-    let repairs = run.machines.iter().filter_map(|evidence| {
-        let Seen::Repaired { at_ns, .. } = evidence.seen else { return None };
-        let fault = history.faults.iter().find(|fault| fault.id == evidence.of_fault)?;
-        let label = format!("undo {}", fault.label);
-        Some(Fault { label, began_ns: at_ns, ended_ns: Some(at_ns), ..fault.clone() })
-    });
-    let survived = history.faults.iter().filter(|fault| was_survived(history, fault));
-    let abandoned = history.lives.keys().flat_map(|node| history.abandonments(node));
-    repairs.chain(survived.chain(abandoned).cloned()).collect()
+/// Takes from `ops` the least that makes an excused violation go away, and says whether there was anything. A right history stays
+/// right without a read, without an acknowledgement, and without a key.
+fn set_aside(run: &Run, violation: &Violation, ops: &mut Vec<Op>) -> bool {
+    let (proof, count) = (Proof::of(run, violation), ops.len());
+    let Some(loss) = proof.explained_by() else { return false };
+    let is_own = |op: &Op| op.key.as_deref() == violation.key.as_deref();
+    let effect = |op: &Op| loads::spec(&op.f).effect;
+    let is_read = |op: &Op| is_own(op) && op.level().is_some();
+    let is_at_loser = |op: &Op| op.node.as_deref() == Some(loss.node) && op.end_ns() >= loss.began_ns;
+    let is_elsewhere =
+        |op: &Op| is_read(op) && op.is_ok() && op.invoked_ns > loss.ended_ns && !is_at_loser(op);
+    if proof.last.is_some_and(|last| is_read(last) && is_at_loser(last)) && ops.iter().any(is_elsewhere) {
+        ops.retain(|op| !(is_read(op) && is_at_loser(op)));
+    } else if proof.is_final {
+        let is_early = |op: &Op| is_own(op) && op.invoked_ns <= loss.ended_ns;
+        ops.retain(|op| !(is_early(op) && is_read(op)));
+        let is_void =
+            |op: &&mut Op| is_early(op) && op.is_ok() && !matches!(effect(op), Effect::None | Effect::Takes);
+        let mut has_changed = false;
+        for op in ops.iter_mut().filter(is_void) {
+            (op.value, op.entries, op.outcome, has_changed) = (op.input().clone(), None, Outcome::Info, true);
+        }
+        if has_changed {
+            return true;
+        }
+    }
+    if ops.len() == count && violation.key.is_some() {
+        ops.retain(|op| !is_own(op));
+    }
+    ops.len() < count
 }
 
-fn excuse_by_damage(history: &History, damages: &[Fault], violation: &Violation) -> Option<String> {
-    let damage = damages.iter().rfind(|damage| explains(history, violation, damage))?;
-    let (label, began) = (&damage.label, at(damage.began_ns));
-    Some(match Harm::of(&damage.f) {
-        Some(Harm::LosesFiles) | None => format!(
-            "what it found reaches across \"{label}\" at {began}, which may have taken the last copy of a write; it is judged if \
-             `write-quorum` in `[cluster]` promises more copies than nodes lose"
-        ),
-        _ => format!(
-            "what it found reaches across \"{label}\" at {began}, after which a node may lack what it had; without that fault it is judged"
-        ),
-    })
+/// A violation, taken as an answer that lacks something.
+struct Proof<'r, 'h> {
+    run: &'r Run<'h>,
+    /// The operation that ended last.
+    last: Option<&'h Op>,
+    /// When the first of the others began. `None`: nothing earlier matters, as for a value that nobody wrote.
+    since_ns: Option<u64>,
+    /// What is missing was not written before this.
+    written_ns: u64,
+    /// The write that is missing, if the proof tells.
+    write: Option<&'h Op>,
+    /// Whether the nodes have had their time to mend it.
+    is_final: bool,
+    ops: Vec<&'h Op>,
 }
 
-/// Whether `fault` damaged or wiped files of a node that then ran again. One that refuses to is no more than killed.
-fn was_survived(history: &History, fault: &Fault) -> bool {
-    let ran = |life: &Life| {
-        life.started_ns > fault.began_ns
-            && (life.ready_ns.is_some() || life.ended_ns.is_none() || life.expected)
-    };
-    !fault.did_nothing()
-        && Harm::of(&fault.f).is_some_and(Harm::may_be_refused)
-        && fault.target.iter().filter_map(|node| history.lives.get(node)).flatten().any(ran)
-}
+impl<'r, 'h> Proof<'r, 'h> {
+    fn of(run: &'r Run<'h>, violation: &Violation) -> Self {
+        let ops: Vec<&Op> = violation.ops.iter().filter_map(|index| run.history.op(*index)).collect();
+        let last =
+            ops.iter().copied().max_by_key(|op| op.returned_ns.filter(|_| op.outcome != Outcome::Info));
+        let earlier = || ops.iter().copied().filter(|op| Some(op.index) != last.map(|last| last.index));
+        // The proof of a wrong sum is all additions, of which it names none.
+        let is_sum = violation.kind == "no-such-sum";
+        let since_ns = if is_sum { Some(0) } else { earlier().map(|op| op.invoked_ns).min() };
+        // A read, also one in a transaction, may have seen a write that is older than the whole proof.
+        let only_writes = earlier().all(|op| {
+            let spec = loads::spec_in(run.load, &op.f);
+            op.is_ok() && spec.mutates() && spec.input != Shape::Steps
+        });
+        Self {
+            run,
+            last,
+            since_ns,
+            written_ns: since_ns.filter(|_| only_writes).unwrap_or(0),
+            write: earlier()
+                .next()
+                .filter(|_| only_writes && ops.len() == 2 && !is_sum && run.load.custom.is_none()),
+            is_final: (is_sum || violation.kind == "lost")
+                && final_answers::are_expected(run.history, run.load),
+            ops,
+        }
+    }
 
-/// A wiped node knows that it has nothing, so a wipe, like a leave, explains a violation only if no copy need be left. The lost write may be
-/// older than the whole proof.
-fn explains(history: &History, violation: &Violation, damage: &Fault) -> bool {
-    let end_ns = ops(history, violation).map(Op::end_ns).max().unwrap_or(u64::MAX);
-    spans(history, violation, damage)
-        && (Harm::of(&damage.f) == Some(Harm::DamagesFiles) || history.may_have_lost_every_copy(0, end_ns))
-}
+    /// A program need not name all that it has counted. Unless it names a write, any earlier one may be what it misses.
+    fn of_own(run: &'r Run<'h>, violation: &Violation) -> Self {
+        let proof = Self::of(run, violation);
+        let writes =
+            |op: &Op| op.outcome != Outcome::Fail && loads::spec_in(run.load, &op.f).changes(op.input());
+        if proof.ops.iter().any(|op| writes(op) && Some(op.index) != proof.last.map(|last| last.index)) {
+            return proof;
+        }
+        let first_ns = run.history.ops.iter().find(|op| writes(op)).map(|op| op.invoked_ns);
+        Self { since_ns: proof.since_ns.into_iter().chain(first_ns).min(), ..proof }
+    }
 
-/// Whether one operation of the proof began before the damage was done, and another one ended after it.
-fn spans(history: &History, violation: &Violation, damage: &Fault) -> bool {
-    let is_before = |op: &Op| op.invoked_ns <= damage.ended_ns.unwrap_or(u64::MAX);
-    // The proof of a wrong sum is all additions, of which it names none.
-    let follows = |later: &Op| {
-        violation.kind == "no-such-sum"
-            || ops(history, violation).any(|op| op.index != later.index && is_before(op))
-    };
-    let is_after = |op: &&Op| op.returned_ns.is_some_and(|returned_ns| returned_ns >= damage.began_ns);
-    ops(history, violation).filter(is_after).any(follows)
+    fn excuse(&self) -> Option<String> {
+        Some(format!("what it found reaches across {}", self.explained_by()?.told(self.run.history)))
+    }
+
+    /// A loss within the proof, if the last copy may be gone, or if a node that does not know of its loss has had a say.
+    fn explained_by(&self) -> Option<&'r Loss<'h>> {
+        let (run, copies) = (self.run, self.run.copies());
+        let end_ns = self.last.and_then(|last| last.returned_ns).unwrap_or(u64::MAX);
+        let counts = |loss: &&Loss| match loss.how {
+            // Maelstrom's workloads promise the same whichever nodes are killed.
+            How::Ended => run.maelstrom.is_none(),
+            // A node that refuses to run with such files is no more than killed.
+            How::Emptied(_) | How::Damaged(_) => {
+                loss.back_ns.is_some() || run.history.may_be_outside(loss.node, end_ns)
+            }
+        };
+        let losses: Vec<&Loss> = copies.losses(self.since_ns?, end_ns).filter(counts).collect();
+        let is_at = |op: &Op, loss: &Loss| op.node.as_deref().is_none_or(|node| node == loss.node);
+        let has_had_a_say = |loss: &&Loss| {
+            let may_ask = |op: &Op| !(self.is_final || answered_alone(run.history, op));
+            matches!(loss.how, How::Damaged(_))
+                && self.ops.iter().any(|op| op.end_ns() >= loss.began_ns && (is_at(op, loss) || may_ask(op)))
+        };
+        let may_be_gone = |_: &&Loss| match self.write.zip(self.last.filter(|last| last.is_ok())) {
+            Some((write, read)) => copies.may_lack(write, read),
+            None => copies.may_be_gone(self.written_ns, end_ns),
+        };
+        losses.iter().copied().rfind(has_had_a_say).or_else(|| losses.last().copied().filter(may_be_gone))
+    }
 }
 
 fn ops<'h>(history: &'h History, violation: &'h Violation) -> impl Iterator<Item = &'h Op> {

@@ -112,12 +112,7 @@ fn saw_the_end(run: &Run, check: &Check, mut result: CheckResult) -> CheckResult
         // The first operation may be a read, which saw what had been added earlier.
         let added = ops().find(|op| loads::spec(&op.f).mutates());
         let undrained = final_answers::undrained(history, load);
-        let excuse = final_answers::why_loss_is_unproven(
-            history,
-            undrained,
-            added.map_or(0, |op| op.invoked_ns),
-            read,
-        );
+        let excuse = final_answers::why_loss_is_unproven(history, run.copies(), undrained, added, read);
         let is_proved = excuse.is_none();
         doubt = doubt.take().or(excuse);
         is_proved

@@ -10,6 +10,7 @@
 mod causes;
 mod check;
 mod checks;
+mod copies;
 mod decoded;
 mod downtime;
 pub mod early;
@@ -42,6 +43,7 @@ pub use check::{Check, DetectedMistake, Measures, Need, Sight};
 pub use checks::assertions::{self, ASSERTIONS};
 pub use checks::{CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_of_operations, names, needs};
 pub use checks::{Owed, watchers_owed};
+pub use copies::Copies;
 pub use decoded::DecodedHistory;
 pub use downtime::downtime;
 pub use facts::ends::{End, excuses_end};

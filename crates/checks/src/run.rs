@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use crate::Setup;
+use crate::copies::Copies;
 use crate::facts::finals::Finals;
 use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
@@ -54,6 +55,7 @@ pub struct Run<'h> {
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
     pub watched: Option<(u64, Settled)>,
+    copies: OnceLock<Copies<'h>>,
     facts: OnceLock<Facts<'h>>,
     finals: OnceLock<Result<Finals<'h>, String>>,
     calls: OnceLock<Option<Calls>>,
@@ -139,6 +141,7 @@ impl<'h> Run<'h> {
             cut_short: None,
             delivery: None,
             watched: None,
+            copies: OnceLock::new(),
             facts: OnceLock::new(),
             finals: OnceLock::new(),
             calls: OnceLock::new(),
@@ -153,6 +156,11 @@ impl<'h> Run<'h> {
     /// How long the harness stood still in all.
     pub fn suspended_ms(&self) -> u64 {
         self.suspensions.iter().map(|suspension| suspension.ms).fold(0, u64::saturating_add)
+    }
+
+    /// Which nodes hold data, and what each may have lost.
+    pub fn copies(&self) -> &Copies<'h> {
+        self.copies.get_or_init(|| Copies::of(self.history))
     }
 
     pub(crate) fn facts(&self) -> &Facts<'h> {

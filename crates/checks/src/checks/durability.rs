@@ -34,6 +34,7 @@ use crate::findings::gone::faults_until_gone;
 use crate::findings::text::at;
 use crate::findings::{Finding, Findings};
 use crate::{Check, DetectedMistake, Need, Violation};
+use histories::history::Durability;
 use histories::history::Fault;
 use histories::history::hash::{FastMap, FastSet};
 
@@ -69,7 +70,7 @@ pub static DURABILITY: Check = Check {
         let mut findings = Findings::new();
         let crashed = |id: &WriteId| facts.write(*id).acked() && exposed(facts, *id);
         let exposed = (0..facts.writes.len() as WriteId).filter(crashed).count() as u64;
-        let has_disks = facts.nodes.all().any(|node| facts.has_disk(node));
+        let has_disks = facts.disk || history.contract.durability == Durability::Disk;
         let seen_again = if has_disks { judge_forgotten(facts, &mut findings) } else { 0 };
         judge_damaged(facts, &mut findings);
         judge_garbled(facts, &mut findings);
@@ -196,8 +197,7 @@ fn judge_finals(
                     blind += 1;
                     continue;
                 }
-                let is_lost =
-                    is_alone && !facts.has_disk(facts.write(id).node) && !is_kept(facts, finals, shown, id);
+                let is_lost = is_alone && !facts.is_stored(id) && !is_kept(facts, finals, shown, id);
                 let keeper = if is_lost { keeper(facts, finals, id) } else { None };
                 match keeper {
                     None if is_lost => excused += 1,
@@ -214,10 +214,8 @@ fn judge_finals(
                 continue;
             }
             if finals.owed(facts, id) {
-                let survivor = finals
-                    .surviving(key)
-                    .map(|(_, witness)| witness)
-                    .filter(|_| !facts.has_disk(facts.write(id).node));
+                let survivor =
+                    finals.surviving(key).map(|(_, witness)| witness).filter(|_| !facts.is_stored(id));
                 let keeper = survivor.map_or(facts.write(id).node, |witness| facts.node_of(witness));
                 let snapshot =
                     finals.nodes.iter().find(|(node, _)| *node == keeper).unwrap_or(&finals.nodes[0]);
@@ -229,7 +227,7 @@ fn judge_finals(
                 excused += 1;
             }
         }
-        if by_value && facts.nodes.all().any(|node| facts.has_disk(node)) {
+        if by_value {
             // Other nodes may lack it for other reasons, such as a partition; `convergence` reports that they differ.
             let gone = finals
                 .nodes
@@ -237,7 +235,7 @@ fn judge_finals(
                 .all(|(node, _)| finals.held(*node, key).is_none_or(|id| facts.observation(id).is_nil()));
             let crashed = |write, node, held: Option<ObservationId>| {
                 facts.write(write).node == node
-                    && facts.has_disk(node)
+                    && facts.is_stored(write)
                     && exposed(facts, write)
                     && (if held.is_none() { gone } else { kept.contains(&write) })
             };
@@ -295,12 +293,13 @@ fn judge_forgotten(facts: &Facts, findings: &mut Findings<DurabilityViolation>) 
         }
         ReplayEvent::Invoked(Witness::Observation(id)) => {
             let observation = facts.observation(id);
-            if !observation.is_local() || !facts.has_disk(observation.node) {
+            if !observation.is_local() {
                 return;
             }
             let earlier = 0..facts.life_until(observation.node, observation.answered_ns());
             let bound = earlier
                 .filter_map(|life: LifeId| own.in_life(facts, (observation.node, observation.key), life))
+                .filter(|(_, own)| matches!(own, Witness::Write(id) if facts.binds(*id, observation.answered_ns())))
                 .max_by_key(|(stamp, _)| *stamp);
             let Some((stamp, before)) = bound else { return };
             compared += 1;

@@ -138,7 +138,8 @@ fn remember(facts: &Facts, writes: &mut Vec<LastWrite>, id: WriteId) {
 fn by_value(facts: &Facts, shown: &Shown, writes: &[LastWrite], id: ObservationId) -> Option<Vec<Witness>> {
     let observation = facts.observation(id);
     let life = facts.life_until(observation.node, observation.answered_ns());
-    let binding = writes.iter().filter(|last| facts.disk || last.life == life);
+    let binding =
+        writes.iter().filter(|last| last.life == life || facts.binds(last.write, observation.answered_ns()));
     binding.rev().find_map(|last| {
         let (own, read) = (Witness::Write(last.write), Witness::Observation(id));
         if observation.is_nil() {

@@ -9,11 +9,13 @@ use super::silence::answered_alone;
 use super::stamp::Origins;
 use super::{Facts, KeyId, Names, NodeId, Observation, ObservationId, SessionStep, Write, WriteId, Writers};
 use crate::Setup;
+use crate::copies::Copies;
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{Durability, History, Level, Op, Outcome, Value, Version};
+use histories::history::{History, Level, Op, Outcome, Value, Version};
 
 impl<'h> Facts<'h> {
     pub fn new(history: &'h History, setup: Setup) -> Self {
+        let copies = Copies::of(history);
         let mut facts = Facts {
             history,
             setup,
@@ -24,8 +26,8 @@ impl<'h> Facts<'h> {
             observations: Vec::new(),
             steps: Vec::new(),
             foreign_keys: FastSet::default(),
-            disk: history.durability() == Durability::Disk,
-            unwiped: Vec::new(),
+            disk: copies.is_whole(),
+            copies,
             has_left: Vec::new(),
             deletes: Deletes::default(),
             per_key: None,
@@ -42,9 +44,6 @@ impl<'h> Facts<'h> {
             facts.nodes.id(node);
         }
         facts.add_writes();
-        let is_unwiped =
-            |node| history.has_sound_disks() && !history.has_lost_its_files(facts.nodes.name(node));
-        facts.unwiped = facts.nodes.all().map(is_unwiped).collect();
         facts.has_left =
             facts.nodes.all().map(|node| history.may_be_outside(facts.nodes.name(node), u64::MAX)).collect();
         facts.judge_origins();
@@ -252,11 +251,23 @@ impl<'h> Facts<'h> {
             });
             self.down.push(down.collect());
         }
+        let join = |down: &mut Vec<(u64, u64)>| {
+            down.iter_mut().for_each(|(ended_ns, started_ns)| {
+                *started_ns = (*started_ns).max(ended_ns.saturating_add(1))
+            });
+            merge(down);
+        };
         if one_copy && !self.disk {
             let mut any = self.down.concat();
-            any.iter_mut().for_each(|(ended_ns, started_ns)| *started_ns = (*started_ns).max(*ended_ns + 1));
-            merge(&mut any);
+            join(&mut any);
             self.down.fill(any);
+        }
+        // When a node without clients loses its data, those in front of it may begin anew as after a restart.
+        let behind = self.copies.losses_behind(0).map(|loss| (loss.began_ns, loss.ended_ns));
+        let behind: Vec<_> = behind.collect();
+        for down in self.down.iter_mut().filter(|_| !behind.is_empty()) {
+            down.extend(&behind);
+            join(down);
         }
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::copies::Copies;
 use crate::facts::final_answers;
 use crate::findings::proofs::{Proofs, node};
 use histories::history::{History, Op, Phase};
@@ -11,6 +12,7 @@ use histories::history::{History, Op, Phase};
 /// For each node, the last read of each key.
 pub struct LastReads<'h> {
     history: &'h History,
+    copies: Copies<'h>,
     nodes: BTreeMap<&'h str, BTreeMap<Arc<str>, &'h Op>>,
 }
 
@@ -22,7 +24,7 @@ impl<'h> LastReads<'h> {
         for op in history.ops.iter().filter(|op| op.invoked_ns >= settle_ns && op.is_load()) {
             nodes.entry(node(op)).or_default().extend(keys(op).into_iter().map(|key| (key, op)));
         }
-        Self { history, nodes }
+        Self { history, copies: Copies::of(history), nodes }
     }
 
     /// The last reads of `key` that were answered. If one was not, that is a doubt.
@@ -53,7 +55,7 @@ impl<'h> LastReads<'h> {
             .or_else(|| {
                 stopped.map(|last| format!("{} stopped answering before it had shown everything", node(last)))
             })
-            .or_else(|| final_answers::why_loss_is_unproven(history, None, change.invoked_ns, read));
+            .or_else(|| final_answers::why_loss_is_unproven(history, &self.copies, None, Some(change), read));
         doubt.map(|doubt| proofs.doubt(doubt)).is_none()
     }
 

@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 
 use crate::Setup;
-use histories::history::{Durability, History, Op, Phase};
+use crate::copies::Copies;
+use histories::history::{History, Op, Phase};
 use loads::{Effect, Load, Replica, Shape};
 
 /// The last operation at each node on each key in the settle phase, where it was answered. An earlier answer of that phase
@@ -72,22 +73,24 @@ pub fn gap(history: &History, load: &Load, setup: Setup) -> Option<String> {
     ))
 }
 
-/// Explains why a value written at `from_ns` may rightly be missing from the final `read`. `None` means that it is lost.
+/// Explains why what `write` did, or any write if it is not known, may rightly be missing from the final `read`. `None` means that it is lost.
 /// `undrained`: see [`undrained`].
 pub fn why_loss_is_unproven(
     history: &History,
+    copies: &Copies,
     undrained: Option<&str>,
-    from_ns: u64,
+    write: Option<&Op>,
     read: &Op,
 ) -> Option<String> {
-    let runs = |node: &String| {
-        let life = history.lives.get(node.as_str()).and_then(|lives| lives.last());
+    let runs = |node: &str| {
+        let life = history.lives.get(node).and_then(|lives| lives.last());
         life.is_none_or(|life| life.ready_ns.is_some() && life.ended_ns.is_none_or(|ns| ns > read.end_ns()))
     };
-    let may_have_it = |node: &&String| {
+    let may_have_it = |node: &&str| {
         !runs(node) && history.is_final_member(node) && !history.refuses_after_wipe(node, read.end_ns())
     };
-    if let Some(node) = history.contract.nodes.iter().find(may_have_it) {
+    let mut holders = history.lives.keys().map(|node| &**node).filter(|node| copies.may_hold_data(node));
+    if let Some(node) = holders.find(may_have_it) {
         return Some(format!(
             "something is missing in the end, but {node} did not run then, and may have it"
         ));
@@ -98,15 +101,11 @@ pub fn why_loss_is_unproven(
              add --set load.route=leader"
         ));
     }
-    if history.durability() == Durability::Disk || !history.may_have_lost_every_copy(from_ns, read.end_ns()) {
-        return None;
-    }
-    Some(match history.has_sound_disks() {
-        true => "something is missing in the end that only nodes which were wiped or have left may have had"
-            .to_owned(),
-        false => format!(
-            "something is missing in the end that only killed nodes may have had, which `durability = \"{}\"` allows",
-            history.contract.durability
-        ),
-    })
+    let is_gone =
+        write.map_or_else(|| copies.may_be_gone(0, read.end_ns()), |write| copies.may_lack(write, read));
+    let loss = copies
+        .losses(write.map_or(0, |write| write.invoked_ns), read.end_ns())
+        .next_back()
+        .filter(|_| is_gone)?;
+    Some(format!("something is missing in the end, but that is after {}", loss.told(history)))
 }

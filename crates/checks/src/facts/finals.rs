@@ -296,11 +296,11 @@ impl<'h> Finals<'h> {
         *self.surviving.get(key as usize)?
     }
 
-    /// Whether `write`, or one that wins over it, must exist at the end.
-    pub fn owed(&self, facts: &Facts, write: WriteId) -> bool {
-        let write = facts.write(write);
+    /// Whether a write, or one that wins over it, must exist at the end.
+    pub fn owed(&self, facts: &Facts, id: WriteId) -> bool {
+        let write = facts.write(id);
         let survives = |stamp| self.surviving(write.key).is_some_and(|(survivor, _)| survivor.covers(stamp));
-        facts.has_disk(write.node) || write.stamp.is_some_and(survives)
+        facts.is_stored(id) || write.stamp.is_some_and(survives)
     }
 
     /// The greatest version of `key` that must exist at the end.
@@ -335,7 +335,7 @@ impl<'h> Finals<'h> {
         };
         let missed = |other: &(NodeId, &Op)| !ended(other.0) && !is_new(other.0) && lacks(other.0);
         let answers_first = facts.history.contract.write_quorum.is_none_or(|quorum| quorum < 2);
-        !facts.has_disk(taken.node)
+        !facts.is_stored(write)
             && answers_first
             && (ended(taken.node) || facts.history.abandonments(facts.node_name(taken.node)).next().is_some())
             && lacks(node)

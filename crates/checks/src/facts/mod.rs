@@ -38,6 +38,8 @@
 //!   *loss* of an acknowledged write is excused only if no node provably still had it (see
 //!   [`Finals::surviving`](crate::facts::finals::Finals::surviving)). Where nodes ask each other, the only copy may be at any of
 //!   them, so that a restart of one may take what another one had acknowledged.
+//!
+//! [`Copies`] says what wipes, damaged files, leaves and nodes without clients change about that.
 
 mod build;
 pub mod caught_up;
@@ -70,6 +72,7 @@ pub mod unversioned;
 use std::sync::OnceLock;
 
 use crate::Setup;
+use crate::copies::Copies;
 use crate::facts::deletes::Deletes;
 use crate::facts::stamp::{Origins, Stamp};
 use choices::Choices;
@@ -167,10 +170,9 @@ pub struct Facts<'h> {
     pub steps: Vec<SessionStep>,
     /// Keys on nodes that no client named and whose values no client wrote. They are ignored.
     pub foreign_keys: FastSet<&'h str>,
-    /// Whether acknowledged writes must survive a crash of their node.
+    /// Whether all acknowledged writes must survive a crash of their node, at that node.
     pub disk: bool,
-    /// By node, whether it was declared to have a disk, and has never lost it.
-    pub unwiped: Vec<bool>,
+    pub copies: Copies<'h>,
     /// By node: whether it may be outside the cluster in the end.
     pub has_left: Vec<bool>,
     /// Deletes that may explain missing keys.
@@ -269,23 +271,35 @@ impl<'h> Facts<'h> {
         self.op(witness).end_ns() < self.last_asked_ns[self.key_of(witness) as usize]
     }
 
-    /// Whether the writes that `node` acknowledged must survive its crashes. Where nodes ask each other, it may have left them
-    /// to one that was wiped.
-    pub fn has_disk(&self, node: NodeId) -> bool {
-        self.disk || self.unwiped[node as usize] && !self.asks_others()
+    /// Whether an acknowledged write must be somewhere in the end, however often its node has crashed.
+    pub fn is_stored(&self, id: WriteId) -> bool {
+        let write = self.write(id);
+        self.disk || self.copies.is_stored(self.node_name(write.node), write.op.invoked_ns, u64::MAX)
+    }
+
+    /// Whether its own node must show it, or something newer, until `until_ns`.
+    pub fn binds(&self, id: WriteId, until_ns: u64) -> bool {
+        let write = self.write(id);
+        let (node, from_ns) = (self.node_name(write.node), write.op.invoked_ns);
+        // A front that makes the versions loses its clock, although it loses no data.
+        let needs_no_disk = || write.stamp.is_none() && self.copies.is_front(node);
+        self.disk
+            || self.copies.is_stored(node, from_ns, until_ns)
+                && (self.copies.keeps_its_disk(node, from_ns, until_ns) || needs_no_disk())
     }
 
     /// Whether a witness binds its node across restarts.
     pub fn durable(&self, witness: Witness) -> bool {
-        self.has_disk(self.node_of(witness))
-            && match witness {
-                Witness::Write(id) => self.write(id).acked(),
-                Witness::Observation(id) => {
-                    let observation = self.observation(id);
-                    let own = |id| self.write(id).acked() && self.write(id).node == observation.node;
-                    observation.is_local() && observation.writer.is_some_and(own)
-                }
+        let write = match witness {
+            Witness::Write(id) => Some(id),
+            Witness::Observation(id) => {
+                let observation = self.observation(id);
+                observation
+                    .writer
+                    .filter(|id| observation.is_local() && self.write(*id).node == observation.node)
             }
+        };
+        write.is_some_and(|id| self.write(id).acked() && self.binds(id, u64::MAX))
     }
 
     /// Number of restarts of `node` completed before `from_ns`: the earliest life that can have answered a request made
@@ -315,7 +329,9 @@ impl<'h> Facts<'h> {
         };
         let restarted = |node: &NodeId| history.restarted_between(self.node_name(*node), since_ns, u64::MAX);
         self.same_life(write.node, since_ns, u64::MAX)
-            || (self.asks_others() && !self.nodes.all().filter(restarted).any(may_have_it))
+            || (self.asks_others()
+                && self.copies.losses_behind(since_ns).next().is_none()
+                && !self.nodes.all().filter(restarted).any(may_have_it))
     }
 
     /// Start of each process except each node's first, in time order: (time in ns, node, life that began).

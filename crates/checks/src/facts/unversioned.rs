@@ -84,8 +84,7 @@ impl Shown {
         let mut latest: FastMap<NodeId, WriteId> = FastMap::default();
         for &id in finals.acked(key) {
             let write = facts.write(id);
-            let kept =
-                facts.has_disk(write.node) || (!finals.absent.contains(&write.node) && facts.outlived(id));
+            let kept = facts.is_stored(id) || (!finals.absent.contains(&write.node) && facts.outlived(id));
             let newer = |known: &WriteId| facts.write(*known).op.invoked_ns < write.op.invoked_ns;
             if kept && latest.get(&write.node).is_none_or(newer) {
                 latest.insert(write.node, id);

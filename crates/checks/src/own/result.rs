@@ -40,11 +40,16 @@ impl Answer {
                 Subject::Operations(calls) => in_operations(calls, kind, ops, story),
             }
         };
+        // Only the first of each kind and key is listed, so one with an excuse must not come before one without.
+        let mut all: Vec<Violation> = violations.iter().map(told).collect();
+        if let Subject::Run(run) = subject {
+            all.sort_by_cached_key(|violation| crate::excuses::may_excuse_own(run, violation));
+        }
         CheckResult {
             verdict,
             reason,
             evidence: counts([("checked_cases", judged)]),
-            violations: listed(violations.iter().map(told)),
+            violations: listed(all.into_iter()),
             violations_total: violations.len() as u64,
             affected: by_kind(violations.iter().map(|found| interned(&found.kind))),
             ..CheckResult::unknown("")

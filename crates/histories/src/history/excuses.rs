@@ -51,12 +51,15 @@ impl History {
     }
 
     /// Whether the declared disks keep what they hold, unless they are wiped.
+    #[deprecated(note = "damage concerns only its own node: ask `was_damaged`")]
     pub fn has_sound_disks(&self) -> bool {
         self.contract.durability == Durability::Disk && !self.lives.keys().any(|node| self.was_damaged(node))
     }
 
     /// Whether as many nodes as an acknowledgement promises copies may have lost their data between two times: by a wipe or a leave, or
     /// without a sound disk by the end of a process.
+    #[deprecated(note = "it does not know which nodes hold data, and no check goes by it")]
+    #[expect(deprecated, reason = "it keeps its released meaning")]
     pub fn may_have_lost_every_copy(&self, from_ns: u64, to_ns: u64) -> bool {
         let has_ended = |life: &Life| life.ended_ns.is_some_and(|ns| (from_ns..=to_ns).contains(&ns));
         let is_volatile = !self.has_sound_disks();

@@ -4,9 +4,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::copies::Copies;
 use crate::facts::misread;
 use histories::history::hash::{FastMap, FastSet};
-use histories::history::{Delivery, Durability, Entry, History, Op, Outcome, Phase, Value};
+use histories::history::{Delivery, Entry, History, Op, Outcome, Phase, Value};
 
 /// Minimum page size, and minimum number of distinct first entries among answers of one length.
 const FEWEST: usize = 10;
@@ -174,6 +175,7 @@ fn shared_offsets(topics: &[Topic]) -> Option<String> {
 /// Index of a history, by topic.
 pub struct Logs<'h> {
     pub history: &'h History,
+    copies: Copies<'h>,
     /// Sorted by name.
     pub topics: Vec<Topic<'h>>,
     /// Whether the faults ended and the nodes had the full settle phase to catch up.
@@ -238,7 +240,16 @@ impl<'h> Logs<'h> {
         topics.iter_mut().for_each(|topic| topic.reference = topic.find_reference());
         let limit = limit(history, &topics);
         let shared_offsets = shared_offsets(&topics);
-        Logs { history, topics, settled, misread, shared_offsets, limit, settle_ns }
+        Logs {
+            history,
+            copies: Copies::of(history),
+            topics,
+            settled,
+            misread,
+            shared_offsets,
+            limit,
+            settle_ns,
+        }
     }
 
     /// Whether a message shown at `shown_ns` must be in the final log.
@@ -266,15 +277,7 @@ impl<'h> Logs<'h> {
 
     /// Whether the declared durability lets messages acknowledged or shown at `since_ns` be lost by the end.
     pub fn excuses(&self, since_ns: u64) -> bool {
-        let restarted = |node: &String| self.history.restarted_between(node, since_ns, u64::MAX);
-        let nodes = &self.history.contract.nodes;
-        match self.history.durability() {
-            Durability::Disk => false,
-            // Only a wipe has taken anything.
-            _ if self.history.has_sound_disks() => self.history.may_have_lost_every_copy(since_ns, u64::MAX),
-            Durability::Replicated => nodes.iter().all(restarted),
-            Durability::Memory => nodes.iter().any(restarted),
-        }
+        self.copies.may_be_cut(since_ns, u64::MAX)
     }
 }
 

@@ -113,9 +113,12 @@ pub fn fate(facts: &Facts, finals: &Finals, declared: DeclaredQuorums, id: Write
         .collect();
     let nobody = without.len() == finals.nodes.len();
     // Nodes that end by themselves must not lose the last copy, but only the promise of a disk says that each keeps its own.
-    let keeps_all = facts.disk && (nobody || facts.history.contract.durability == Durability::Disk);
+    let has_disks = facts.history.contract.durability == Durability::Disk;
+    let keeps_all = facts.disk && (nobody || has_disks);
     let kept = |node: NodeId| {
-        keeps_all || facts.unwiped[node as usize] || facts.same_life(node, write.op.invoked_ns, u64::MAX)
+        keeps_all
+            || has_disks && facts.copies.keeps_its_disk(facts.node_name(node), write.op.invoked_ns, u64::MAX)
+            || facts.same_life(node, write.op.invoked_ns, u64::MAX)
     };
     let keepers = finals.nodes.iter().filter(|(node, _)| kept(*node)).count();
     if keepers < enough {

@@ -171,6 +171,10 @@ fn lost_copies(facts: &Facts, write: &Write, read: &Observation) -> u64 {
     if facts.disk {
         return 0;
     }
-    let lost = |node: &u32| !facts.same_life(*node, write.op.invoked_ns, read.answered_ns());
+    let lost = |node: &u32| {
+        let (from_ns, to_ns) = (write.op.invoked_ns, read.answered_ns());
+        !facts.same_life(*node, from_ns, to_ns)
+            && !facts.copies.keeps_its_disk(facts.node_name(*node), from_ns, to_ns)
+    };
     facts.nodes.all().filter(lost).count() as u64
 }

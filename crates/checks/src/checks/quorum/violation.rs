@@ -211,8 +211,9 @@ fn why_owed(facts: &Facts, id: WriteId) -> String {
         (nodes, true) => {
             format!("although it should survive the restart of {} (`durability = \"disk\"`)", list(nodes))
         }
-        (_, false) if facts.unwiped.contains(&true) => {
-            "although its acknowledgement promises W replicas, and fewer nodes were wiped since".to_owned()
+        (_, false) if facts.history.contract.durability == Durability::Disk => {
+            "although its acknowledgement promises W replicas, and fewer nodes were wiped or damaged since"
+                .to_owned()
         }
         (nodes, false) => format!(
             "although its acknowledgement promises W replicas and only {} was restarted since",

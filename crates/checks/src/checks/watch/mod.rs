@@ -34,8 +34,8 @@ use std::collections::BTreeMap;
 use crate::findings::proofs::Proofs;
 use crate::findings::text::counted;
 use crate::{Check, CheckResult, Need, Run, Sight, Verdict, counts};
-use histories::history::model::{Agreement, Durability};
-use histories::history::{History, Phase};
+use histories::history::Phase;
+use histories::history::model::Agreement;
 use judge::{Anomaly, Judged};
 use loads::watch::Promise;
 use streams::Key;
@@ -216,30 +216,15 @@ fn caveat(keys: &[Key]) -> Option<String> {
     missed.into_iter().chain(untold).reduce(|first, second| format!("{first}; {second}"))
 }
 
-/// Adds `anomaly` as a violation, or as a doubt if a loss that is allowed would explain it.
+/// Adds `anomaly` as a violation, or as a doubt if a loss that is allowed would explain it: positions may then be given out again.
 fn report(proofs: &mut Proofs, run: &Run, key: &Key, anomaly: &Anomaly) {
     let kind = anomaly.kind();
-    match anomaly.shown_ns(key).filter(|shown_ns| may_have_lost(run.history, *shown_ns)) {
+    match anomaly.shown_ns(key).filter(|shown_ns| run.copies().may_be_cut(0, *shown_ns)) {
         Some(_) => proofs.doubt(format!(
             "it found `{kind}` under {}, but the nodes may have lost writes by then; it is judged if `durability` in `[cluster]` promises \
              that they do not",
             key.name
         )),
         None => proofs.add_with((kind, Some(key.name)), || violation::of(run, key, anomaly)),
-    }
-}
-
-/// Whether the declared durability allows that a write was lost by `ns`. Positions may then be given out again.
-fn may_have_lost(history: &History, ns: u64) -> bool {
-    let ns = ns.min(history.phase_began_ns(Phase::Done).unwrap_or(u64::MAX));
-    let has_ended = |node: &String| {
-        let mut lives = history.lives.get(node.as_str()).into_iter().flatten();
-        lives.any(|life| life.ended_ns.is_some_and(|ended_ns| ended_ns < ns))
-    };
-    match history.durability() {
-        Durability::Disk => false,
-        _ if history.contract.durability == Durability::Disk => history.may_have_lost_every_copy(0, ns),
-        Durability::Replicated => history.contract.nodes.iter().all(has_ended),
-        Durability::Memory => history.contract.nodes.iter().any(has_ended),
     }
 }

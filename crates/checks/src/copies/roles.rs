@@ -1,0 +1,91 @@
+//! What each node has to do with the data. No workload declares that, so it is taken from the links.
+
+use std::collections::BTreeMap;
+
+use histories::history::sent::SentWrite;
+use histories::history::{History, Op};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// It gets clients, and holds data.
+    Replica,
+    /// It gets clients, and asks a backend for each answer. Unless `is_proved`, it may hold data all the same.
+    Front { is_proved: bool },
+    /// It gets no clients, and others talk to it. Unless `is_proved`, that may be about something else than data.
+    Backend { is_proved: bool },
+    /// It gets no clients, and no node has talked to it.
+    Bystander,
+}
+
+impl Role {
+    pub fn is_backend(self) -> bool {
+        matches!(self, Self::Backend { .. })
+    }
+
+    pub fn may_hold(self) -> bool {
+        !matches!(self, Self::Bystander | Self::Front { is_proved: true })
+    }
+}
+
+/// The role of each node that is in the contract or has run.
+pub fn of(history: &History) -> BTreeMap<&str, Role> {
+    let served: Vec<&str> = history.contract.nodes.iter().map(String::as_str).collect();
+    let all = histories::sorted(history.lives.keys().map(|node| &**node).chain(served.iter().copied()));
+    let mut roles: BTreeMap<&str, Role> = all.iter().map(|node| (*node, Role::Replica)).collect();
+    let others: Vec<&str> = all.iter().copied().filter(|node| !served.contains(node)).collect();
+    if served.is_empty() || others.is_empty() {
+        return roles;
+    }
+    let messages = || history.sent.iter().flat_map(|sent| sent.all());
+    let was_sent_data = |node: &str| messages().any(|sent| &*sent.to == node);
+    // To be sent a value, or to echo it, is not to keep it. To answer with it when asked for something else is.
+    let hands_out = |sent: &SentWrite| sent.asked.as_ref().is_some_and(|asked| !asked.contains(&*sent.write));
+    let is_store = |node: &&str| messages().any(|sent| &*sent.from == *node && hands_out(sent));
+    let stores: Vec<&str> = others.iter().copied().filter(is_store).collect();
+    let mut has_fronts = false;
+    for node in &served {
+        if always_asks(history, node, &others).unwrap_or(!stores.is_empty()) {
+            roles.insert(node, Role::Front { is_proved: always_asks(history, node, &stores) == Some(true) });
+            has_fronts = true;
+        }
+    }
+    for node in &others {
+        let is_unused = |peer: &&str| pieces(history, peer, node).is_some_and(<[_]>::is_empty);
+        let is_proved = was_sent_data(node) || has_fronts && stores.is_empty();
+        roles.insert(
+            node,
+            if all.iter().all(is_unused) { Role::Bystander } else { Role::Backend { is_proved } },
+        );
+    }
+    // A node that has served nobody is like its peers.
+    for node in served.iter().filter(|node| has_fronts && answers(history, node).next().is_none()) {
+        roles.insert(node, Role::Front { is_proved: false });
+    }
+    roles
+}
+
+fn answers<'h>(history: &'h History, node: &'h str) -> impl Iterator<Item = &'h Op> {
+    history.ops.iter().filter(move |op| op.is_ok() && op.is_load() && op.node.as_deref() == Some(node))
+}
+
+/// Whether `node` has served clients, and never without a message to one of `backends`. `None`: that was not seen.
+fn always_asks(history: &History, node: &str, backends: &[&str]) -> Option<bool> {
+    let links: Vec<_> =
+        backends.iter().map(|backend| pieces(history, node, backend)).collect::<Option<_>>()?;
+    let asks = |op: &Op| {
+        links.iter().any(|pieces| {
+            let first = pieces.partition_point(|(sent_ns, _)| *sent_ns < op.invoked_ns);
+            pieces.get(first).is_some_and(|(sent_ns, _)| *sent_ns <= op.end_ns())
+        })
+    };
+    Some(answers(history, node).next().is_some() && answers(history, node).all(asks))
+}
+
+/// All that one node has told another, if it had no other way than the link.
+fn pieces<'h>(history: &'h History, from: &str, to: &str) -> Option<&'h [histories::history::sent::Piece]> {
+    history
+        .sent
+        .as_ref()
+        .filter(|_| history.bypasses.is_empty() && !history.contract.shares)?
+        .pieces(from, to)
+}

@@ -36,7 +36,7 @@ pub struct CrashArgs {
     /// Also let each sync and each write fail in turn, with EIO or a full disk
     #[arg(long)]
     errors: bool,
-    /// In a cluster, the node that crashes [default: the first]
+    /// In a cluster, the node that crashes [default: the first that holds data]
     #[arg(long, value_name = "NODE")]
     target: Option<String>,
     /// The folder for what is found; a search that is there is resumed [default: results/crash-NAME]
@@ -82,8 +82,7 @@ pub fn main(args: &CrashArgs) -> ExitCode {
 fn perform(args: &CrashArgs, workload: &Workload) -> Result<u8, (u8, String)> {
     super::hunt::refuse_matrix(workload).and(Subject::check(workload)).map_err(|why| (EXIT_USAGE, why))?;
     let (nodes, is_recordable) = (&workload.roster.nodes, Subject::is_recordable(workload));
-    let target = args.target.as_ref().unwrap_or(&nodes[0]);
-    if !nodes.contains(target) {
+    if let Some(target) = args.target.as_ref().filter(|target| !nodes.contains(target)) {
         return Err((
             EXIT_USAGE,
             format!("--target: there is no node {target:?}; expected {}", nodes.join(", ")),
@@ -118,7 +117,7 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Result<u8, (u8, String)> {
         rerun: command(words.chain(args.errors.then(|| "--errors".to_owned())).collect()),
     };
     if !is_recordable {
-        return by_whole_runs(args, (workload, target), options, &trials, (&interrupt, &board));
+        return by_whole_runs(args, workload, options, &trials, (&interrupt, &board));
     }
     let refuse = |why| disk::full(&options.out).map_or((EXIT_USAGE, why), |full| (EXIT_BROKEN, full));
     let summary = search(&Subject::of(workload), &options, &trials, &interrupt, &board).map_err(refuse)?;
@@ -129,22 +128,22 @@ fn perform(args: &CrashArgs, workload: &Workload) -> Result<u8, (u8, String)> {
     Ok(summary.exit_code())
 }
 
-/// Hunts with a power loss of `target` at one of its crash points in each run.
+/// Hunts with a power loss of one node at one of its crash points in each run.
 fn by_whole_runs(
     args: &CrashArgs,
-    (workload, target): (&Workload, &str),
+    workload: &Workload,
     options: Options,
     trials: &Trials,
     (interrupt, board): (&Interrupt, &Board),
 ) -> Result<u8, (u8, String)> {
     let began = Instant::now();
-    let recorded = whole_runs(&Subject::of(workload), target, &options, trials, interrupt);
-    let WholeRuns { schedules, points, kinds } =
+    let recorded = whole_runs(&Subject::of(workload), args.target.as_deref(), &options, trials, interrupt);
+    let WholeRuns { node, schedules, points, kinds } =
         recorded.map_err(|why| (if interrupt.asked() { EXIT_INTERRUPTED } else { EXIT_BROKEN }, why))?;
     let Options { out, time, part, fail_fast, has_seed, .. } = options;
     let states = schedules.iter().skip(part.0 - 1).step_by(part.1).count() as u64;
     board.say(&clean(&format!(
-        "recorded {points} crash points of {target}; each of their {states} states takes a whole run"
+        "recorded {points} crash points of {node}; each of their {states} states takes a whole run"
     )));
     let (subject, source) = (super::hunt::subject(workload, &out), Source::Listed(schedules));
     // A run has only the one fault that it needs.
@@ -153,7 +152,7 @@ fn by_whole_runs(
     let mut summary = hunt::hunt(&subject, &options, trials, &|| interrupt.asked(), board)
         .map_err(|why| (EXIT_USAGE, why))?;
     let struck = summary.tried.faults.values().sum::<u64>().min(states);
-    summary.crashes = Some(hunt::Crashes { node: target.to_owned(), points, kinds, states, struck });
+    summary.crashes = Some(hunt::Crashes { node, points, kinds, states, struck });
     if let Some(why) = &summary.problem {
         eprintln!("error: {why}");
     }

@@ -8,8 +8,10 @@ use tracer::record::{Files, Moment, Pattern, Recording, Taping, Timeline};
 use super::places::Home;
 use super::progress::Options;
 use super::subject::Subject;
+use crate::check::Copies;
 use crate::fault::files::FilePattern;
-use crate::run::engine::run_controlled;
+use crate::loads::RunRecord;
+use crate::run::engine::{Finished, run_controlled};
 use crate::run::interrupt::Interrupt;
 use crate::run::stage::Stage;
 use crate::search::hunt::{Schedule, table, time};
@@ -26,23 +28,27 @@ const AFTER_MS: u64 = 1500;
 
 /// The runs that try the crash points of a node.
 pub struct WholeRuns {
+    pub node: String,
     /// In the order in which they are tried.
     pub schedules: Vec<Schedule>,
     pub points: usize,
     pub kinds: usize,
 }
 
-/// Records the points of `node` in one run without faults.
+/// Records the points of `target` in one run without faults. By default that is the first node that holds data, which takes a second run
+/// unless it is the very first.
 ///
 /// # Errors
 /// That run fails.
 pub fn whole_runs(
     subject: &Subject,
-    node: &str,
+    target: Option<&str>,
     options: &Options,
     trials: &Trials,
     interrupt: &Interrupt,
 ) -> Result<WholeRuns, String> {
+    let nodes = &subject.workload.roster;
+    let node = target.unwrap_or(&nodes[0]);
     let mut workload = subject.workload.clone();
     workload.load.duration = subject.record_time(options.time);
     workload.checks.retain(|(name, _)| name != "recovery");
@@ -68,12 +74,21 @@ pub fn whole_runs(
         &options.of_runs(trials.scratch(), interrupt, workload.seed),
         Some(&mut control),
     );
-    let results = finished.map_err(|error| error.to_string())?.results;
+    let Finished { folder, results, .. } = finished.map_err(|error| error.to_string())?;
     if let Some(failure) = results.failures.first() {
         return Err(crate::run::rig::told(failure));
     }
     if let Some(kind) = ViolationKind::all(&results).first() {
         return Err(format!("the system fails without any crash, as `harness run` shows ({kind})"));
+    }
+    if target.is_none() {
+        let record = RunRecord::read(&folder.history()).map_err(|error| error.to_string())?;
+        let copies = Copies::of(&record.history);
+        let holder =
+            nodes.iter().find(|other| copies.holds_data(other) && !nodes.members.spare.contains(other));
+        if let Some(holder) = holder.filter(|holder| *holder != node) {
+            return whole_runs(subject, Some(holder), options, trials, interrupt);
+        }
     }
     let (home, began) = begun.ok_or("the load never began")??;
     let elect_ms = workload.cluster.elect_within.map_or(0, |within| within.as_millis() as u64);
@@ -155,6 +170,7 @@ fn schedules(
     }
     turns.sort_by_key(|(turn, _)| *turn);
     WholeRuns {
+        node: node.to_owned(),
         schedules: turns.into_iter().map(|(_, schedule)| schedule).collect(),
         points,
         kinds: ordinals.len(),

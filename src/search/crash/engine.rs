@@ -17,6 +17,7 @@ use super::state::Tester;
 use super::subject::Subject;
 use super::summary::Summary;
 use super::worker::Worker;
+use crate::check::evidence::{Because, Entry};
 use crate::run::interrupt::Interrupt;
 use crate::run::rig::Rig;
 use crate::runner::progress::Board;
@@ -59,6 +60,15 @@ pub fn search(
         } += 1;
         tried.checks.iter().for_each(|check| *summary.checks.entry(check.clone()).or_default() += 1);
     }
+    let has_looked = frontier.tried().any(|tried| tried.has_looked || tried.outcome == Outcome::Failed);
+    let seen = has_looked.then(Vec::new).ok_or_else(|| {
+        let needed = match subject.workload.load.kind.custom {
+            Some(_) => "`final` in [load]",
+            None => "a load that writes and reads",
+        };
+        format!("no state was read after a crash that followed an acknowledged write; that needs {needed}, and enough time")
+    });
+    summary.evidence = vec![Entry::new(Because::Search, "acknowledged data is read after a crash", seen)];
     let (problem, took_ms) = (summary.problem.take().or(problem), search.began.elapsed().as_millis() as u64);
     Ok(Summary {
         problem: problem.filter(|_| !interrupt.asked()),

@@ -6,9 +6,9 @@ use tracer::record::{Files, Pattern};
 
 use super::life::{self, Life, Origin, Stage, State};
 use crate::check::{CheckMode, Verdict as CheckVerdict};
-use crate::history::Phase;
 use crate::history::model::Agreement;
-use crate::loads::Invoke;
+use crate::history::{Harm, Op, Phase};
+use crate::loads::{self, Invoke, Replica, RunRecord};
 use crate::report::results::Results;
 use crate::run::rig::{Restart, Rig};
 use crate::search::kind::ViolationKind;
@@ -35,6 +35,8 @@ pub struct Recovered {
     pub life: Option<Arc<Life>>,
     /// Whether the node has acknowledged a new write in it.
     pub has_written: bool,
+    /// Whether an answer after a crash could have shown that something acknowledged before it was lost.
+    pub has_looked: bool,
     /// Whether the node was waited for in vain, so that more time might have changed the verdict.
     pub has_waited: bool,
 }
@@ -128,8 +130,25 @@ impl Tester<'_> {
                 file_system,
             ))
         });
-        Ok(Recovered { verdict, history, life, has_written, has_waited })
+        Ok(Recovered { verdict, history, life, has_written, has_looked: has_looked(&record), has_waited })
     }
+}
+
+fn has_looked(RunRecord { history, load, .. }: &RunRecord) -> bool {
+    let answers = || history.ops.iter().filter(|op| op.is_ok());
+    let writes = |op: &Op| loads::spec_in(load, &op.f).changes(op.input());
+    // Ids and locks cannot be read. What a node has kept of them shows in its answer to a new write.
+    let is_unreadable = load.replica == Replica::Nothing && answers().all(writes);
+    let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
+    let tells = |op: &&Op| {
+        !writes(op)
+            || op.invoked_ns >= settle_ns
+            || is_unreadable && (load.custom.is_none() || !op.output().is_nil())
+    };
+    let written_ns = answers().filter(|op| writes(op)).map(Op::end_ns).min().unwrap_or(u64::MAX);
+    let read_ns = answers().rfind(tells).map_or(0, |op| op.invoked_ns);
+    let mut crashes = history.faults.iter().filter(|fault| Harm::of(&fault.f) == Some(Harm::LosesUnsynced));
+    crashes.any(|crash| (written_ns..=read_ns).contains(&crash.began_ns))
 }
 
 impl Recovered {

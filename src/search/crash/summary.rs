@@ -8,6 +8,7 @@ use tracer::FileSystem;
 use tracer::record::{Moment, Tear};
 
 use super::life::Stage;
+use crate::check::evidence::Entry;
 use crate::report::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 use crate::search::kind::ViolationKind;
 
@@ -105,6 +106,8 @@ pub struct Summary {
     pub doubt: Option<(String, PathBuf)>,
     /// By required check: the states in which it could have found something.
     pub checks: BTreeMap<String, u64>,
+    /// What the search must have seen to be valid.
+    pub evidence: Vec<Entry>,
     /// How often the program has recovered in this command, and how long that took in all.
     pub recoveries: u64,
     pub took_ms: u64,
@@ -135,7 +138,9 @@ impl Summary {
             () if self.coverage.states.get(&Stage::Error).is_some_and(|errors| errors.tried == 0) => {
                 Some("no call was made to fail; a longer --for gives it time".to_owned())
             }
-            () => blind.map(|(check, _)| format!("the required check {check} could decide no state")),
+            () => self.evidence.iter().find_map(|entry| entry.open.clone()).or_else(|| {
+                blind.map(|(check, _)| format!("the required check {check} could decide no state"))
+            }),
         }
     }
 

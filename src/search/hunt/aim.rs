@@ -29,6 +29,23 @@ pub fn fresh(scope: &Scope, rng: &mut Rng) -> Plan {
     plan
 }
 
+/// A plain plan with up to three of the kinds that are still `open`. From `turn` to turn, others come first and other nodes are hit.
+pub fn covering(open: &[&'static FaultKind], turn: usize, scope: &Scope, rng: &mut Rng) -> Plan {
+    let is = |kind: &FaultKind, work| Maintenance::of(kind.name) == Some(work);
+    let mut kinds: Vec<_> = open.iter().copied().cycle().skip(turn).take(open.len().min(3)).collect();
+    // Without a spare, only a node that has left can join.
+    if scope.nodes.members.spare.is_empty() && kinds.iter().any(|kind| is(kind, Maintenance::Join)) {
+        kinds.retain(|kind| !is(kind, Maintenance::Leave));
+        kinds.splice(..0, scope.kinds.iter().copied().filter(|kind| is(kind, Maintenance::Leave)));
+    }
+    let backend = scope.backends.iter().cycle().nth(turn / 2).filter(|_| turn.is_multiple_of(2));
+    let step = |kind| {
+        let target = backend.or_else(|| rng.pick(&scope.targets)).cloned().unwrap_or_default();
+        step_of(kind, When::Due, target, scope, rng)
+    };
+    Plan { delay_ms: 0, steps: kinds.into_iter().map(step).collect() }
+}
+
 fn disturbance(scope: &Scope, rng: &mut Rng) -> Plan {
     let may_unseat =
         scope.has_elections && scope.hits_any && scope.kinds.iter().any(|kind| silences(kind.name));
@@ -149,6 +166,9 @@ fn step_at(when: When, target: String, scope: &Scope, rng: &mut Rng) -> Step {
 }
 
 fn step_of(kind: &FaultKind, when: When, target: String, scope: &Scope, rng: &mut Rng) -> Step {
+    // An operator's work is for members.
+    let is_misplaced = Maintenance::of(kind.name).is_some() && scope.backends.contains(&target);
+    let target = if is_misplaced { "one".to_owned() } else { target };
     let mut draw = Draw::new(&scope.nodes, Rng::new(rng.bits(), "step"));
     let effect = (kind.draw)(&mut draw, decoded(&target, scope)).expand(&mut draw);
     let mut value = effect.value;
@@ -180,7 +200,10 @@ fn target(when: When, scope: &Scope, rng: &mut Rng) -> String {
         When::Writing | When::Acknowledged | When::Elected => scope.has_leader.then_some(Role::Leader),
     };
     // A node with the name of a role is meant by that name, which does no harm.
-    aimed.map_or_else(|| rng.pick(&scope.targets).cloned().unwrap_or_default(), |role| role.name().to_owned())
+    aimed.map_or_else(
+        || rng.pick(&scope.all_targets()).cloned().unwrap_or_default(),
+        |role| role.name().to_owned(),
+    )
 }
 
 fn decoded(target: &str, scope: &Scope) -> Target {

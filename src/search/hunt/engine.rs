@@ -31,6 +31,8 @@ const MAX_BROKEN: u64 = 8;
 const RECHECKS: usize = 6;
 /// One in so many runs ends with all the time that an election may take. Only these can show that none comes.
 const CALM_EVERY: u64 = 8;
+/// The first so many runs go to the kinds of faults that are still open, and later one in so many: some can never be tested.
+const COVER_EVERY: u64 = 7;
 /// How often progress is told.
 const TELL_EVERY: Duration = Duration::from_secs(15);
 
@@ -102,7 +104,14 @@ pub fn hunt(
         }
     }
     let problem = trials.full_disk().map(str::to_owned).or(hunt.summary.problem.take());
-    Ok(Summary { states: hunt.corpus.states(), interrupted: is_interrupted(), problem, ..hunt.summary })
+    let evidence = hunt.summary.tried.evidence();
+    Ok(Summary {
+        evidence,
+        states: hunt.corpus.states(),
+        interrupted: is_interrupted(),
+        problem,
+        ..hunt.summary
+    })
 }
 
 struct Hunt<'a> {
@@ -123,7 +132,7 @@ struct Hunt<'a> {
 #[derive(Clone)]
 struct Job {
     number: u64,
-    /// `None`: the schedule is random.
+    /// `None`: the schedule is not aimed.
     plan: Option<Plan>,
     workload: PlainWorkload,
 }
@@ -238,6 +247,16 @@ impl Hunt<'_> {
         search.caught
     }
 
+    /// The kinds of faults that must be tested, given the workload of one run.
+    fn asked(&self, workload: &PlainWorkload) -> Vec<&'static str> {
+        match self.options.source {
+            Source::Listed(_) => workload.faults.iter().map(|fault| fault.f).collect(),
+            _ => {
+                self.subject.scope.kinds.iter().map(|kind| kind.name).chain(self.subject.undrawn()).collect()
+            }
+        }
+    }
+
     fn is_exhausted(&self) -> bool {
         let (part, parts) = self.options.part;
         matches!(&self.options.source, Source::Listed(all) if self.started as usize * parts + part > all.len())
@@ -249,9 +268,23 @@ impl Hunt<'_> {
         self.started += 1;
         let mut rng = Rng::new(self.summary.seed, &format!("hunt/{}", number * parts as u64 + part as u64));
         let calm_ms = if number.is_multiple_of(CALM_EVERY) { scope.elect_within_ms } else { 0 };
+        let is_covering = number < COVER_EVERY || number.is_multiple_of(COVER_EVERY);
+        let is_open =
+            |kind: &str| is_covering && self.summary.tried.tested.get(kind).is_none_or(|count| *count == 0);
+        let open: Vec<_> = scope.kinds.iter().copied().filter(|kind| is_open(kind.name)).collect();
+        // It may be far longer than the other runs, so it is repeated ever more rarely.
+        if number.is_multiple_of(COVER_EVERY)
+            && (number / COVER_EVERY + 1).is_power_of_two()
+            && self.subject.undrawn().any(is_open)
+        {
+            return Some(Job { number, plan: None, workload: self.subject.as_written(rng.below(1 << 31)) });
+        }
         let (plan, schedule) = match &self.options.source {
             Source::Aimed => {
-                let plan = self.corpus.next(scope, &mut rng);
+                let plan = match open.is_empty() {
+                    true => self.corpus.next(scope, &mut rng),
+                    false => aim::covering(&open, number as usize, scope, &mut rng),
+                };
                 let schedule = plan.schedule(scope).calmer(calm_ms);
                 (Some(plan), schedule)
             }
@@ -379,6 +412,9 @@ impl Jobs for Search<'_, '_> {
         let Some(Outcome { trial, kinds, states, mut tried }) = outcome else { return };
         let hunt = &mut *self.hunt;
         tried.took_ms = std::mem::replace(&mut self.counted, Instant::now()).elapsed().as_millis() as u64;
+        for kind in hunt.asked(&workload) {
+            tried.tested.entry(kind.to_owned()).or_default();
+        }
         hunt.summary.tried.add(&tried);
         // A plan that fails is not bred from: its descendants would find the same again.
         let plan = plan.filter(|_| kinds.is_empty());

@@ -2,9 +2,10 @@
 
 use super::states;
 use super::summary::Tried;
-use crate::check::{CheckMode, Verdict};
-use crate::history::History;
+use crate::check::{CheckMode, Copies, Verdict};
+use crate::history::{History, Maintenance};
 use crate::loads::RunRecord;
+use crate::report::results::Results;
 use crate::report::verdict::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 use crate::search::kind::ViolationKind;
 use crate::search::trial::Trial;
@@ -55,6 +56,9 @@ impl Outcome {
         }
         let record = trial.folder().and_then(|folder| RunRecord::read(&folder.join("history.jsonl")).ok());
         record.iter().for_each(|record| count_faults(workload, &record.history, &mut tried));
+        if let (Some(record), Ok(results), 1..) = (&record, &trial.results, tried.valid + tried.invalid) {
+            count_tests(results, &record.history, &mut tried);
+        }
         Outcome { trial, kinds, states: record.as_ref().map(states::of).unwrap_or_default(), tried }
     }
 }
@@ -70,6 +74,20 @@ pub fn kinds(trial: &Trial) -> Vec<ViolationKind> {
     match trial.kinds() {
         none if none.is_empty() && is_invalid && trial.overload.is_none() => vec![failure()],
         kinds => kinds,
+    }
+}
+
+/// Counts the faults that have tested a node with data.
+fn count_tests(results: &Results, history: &History, tried: &mut Tried) {
+    let copies = Copies::of(history);
+    for fault in &history.faults {
+        let ends = fault.links().into_iter().flat_map(<[&str; 2]>::from);
+        let mut nodes = fault.target.iter().map(|node| &**node).chain(ends);
+        // An operator's work is on the system as a whole, wherever it is done.
+        let is_at_data = Maintenance::of(&fault.f).is_some() || nodes.any(|node| copies.holds_data(node));
+        if is_at_data && results.faults.iter().any(|row| row.id == Some(fault.id) && row.has_tested()) {
+            *tried.tested.entry(fault.f.to_string()).or_default() += 1;
+        }
     }
 }
 

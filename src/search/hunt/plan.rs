@@ -123,7 +123,7 @@ pub fn random(scope: &Scope, like: &Schedule, rng: &mut Rng) -> Schedule {
     let every_ms = (scope.longest_ms / rng.between(3, 10)).max(10);
     let chaos = [
         ("faults", scope.kinds.iter().map(|kind| kind.name).collect::<Vec<_>>().into()),
-        ("targets", scope.targets.clone().into()),
+        ("targets", scope.all_targets().into()),
         ("every", time(every_ms)),
         ("for", vec![time(scope.longest_ms / 10), time(scope.longest_ms)].into()),
         ("quiet", time(QUIET_MS)),

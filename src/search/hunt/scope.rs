@@ -25,6 +25,8 @@ pub struct Scope {
     pub kinds: Vec<&'static FaultKind>,
     /// Names of nodes and words, as in `targets` of `[chaos]`; at least one.
     pub targets: Vec<String>,
+    /// The nodes without clients that may be hit besides. They may hold the data, and no word but `all` means them.
+    pub backends: Vec<String>,
     /// Whether any node may be hit, so that it can be chosen by its role.
     pub hits_any: bool,
     /// Whether a majority may be down or paused at once.
@@ -105,6 +107,11 @@ impl Scope {
         let elect_within_ms = workload.cluster.elect_within.unwrap_or_default().as_millis() as u64;
         Scope {
             elect_within_ms,
+            backends: nodes[nodes.with_clients..]
+                .iter()
+                .filter(|node| hits_any && !targets.contains(node))
+                .cloned()
+                .collect(),
             nodes,
             kinds,
             targets,
@@ -114,6 +121,10 @@ impl Scope {
             has_elections,
             longest_ms,
         }
+    }
+
+    pub fn all_targets(&self) -> Vec<String> {
+        [&self.targets[..], &self.backends].concat()
     }
 
     /// The time that is allowed for an election.

@@ -16,6 +16,8 @@ pub struct Subject {
     pub(super) scope: Scope,
     /// Without faults and a seed.
     base: PlainWorkload,
+    /// The workload with its own faults.
+    written: PlainWorkload,
     file: PathBuf,
 }
 
@@ -23,6 +25,7 @@ impl Subject {
     /// `base` is the [portable](crate::search::source::portable) form of `workload`.
     pub fn of(workload: &Workload, mut base: PlainWorkload) -> Self {
         let scope = Scope::of(workload);
+        let written = base.clone();
         base.faults.clear();
         base.settings.remove("seed");
         if let Some(client) = base.settings.get_mut("client").and_then(toml::Value::as_table_mut)
@@ -31,7 +34,14 @@ impl Subject {
         {
             client.insert("probe".to_owned(), time(ELECTION_PROBE.as_millis() as u64));
         }
-        Subject { name: workload.name.clone(), seed: workload.seed, scope, base, file: workload.file.clone() }
+        Subject {
+            name: workload.name.clone(),
+            seed: workload.seed,
+            scope,
+            base,
+            written,
+            file: workload.file.clone(),
+        }
     }
 
     /// What will be tried, in words.
@@ -39,7 +49,7 @@ impl Subject {
     /// # Errors
     /// No kind of fault is left to try.
     pub fn describe(&self) -> Result<String, String> {
-        let Scope { kinds, targets, longest_ms, .. } = &self.scope;
+        let Scope { kinds, longest_ms, .. } = &self.scope;
         let kinds: Vec<&str> = kinds.iter().map(|kind| kind.name).collect();
         if kinds.is_empty() {
             return Err(
@@ -47,7 +57,22 @@ impl Subject {
             );
         }
         let longest = show_duration(Duration::from_millis(*longest_ms));
-        Ok(format!("{} of up to {longest} (targets: {})", list(&kinds, "and"), targets.join(", ")))
+        Ok(format!(
+            "{} of up to {longest} (targets: {})",
+            list(&kinds, "and"),
+            self.scope.all_targets().join(", ")
+        ))
+    }
+
+    /// The kinds of the workload's faults that are not drawn, and so can only be tried [as they are written](Self::as_written).
+    pub(super) fn undrawn(&self) -> impl Iterator<Item = &'static str> {
+        self.written.faults.iter().map(|fault| fault.f).filter(|kind| !self.scope.permits(kind))
+    }
+
+    pub(super) fn as_written(&self, seed: u64) -> PlainWorkload {
+        let mut workload = self.written.clone();
+        workload.settings.insert("seed".to_owned(), seed.cast_signed().into());
+        workload
     }
 
     /// Changes if the runs would mean something else.

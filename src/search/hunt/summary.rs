@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::check::evidence::{Because, Entry};
 use crate::report::assertions::coverage;
 use crate::report::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 use crate::search::kind::ViolationKind;
@@ -48,6 +49,9 @@ pub struct Tried {
     pub checks: BTreeMap<String, u64>,
     /// The faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
+    /// By each kind that was asked for: those that hit a node with data, in a run that could have found something.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tested: BTreeMap<String, u64>,
     /// By moment: how many faults hit it, and how many were to.
     pub moments: BTreeMap<String, (u64, u64)>,
     /// By the message of each assertion that is meant to be true at some time: the runs in which it was.
@@ -62,6 +66,23 @@ impl Tried {
         self.valid + self.invalid + self.undecided + self.broken
     }
 
+    /// What these runs must have seen for a hunt without findings to be valid.
+    pub fn evidence(&self) -> Vec<Entry> {
+        let entry = |(kind, count): (&String, &u64)| {
+            let seen = match (count, self.faults.contains_key(kind)) {
+                (1.., _) => Ok(Vec::new()),
+                (0, true) => Err(format!(
+                    "no `{kind}` tested a node that holds data in a run that came to a verdict; that needs other targets, or a longer --for"
+                )),
+                (0, false) => {
+                    Err(format!("no `{kind}` took effect; if it can, a longer --for gives it time"))
+                }
+            };
+            Entry::new(Because::Search, format!("`{kind}` is tried at a node that holds data"), seen)
+        };
+        self.tested.iter().map(entry).collect()
+    }
+
     pub fn add(&mut self, more: &Tried) {
         self.valid += more.valid;
         self.invalid += more.invalid;
@@ -74,6 +95,9 @@ impl Tried {
         }
         for (kind, count) in &more.faults {
             *self.faults.entry(kind.clone()).or_default() += count;
+        }
+        for (kind, count) in &more.tested {
+            *self.tested.entry(kind.clone()).or_default() += count;
         }
         for (message, count) in &more.assertions {
             if self.assertions.len() < MAX_ASSERTIONS || self.assertions.contains_key(message) {
@@ -107,6 +131,8 @@ pub struct Summary {
     /// Findings of an earlier hunt whose workloads did not fail again.
     pub gone: Vec<Finding>,
     pub tried: Tried,
+    /// [`Tried::evidence`] when the hunt ended.
+    pub evidence: Vec<Entry>,
     /// The number of distinct states.
     pub states: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -117,7 +143,7 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// Finding nothing counts as valid only if most runs, and each required check in some run, could have found something.
+    /// Finding nothing counts as valid only if most runs, and each required check and each kind of fault in some run, could have found something.
     pub fn exit_code(&self) -> u8 {
         let Tried { valid, invalid, undecided, broken, .. } = self.tried;
         match () {
@@ -126,8 +152,13 @@ impl Summary {
             () if self.interrupted => EXIT_INTERRUPTED,
             () if valid + invalid <= undecided + broken || self.tried.faults.is_empty() => EXIT_UNKNOWN,
             () if self.tried.checks.values().any(|runs| *runs == 0) => EXIT_UNKNOWN,
+            () if self.open().next().is_some() => EXIT_UNKNOWN,
             () => EXIT_VALID,
         }
+    }
+
+    fn open(&self) -> impl Iterator<Item = String> {
+        self.tried.evidence().into_iter().filter_map(|entry| entry.open)
     }
 
     /// For a terminal.
@@ -151,8 +182,19 @@ impl Summary {
         for Finding { kind, workload, .. } in &self.gone {
             lines.push(format!("{kind} was found earlier, but {} did not fail again\n", workload.display()));
         }
-        let Tried { valid, invalid, undecided, broken, why, checks, faults, moments, assertions, took_ms } =
-            &self.tried;
+        let Tried {
+            valid,
+            invalid,
+            undecided,
+            broken,
+            why,
+            checks,
+            faults,
+            moments,
+            assertions,
+            took_ms,
+            ..
+        } = &self.tried;
         let mut runs =
             format!("{} in {} s: {valid} valid, {invalid} invalid", self.tried.runs(), took_ms / 1000);
         for (count, word) in [(undecided, "undecided"), (broken, "not carried out")] {
@@ -170,6 +212,7 @@ impl Summary {
             "faults   {}",
             if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
         ));
+        lines.extend(self.open().map(|why| format!("open     {why}")));
         let moments: Vec<String> =
             moments.iter().map(|(moment, (hit, asked))| format!("{moment} {hit} of {asked}")).collect();
         lines.extend((!moments.is_empty()).then(|| format!("moments  {}", moments.join(", "))));
@@ -189,6 +232,9 @@ impl Summary {
                 format!("{}: nothing found in all of its runs", self.workload)
             }
             (EXIT_VALID, _) => format!("{}: nothing found; the same command searches on", self.workload),
+            (EXIT_UNKNOWN, _) if valid + invalid > undecided + broken && self.open().next().is_some() => {
+                format!("{}: undecided, as not every kind of fault was tested", self.workload)
+            }
             (EXIT_UNKNOWN, _) => {
                 format!("{}: undecided, as too few runs with faults came to a verdict", self.workload)
             }

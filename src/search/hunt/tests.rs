@@ -208,3 +208,30 @@ fn finding_nothing_is_valid_only_after_runs_that_could_have_found_something() {
     assert_eq!(Summary { tried, ..Summary::default() }.exit_code(), 3);
     assert_eq!([code(9, 1, 5), code(0, 0, 0), code(1, 9, 5), code(9, 0, 0)], [0, 3, 3, 3]);
 }
+
+#[test]
+fn a_kind_that_has_tested_no_node_with_data_stays_open() {
+    let run = |pauses| {
+        let counts = |pauses| [("kill".to_owned(), 1), ("pause".to_owned(), pauses)].into();
+        Tried { valid: 1, faults: counts(1), tested: counts(pauses), ..Tried::default() }
+    };
+    let mut summary = Summary { tried: run(0), ..Summary::default() };
+    assert_eq!(summary.exit_code(), 3);
+    assert!(summary.text().contains("\nopen     no `pause` tested a node"), "{}", summary.text());
+    summary.tried.add(&run(1));
+    assert_eq!(summary.exit_code(), 0);
+}
+
+#[test]
+fn the_first_plans_have_every_kind_and_reach_nodes_without_clients() {
+    let workload = workload("chaos", &["group=[{name='back',nodes=['db'],clients=false,command='true'}]"]);
+    let subject = Subject::of(&workload, PlainWorkload::of(&workload));
+    let (scope, mut rng) = (&subject.scope, Rng::new(1, "covering"));
+    let mut open = scope.kinds.clone();
+    for turn in 0..scope.kinds.len() {
+        let plan = aim::covering(&open, turn, scope, &mut rng);
+        subject.with(&plan.schedule(scope), 1).unwrap();
+        open.retain(|kind| !plan.steps.iter().any(|step| step.kind == kind.name && step.target == "db"));
+    }
+    assert!(open.is_empty(), "{open:?}");
+}

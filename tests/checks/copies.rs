@@ -128,8 +128,7 @@ fn the_data_of_a_front_is_at_its_backend() {
         let written = started.write(1, "A", ("k", 412), "", [310, 320]);
         written.read(1, "A", ("k", Some(412)), "", [330, 340]).read(1, "A", ("k", None), "", [800, 810])
     };
-    let sent = r#"{"time":336000000,"from":"db","to":"A","write":"412","message":"412","asked":"get k"}
-                  {"time":315000000,"from":"A","to":"db","write":"412","message":"put k 412"}"#;
+    let sent = r#"{"time":315000000,"from":"A","to":"db","write":"412","message":"put k 412"}"#;
     for (why, build, is_lost) in [
         ("the backend was wiped", tier("disk").wipe("db", 500), false),
         ("it was damaged", tier("disk").damage("db", 500), false),
@@ -140,7 +139,8 @@ fn the_data_of_a_front_is_at_its_backend() {
         ("the front was killed", tier("memory").restart("A", 500, 600), true),
         ("nobody talks to the wiped node", tier("disk").wipe("idle", 500), true),
     ] {
-        let history = build.with_links(sent, &[315, 335, 805].map(|ms| ("A", "db", ms)));
+        let history = build
+            .with_links(sent, &[315, 335, 805].map(|ms| [("A", "db", ms), ("db", "A", ms + 1)]).concat());
         assert_eq!(
             ["A", "db", "idle"].map(|node| Copies::of(&history).holds_data(node)),
             [false, true, false]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use histories::history::sent::SentWrite;
+use histories::history::sent::Piece;
 use histories::history::{History, Op};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,22 +36,23 @@ pub fn of(history: &History) -> BTreeMap<&str, Role> {
     if served.is_empty() || others.is_empty() {
         return roles;
     }
-    let messages = || history.sent.iter().flat_map(|sent| sent.all());
-    let was_sent_data = |node: &str| messages().any(|sent| &*sent.to == node);
-    // To be sent a value, or to echo it, is not to keep it. To answer with it when asked for something else is.
-    let hands_out = |sent: &SentWrite| sent.asked.as_ref().is_some_and(|asked| !asked.contains(&*sent.write));
-    let is_store = |node: &&str| messages().any(|sent| &*sent.from == *node && hands_out(sent));
-    let stores: Vec<&str> = others.iter().copied().filter(is_store).collect();
+    // A dashboard or a lock service is not sent what clients write.
+    let was_sent_data =
+        |node: &&str| history.sent.iter().flat_map(|sent| sent.all()).any(|sent| &*sent.to == *node);
+    let stores: Vec<&str> = others.iter().copied().filter(was_sent_data).collect();
     let mut has_fronts = false;
     for node in &served {
         if always_asks(history, node, &others).unwrap_or(!stores.is_empty()) {
-            roles.insert(node, Role::Front { is_proved: always_asks(history, node, &stores) == Some(true) });
+            // A replica sends its writes on too, but has no need to ask for a read.
+            let was_read = answers(history, node).any(|op| op.input().is_nil() && !op.output().is_nil());
+            let is_proved = was_read && always_asks(history, node, &stores) == Some(true);
+            roles.insert(node, Role::Front { is_proved });
             has_fronts = true;
         }
     }
     for node in &others {
         let is_unused = |peer: &&str| pieces(history, peer, node).is_some_and(<[_]>::is_empty);
-        let is_proved = was_sent_data(node) || has_fronts && stores.is_empty();
+        let is_proved = stores.contains(node) || has_fronts && stores.is_empty();
         roles.insert(
             node,
             if all.iter().all(is_unused) { Role::Bystander } else { Role::Backend { is_proved } },
@@ -68,21 +69,20 @@ fn answers<'h>(history: &'h History, node: &'h str) -> impl Iterator<Item = &'h 
     history.ops.iter().filter(move |op| op.is_ok() && op.is_load() && op.node.as_deref() == Some(node))
 }
 
-/// Whether `node` has served clients, and never without a message to one of `backends`. `None`: that was not seen.
+/// Whether `node` has served clients, and never without a message to and from one of `backends`. `None`: that was not seen.
 fn always_asks(history: &History, node: &str, backends: &[&str]) -> Option<bool> {
-    let links: Vec<_> =
-        backends.iter().map(|backend| pieces(history, node, backend)).collect::<Option<_>>()?;
-    let asks = |op: &Op| {
-        links.iter().any(|pieces| {
-            let first = pieces.partition_point(|(sent_ns, _)| *sent_ns < op.invoked_ns);
-            pieces.get(first).is_some_and(|(sent_ns, _)| *sent_ns <= op.end_ns())
-        })
+    let both_ways = |backend: &&str| pieces(history, node, backend).zip(pieces(history, backend, node));
+    let links: Vec<_> = backends.iter().map(both_ways).collect::<Option<_>>()?;
+    let is_during = |pieces: &[Piece], op: &Op| {
+        let first = pieces.partition_point(|(sent_ns, _)| *sent_ns < op.invoked_ns);
+        pieces.get(first).is_some_and(|(sent_ns, _)| *sent_ns <= op.end_ns())
     };
+    let asks = |op: &Op| links.iter().any(|(there, back)| is_during(there, op) && is_during(back, op));
     Some(answers(history, node).next().is_some() && answers(history, node).all(asks))
 }
 
 /// All that one node has told another, if it had no other way than the link.
-fn pieces<'h>(history: &'h History, from: &str, to: &str) -> Option<&'h [histories::history::sent::Piece]> {
+fn pieces<'h>(history: &'h History, from: &str, to: &str) -> Option<&'h [Piece]> {
     history
         .sent
         .as_ref()

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use crate::Setup;
+use crate::copies::Copies;
 use crate::facts::finals::Finals;
 use crate::facts::routed::BROADCAST;
 use crate::facts::{Facts, failover, final_answers, past_links, refusals, swaps};
@@ -59,6 +60,7 @@ pub struct Run<'h> {
     pub reads_to_the_end: bool,
     /// `None`: it did not end so.
     pub ending: Option<&'h Ending>,
+    copies: OnceLock<Copies<'h>>,
     facts: OnceLock<Facts<'h>>,
     finals: OnceLock<Result<Finals<'h>, String>>,
     calls: OnceLock<Option<Calls>>,
@@ -149,6 +151,7 @@ impl<'h> Run<'h> {
             watched: None,
             reads_to_the_end: false,
             ending: None,
+            copies: OnceLock::new(),
             facts: OnceLock::new(),
             finals: OnceLock::new(),
             calls: OnceLock::new(),
@@ -163,6 +166,11 @@ impl<'h> Run<'h> {
     /// How long the harness stood still in all.
     pub fn suspended_ms(&self) -> u64 {
         self.suspensions.iter().map(|suspension| suspension.ms).fold(0, u64::saturating_add)
+    }
+
+    /// Which nodes hold data, and what each may have lost.
+    pub fn copies(&self) -> &Copies<'h> {
+        self.copies.get_or_init(|| Copies::of(self.history))
     }
 
     pub(crate) fn facts(&self) -> &Facts<'h> {

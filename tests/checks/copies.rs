@@ -146,6 +146,7 @@ fn the_data_of_a_front_is_at_its_backend() {
             [false, true, false]
         );
         for check in ["read-your-writes", "linearizability"] {
+            let is_lost = is_lost || (check, why) == ("linearizability", "it has no disk");
             assert_eq!(verdict(&history, check) == Verdict::Invalid, is_lost, "{check}: {why}");
         }
     }

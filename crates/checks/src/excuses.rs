@@ -64,7 +64,7 @@ fn after_losses(run: &Run, check: &Check, mut result: CheckResult) -> CheckResul
     if !is_blind || result.verdict != Verdict::Invalid {
         return result;
     }
-    let excuse = |violation: &Violation| Proof::of(run, violation).excuse();
+    let excuse = |violation: &Violation| Proof::of_check(run, check, violation).excuse();
     let first = without(result.clone(), excuse);
     // A check may show only its first violation, which must not hide one at another node, of a later write or of another key.
     let (mut rest, mut judged) = (None, 0);
@@ -130,6 +130,8 @@ struct Proof<'r, 'h> {
     write: Option<&'h Op>,
     /// Whether the nodes have had their time to mend it.
     is_final: bool,
+    /// Whether its check promises the same whichever nodes are killed.
+    ignores_kills: bool,
     ops: Vec<&'h Op>,
 }
 
@@ -157,7 +159,17 @@ impl<'r, 'h> Proof<'r, 'h> {
                 .filter(|_| only_writes && ops.len() == 2 && !is_sum && run.load.custom.is_none()),
             is_final: (is_sum || violation.kind == "lost")
                 && final_answers::are_expected(run.history, run.load),
+            ignores_kills: run.maelstrom.is_some(),
             ops,
+        }
+    }
+
+    /// A workload that asks for a consistency level demands it whatever `durability` says.
+    fn of_check(run: &'r Run<'h>, check: &Check, violation: &Violation) -> Self {
+        let proof = Self::of(run, violation);
+        Self {
+            ignores_kills: proof.ignores_kills || check.across_nodes.is_none() && !proof.is_final,
+            ..proof
         }
     }
 
@@ -182,8 +194,7 @@ impl<'r, 'h> Proof<'r, 'h> {
         let (run, copies) = (self.run, self.run.copies());
         let end_ns = self.last.and_then(|last| last.returned_ns).unwrap_or(u64::MAX);
         let counts = |loss: &&Loss| match loss.how {
-            // Maelstrom's workloads promise the same whichever nodes are killed.
-            How::Ended => run.maelstrom.is_none(),
+            How::Ended => !self.ignores_kills,
             // A node that refuses to run with such files is no more than killed.
             How::Emptied(_) | How::Damaged(_) => {
                 loss.back_ns.is_some() || run.history.may_be_outside(loss.node, end_ns)

@@ -60,7 +60,9 @@ pub fn search(
         } += 1;
         tried.checks.iter().for_each(|check| *summary.checks.entry(check.clone()).or_default() += 1);
     }
-    let has_looked = frontier.tried().any(|tried| tried.has_looked || tried.outcome == Outcome::Failed);
+    let has_looked = frontier
+        .tried()
+        .any(|tried| matches!(tried.outcome, Outcome::Passed | Outcome::Failed) && !tried.is_blind);
     let seen = has_looked.then(Vec::new).ok_or_else(|| {
         let needed = match subject.workload.load.kind.custom {
             Some(_) => "`final` in [load]",

@@ -30,9 +30,9 @@ pub struct Tried {
     /// The required checks that could have found something.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<String>,
-    /// Whether it could have shown the loss of an acknowledged write.
+    /// Whether it passed, but could not have shown the loss of an acknowledged write.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_looked: bool,
+    pub is_blind: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -5,10 +5,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 use tracer::record::{Files, Pattern};
 
 use super::life::{self, Life, Origin, Stage, State};
+use crate::check::evidence::Because;
 use crate::check::{CheckMode, Verdict as CheckVerdict};
+use crate::history::Phase;
 use crate::history::model::Agreement;
-use crate::history::{Harm, Op, Phase};
-use crate::loads::{self, Invoke, Replica, RunRecord};
+use crate::loads::Invoke;
 use crate::report::results::Results;
 use crate::run::rig::{Restart, Rig};
 use crate::search::kind::ViolationKind;
@@ -95,6 +96,11 @@ impl Tester<'_> {
         let healed_ns = record.history.phase_began_ns(Phase::Heal).unwrap_or(0);
         let mut asked = record.history.ops.iter().filter(|op| op.invoked_ns >= healed_ns).peekable();
         let first_error = asked.peek().map(|op| op.error.clone().unwrap_or_default());
+        // The other entries are about the load, of which a state has only a part.
+        let of_recovery =
+            results.evidence.iter().filter(|it| matches!(it.because, Because::Heal | Because::Loss));
+        let unseen = of_recovery.clone().find_map(|entry| entry.open.clone());
+        let has_looked = of_recovery.count() > 0 && unseen.is_none();
         let verdict = match (ViolationKind::all(&results).into_iter().next(), &lived.unready, first_error) {
             (Some(kind), ..) => Verdict::Failed(kind, Box::new(results)),
             _ if !results.failures.is_empty() => return Err(results.failures[0].what.clone()),
@@ -110,6 +116,7 @@ impl Tester<'_> {
             (.., Some(error)) if !asked.any(|op| op.is_ok()) => {
                 Verdict::Undecided(format!("no operation succeeded: {error}"))
             }
+            (.., Some(_)) if unseen.is_some() => Verdict::Undecided(unseen.unwrap_or_default()),
             _ => {
                 let decided = results
                     .checks
@@ -130,25 +137,8 @@ impl Tester<'_> {
                 file_system,
             ))
         });
-        Ok(Recovered { verdict, history, life, has_written, has_looked: has_looked(&record), has_waited })
+        Ok(Recovered { verdict, history, life, has_written, has_looked, has_waited })
     }
-}
-
-fn has_looked(RunRecord { history, load, .. }: &RunRecord) -> bool {
-    let answers = || history.ops.iter().filter(|op| op.is_ok());
-    let writes = |op: &Op| loads::spec_in(load, &op.f).changes(op.input());
-    // Ids and locks cannot be read. What a node has kept of them shows in its answer to a new write.
-    let is_unreadable = load.replica == Replica::Nothing && answers().all(writes);
-    let settle_ns = history.phase_began_ns(Phase::Settle).unwrap_or(u64::MAX);
-    let tells = |op: &&Op| {
-        !writes(op)
-            || op.invoked_ns >= settle_ns
-            || is_unreadable && (load.custom.is_none() || !op.output().is_nil())
-    };
-    let written_ns = answers().filter(|op| writes(op)).map(Op::end_ns).min().unwrap_or(u64::MAX);
-    let read_ns = answers().rfind(tells).map_or(0, |op| op.invoked_ns);
-    let mut crashes = history.faults.iter().filter(|fault| Harm::of(&fault.f) == Some(Harm::LosesUnsynced));
-    crashes.any(|crash| (written_ns..=read_ns).contains(&crash.began_ns))
 }
 
 impl Recovered {

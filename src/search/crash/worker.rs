@@ -91,15 +91,8 @@ impl Worker<'_> {
             .iter()
             .filter(|op| op.is_ok() && op.changes())
             .count();
-        let mut tried = Tried {
-            id,
-            stage,
-            outcome: Outcome::Same,
-            after,
-            more: 0,
-            checks: Vec::new(),
-            has_looked: false,
-        };
+        let mut tried =
+            Tried { id, stage, outcome: Outcome::Same, after, more: 0, checks: Vec::new(), is_blind: false };
         if self.search.progress().frontier.is_new(files, acknowledged) {
             let ids = Vec::from_iter(after.into_iter().chain([id]));
             let Some(recovery) = self.try_state(&state, &mut tried, &ids)? else { return Ok(()) };
@@ -128,7 +121,7 @@ impl Worker<'_> {
             after: None,
             more: 0,
             checks: Vec::new(),
-            has_looked: false,
+            is_blind: false,
         };
         let (steps, points) = (&life.recording.steps, &life.recording.points);
         let Some(failed) = steps.iter().position(|step| step.effect.is_failure()) else {
@@ -172,7 +165,7 @@ impl Worker<'_> {
                 after,
                 more: 0,
                 checks: Vec::new(),
-                has_looked: false,
+                is_blind: false,
             };
             if self.judge(&next, &mut kept, ids)?.is_none() {
                 return Ok(None);
@@ -210,7 +203,7 @@ impl Worker<'_> {
         search.progress().summary.recoveries += 1;
         tried.outcome = match std::mem::replace(&mut recovered.verdict, Verdict::Passed(Vec::new())) {
             Verdict::Passed(checks) => {
-                (tried.checks, tried.has_looked) = (checks, recovered.has_looked);
+                (tried.checks, tried.is_blind) = (checks, !recovered.has_looked);
                 Outcome::Passed
             }
             Verdict::Undecided(why) => self.doubt(state, &recovered.history, &why)?,

@@ -2,6 +2,7 @@
 
 use super::states;
 use super::summary::Tried;
+use crate::check::evidence::{self, Because};
 use crate::check::{CheckMode, Copies, Verdict};
 use crate::history::{History, Maintenance};
 use crate::loads::RunRecord;
@@ -31,10 +32,11 @@ impl Outcome {
             // A short run rarely decides all checks: that of elections needs a long time without faults.
             has_looked |= is_decided && (!check.is_of_processes() || check.is_of_assertions());
         }
-        has_looked &= trial
-            .results
-            .as_ref()
-            .is_ok_and(|results| results.suspended_ms == 0 && results.unserved.is_empty());
+        // A fault that tested nothing is not counted as a test, and does not spoil the others.
+        let is_of_one_fault = |(because, _)| because == Because::Fault;
+        has_looked &= trial.results.as_ref().is_ok_and(|results| {
+            results.suspended_ms == 0 && evidence::open(&results.evidence).all(is_of_one_fault)
+        });
         match &trial.results {
             Ok(_) if !kinds.is_empty() => tried.invalid = 1,
             Ok(results)

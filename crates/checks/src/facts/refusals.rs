@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::followers::names_another;
 use histories::history::{History, Op, Outcome, SentWrites};
 use loads::Load;
 
@@ -43,8 +44,11 @@ pub fn note(history: &mut History, load: &Load, opaque_errors: bool) {
             (before.leads, before.term) == (after.leads, after.term)
                 && (before.leads || before.term.is_some())
         });
-        let may_be_deposed =
-            if opaque_errors { !said.is_empty() && !is_steady } else { speaks_of_leader(op) };
+        let may_be_deposed = if opaque_errors {
+            (!said.is_empty() || names_another(op)) && !is_steady
+        } else {
+            speaks_of_leader(op)
+        };
         may_be_deposed && (before.is_some_and(|it| it.leads) || was_sent_on(history.sent.as_ref(), load, op))
     };
     let mut changed = 0;

@@ -10,7 +10,7 @@ use harness::workload::{Overrides, Workload};
 use serde_json::{Value as Json, json};
 
 /// The folders of runs, with their verdicts. The bundled nodes had a bug in the invalid ones.
-const RUNS: [(&str, &str); 15] = [
+const RUNS: [(&str, &str); 18] = [
     ("aaf0c68", "invalid"),
     ("e5dee82", "invalid"),
     ("e5dee82/lww-valid", "valid"),
@@ -26,6 +26,9 @@ const RUNS: [(&str, &str); 15] = [
     ("05c0c654/maelstrom-goals", "valid"),
     ("05c0c654/client-program", "valid"),
     ("05c0c654/shrunk", "invalid"),
+    ("d1dfc206/members-watches", "valid"),
+    ("d1dfc206/assertions", "invalid"),
+    ("d1dfc206/crash/out/durability-lost-acknowledged/run", "invalid"),
 ];
 
 fn stored(folder: &str, file: &str) -> PathBuf {
@@ -248,6 +251,16 @@ fn a_hunt_resumes_with_what_it_had_tried() {
     let added = journal.strip_prefix(&then).unwrap();
     assert!(!added.contains(r#""number":0,"#), "{added}");
     assert!(now["tried"]["invalid"].as_u64() >= Some(1) && now["states"].as_u64() >= Some(15), "{now}");
+}
+
+#[test]
+fn a_search_of_crash_points_resumes_with_its_finding() {
+    let (folder, journal) = ("d1dfc206/crash", "out/crash.jsonl");
+    let (copy, now) =
+        resumed(folder, &["small.toml", journal], "crash small.toml --out out --fail-fast --jobs 1 --json");
+    let then = std::fs::read_to_string(stored(folder, journal)).unwrap();
+    assert!(std::fs::read_to_string(copy.path().join(journal)).unwrap().starts_with(&then));
+    assert_eq!(now["findings"][0]["check"], "durability", "{now}");
 }
 
 #[test]

@@ -11,6 +11,9 @@ use crate::sets::{add, done, round, settling};
 
 const NODES: [&str; 3] = ["A", "B", "C"];
 
+const STORED: &str = r#"{"time":315000000,"from":"A","to":"db","write":"412","message":"put k 412"}"#;
+const FETCHED: &str = r#"{"time":336000000,"from":"db","to":"A","write":"412","message":"412"}"#;
+
 impl Build {
     fn damage(self, node: &str, at: u64) -> Self {
         let down = self.harm("corrupt-file", node, [at, at + 50]).exit(node, at + 1, true);
@@ -121,14 +124,44 @@ fn an_excused_loss_hides_neither_one_at_another_node_nor_a_later_one() {
     );
 }
 
+/// A loses a write that it has shown.
+fn tier(durability: &str) -> Build {
+    let started = history(durability).start("db", 0).start("idle", 0);
+    let written = started.write(1, "A", ("k", 412), "", [310, 320]);
+    written.read(1, "A", ("k", Some(412)), "", [330, 340]).read(1, "A", ("k", None), "", [800, 810])
+}
+
+fn each_request() -> Vec<(&'static str, &'static str, u64)> {
+    [315, 335, 805].map(|ms| [("A", "db", ms), ("db", "A", ms + 1)]).concat()
+}
+
+#[test]
+fn a_node_that_only_tells_another_of_its_requests_holds_the_data_itself() {
+    let audited = tier("disk").wipe("A", 500).with_links(STORED, &each_request());
+    assert!(Copies::of(&audited).holds_data("A"));
+    assert_eq!(verdict(&audited, "linearizability"), Verdict::Unknown);
+}
+
+#[test]
+fn no_loss_passes_by_a_fault_at_a_node_without_clients() {
+    let written = |durability| {
+        let kept = history(durability).start("db", 0).write(2, "B", ("j", 5), "1B", [700, 710]);
+        kept.write(1, "A", ("k", 7), "1A", [310, 320])
+    };
+    for (why, build, expected) in [
+        ("it has no disk", written("memory").restart("db", 500, 550), Verdict::Unknown),
+        ("it had files", written("disk").wipe("db", 500), Verdict::Unknown),
+        ("it had none", written("disk").wipe_with("db", 500, r#"{"idle":true}"#), Verdict::Invalid),
+        ("the write came later", written("disk").wipe("db", 100), Verdict::Invalid),
+    ] {
+        let history = build.agree(&[("j", 5, "1B")]).with_links("", &[("A", "db", 50), ("db", "A", 51)]);
+        assert_eq!(verdict(&history, "lww"), expected, "{why}");
+    }
+}
+
 #[test]
 fn the_data_of_a_front_is_at_its_backend() {
-    let tier = |durability| {
-        let started = history(durability).start("db", 0).start("idle", 0);
-        let written = started.write(1, "A", ("k", 412), "", [310, 320]);
-        written.read(1, "A", ("k", Some(412)), "", [330, 340]).read(1, "A", ("k", None), "", [800, 810])
-    };
-    let sent = r#"{"time":315000000,"from":"A","to":"db","write":"412","message":"put k 412"}"#;
+    let sent = &format!("{STORED}\n{FETCHED}");
     for (why, build, is_lost) in [
         ("the backend was wiped", tier("disk").wipe("db", 500), false),
         ("it was damaged", tier("disk").damage("db", 500), false),
@@ -139,8 +172,7 @@ fn the_data_of_a_front_is_at_its_backend() {
         ("the front was killed", tier("memory").restart("A", 500, 600), true),
         ("nobody talks to the wiped node", tier("disk").wipe("idle", 500), true),
     ] {
-        let history = build
-            .with_links(sent, &[315, 335, 805].map(|ms| [("A", "db", ms), ("db", "A", ms + 1)]).concat());
+        let history = build.with_links(sent, &each_request());
         assert_eq!(
             ["A", "db", "idle"].map(|node| Copies::of(&history).holds_data(node)),
             [false, true, false]

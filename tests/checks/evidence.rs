@@ -93,6 +93,12 @@ fn a_node_may_fail_only_on_a_key_that_holds_nothing() {
 }
 
 #[test]
+fn what_only_a_follower_was_asked_for_is_not_held_against_the_cluster() {
+    let build = asked(read_at(loaded(), "k2", "AC"), "B", "k1", false, 1200);
+    assert_eq!(open(&ended(build, json!({"referring": ["B"]}))), []);
+}
+
+#[test]
 fn only_a_run_that_was_to_read_to_the_end_is_held_to_that() {
     assert_eq!(open(&loaded()), [Because::Heal]);
     assert_eq!(open(&Build { contract: history("disk").contract, ..loaded() }), []);
@@ -109,6 +115,36 @@ fn what_was_acknowledged_is_read_after_the_last_kill() {
         evidence::open(&of_sessions.evidence).any(|(because, _)| because == Because::Loss),
         "{of_sessions:#?}"
     );
+}
+
+#[test]
+fn a_read_tests_a_kill_only_if_it_had_to_show_the_older_value() {
+    let then = |build: Build, value| {
+        let reads = NODES.into_iter().zip([1100, 1110, 1120]);
+        ended(
+            reads.fold(build, |it, (node, ms)| it.read(ms, node, ("k1", value), "", [ms, ms + 1])),
+            json!({}),
+        )
+    };
+    let killed = || loaded().restart("A", 500, 600);
+    let overwritten = killed().write(0, "A", ("k1", 8), "", [800, 810]);
+    assert_eq!(open(&then(overwritten.clone(), Some(8))), [Because::Loss]);
+    assert_eq!(open(&then(asked(overwritten, "A", "k1", true, 700), Some(8))), []);
+    assert_eq!([Some(7), None].map(|value| results(&then(killed(), value), "sequential").exit_code), [0, 3]);
+}
+
+/// Tries all outcomes of the last five writes.
+#[test]
+fn a_run_is_valid_unless_its_last_three_changes_have_failed() {
+    for bits in 0..32_u64 {
+        let build = (0..5).fold(loaded(), |build, turn: u64| {
+            let outcome = if bits >> turn & 1 == 1 { "ok" } else { ["fail", "info"][turn as usize % 2] };
+            let ms = 100 + 10 * turn;
+            build.write_as(outcome, ms, "A", ("k2", ms as i64), "", [ms, ms + 1])
+        });
+        let expected = Vec::from_iter((bits >> 2 == 0).then_some(Because::Operation));
+        assert_eq!(open(&ended(read_at(build, "k1", "ABC"), json!({}))), expected, "{bits:05b}");
+    }
 }
 
 #[test]

@@ -281,7 +281,7 @@ impl Build {
         self.wipe_with(node, at, "{}")
     }
 
-    fn wipe_with(self, node: &str, at: u64, evidence: &str) -> Self {
+    pub fn wipe_with(self, node: &str, at: u64, evidence: &str) -> Self {
         let line = |edge: &str| {
             format!(
                 r#"{{"fault":{at},"edge":"{edge}","target":["{node}"],"took_effect":true,"evidence":{evidence}}}"#

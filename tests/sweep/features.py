@@ -107,6 +107,12 @@ def damage(plan: Plan, node: str) -> None:
     plan.fault("corrupt-file", {"node": node, "path": "log", **how})
 
 
+def wipe_monitor(plan: Plan) -> None:
+    group = {"name": "monitors", "nodes": ["monitor"], "command": plan.workload["cluster.command"], "clients": False}
+    plan.workload.setdefault("group", []).append(group)
+    plan.fault("wipe", "monitor")
+
+
 def chaos(plan: Plan) -> None:
     kinds = ["kill", "pause"] if plan.has("single") else ["kill", "pause", "partition", "delay"]
     targets = "all" if plan.has("single") else ["one", "all"]
@@ -132,6 +138,12 @@ def exits_once(plan: Plan) -> None:
     commands_at = [fault.get("run", {}).get("node") for fault in plan.workload["fault"]]
     if plan.has("chaos") or any(node in (None, *plan.store["flawed"]) for node in commands_at):
         plan.workload["checks.crashes"] = "required"
+
+
+def read_only(plan: Plan) -> None:
+    plan.store.update(flaw="read-only", flawed=plan.nodes[:1], moment="restart")
+    # The load has to go on for some changes to be refused.
+    plan.fault("kill", plan.nodes[0], 0.2, then_s=1.5)
 
 
 def from_restart(plan: Plan) -> None:
@@ -199,6 +211,7 @@ FAULTS = [
     Feature("corrupt-file", 0.12, lambda p: damage(p, "B"), needs="replicas"),
     Feature("wipe-last-copy", 0.005, lambda p: p.fault("wipe", p.nodes[0]), unless="replicas"),
     Feature("corrupt-last-copy", 0.005, lambda p: damage(p, p.nodes[0]), unless="replicas"),
+    Feature("wipe-monitor", 0.08, wipe_monitor),
     Feature("command", 0.25, lambda p: p.fault("run", {"node": p.node(), "command": "true"}, then_s=0.1)),
     Feature("join", 0.12, join, unless="single"),
     Feature("leave", 0.12, leave, unless="single"),
@@ -213,6 +226,8 @@ FLAWS = [
     Feature("right-down-until-heal", 3, lambda p: p.fault("kill", p.node())),
     Feature("hangs", 2, flaw, unless=LAST_COPY),
     Feature("refuses", 2, flaw, unless=LAST_COPY),
+    # A custom operation that was refused without a fault may be so for good.
+    Feature("read-only", 2, read_only, unless=f"{LAST_COPY} chaos refuses-a-while"),
     Feature("exits", 1, flaw, unless=LAST_COPY),
     Feature("exits-once", 1, exits_once, unless=f"{LAST_COPY} rejoin"),
     Feature("forgets", 4, flaw, unless=LAST_COPY),
@@ -256,7 +271,7 @@ def draw(seed: int, folder: Path) -> Plan:
         if plan.rng.random() < feature.chance and feature.fits(plan) and plan.clock_s < 2.5:
             feature.switch_on(plan)
     one_of(FLAWS)
-    if plan.store["flaw"] and not plan.has(BAD_VERSIONS):
+    if plan.store["flaw"] and not plan.has(f"{BAD_VERSIONS} read-only"):
         one_of(MOMENTS)
     plan.workload["load.duration"] = ms(plan.duration_s())
     return plan

@@ -53,7 +53,7 @@ class Flaw:
         if self.load_s() >= self.settings.get("moment_s", float("inf")):
             self.note("on")
 
-    def refuses(self) -> bool:
+    def refuses(self, changes: bool) -> bool:
         """Does not return if the node hangs or exits."""
         if self.due("hangs", "refuses", "exits") or (self.due("exits-once") and not self.noted(f"{self.node}.struck")):
             self.strike()
@@ -61,6 +61,9 @@ class Flaw:
                 threading.Event().wait()
             if self.name != "refuses":
                 os._exit(1)
+            return True
+        if changes and self.due("read-only"):
+            self.strike()
             return True
         return self.bad_version
 

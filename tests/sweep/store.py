@@ -3,7 +3,7 @@
 Why it is right without a flaw: one fixed node, the holder, puts all changes into one log, and syncs each before anybody
 sees it. The others pass a change on, once. A front passes reads on too. A replica has a prefix of the log, and catches
 up before each read, or with `lagging` before its first. So the store is linearizable, but for lagging reads, and loses
-nothing while the holder keeps its file.
+nothing while the holder keeps its file. A monitor only asks whether the holder is there.
 """
 
 import json
@@ -25,11 +25,13 @@ class Node:
     def __init__(self, settings: Json, name: str, version: str, holder: tuple[str, int]) -> None:
         self.settings, self.holder = settings, holder
         self.role = "holder" if name == settings["holder"] else settings["others"]
+        if name == "monitor":
+            self.role = "monitor"
         self.flaw = Flaw(name, version, settings)
         self.changed = threading.Condition()
         self.log: list[Json] = []
         self.caught_up = False
-        if self.role != "front":
+        if self.role in ("holder", "replica"):
             self.recover()
         time.sleep(settings.get("start_s", 0))
         self.serves_from = time.monotonic() + (settings.get("warm_up_s", 0) if self.flaw.restarted else 0)
@@ -71,6 +73,9 @@ class Node:
         while self.role == "replica":
             self.catch_up(0.2)
             time.sleep(0.05)
+        while self.role == "monitor":
+            ask(*self.holder, {"f": "replicate", "after": 1 << 30, "wait_s": 0}, 0.6)
+            time.sleep(0.2)
 
     def forget_unasked(self) -> None:
         """A loss has to be noted even if the harness never asks again."""
@@ -89,10 +94,11 @@ class Node:
         if op["f"] == "replicate":
             return self.tail(op)
         reading = reads_only(op)
-        if not reading and op["f"] not in ("open", "dequeue", "watch") and "passed" not in op:
+        changes = not reading and op["f"] not in ("open", "dequeue", "watch")
+        if changes and "passed" not in op:
             self.flaw.see_change()
         begin_s, end_s = self.settings.get("busy_s", (0, 0))
-        if self.flaw.refuses() or time.monotonic() < self.serves_from or begin_s < self.flaw.load_s() < end_s:
+        if self.flaw.refuses(changes) or time.monotonic() < self.serves_from or begin_s < self.flaw.load_s() < end_s:
             return REFUSAL
         time.sleep(self.settings.get("answer_s", 0))
         if self.role == "front" or (self.role == "replica" and not reading):

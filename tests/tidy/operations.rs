@@ -25,7 +25,7 @@ const MAY_SPELL: [&str; 11] = [
 ];
 
 /// Places where such a word means something else.
-const OTHER_MEANINGS: [(&str, &str, &str); 14] = [
+const OTHER_MEANINGS: [(&str, &str, &str); 16] = [
     ("crates/tracer/", "write", "a system call"),
     ("crates/tracer/", "open", "a system call"),
     ("src/search/crash/calls.rs", "open", "a system call"),
@@ -40,6 +40,8 @@ const OTHER_MEANINGS: [(&str, &str, &str); 14] = [
     ("crates/checks/src/downtime.rs", "write", "a noun"),
     ("crates/checks/src/stops.rs", "write", "a noun"),
     ("crates/checks/src/stops.rs", "read", "a noun"),
+    ("crates/reports/src/power.rs", "write", "a noun"),
+    ("crates/reports/src/power.rs", "read", "a noun"),
 ];
 
 /// What exists for one of the loads alone, and may therefore use the items of its file.

@@ -7,7 +7,7 @@ use crate::copies::{How, Loss};
 use crate::facts::final_answers;
 use crate::facts::silence::answered_alone;
 use crate::findings::text::at;
-use crate::{Check, CheckResult, DecodedHistory, Need, Run, Verdict, Violation};
+use crate::{Check, CheckResult, DecodedHistory, Need, Run, Sight, Verdict, Violation};
 
 /// For how long after a suspension nodes may still be electing, reconnecting and catching up, ns.
 const AFTERMATH_NS: u64 = 10_000_000_000;
@@ -16,7 +16,8 @@ const MAX_JUDGED_AGAIN: usize = 2_000_000;
 
 /// Takes from the result of `check` the violations that are not the nodes' fault.
 pub fn apply(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
-    in_doubt(run, after_suspension(run, check, after_losses(run, check, result)))
+    let result = after_losses_behind(run, check, after_losses(run, check, result));
+    in_doubt(run, after_suspension(run, check, result))
 }
 
 /// The same for a program of the user, which cannot be asked again about a part of the history.
@@ -50,6 +51,26 @@ fn after_suspension(run: &Run, check: &Check, result: CheckResult) -> CheckResul
                 at(last.ended_ns)
             )
         })
+    })
+}
+
+/// The checks that follow data from node to node see only the nodes with clients.
+fn after_losses_behind(run: &Run, check: &Check, result: CheckResult) -> CheckResult {
+    let is_of_data = check.must_see.contains(&Sight::Effect) || check.needs.contains(&Need::Events);
+    without(result, |violation| {
+        // No loss explains an answer that is wrong by itself, such as a value that nobody wrote.
+        if !is_of_data || check.plain.is_some() || violation.ops.len() == 1 {
+            return None;
+        }
+        let proof = violation.ops.iter().map(|index| run.history.op(*index));
+        // A read or a delivery may show a write that is older than the whole proof.
+        let first = proof.min_by_key(|op| op.map(|op| op.invoked_ns)).flatten();
+        let from_ns = first.filter(|op| run.load.spec(&op.f).writes()).map_or(0, |op| op.invoked_ns);
+        // What never arrived is proved by the end of the run, which is no operation.
+        let is_open = check.of_whole_run || !run.history.deliveries.is_empty();
+        let to_ns = ops(run.history, violation).map(Op::end_ns).max().filter(|_| !is_open);
+        let loss = run.copies().losses_behind(from_ns, to_ns.unwrap_or(u64::MAX)).last()?;
+        Some(format!("what it found reaches across {}", loss.told(run.history)))
     })
 }
 

@@ -44,6 +44,7 @@ pub use checks::{Owed, watchers_owed};
 pub use copies::Copies;
 pub use decoded::DecodedHistory;
 pub use downtime::downtime;
+pub use evidence::unserved;
 pub use facts::ends::{End, excuses_end};
 pub use facts::failover::hides_nodes;
 pub use facts::outages::client_ops;
@@ -59,11 +60,6 @@ pub use run::Run;
 pub use setup::Setup;
 pub use stops::right_stops;
 pub use unchecked::weaker_level;
-
-/// Why operations of the run count as not served.
-pub fn unserved(run: &Run) -> Vec<String> {
-    evidence::unserved(&evidence::of(run, &[]))
-}
 
 /// How a check's verdict affects the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

@@ -153,6 +153,13 @@ impl OpSpec {
         self.mutates() && (self.input != Shape::Steps || self.steps(input).iter().any(Step::writes))
     }
 
+    /// Whether it is a change that shows that a system still takes any. A delete or a compare-and-set may fail for ever.
+    pub fn tests_changes(&self, input: &Value) -> bool {
+        self.is_answered
+            && !matches!(self.effect, Effect::Takes | Effect::Removes | Effect::Swaps)
+            && self.changes(input)
+    }
+
     /// The steps in its `input`; none unless it is a transaction.
     pub fn steps(&self, input: &Value) -> Vec<Step> {
         if self.input == Shape::Steps { Step::all(input).unwrap_or_default() } else { Vec::new() }

@@ -41,7 +41,7 @@ impl Results {
             .iter()
             .map(|(from, to, seen)| BypassRow { from: from.to_string(), to: to.to_string(), seen: *seen })
             .collect();
-        let unserved = evidence::unserved(&evidence);
+        let unserved = evidence::unserved_in(&evidence);
         let nodes = node_rows(run);
         let conclusion = Basis {
             checks: &checks,

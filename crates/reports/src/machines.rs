@@ -62,8 +62,8 @@ pub fn notes(history: &History) -> Vec<String> {
     let mut notes = Vec::new();
     if history.contract.durability == Durability::Disk && was_harmed(history, Harm::DamagesFiles) {
         notes.push(
-            "a node may refuse to run with a damaged file, and what only restarted nodes had may be lost, as with `durability = \
-             \"replicated\"`; checks such as `linearizability` are unknown if what they find reaches across the damage",
+            "a node may refuse to run with a damaged file, and what only damaged nodes had may be lost; checks such as \
+             `linearizability` are unknown if the damage may explain what they find",
         );
     }
     if was_harmed(history, Harm::LosesFiles) {

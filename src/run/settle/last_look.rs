@@ -13,15 +13,16 @@ use super::timer::Observation;
 use super::values::written_keys;
 use super::wait::SettleWait;
 use super::watchers::await_watchers;
-use crate::check::{self, Need};
+use crate::check::{self, Need, Run, evidence};
 use crate::history::Phase;
 use crate::history::ending::Ending;
 use crate::history::model::{Agreement, Settled};
 use crate::history::nemesis::Event;
-use crate::load::{Extent, FinalOperations, Plan, Route, Subscribers};
+use crate::load::{Extent, FinalOperations, Plan, Route, Subscribers, change_on};
 use crate::loads::{Replica, register};
 use crate::run::commands::same_versions;
 use crate::run::context::RunContext;
+use crate::run::so_far::read_so_far;
 use crate::workload::{Settle, Workload};
 
 /// The shortest pause between two attempts at a final operation.
@@ -47,6 +48,11 @@ impl LastLook<'_> {
 
     async fn steps(&self, healed: Instant) -> Option<()> {
         let (workload, shared, load) = (self.workload, self.shared, self.workload.load.kind);
+        if self.is_thorough && self.have_changes_stalled() {
+            let Settle { within, after, at_most, .. } = workload.settle;
+            let until = Instant::now() + within.max(after.unwrap_or_default()).min(at_most);
+            change_on(self.plan, &shared.targets, || (self.cut_short)() || Instant::now() >= until).await;
+        }
         if load.custom.is_some() && self.is_thorough {
             self.read_on().await;
         }
@@ -115,6 +121,15 @@ impl LastLook<'_> {
             is_whole &= rounds.await?.how == Agreement::Agreed;
         }
         Some(is_whole)
+    }
+
+    /// Only then does a client write after the heal, as a write may overwrite a loss, or wake a replication that is stuck.
+    fn have_changes_stalled(&self) -> bool {
+        let recorder = &self.shared.recorder;
+        recorder.flush();
+        self.shared.targets.has_last_change_failed()
+            && read_so_far(recorder.path(), recorder.written().bytes, None)
+                .is_ok_and(|mut record| evidence::stalled(&Run::prepared(&mut record)))
     }
 
     /// Lets the reads of a custom load go on for a moment. Its final ones cannot be repeated to catch a node that is right only by

@@ -1,5 +1,6 @@
 //! When a node may have lost what it held.
 
+use super::roles::Role;
 use crate::findings::text::at;
 use histories::history::{Durability, Fault, Harm, History, Life, Maintenance, Phase};
 
@@ -18,6 +19,8 @@ pub enum How<'h> {
 #[derive(Clone, Copy, Debug)]
 pub struct Loss<'h> {
     pub node: &'h str,
+    /// Whether that node gets no clients.
+    pub is_behind: bool,
     pub how: How<'h>,
     pub began_ns: u64,
     pub ended_ns: u64,
@@ -40,6 +43,12 @@ impl Loss<'_> {
                 at(self.began_ns),
                 history.contract.durability
             ),
+            How::Emptied(fault) if self.is_behind => format!(
+                "\"{}\" at {}, and other nodes may have left their data to {}; without that fault it is judged",
+                fault.label,
+                at(fault.began_ns),
+                self.node
+            ),
             How::Emptied(fault) => format!(
                 "\"{}\" at {}, which may have taken the last copy of a write; it is judged if `write-quorum` in `[cluster]` \
                  promises more copies than nodes lose",
@@ -57,12 +66,13 @@ impl Loss<'_> {
 }
 
 /// Those of `node`, if `durability` says what survives the end of a process.
-pub fn of<'h>(history: &'h History, node: &'h str, durability: Durability) -> Vec<Loss<'h>> {
+pub fn of<'h>(history: &'h History, node: &'h str, role: Role, durability: Durability) -> Vec<Loss<'h>> {
     let lives = history.lives.get(node).map_or(&[][..], Vec::as_slice);
     let loss = |how, began_ns, ended_ns| {
         let ran = |life: &&Life| life.ready_ns.is_some() || life.ended_ns.is_none() || life.expected;
         let later = &lives[lives.partition_point(|life| life.started_ns < began_ns)..];
-        Loss { node, how, began_ns, ended_ns, back_ns: later.iter().find(ran).map(|life| life.started_ns) }
+        let back_ns = later.iter().find(ran).map(|life| life.started_ns);
+        Loss { node, is_behind: role.is_backend(), how, began_ns, ended_ns, back_ns }
     };
     let during = |how, fault: &Fault| loss(how, fault.began_ns, fault.ended_ns.unwrap_or(u64::MAX));
     let is_damage = |fault: &&Fault| fault.harms(node, Harm::DamagesFiles) && !fault.did_nothing();
@@ -73,7 +83,11 @@ pub fn of<'h>(history: &'h History, node: &'h str, durability: Durability) -> Ve
         let damage = damages.iter().rfind(|damage| damage.began_ns <= ns).map(|damage| How::Damaged(damage));
         Some(loss(damage.or((durability != Durability::Disk).then_some(How::Ended))?, ns, ns))
     });
-    let emptied = history.wipes(node).chain(history.abandonments(node)).chain(rejoins(history, node));
+    // A node that was sent no data and has written no file, such as a monitor, is only restarted by a wipe.
+    let is_trifle =
+        |wipe: &Fault| role == Role::Backend { is_proved: false } && wipe.evidence.idle == Some(true);
+    let wipes = history.wipes(node).filter(|wipe| !is_trifle(wipe));
+    let emptied = wipes.chain(history.abandonments(node)).chain(rejoins(history, node));
     ends.chain(damages.iter().map(|fault| during(How::Damaged(fault), fault)))
         .chain(emptied.map(|fault| during(How::Emptied(fault), fault)))
         .collect()

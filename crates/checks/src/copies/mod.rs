@@ -32,7 +32,7 @@ impl<'h> Copies<'h> {
         let roles = roles::of(history);
         let involved = roles.iter().filter(|(_, role)| **role != Role::Bystander);
         let mut losses: Vec<_> =
-            involved.flat_map(|(node, _)| losses::of(history, node, durability)).collect();
+            involved.flat_map(|(node, role)| losses::of(history, node, *role, durability)).collect();
         losses.sort_by_key(|loss| loss.began_ns);
         Self { history, durability, roles, losses }
     }
@@ -63,15 +63,21 @@ impl<'h> Copies<'h> {
             .filter(move |loss| loss.is_between(from_ns, to_ns) && self.may_hold_data(loss.node))
     }
 
-    /// The same at nodes without clients. Any other node may have left its data to them.
-    pub(crate) fn losses_behind(&self, from_ns: u64) -> impl Iterator<Item = &Loss<'h>> {
-        self.losses(from_ns, u64::MAX).filter(|loss| self.role(loss.node).is_backend())
+    /// The same at nodes without clients. Any other node may have left its data to them, or none, so these only cast doubt on a
+    /// violation. No check may pass by them.
+    pub(crate) fn losses_behind(&self, from_ns: u64, to_ns: u64) -> impl Iterator<Item = &Loss<'h>> {
+        self.losses(from_ns, to_ns).filter(|loss| loss.is_behind)
     }
 
-    /// Whether every node has a disk that nothing was taken from.
+    /// The others, which the contract allows for.
+    fn losses_in_front(&self, from_ns: u64, to_ns: u64) -> impl Iterator<Item = &Loss<'h>> {
+        self.losses(from_ns, to_ns).filter(|loss| !loss.is_behind)
+    }
+
+    /// Whether every node with clients has a disk that nothing was taken from.
     pub(crate) fn is_whole(&self) -> bool {
         self.durability == Durability::Disk
-            && self.losses.is_empty()
+            && self.losses.iter().all(|loss| loss.is_behind)
             && !self.roles.keys().any(|node| self.history.has_rejoined(node))
     }
 
@@ -94,12 +100,11 @@ impl<'h> Copies<'h> {
     pub(crate) fn is_stored(&self, node: &str, from_ns: u64, to_ns: u64) -> bool {
         let may_have_it = |loss: &Loss| {
             loss.node == node
-                || self.role(loss.node).is_backend()
                 || self.history.settled.is_some_and(|settled| settled.asks_others)
                 || self.has_moved(node, from_ns, loss.ended_ns)
         };
         (self.durability == Durability::Disk || self.is_front(node))
-            && !self.losses(from_ns, to_ns).any(may_have_it)
+            && !self.losses_in_front(from_ns, to_ns).any(may_have_it)
     }
 
     /// Whether the last copy of something that was written at `from_ns` or later may be gone at `to_ns`.
@@ -174,16 +179,18 @@ impl<'h> Copies<'h> {
     /// [`Self::may_be_gone`] for an entry of a log that all nodes follow. Each has all of it, but with `memory` one that returns
     /// empty may come to lead the others.
     pub(crate) fn may_be_cut(&self, from_ns: u64, to_ns: u64) -> bool {
-        let lost =
-            || self.losses(0, to_ns).filter(|loss| from_ns <= loss.ended_ns.max(loss.back_ns.unwrap_or(0)));
-        let has_lost_all = |is_backend: bool| {
-            let tier =
-                self.roles.iter().filter(|(_, role)| role.may_hold() && role.is_backend() == is_backend);
-            tier.map(|(node, _)| lost().any(|loss| loss.node == *node)).min() == Some(true)
+        let lost = || {
+            self.losses_in_front(0, to_ns)
+                .filter(|loss| from_ns <= loss.ended_ns.max(loss.back_ns.unwrap_or(0)))
         };
+        let replicas = self.roles.iter().filter(|(_, role)| role.may_hold() && !role.is_backend());
         match self.durability {
-            Durability::Disk => self.may_be_gone(from_ns, to_ns),
-            Durability::Replicated => has_lost_all(false) || has_lost_all(true),
+            Durability::Disk => {
+                self.may_be_all(self.losses_in_front(from_ns, to_ns).map(|loss| loss.node).collect())
+            }
+            Durability::Replicated => {
+                replicas.map(|(node, _)| lost().any(|loss| loss.node == *node)).min() == Some(true)
+            }
             Durability::Memory => lost().next().is_some(),
         }
     }

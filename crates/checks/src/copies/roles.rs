@@ -42,10 +42,15 @@ pub fn of(history: &History) -> BTreeMap<&str, Role> {
     let stores: Vec<&str> = others.iter().copied().filter(was_sent_data).collect();
     let mut has_fronts = false;
     for node in &served {
-        if always_asks(history, node, &others).unwrap_or(!stores.is_empty()) {
-            // A replica sends its writes on too, but has no need to ask for a read.
-            let was_read = answers(history, node).any(|op| op.input().is_nil() && !op.output().is_nil());
-            let is_proved = was_read && always_asks(history, node, &stores) == Some(true);
+        let was_read = answers(history, node).any(|op| op.input().is_nil() && !op.output().is_nil());
+        let has_fetched = has_fetched(history, node, &stores);
+        // It may tell an audit log of every request, and still answer from its own data.
+        let only_tells = was_read && !stores.is_empty() && !has_fetched;
+        if !only_tells && always_asks(history, node, &others).unwrap_or(!stores.is_empty()) {
+            let has_files = history.was_damaged(node)
+                || history.wipes(node).any(|wipe| wipe.evidence.idle == Some(false));
+            let is_proved =
+                was_read && has_fetched && !has_files && always_asks(history, node, &stores) == Some(true);
             roles.insert(node, Role::Front { is_proved });
             has_fronts = true;
         }
@@ -63,6 +68,13 @@ pub fn of(history: &History) -> BTreeMap<&str, Role> {
         roles.insert(node, Role::Front { is_proved: false });
     }
     roles
+}
+
+/// Whether one of `stores` has sent `node` a written value, other than by repeating its request.
+fn has_fetched(history: &History, node: &str, stores: &[&str]) -> bool {
+    history.sent.as_ref().is_some_and(|all| {
+        all.all().any(|sent| &*sent.to == node && stores.contains(&&*sent.from) && !all.is_echo(sent))
+    })
 }
 
 fn answers<'h>(history: &'h History, node: &'h str) -> impl Iterator<Item = &'h Op> {

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Because, Entry, demanded, errors, keys};
+use super::common::{demanded, errors, keys};
+use super::{Because, Entry};
 use crate::facts::followers::{follows, names_another};
 use crate::findings::text::{at, counted};
 use crate::{CheckMode, Run};
@@ -154,7 +155,11 @@ impl<'r, 'h> Finals<'r, 'h> {
             });
         }
         let mut last: FastMap<_, &Op> = FastMap::default();
-        for op in ops {
+        // A node that serves nothing, perhaps rightly, goes through keys that the others were never asked for.
+        let serving: FastSet<_> = ops.iter().filter(|op| op.is_ok()).map(|op| (&op.f, &op.node)).collect();
+        let counts =
+            |op: &Op| serving.contains(&(&op.f, &op.node)) || serving.iter().all(|(f, _)| **f != op.f);
+        for op in ops.iter().filter(|op| counts(op)) {
             let keys = if may_fail(op) { vec![None] } else { keys(run, op, false) };
             for key in keys.into_iter().filter(|key| self.owed.contains(key)) {
                 let known = last.entry((&op.f, key)).or_insert(op);
@@ -175,13 +180,19 @@ impl<'r, 'h> Finals<'r, 'h> {
         let Some(op) = failed.max_by_key(|op| op.index).or(silent.copied()) else {
             return Ok(Vec::from_iter(served.or(ops.last()).map(|op| op.index)));
         };
+        let advice = match load.custom {
+            Some(_) if served.is_some() => {
+                "; if it may fail, `final` in `[load]` has to name operations that may not"
+            }
+            _ => "; a system that only recovers slowly needs more time in `[settle]`",
+        };
         let key = op.key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
         Err(format!(
             "{who} the final `{}`{key}{}, last tried at {} with all faults lifted{}",
             op.f,
             errors(run, &[op]),
             at(op.invoked_ns),
-            run.setup.key_or_flag("; a system that only recovers slowly needs more time in `[settle]`", "")
+            run.setup.key_or_flag(advice, "")
         ))
     }
 

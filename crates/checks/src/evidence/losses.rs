@@ -1,13 +1,14 @@
 //! After the last fault that can destroy data, a check must see a read of what was acknowledged before it.
 
+use super::common::keys;
 use super::sights::informs;
-use super::{Because, Entry, keys};
+use super::{Because, Entry};
 use crate::findings::text::at;
-use crate::{Check, Run, Sight};
+use crate::{Check, Need, Run, Sight};
 use histories::history::checker::Role;
 use histories::history::hash::FastMap;
 use histories::history::{Fault, Harm, Impact, Maintenance, Op};
-use loads::Replica;
+use loads::{Action, Replica};
 
 /// `decided`: the checks on which the verdict rests. `None`: they promise nothing of data, or there was none to lose.
 pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
@@ -17,7 +18,7 @@ pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
     let of_values: Vec<&Check> =
         decided.iter().copied().filter(|check| check.must_see.contains(&Sight::AnswerAfterFault)).collect();
     let destructive = history.faults.iter().filter(|fault| fault.took_effect && can_destroy(run, fault));
-    let fault = destructive.max_by_key(|fault| fault.ended_ns).filter(|_| !of_values.is_empty())?;
+    let fault = destructive.clone().max_by_key(|fault| fault.ended_ns).filter(|_| !of_values.is_empty())?;
     let ended_ns = fault.ended_ns?;
 
     let before = history.ops.iter().filter(|op| op.end_ns() < fault.began_ns);
@@ -55,12 +56,65 @@ pub(super) fn entry(run: &Run, decided: &[&Check]) -> Option<Entry> {
             at(ended_ns)
         )
     });
+    // A watcher that resumes finds a loss also under a key that was written again.
+    let is_watched = decided.iter().any(|check| check.needs.contains(&Need::Events));
+    let edges =
+        histories::sorted(destructive.flat_map(|fault| [Some(fault.began_ns), fault.ended_ns]).flatten());
+    let seen = seen.and_then(|ops| {
+        (is_watched || has_outlasted(run, &of_values, &edges)).then_some(ops).ok_or_else(|| {
+            format!(
+                "after \"{}\", keys were read only once they had been overwritten, or were empty as the checks allow, so a loss would \
+                 have gone unnoticed{}",
+                fault.label,
+                run.setup.key_or_flag("; `rotate` in `[load]` leaves old keys alone, and a check of real time finds empty ones", "")
+            )
+        })
+    });
     let what = format!("what was acknowledged before \"{}\" is read after it", fault.label);
     Some(Entry::new(Because::Loss, what, seen))
 }
 
+/// Whether some read had to show a value that has lived through one of `edges`, the times at which faults began and ended.
+fn has_outlasted(run: &Run, checks: &[&Check], edges: &[u64]) -> bool {
+    let (history, load) = (run.history, run.load);
+    if load.replica != Replica::Values && !load.has_transactions()
+        || checks.iter().any(|check| check.across_nodes.is_some())
+    {
+        return true;
+    }
+    // The times at which each key began to hold something else than before, and not just more.
+    let mut renewed: FastMap<_, Vec<u64>> = FastMap::default();
+    for op in history.ops.iter().filter(|op| op.is_ok()) {
+        let spec = load.spec(&op.f);
+        let appends = spec.steps(op.input()).iter().any(|step| step.action == Action::Append);
+        for key in keys(run, op, true) {
+            let times = renewed.entry(key).or_default();
+            times.extend((times.is_empty() || !appends).then_some(op.end_ns()));
+        }
+    }
+    renewed.values_mut().for_each(|times| times.sort_unstable());
+    let is_old = |op: &Op, times: &Vec<u64>| {
+        let written_ns = times[..times.partition_point(|ns| *ns < op.invoked_ns)].last();
+        let edge = written_ns.and_then(|ns| edges.get(edges.partition_point(|edge| edge < ns)));
+        edge.is_some_and(|edge| *edge <= op.invoked_ns)
+    };
+    // A level without real time may put an empty read before all writes.
+    let may_be_empty = run.copies().may_be_gone(0, u64::MAX);
+    let tells = |check: &Check, op: &Op| {
+        may_be_empty || check.plain.is_none_or(|plain| plain.reads_latest) || (load.shows_change)(op)
+    };
+    history.ops.iter().rev().any(|op| {
+        checks.iter().any(|check| judges(run, check, op) && tells(check, op))
+            && (op.snapshot.is_some()
+                || keys(run, op, false)
+                    .iter()
+                    .filter_map(|key| renewed.get(key))
+                    .any(|times| is_old(op, times)))
+    })
+}
+
 fn can_destroy(run: &Run, fault: &Fault) -> bool {
-    fault.does(&[Impact::EndsProcess])
+    fault.does(&[Impact::EndsProcess]) && fault.target.iter().any(|node| run.copies().may_hold_data(node))
         || Harm::of(&fault.f) == Some(Harm::FailsDisk)
         || Maintenance::of(&fault.f) == Some(Maintenance::Leave)
         // There, commands are the only way to end a node.

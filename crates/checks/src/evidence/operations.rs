@@ -6,21 +6,23 @@
 
 use std::collections::BTreeMap;
 
-use super::{Because, Entry, demanded, errors};
+use super::common::{demanded, errors};
+use super::{Because, Entry};
 use crate::facts::failover;
 use crate::facts::followers::follows;
 use crate::facts::outages::{Outages, RECOVERS_NS, main_phase};
 use crate::findings::text::{at, list};
 use crate::stops::{Stop, right_stops};
 use crate::{CheckMode, Run};
-use histories::history::{History, Maintenance, Op};
+use histories::history::{History, Maintenance, Op, Outcome};
+use loads::Step;
 
 /// A system may fail operations for this long after its start or a fault, unless it declares longer elections, ns.
-const GRACE_NS: u64 = 2_000_000_000;
+pub(super) const GRACE_NS: u64 = 2_000_000_000;
 /// So many operations in a row do not fail by mishap.
 const MANY: usize = 10;
 /// Fewer operations of a kind are single requests, which may be meant to fail.
-const OF_A_LOAD: usize = 3;
+pub(super) const OF_A_LOAD: usize = 3;
 
 pub(super) fn entries(run: &Run) -> Vec<Entry> {
     let mode = demanded(run);
@@ -40,7 +42,9 @@ pub(super) fn entries(run: &Run) -> Vec<Entry> {
                     "none of {count} operations `{f}` succeeded{errors}, so the run says nothing about them"
                 )
             })),
-            Some(op) => refused().or_else(|| given_up(&calm, f, &ops)).map_or(Ok(vec![op.index]), Err),
+            Some(op) => {
+                refused().or_else(|| given_up(&calm, f, &changing(run, &ops))).map_or(Ok(vec![op.index]), Err)
+            }
         };
         Some(Entry::new(Because::Operation, format!("`{f}` is served while no fault is in force"), seen))
     };
@@ -60,6 +64,25 @@ pub(super) fn grouped<'h>(
 /// Whether the failures of `ops` are more than a mishap. Clients that are left waiting send few, so their time counts too.
 pub(super) fn are_telling(ops: &[&Op]) -> bool {
     ops.len() >= MANY || have_lasted(ops)
+}
+
+/// Those of `ops` that change something, if any do. A database that has become read-only still serves some transactions.
+pub(super) fn changing<'h>(run: &Run, ops: &[&'h Op]) -> Vec<&'h Op> {
+    let changes: Vec<&Op> =
+        ops.iter().copied().filter(|op| run.load.spec(&op.f).changes(op.input())).collect();
+    if changes.is_empty() { ops.to_vec() } else { changes }
+}
+
+/// Of operations that have `failed` in a row, those that a working node would not have. It may abort some transactions, and refuse
+/// the user's own operations, but it answers. Only a lock may keep a client waiting.
+pub(super) fn unexplained<'h>(run: &Run, mut failed: Vec<&'h Op>) -> Vec<&'h Op> {
+    let are_too_many = failed.len() >= 3 * MANY && run.load.custom.is_none();
+    failed.retain(|op| {
+        let spec = run.load.spec(&op.f);
+        let is_odd = op.outcome == Outcome::Info || are_too_many && spec.tests_changes(op.input());
+        !spec.may_fail || is_odd && spec.mutates() && run.load.last_call.is_none()
+    });
+    failed
 }
 
 fn have_lasted(ops: &[&Op]) -> bool {
@@ -88,13 +111,12 @@ impl<'r, 'h> Calm<'r, 'h> {
         }
     }
 
-    /// Whether `op` had to succeed: every node was up and no fault in force, also for `grace_ns` before it.
+    /// Whether every node was up and no fault in force during `op`, and for `grace_ns` before it.
     fn demands(&self, op: &Op, grace_ns: u64) -> bool {
         let grace_ns = grace_ns.max(self.elect_ns);
         let Some(returned_ns) = op.returned_ns else { return false };
         let until_ns = returned_ns.min(self.main.end);
         (self.main.start.saturating_add(GRACE_NS.max(self.elect_ns))..self.main.end).contains(&op.invoked_ns)
-            && !self.run.load.spec(&op.f).may_fail
             && !is_disturbed(self.run.history, op, grace_ns)
             && !self.stops.iter().any(|stop| stop.excuses(op))
             && self.outages.most_during(op.invoked_ns.saturating_sub(grace_ns), until_ns) == 0
@@ -122,9 +144,15 @@ fn given_up(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
         let served = ops.iter().rposition(|op| op.is_ok())?;
         let later: Vec<&Op> =
             ops[served + 1..].iter().copied().filter(|op| calm.demands(op, RECOVERS_NS)).collect();
+        let later = unexplained(run, later);
         have_lasted(&later).then(|| {
             let (when, errors) = (at(ops[served].end_ns()), errors(run, &later));
-            format!("no `{f}` succeeded{place} after {when}{errors}{}", calm.although())
+            let which = if run.load.spec(f).steps(later[0].input()).iter().any(Step::writes) {
+                " with a write"
+            } else {
+                ""
+            };
+            format!("no `{f}`{which} succeeded{place} after {when}{errors}{}", calm.although())
         })
     };
     since(String::new(), ops).or_else(|| {
@@ -141,8 +169,9 @@ fn refused(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
     let all_nodes = failover::hides_nodes(history).then_some("the nodes");
     // The end of a process is recorded with a delay.
     let is_whole = |ns: u64| calm.outages.most_during(ns, ns.saturating_add(GRACE_NS)) == 0;
-    let demanded =
-        ops.iter().copied().filter(|op| calm.demands(op, GRACE_NS) && op.returned_ns.is_some_and(is_whole));
+    let demanded = ops.iter().copied().filter(|op| {
+        !run.load.spec(f).may_fail && calm.demands(op, GRACE_NS) && op.returned_ns.is_some_and(is_whole)
+    });
     let nodes = grouped(demanded, |op| op.node.as_deref().or(all_nodes));
     let mostly = |ops: &[&Op]| 2 * ops.iter().filter(|op| !op.is_ok()).count() > ops.len();
     let serving: Vec<&str> = nodes.iter().filter(|(_, ops)| !mostly(ops)).map(|(node, _)| *node).collect();

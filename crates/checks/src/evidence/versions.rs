@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::operations::{are_telling, grouped, is_disturbed};
-use super::{Because, Entry, demanded, errors};
+use super::common::{demanded, errors};
+use super::operations::{are_telling, changing, grouped, is_disturbed, unexplained};
+use super::{Because, Entry};
 use crate::Run;
 use crate::facts::followers::follows;
 use crate::findings::text::{counted, duration, list};
@@ -89,7 +90,7 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
         }));
     };
     let kinds = grouped(asked.iter().copied(), |op| Some(&op.f));
-    let refused = kinds.into_iter().find_map(|(f, ops)| Some((f, all_refused(run, ops)?)));
+    let refused = kinds.into_iter().find_map(|(f, ops)| Some((f, all_refused(run, changing(run, &ops))?)));
     match refused.filter(|_| demanded(run).is_none()) {
         Some((f, ops)) => {
             Err(unseen(format!("it served none of {} operations `{f}`{}", ops.len(), errors(run, &ops))))
@@ -101,7 +102,8 @@ fn served(run: &Run, version: &str, tenures: &[Tenure]) -> Result<Vec<u64>, Stri
 /// Those of `ops` that had to succeed, if none did and that is no mishap.
 fn all_refused<'h>(run: &Run, mut ops: Vec<&'h Op>) -> Option<Vec<&'h Op>> {
     let is_served = ops.iter().any(|op| op.is_ok());
-    ops.retain(|op| !run.load.spec(&op.f).may_fail && !is_disturbed(run.history, op, 0));
+    ops.retain(|op| !is_disturbed(run.history, op, 0));
+    let ops = unexplained(run, ops);
     (!is_served && are_telling(&ops)).then_some(ops)
 }
 

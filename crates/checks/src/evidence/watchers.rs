@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Because, Entry, errors};
+use super::common::errors;
+use super::{Because, Entry};
 use crate::facts::followers::follows;
 use crate::{Check, Need, Run};
 use histories::history::Op;

@@ -251,23 +251,13 @@ impl<'h> Facts<'h> {
             });
             self.down.push(down.collect());
         }
-        let join = |down: &mut Vec<(u64, u64)>| {
-            down.iter_mut().for_each(|(ended_ns, started_ns)| {
-                *started_ns = (*started_ns).max(ended_ns.saturating_add(1))
-            });
-            merge(down);
-        };
         if one_copy && !self.disk {
             let mut any = self.down.concat();
-            join(&mut any);
+            for (ended_ns, started_ns) in &mut any {
+                *started_ns = (*started_ns).max(ended_ns.saturating_add(1));
+            }
+            merge(&mut any);
             self.down.fill(any);
-        }
-        // When a node without clients loses its data, those in front of it may begin anew as after a restart.
-        let behind = self.copies.losses_behind(0).map(|loss| (loss.began_ns, loss.ended_ns));
-        let behind: Vec<_> = behind.collect();
-        for down in self.down.iter_mut().filter(|_| !behind.is_empty()) {
-            down.extend(&behind);
-            join(down);
         }
     }
 }

@@ -39,7 +39,7 @@
 //!   [`Finals::surviving`](crate::facts::finals::Finals::surviving)). Where nodes ask each other, the only copy may be at any of
 //!   them, so that a restart of one may take what another one had acknowledged.
 //!
-//! [`Copies`] says what wipes, damaged files, leaves and nodes without clients change about that.
+//! [`Copies`] says what wipes, damaged files and leaves change about that.
 
 mod build;
 pub mod caught_up;
@@ -329,9 +329,7 @@ impl<'h> Facts<'h> {
         };
         let restarted = |node: &NodeId| history.restarted_between(self.node_name(*node), since_ns, u64::MAX);
         self.same_life(write.node, since_ns, u64::MAX)
-            || (self.asks_others()
-                && self.copies.losses_behind(since_ns).next().is_none()
-                && !self.nodes.all().filter(restarted).any(may_have_it))
+            || (self.asks_others() && !self.nodes.all().filter(restarted).any(may_have_it))
     }
 
     /// Start of each process except each node's first, in time order: (time in ns, node, life that began).

@@ -1,6 +1,6 @@
 //! The clients of the load: each performs the operations of its schedule, one at a time, and records them.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
@@ -131,6 +131,10 @@ impl Session {
             let missed = slots_passed(self.stream.next_at(), last, period);
             self.targets.live.skipped(missed.map_or(0, |passed| passed + 1));
         }
+        if self.client == 0 {
+            *self.targets.first_client.lock().unwrap_or_else(PoisonError::into_inner) =
+                Some((self.stream, self.process));
+        }
         let now = Instant::now();
         self.clock.instant(end).map_or(now, |end| end.min(now))
     }
@@ -211,7 +215,7 @@ impl Session {
     }
 
     /// Continues as another process, with new connections.
-    fn begin_anew(&mut self) {
+    pub fn begin_anew(&mut self) {
         self.process += self.plan.concurrency();
         self.clients.iter_mut().for_each(|client| *client = None);
         self.token = None;

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::messages::Messages;
+use super::plan::Stream;
 use super::written::WrittenValues;
 use super::{Leaders, Live};
 use crate::client::program::{Library, Performer};
@@ -28,6 +29,10 @@ pub struct Targets {
     pub(super) acked: AtomicU64,
     /// Number of messages with an unknown outcome.
     pub(super) unknown: AtomicU64,
+    /// When the last change that failed was sent, and the last that succeeded.
+    last_changes: Mutex<[Option<Instant>; 2]>,
+    /// The schedule and the process of the first client, once the load has ended.
+    pub(super) first_client: Mutex<Option<(Stream, u64)>>,
     pub(super) messages: Messages,
     pub(super) written: WrittenValues,
     /// Keys of a [`ManualClient`](super::ManualClient), which are not in the plan.
@@ -79,6 +84,8 @@ impl Targets {
             list,
             acked: AtomicU64::new(0),
             unknown: AtomicU64::new(0),
+            last_changes: Mutex::default(),
+            first_client: Mutex::default(),
             messages: Messages::default(),
             written: WrittenValues::default(),
             manual_keys: Mutex::default(),
@@ -232,6 +239,17 @@ impl Targets {
         self.live.ended(place, op.name, op.mutates(), answer, took);
         self.shown(op, key, answer);
         self.note_effect(op, key, value, (answer.outcome, &answer.value));
+        if op.tests_changes(value) {
+            let mut times = self.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+            let time = &mut times[usize::from(answer.outcome == Outcome::Ok)];
+            *time = Instant::now().checked_sub(took).max(*time);
+        }
+    }
+
+    /// Whether the last change that clients have sent did not succeed.
+    pub fn has_last_change_failed(&self) -> bool {
+        let [failed, succeeded] = *self.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+        failed > succeeded
     }
 
     /// Forgets all operations, and takes `ops` of `load` for those that clients have performed. For a node that has been given the

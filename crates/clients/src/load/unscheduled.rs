@@ -1,18 +1,18 @@
 //! The load's operations before and after its schedule. They are sent as its clients send them.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
 use super::clock::LoadClock;
-use super::plan::Plan;
+use super::plan::{Plan, Planned};
 use super::session::Session;
 use super::targets::Targets;
 use histories::history::{Outcome, Value};
 use loads::Invoke;
 
-/// The time between two attempts at an operation of the set-up.
+/// The time between two attempts at an operation.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Performs the load's set-up, in order. An operation that fails is tried again at the next node, until `within` is over.
@@ -66,6 +66,30 @@ pub async fn write_one(
         }
     }
     (writes.len(), false)
+}
+
+/// Lets the first client of a load that has ended go on with its changes, at each node in turn, until one succeeds or it `is_over`.
+pub async fn change_on(plan: &Arc<Plan>, targets: &Arc<Targets>, is_over: impl Fn() -> bool) {
+    /// Changes may have come from single requests only, and the mix have none.
+    const MAX_DRAWS: usize = 1_000;
+    let Some(left) = targets.first_client.lock().unwrap_or_else(PoisonError::into_inner).take() else {
+        return;
+    };
+    let mut session = session(plan, targets, 0);
+    (session.stream, session.process) = left;
+    for node in targets.members().into_iter().cycle().take_while(|_| !is_over()) {
+        let mut drawn = std::iter::repeat_with(|| session.stream.next_planned()).take(MAX_DRAWS);
+        let Some(change) = drawn.find(|planned| planned.op.tests_changes(&planned.value)) else { return };
+        let change = Planned { node, ..change };
+        // What a session is promised by its node, no other node has promised it.
+        session.begin_anew();
+        let Some(answer) = session.perform(&change, true).await else { return };
+        session.stream.completed(change, answer.outcome, &answer.value);
+        if answer.outcome == Outcome::Ok {
+            return;
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
 }
 
 /// A client that takes away all that its node still holds.

@@ -15,7 +15,7 @@ use super::version::VersionSource;
 use super::writers::{Refusal, Writer};
 use super::{Obstacle, RETRY_INTERVAL, Row, Running, TryOutcome, interface, peers, start, status, writers};
 use crate::check::Need;
-use crate::client::{Answer, Exchange, Protocol};
+use crate::client::{Answer, Exchange, Protocol, Transport};
 use crate::history::Level;
 use crate::history::{Outcome, Value};
 use crate::loads::register::{CAS, DELETE, READ, WRITE};
@@ -472,6 +472,9 @@ impl<'a> OperationRunner<'a> {
                 (Some(raw), Some(_)) => format!("{node}'s answer to `{asked}` is not understood: {raw}"),
                 (Some(raw), None) => {
                     format!("{node}'s answer does not fit the protocol {}: {raw}", self.protocol.name())
+                }
+                (None, Some(_)) if self.protocol.transport() == Transport::Grpc => {
+                    format!("{node} refuses `{asked}`: {error}")
                 }
                 (None, _) => format!("{node} does not answer `{asked}`: {error}"),
             },

@@ -10,22 +10,16 @@ use serde_json::Value as Json;
 
 use super::distinct::are_keys_distinct;
 use super::search::{
-    ANSWER_LIMIT, EFFECT_LIMIT, OperationTable, ProtocolSearch, json_commands, parse, wants_other_form, words,
+    ANSWER_LIMIT, EFFECT_LIMIT, OperationTable, ProtocolSearch, SupportedProtocol, json_commands, parse,
+    wants_other_form, words,
 };
 use super::usual::{COMMAND_PATHS, EMPTY_CONTEXT, GETS, IN_QUERY, KEYS, PAIRS, ROOTS, SETS, VALUES};
-use super::{RETRY_INTERVAL, Running, paths, place, search, status};
+use super::{RETRY_INTERVAL, Running, grpc, paths, place, search, status};
 use crate::client::{Protocol, Request};
 use crate::history::Level;
 use crate::history::{Outcome, Value};
 use crate::loads::register::{DELETE, READ, WRITE};
 use crate::workload::Workload;
-
-/// A protocol that the store supports.
-pub(super) struct SupportedProtocol {
-    /// The text of its file; `None`: it is built in.
-    pub text: Option<String>,
-    pub protocol: Arc<Protocol>,
-}
 
 /// After this many accepted but unreadable writes, only the write path and known paths are read. After this many
 /// similar rejections at different paths, further ones count as nonexistent paths.
@@ -85,7 +79,8 @@ fn built_in(workload: &Workload, system: &Running) -> Option<SupportedProtocol> 
 /// A protocol that the running store supports: a built-in one or, if the load consists only of reads, writes and
 /// deletes, a new one.
 pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedProtocol, String> {
-    if let Some(found) = built_in(workload, system) {
+    let is_grpc = !system.speaks_http.get() && grpc::is_spoken(system);
+    if !is_grpc && let Some(found) = built_in(workload, system) {
         return Ok(found);
     }
     let other =
@@ -96,6 +91,9 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedPro
         ));
     }
     let deletes = workload.load.mix.iter().any(|(f, _)| f == DELETE.name);
+    if is_grpc {
+        return grpc::find(workload, system, deletes);
+    }
     let served = OnceCell::new();
     let (mut tries, mut nearest, mut advice) = (0, None, None);
     // In a system with a leader, other nodes may refuse writes.
@@ -136,6 +134,13 @@ pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedPro
         if !search.answers.get() || search.hangs.get() || is_misfit {
             break;
         }
+    }
+    // Some gRPC servers also answer HTTP/1, if only with an error.
+    if system.speaks_http.get()
+        && grpc::is_spoken(system)
+        && let Ok(found) = grpc::find(workload, system, deletes)
+    {
+        return Ok(found);
     }
     let nearest = nearest.map_or_else(String::new, |nearest| format!("; the closest was {nearest}"));
     let advice = advice.map_or_else(String::new, |advice| format!(". {advice}"));

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use super::interface::{HTTP_ERRORS, SupportedProtocol, is_temporary};
-use super::search::{self, NEWEST_FIRST, NO_OPS, OperationTable, ProtocolSearch, SLOW_LIMIT, parse, words};
+use super::interface::{HTTP_ERRORS, is_temporary};
+use super::search::{
+    self, NEWEST_FIRST, NO_OPS, OperationTable, ProtocolSearch, SLOW_LIMIT, SupportedProtocol, parse, words,
+};
 use super::status::status;
-use super::{RETRY_INTERVAL, Running, paths, place};
+use super::{RETRY_INTERVAL, Running, grpc, paths, place};
 use crate::client::{Answer, Exchange, Request};
 use crate::history::Value;
 use crate::loads::log::{HISTORY, PUBLISH};
@@ -80,6 +82,9 @@ const COUNTS: [&str; 4] = ["w", "write_concern", "writeConcern", "write-concern"
 
 /// Finds a protocol to publish to and read the running log.
 pub(super) fn find(workload: &Workload, system: &Running) -> Result<SupportedProtocol, String> {
+    if !system.speaks_http.get() && grpc::is_spoken(system) {
+        return Err(grpc::ADVICE.to_owned());
+    }
     let served = OnceCell::new();
     let (mut nearest, mut unshown) = (None, None);
     // Replicas may have no path for writes.

@@ -12,6 +12,7 @@ mod deliveries;
 mod distinct;
 mod each_once;
 mod files;
+mod grpc;
 mod interface;
 mod limit;
 mod logs;
@@ -89,6 +90,7 @@ fn attempt_once(
         logged: RefCell::default(),
         guessed: RefCell::default(),
         speaks_http: Cell::default(),
+        speaks_http2: Cell::default(),
         limit: Limit::new(within, options.interrupt.clone(), progress.clone()),
     };
     let mut attempt = TryOutcome::default();

@@ -3,6 +3,7 @@
 use super::outcome::Stop;
 use super::search::OperationTable;
 use super::{Obstacle, Running};
+use crate::client::Transport;
 
 impl Running {
     /// `tried`, unless time ran out: skipped requests prove nothing.
@@ -14,7 +15,15 @@ impl Running {
     }
 
     /// Adds the search result `found` to `obstacle`. An incomplete search is reported first.
-    pub(super) fn after_search(&self, obstacle: Obstacle, found: String) -> Obstacle {
+    pub(super) fn after_search(&self, mut obstacle: Obstacle, found: String) -> Obstacle {
+        let is_asked_so = self.shared.targets.protocol().transport() == Transport::Grpc;
+        if self.speaks_http2.get() && !self.speaks_http.get() && !is_asked_so {
+            obstacle.what = format!(
+                "{} speaks HTTP/2, as a gRPC server does, but its operations were not found",
+                self.nodes[0]
+            );
+            obstacle.help.clear();
+        }
         if !self.is_search_over() {
             return obstacle.help(found);
         }

@@ -138,7 +138,7 @@ fn asked_of_others(script: &Path) -> Vec<String> {
 }
 
 /// Whether a folder holds unrelated code.
-fn is_foreign(folder: &Path) -> bool {
+pub(super) fn is_foreign(folder: &Path) -> bool {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     name.starts_with('.') || name.contains("test") || ["node_modules", "venv", "env", "lib"].contains(&&*name)
 }

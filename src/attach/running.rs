@@ -23,6 +23,8 @@ pub(super) struct Running {
     pub(super) guessed: RefCell<Vec<Range<Duration>>>,
     /// Whether any request was answered over HTTP.
     pub(super) speaks_http: Cell<bool>,
+    /// Whether the first node was found to greet in HTTP/2.
+    pub(super) speaks_http2: Cell<bool>,
     pub(super) limit: Limit,
 }
 

@@ -38,6 +38,13 @@ pub(super) fn parse(text: &str) -> Result<Protocol, Problems> {
     Protocol::parse(text, Path::new("try.toml"), "that was found")
 }
 
+/// A protocol that the store supports.
+pub(super) struct SupportedProtocol {
+    /// The text of its file; `None`: it is built in.
+    pub text: Option<String>,
+    pub protocol: Arc<Protocol>,
+}
+
 /// An operation's table in a protocol file: keys and values.
 #[derive(Clone, Debug)]
 pub(super) struct OperationTable(pub(super) Vec<(&'static str, String)>);
@@ -95,7 +102,7 @@ pub(super) struct ProtocolSearch<'a> {
     pub(super) election: AttemptTimeout<'a>,
     pub(super) transport: &'static str,
     /// Further keys of the protocol file.
-    pub(super) framing: &'static str,
+    pub(super) framing: &'a str,
     pub(super) tries: i64,
     /// Timeouts since the last response.
     pub(super) unanswered: Cell<u32>,
@@ -199,9 +206,13 @@ impl<'a> ProtocolSearch<'a> {
     }
 
     pub(super) fn parsed(&self, operations: &[(&str, &OperationTable)]) -> Option<Arc<Protocol>> {
+        self.checked(operations).ok()
+    }
+
+    pub(super) fn checked(&self, operations: &[(&str, &OperationTable)]) -> Result<Arc<Protocol>, Problems> {
         let tables: String = operations.iter().map(|(f, ask)| ask.table(f)).collect();
         let text = format!("transport = \"{}\"\n{}{tables}", self.transport, self.framing);
-        Some(Arc::new(parse(&text).ok()?))
+        parse(&text).map(Arc::new)
     }
 
     pub(super) fn ask_with(&self, f: &str, ask: &OperationTable, key: &str, value: &Value) -> Exchange {

@@ -47,11 +47,14 @@ pub(super) fn status(search: &ProtocolSearch<'_>) -> Option<OperationTable> {
     STATUS.iter().take_while(|_| !search.is_over()).find_map(|path| {
         let ask = OperationTable::http("GET", (*path).to_owned(), None);
         let answer = search.ask(READ.name, &ask.with_any_answer(), "", 0).answered?;
-        let answer: Json = serde_json::from_str(&answer).ok()?;
-        let member =
-            |key| Some((key, place::member(&answer, &|name, json| key_for(name, json) == Some(key))?));
-        let role = member("role")?;
-        let others = ["term", "leader"].into_iter().filter_map(member);
-        Some([role].into_iter().chain(others).fold(ask, |ask, (key, place)| ask.with(key, place)))
+        with_places(ask, &serde_json::from_str(&answer).ok()?)
     })
+}
+
+/// `ask` with the places of role, term and leader, if its `answer` has a role.
+pub(super) fn with_places(ask: OperationTable, answer: &Json) -> Option<OperationTable> {
+    let member = |key| Some((key, place::member(answer, &|name, json| key_for(name, json) == Some(key))?));
+    let role = member("role")?;
+    let others = ["term", "leader"].into_iter().filter_map(member);
+    Some([role].into_iter().chain(others).fold(ask, |ask, (key, place)| ask.with(key, place)))
 }

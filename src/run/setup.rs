@@ -474,7 +474,7 @@ fn targets(
             Transport::Stdio => {
                 NodeRoute::Console(Console::new(id, Arc::clone(&protocol), Arc::clone(recorder)))
             }
-            Transport::Http | Transport::Line => match network.machine(id) {
+            Transport::Http | Transport::Grpc | Transport::Line => match network.machine(id) {
                 Some(machine) => NodeRoute::Net(Address::inside(machine, port)),
                 None => {
                     let on_host = around.remote.and_then(|remote| remote.address(CLIENTS, id, port).ok());

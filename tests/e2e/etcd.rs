@@ -43,3 +43,19 @@ fn local_reads_are_not_linearizable() {
         assert!(other["name"] == "linearizability" || other["verdict"] != "invalid", "{other}");
     }
 }
+
+#[test]
+#[ignore = "slow tier: needs etcd"]
+fn serializable_reads_over_grpc_are_not_linearizable() {
+    let (_, example) = include_str!("../../docs/grpc.md").rsplit_once("```toml").unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, example.replace("```", "").replace("false", "true")).unwrap();
+    let fault = "--set=fault=[{ at = '1s', for = '4s', partition = { isolate = 'leader' } }]";
+    let more = [&format!("--protocol={}", file.path().display()), fault, "--set=load.duration=6s"];
+    let ended = run("etcd-grpc", &more.map(str::to_owned));
+    ended.expect_code(1);
+    let results = ended.json();
+    assert_eq!(results["not_understood"], serde_json::json!([]));
+    assert_eq!(check(&results, "linearizability")["verdict"], "invalid", "{results:#}");
+    assert_eq!(check(&results, "convergence")["verdict"], "valid", "{results:#}");
+}

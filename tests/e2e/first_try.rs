@@ -496,3 +496,19 @@ cases! {
         text => has_no_line_end("text"),
     }
 }
+
+#[test]
+#[ignore = "slow tier: needs python3-grpcio"]
+fn a_grpc_store_gets_a_protocol_from_its_proto_file() {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/grpc_store/node.py");
+    let node = format!("/usr/bin/python3 '{script}' {{{{ id }}}} {{{{ port }}}}");
+    let told = attempt(&Lab::new("first-try-grpc"), "outage.toml", &node, &[], 0);
+    for part in [
+        "Only B takes writes, as the leader",
+        "Only B answers reads, as the leader",
+        r#"[write] hint = "/leader" method = "kv.Store/Put""#,
+        r#"body = '^\{"key":"[^"]+","value":"","leader":""\}$' outcome = "miss""#,
+    ] {
+        assert!(told.contains(part), "{told}");
+    }
+}

@@ -2,6 +2,7 @@
 
 mod answers;
 mod connections;
+mod grpc;
 mod load;
 mod own_files;
 mod own_load;

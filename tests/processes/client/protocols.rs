@@ -86,7 +86,7 @@ fn mistakes_are_told_with_their_place_and_the_nearest_word() {
         ("value = 'numbre'\n", "my.toml:1:9: `value` is \"numbre\"; did you mean `number`?"),
         (
             "transport = 'carrier pigeon'\n",
-            "my.toml:1:13: `transport` is \"carrier pigeon\"; expected http, line or stdio",
+            "my.toml:1:13: `transport` is \"carrier pigeon\"; expected http, grpc, line or stdio",
         ),
         ("keep-alive = 'no'\n", "my.toml:1:14: `keep-alive` is a string; expected true or false"),
         ("read = 3\n", "my.toml:1:8: `read` is an integer; expected a table"),

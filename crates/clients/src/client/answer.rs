@@ -16,6 +16,7 @@ pub(super) mod body;
 pub(super) mod format;
 pub(super) mod place;
 pub(super) mod rule;
+pub(super) mod status;
 
 /// The length of an excerpt from a body that was not understood, in characters.
 const RAW_CHARS: usize = 512;
@@ -41,7 +42,7 @@ pub struct Answer {
     /// The node does not support the operation: a snapshot must be assembled from reads, the leader is unknown, and a
     /// refused read does not tell whether there is such a key.
     pub unsupported: bool,
-    /// `fail`: the HTTP status.
+    /// `fail`: the HTTP status, or the one nearest to that of gRPC.
     pub status: Option<u16>,
     /// The token for the session's next requests, if the answer has one.
     pub token: Option<Arc<str>>,

@@ -8,6 +8,7 @@ use super::console::Console;
 use super::http::Address;
 use super::interface::Client;
 use super::maelstrom::{MaelstromClient, RoutedNodes};
+use super::over_grpc::GrpcClient;
 use super::over_http::HttpClient;
 use super::over_lines::{ConsoleClient, LineClient};
 use super::program::{Library, Performer, ProgramClient, Programs};
@@ -56,6 +57,7 @@ pub fn connect(protocol: Arc<Protocol>, way: impl Into<NodeRoute>, timeout: Dura
             Box::new(MaelstromClient::new(protocol, nodes, place, timeout))
         }
         (NodeRoute::Net(address), Transport::Http) => Box::new(HttpClient::new(protocol, address, timeout)),
+        (NodeRoute::Net(address), Transport::Grpc) => Box::new(GrpcClient::new(protocol, address, timeout)),
         // `Stdio` without a console can only use the address.
         (NodeRoute::Net(address), Transport::Line | Transport::Stdio) => {
             Box::new(LineClient::new(protocol, address, timeout))

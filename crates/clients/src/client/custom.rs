@@ -77,6 +77,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::client::answer::status::Status;
 
     #[test]
     fn an_output_is_what_the_node_said() {
@@ -92,7 +93,13 @@ mod tests {
         ] {
             let Operation { answer_format, purpose, .. } = protocol.operation(f).unwrap();
             let asked = ("k1", &Value::int(1));
-            let answer = answer_format.interpret(*purpose, protocol.value_kind, asked, 200, body.as_bytes());
+            let answer = answer_format.interpret(
+                *purpose,
+                protocol.value_kind,
+                asked,
+                Status::Http(200),
+                body.as_bytes(),
+            );
             assert_eq!((answer.outcome, answer.value), (Outcome::Ok, Value::from_json(&output)), "{body}");
         }
     }

@@ -4,27 +4,28 @@
 //! if there is no other mistake, which may be the reason.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::answer::format::AnswerFormat;
+use super::answer::place::{Place, Pointer};
 use super::answer::{Purpose, ValueKind};
+use super::grpc::MESSAGE;
 use super::lines::{LineCleaner, LineFormat};
 use super::protocol::{BUILT_IN, Operation, PROBES, Protocol, Transport};
-use super::request::Request;
 use super::template::{Encoding, Template, suggest};
 use config::{Entry, Field, Origin, Problems, Section, Sink, Source, Table, list, nearest};
-use histories::history::Value;
 use loads::custom::{self, CUSTOM, Declaration};
 use loads::{Load, OpSpec, Shape};
 
 mod answer;
+mod grpc;
 mod values;
 
 use answer::{METADATA_KEYS, answer_format, has_place};
-use values::{checked, fail, message_pattern, regex};
+use values::{checked, fail, message_pattern, regex, sample};
 
 /// The keys of a protocol file, besides its operations.
-const KEYS: [&str; 15] = [
+const KEYS: [&str; 18] = [
     "name",
     "about",
     "kind",
@@ -40,10 +41,16 @@ const KEYS: [&str; 15] = [
     "prompt",
     "deliver",
     "removed",
+    "proto",
+    "proto-text",
+    "import-paths",
 ];
 /// The keys that only some transports have.
-const FOR_SOME_TRANSPORTS: [(&str, &[&str]); 5] = [
-    ("tls", &["http"]),
+const FOR_SOME_TRANSPORTS: [(&str, &[&str]); 8] = [
+    ("tls", &["http", "grpc"]),
+    ("proto", &["grpc"]),
+    ("proto-text", &["grpc"]),
+    ("import-paths", &["grpc"]),
     ("prompt", &["line", "stdio"]),
     ("deliver", &["line", "stdio"]),
     ("subscribe", &["line", "stdio"]),
@@ -54,12 +61,16 @@ const OWN_HEADERS: [&str; 4] = ["host", "content-length", "transfer-encoding", "
 
 /// The keys of an operation's table.
 fn operation_keys(purpose: Purpose, transport: Transport) -> Vec<&'static str> {
-    let is_http = transport == Transport::Http;
-    let request: &[&str] = if is_http { &["method", "path", "headers", "body"] } else { &["line", "end"] };
+    let has_body = !transport.has_lines();
+    let request: &[&str] = match transport {
+        Transport::Http => &["method", "path", "headers", "body"],
+        Transport::Grpc => &["method", "headers", "body"],
+        Transport::Line | Transport::Stdio => &["line", "end"],
+    };
     let answer: &[&str] = match purpose {
         Purpose::Ready => return request.to_vec(),
         Purpose::Read | Purpose::Snapshot => &["answer", "entries", "key", "value", "ts", "origin", "error"],
-        Purpose::History if is_http => &[
+        Purpose::History if has_body => &[
             "answer",
             "entries",
             "entry",
@@ -73,11 +84,11 @@ fn operation_keys(purpose: Purpose, transport: Transport) -> Vec<&'static str> {
             "last-committed",
         ],
         Purpose::History => &["answer", "error", "entry", "newest-first"],
-        Purpose::List if is_http => &["answer", "entries", "entry", "value", "error"],
+        Purpose::List if has_body => &["answer", "entries", "entry", "value", "error"],
         Purpose::List => &["answer", "error", "entry"],
         Purpose::Map => &["answer", "entries", "entry", "key", "value", "error"],
         Purpose::Obtain | Purpose::Transact => &["answer", "value", "error"],
-        Purpose::Send | Purpose::Status if is_http => &["answer", "error"],
+        Purpose::Send | Purpose::Status if has_body => &["answer", "error"],
         _ => &["answer", "ts", "origin", "error"],
     };
     [request, answer, &METADATA_KEYS].concat()
@@ -103,15 +114,15 @@ impl Protocol {
         }
         let path = base_dir.join(name_or_path);
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        protocol(config::read_as(&path, "protocol")?, &name).map(Arc::new)
+        protocol(config::read_as(&path, "protocol")?, &path, &name).map(Arc::new)
     }
 
-    /// Parses a protocol file's `text`; `path` is for errors, `name` is used unless the file has a `name`.
+    /// Parses a protocol file's `text`; `path` is for errors and relative paths, `name` is used unless the file has a `name`.
     ///
     /// # Errors
     /// Every mistake, with its line and column.
     pub fn parse(text: &str, path: &Path, name: &str) -> Result<Self, Problems> {
-        protocol(config::parse(&path.display().to_string(), text.to_owned())?, name)
+        protocol(config::parse(&path.display().to_string(), text.to_owned())?, path, name)
     }
 }
 
@@ -124,14 +135,14 @@ fn operations(kind: Option<&'static Load>) -> Vec<(&'static str, Purpose, Option
 }
 
 /// Decodes a file; `name` is used unless it has a `name`.
-fn protocol((source, root): (Source, Table), name: &str) -> Result<Protocol, Problems> {
+fn protocol((source, root): (Source, Table), path: &Path, name: &str) -> Result<Protocol, Problems> {
     let sink = Sink::new(&source);
     let start = Origin::file(0..0);
     // The tables cannot be checked without the kind.
     let protocol = kind(&root, &sink).and_then(|kind| {
         let keys: Vec<&str> =
             KEYS.into_iter().chain(operations(kind).iter().map(|(name, ..)| *name)).collect();
-        decode(&Section::open("", &root, &start, &keys, &sink), name, kind)
+        decode(&Section::open("", &root, &start, &keys, &sink), path, name, kind)
     });
     sink.finish(protocol)
 }
@@ -147,7 +158,8 @@ fn kind<'a>(root: &'a Table, sink: &'a Sink<'a>) -> Option<Option<&'static Load>
     for entry in root.entries.iter().filter(|entry| implied.iter().all(|(name, ..)| *name != entry.key)) {
         let kinds = loads::LOADS.iter().filter(|load| load.op(&entry.key).is_some());
         let mut lines: Vec<String> = kinds.map(|load| format!("kind = \"{load}\"")).collect();
-        let is_request = |table: &Table| table.get("path").or(table.get("line")).is_some();
+        let is_request =
+            |table: &Table| ["path", "line", "method"].iter().any(|key| table.get(key).is_some());
         let is_misspelt = nearest(&entry.key, implied.iter().map(|(name, ..)| *name)).is_some();
         if lines.is_empty() && !is_misspelt && root.table(&entry.key).is_some_and(is_request) {
             lines.push(format!("kind = \"{CUSTOM}\""));
@@ -185,7 +197,7 @@ fn custom_kind(root: &Table, field: &Field<'_>) -> Option<&'static Load> {
     })
 }
 
-fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<Protocol> {
+fn decode(top: &Section<'_>, path: &Path, name: &str, kind: Option<&'static Load>) -> Option<Protocol> {
     let text = |key| top.field(key)?.text();
     let truth = |key| top.field(key)?.truth();
     let pattern = |key| regex(&top.field(key)?);
@@ -214,6 +226,7 @@ fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<
             .or(is_custom.then_some(ValueKind::Json))
             .unwrap_or_default(),
         keep_alive: truth("keep-alive").unwrap_or(true),
+        schema: None,
         is_tls: truth("tls").unwrap_or_default(),
         line_end: truth("line-end").unwrap_or(true),
         request_end: text("request-end").unwrap_or("\n").to_owned(),
@@ -223,7 +236,7 @@ fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<
     // Other keys cannot be checked without the transport.
     let transport = transport?;
     if let Some(field) = top.field("transport").filter(|_| is_custom && transport == Transport::Stdio) {
-        field.fail("has no answers, which a custom load needs", "expected http or line");
+        field.fail("has no answers, which a custom load needs", "expected http, grpc or line");
         return None;
     }
     for (key, transports) in FOR_SOME_TRANSPORTS {
@@ -243,6 +256,9 @@ fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<
             "nobody can tell where a message ends: with `line-end = false` there is no `[subscribe]`";
         field.sink.fail(&field.node.at, message, "", None);
     }
+    if transport == Transport::Grpc {
+        protocol.schema = grpc::schema(top, path.parent().unwrap_or(path));
+    }
     let ready = top.field("ready").filter(|_| transport == Transport::Stdio);
     if let Some(ready) = ready.and_then(|field| field.section("[ready]", &["match", "again"])) {
         let line = ready.required("match", "match = \"^ready\"");
@@ -252,13 +268,12 @@ fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<
     for (name, purpose, spec) in operations(kind) {
         let is_operation = match purpose {
             Purpose::Ready => transport != Transport::Stdio,
-            Purpose::Subscribe => transport != Transport::Http,
+            Purpose::Subscribe => transport.has_lines(),
             _ => true,
         };
         let field = top.field(name).filter(|_| is_operation);
-        protocol
-            .operations
-            .extend(field.and_then(|field| operation(&field, (name, purpose, spec), transport, kind)));
+        let decoded = field.and_then(|field| operation(&field, (name, purpose, spec), &protocol));
+        protocol.operations.extend(decoded);
     }
     let is_complete = top.sink().count() == 0;
     if is_complete && protocol.operations().next().is_none() {
@@ -266,7 +281,7 @@ fn decode(top: &Section<'_>, name: &str, kind: Option<&'static Load>) -> Option<
             (Some(kind), _) => {
                 format!("none of the operations of its kind, {}", list(&kind.op_names(), "and"))
             }
-            (None, Transport::Http) => "neither `[read]` nor `[write]`".to_owned(),
+            (None, Transport::Http | Transport::Grpc) => "neither `[read]` nor `[write]`".to_owned(),
             (None, Transport::Line) => {
                 "nothing that a load could do, such as `[publish]` or `[write]`".to_owned()
             }
@@ -298,6 +313,7 @@ pub(super) fn default_ready() -> Operation {
         spec: None,
         purpose: Purpose::Ready,
         method: "GET".into(),
+        rpc: OnceLock::new(),
         path: Template::text("/"),
         headers: Vec::new(),
         body: None,
@@ -309,9 +325,10 @@ pub(super) fn default_ready() -> Operation {
 fn operation(
     field: &Field<'_>,
     (name, purpose, spec): (&'static str, Purpose, Option<&'static OpSpec>),
-    transport: Transport,
-    kind: Option<&Load>,
+    protocol: &Protocol,
 ) -> Option<Operation> {
+    let transport = protocol.transport;
+    let is_grpc = transport == Transport::Grpc;
     let input = spec.map_or(Shape::Nothing, |op| op.input);
     let before = field.sink.count();
     let table = field.section(&format!("[{name}]"), &operation_keys(purpose, transport))?;
@@ -327,43 +344,51 @@ fn operation(
         _ => None,
     };
     let is_named = headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("content-type"));
-    if let Some(content_type) = content_type.filter(|_| !is_named) {
+    if let Some(content_type) = content_type.filter(|_| !is_named && !is_grpc) {
         headers.push(("Content-Type".to_owned(), Template::text(content_type)));
     }
-    let method = table.field("method").and_then(|field| method(&field)).unwrap_or(match purpose {
+    let method =
+        table.field("method").and_then(|field| if is_grpc { grpc::method(&field) } else { method(&field) });
+    let method = method.unwrap_or(match purpose {
         _ if input == Shape::Any => "",
         Purpose::Write | Purpose::Obtain | Purpose::Transact | Purpose::Send => "POST",
         Purpose::Delete => "DELETE",
         _ => "GET",
     });
-    let operation = Operation {
+    let mut operation = Operation {
         name,
         spec,
         purpose,
         method: method.to_owned(),
+        rpc: OnceLock::new(),
         path: table.field("path").and_then(|field| path(&field, input)).unwrap_or_default(),
         headers,
         body,
-        line_format: (transport != Transport::Http).then(|| LineFormat {
+        line_format: transport.has_lines().then(|| LineFormat {
             line: table.field("line").and_then(|field| line(&field, spec)).unwrap_or_default(),
             end: table.field("end").and_then(|field| regex(&field)),
         }),
-        answer_format: answer_format(&table, name, purpose, spec),
+        answer_format: answer_format(&table, name, purpose, spec, is_grpc),
     };
     if field.sink.count() == before {
-        report_missing(&table, &operation, kind);
+        report_missing(&table, &operation, protocol);
+    }
+    if is_grpc && field.sink.count() == before {
+        grpc::bind(&table, &operation, protocol.schema.as_ref());
+        operation.answer_format.error.push(Place::Pointer(Pointer::new(&format!("/{MESSAGE}"))));
     }
     Some(operation)
 }
 
 /// Reports what an operation without other mistakes needs.
-fn report_missing(table: &Section<'_>, operation: &Operation, kind: Option<&Load>) -> Option<()> {
+fn report_missing(table: &Section<'_>, operation: &Operation, protocol: &Protocol) -> Option<()> {
     let Operation { name, purpose, spec, .. } = *operation;
     let (input, output) = spec.map_or((Shape::Nothing, Shape::Nothing), |op| (op.input, op.output));
-    let is_http = operation.line_format.is_none();
-    let (key, example) = match is_http {
-        true => ("path", format!("path = \"/{name}\"")),
-        false => ("line", format!("line = \"{name}\"")),
+    let has_body = operation.line_format.is_none();
+    let (key, example) = match protocol.transport {
+        Transport::Grpc => ("method", "method = \"kv.Store/Put\"".to_owned()),
+        Transport::Http => ("path", format!("path = \"/{name}\"")),
+        Transport::Line | Transport::Stdio => ("line", format!("line = \"{name}\"")),
     };
     table.required(key, &example)?;
     // What a custom operation needs is known only with its load.
@@ -374,7 +399,7 @@ fn report_missing(table: &Section<'_>, operation: &Operation, kind: Option<&Load
         table.fail(format!("nothing in `[{name}]` contains `{{{{ {slot} }}}}`: {result}"), "", None);
     };
     // A system may have a single log, without topics. A read may return all keys.
-    let needs_key = (is_http || kind.is_some()) && spec.is_some_and(|op| op.has_key);
+    let needs_key = (has_body || protocol.kind.is_some()) && spec.is_some_and(|op| op.has_key);
     if needs_key && !operation.templates().any(Template::names_key) {
         let help = "every key would be the same; where the answer has all keys, `entries` says where";
         match purpose {
@@ -392,7 +417,7 @@ fn report_missing(table: &Section<'_>, operation: &Operation, kind: Option<&Load
         None => lacks("value", "nothing would be written"),
     }
     let needed: &[(&str, &str)] = match purpose {
-        Purpose::Read if is_http => &[("value", "where in the answer it is")],
+        Purpose::Read if has_body => &[("value", "where in the answer it is")],
         Purpose::Obtain | Purpose::Transact if output != Shape::Token => {
             &[("value", "where in the answer it is")]
         }
@@ -400,15 +425,15 @@ fn report_missing(table: &Section<'_>, operation: &Operation, kind: Option<&Load
             "entries",
             "where in the answer the object or list is; `entries = \"\"` if it is nothing else",
         )],
-        Purpose::Status if is_http => &[("role", "where in the answer it is")],
-        Purpose::History | Purpose::List if !is_http => {
+        Purpose::Status if has_body => &[("role", "where in the answer it is")],
+        Purpose::History | Purpose::List if !has_body => {
             &[("entry", "what a line that shows an entry looks like")]
         }
         Purpose::History | Purpose::List if table.field("entry").is_some() => &[],
         Purpose::List => {
             &[("entries", "where in the answer the list is; `entries = \"\"` if it is nothing else")]
         }
-        Purpose::History | Purpose::Snapshot if is_http => &[
+        Purpose::History | Purpose::Snapshot if has_body => &[
             ("entries", "where in the answer it is"),
             ("value", "where in the answer it is; `value = \"\"` if an entry is nothing else"),
         ],
@@ -476,9 +501,5 @@ fn is_form(body: &str) -> bool {
 
 /// Whether the rendered body is JSON.
 fn is_json(body: &Template, input: Shape) -> bool {
-    let members = vec![Value::int(1); input.members().len()];
-    let value = if members.is_empty() { Value::int(1) } else { input.of(&members) };
-    let mut rendered = Vec::new();
-    body.render(&mut rendered, &Request::new("", "k1", &value));
-    serde_json::from_slice::<serde::de::IgnoredAny>(&rendered).is_ok()
+    serde_json::from_slice::<serde::de::IgnoredAny>(&sample(body, input)).is_ok()
 }

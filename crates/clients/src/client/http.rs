@@ -76,7 +76,7 @@ impl Address {
         self.name.as_deref()
     }
 
-    fn shown(&self) -> String {
+    pub(super) fn shown(&self) -> String {
         self.name().map_or_else(|| self.places[0].address.to_string(), str::to_owned)
     }
 
@@ -312,7 +312,7 @@ impl Http {
             let reused = kept.is_some();
             let mut stream = match kept.take() {
                 Some((stream, _)) => stream,
-                None => Socket::new(self.address.open().await?, self.is_tls)
+                None => Socket::new(self.address.open().await?, self.is_tls, &[])
                     .await
                     .map_err(|error| RequestError::NotSent(format!("the TLS handshake failed: {error}")))?,
             };

@@ -10,7 +10,7 @@
 //! | sent, but no complete answer: timeout, reset, closed in mid-answer | `info` | `fail` |
 //! | an answer | as the [protocol](self::protocol) file says | the same |
 //!
-//! Only reads are ever sent again, where a node had closed a kept connection. Redirects are not followed, and proxies are
+//! Only reads are ever sent again, over HTTP, where a node had closed a kept connection. Redirects are not followed, and proxies are
 //! not used.
 
 mod answer;
@@ -19,12 +19,14 @@ mod console;
 mod custom;
 mod decode;
 pub(crate) mod fields;
+pub mod grpc;
 mod http;
 mod interface;
 mod line;
 mod lines;
 pub mod maelstrom;
 mod metadata;
+mod over_grpc;
 mod over_http;
 mod over_lines;
 mod performing;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::answer::Answer;
+use super::answer::status::Status;
 use super::http::{Address, Http, Reply, RequestError};
 use super::interface::{Client, Exchange};
 use super::performing::{MAX_SNAPSHOT_BYTES, READY};
@@ -50,8 +51,13 @@ impl Client for HttpClient {
                     exchange.answered = Some(String::from_utf8_lossy(body).into_owned());
                 }
                 let (asked, kind) = ((request.key, request.value), self.protocol.value_kind);
-                let mut answer =
-                    operation.answer_format.interpret(operation.purpose, kind, asked, status, body);
+                let mut answer = operation.answer_format.interpret(
+                    operation.purpose,
+                    kind,
+                    asked,
+                    Status::Http(status),
+                    body,
+                );
                 if answer.outcome == Outcome::Fail {
                     answer.hints.extend(location);
                 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+use super::answer::status::Status;
 use super::answer::{Answer, Purpose};
 use super::console::Console;
 use super::http::{Address, RequestError};
@@ -19,7 +20,7 @@ use super::sampler::LineSampler;
 use histories::history::{Entry, Outcome};
 
 /// The status that rules see for answers without one.
-const LINE_STATUS: u16 = 200;
+const LINE_STATUS: Status = Status::Http(200);
 
 /// The line for a request, with its end.
 fn render(

@@ -17,10 +17,12 @@
 //! A 2xx answer to a write that fits none of the operation's rules is not understood if one of them has `outcome = "ok"`.
 //! An answer that is *not understood* is `info` for a write and `fail` for a read, and its body is recorded.
 
-use std::sync::LazyLock;
+use std::path::PathBuf;
+use std::sync::{LazyLock, OnceLock};
 
 use super::answer::format::AnswerFormat;
 use super::answer::{Purpose, ValueKind};
+use super::grpc::{Method, Schema};
 use super::lines::{LineCleaner, LineFormat, MessagePattern, ParsedMessage};
 use super::template::Template;
 use config::built_in;
@@ -44,13 +46,22 @@ pub(super) const PROBES: [(&str, Purpose); 4] = [
 pub enum Transport {
     #[default]
     Http,
+    /// Unary calls of gRPC.
+    Grpc,
     /// Lines of text over TCP.
     Line,
     /// Lines of text to a process's standard input; messages are read from its standard output.
     Stdio,
 }
 
-histories::named!(Transport { Http = "http", Line = "line", Stdio = "stdio" });
+histories::named!(Transport { Http = "http", Grpc = "grpc", Line = "line", Stdio = "stdio" });
+
+impl Transport {
+    /// Whether requests and answers are lines, not a body with a status.
+    pub fn has_lines(self) -> bool {
+        matches!(self, Self::Line | Self::Stdio)
+    }
+}
 
 /// A decoded protocol file, or the abilities of a client program or of nodes that speak Maelstrom's protocol.
 #[derive(Clone, Debug)]
@@ -77,7 +88,9 @@ pub struct Protocol {
     pub(super) cleaner: LineCleaner,
     pub(super) value_kind: ValueKind,
     pub(super) keep_alive: bool,
-    /// `http`: whether it is HTTPS.
+    /// `grpc`: the schema, unless the nodes are asked for it.
+    pub(super) schema: Option<Schema>,
+    /// `http`, `grpc`: whether connections use TLS.
     pub(super) is_tls: bool,
     /// `line`: whether answers end with a line end.
     pub(super) line_end: bool,
@@ -97,6 +110,8 @@ pub(super) struct Operation {
     pub purpose: Purpose,
     /// Empty in a custom protocol whose file has none, until [`Protocol::for_load`] chooses it.
     pub method: String,
+    /// `grpc`: that method with its types, from the schema or from the first node that describes it.
+    pub rpc: OnceLock<Method>,
     pub path: Template,
     /// Names and values, except those that the client sets itself.
     pub headers: Vec<(String, Template)>,
@@ -165,6 +180,11 @@ impl Protocol {
     /// What carries requests and answers.
     pub fn transport(&self) -> Transport {
         self.transport
+    }
+
+    /// The `.proto` files that it was compiled from, with their imports.
+    pub fn proto_files(&self) -> Vec<PathBuf> {
+        self.schema.as_ref().map(Schema::files).unwrap_or_default()
     }
 
     /// Whether a client program performs the operations.

@@ -13,12 +13,13 @@ pub(super) enum Socket {
 }
 
 impl Socket {
-    /// Errors: the TLS handshake failed.
-    pub async fn new(stream: TcpStream, is_tls: bool) -> io::Result<Self> {
+    /// `alpn`: the protocols that TLS offers. Errors: the TLS handshake failed.
+    #[cfg_attr(not(feature = "https"), expect(unused_variables, reason = "only TLS needs `alpn`"))]
+    pub async fn new(stream: TcpStream, is_tls: bool, alpn: &[&str]) -> io::Result<Self> {
         match is_tls {
             false => Ok(Self::Plain(stream)),
             #[cfg(feature = "https")]
-            true => Ok(Self::Tls(Box::new(super::tls::connect(stream).await?))),
+            true => Ok(Self::Tls(Box::new(super::tls::connect(stream, alpn).await?))),
             #[cfg(not(feature = "https"))]
             true => Err(io::ErrorKind::Unsupported.into()),
         }

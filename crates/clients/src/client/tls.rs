@@ -16,13 +16,14 @@ use tokio_rustls::rustls::{ClientConfig, DigitallySignedStruct, Error, Signature
 pub(super) type TlsStream = tokio_rustls::client::TlsStream<TcpStream>;
 
 /// Performs the handshake. No byte of a request has been sent when it fails.
-pub(super) async fn connect(stream: TcpStream) -> io::Result<TlsStream> {
-    let config = ClientConfig::builder_with_provider(Arc::new(provider()))
+pub(super) async fn connect(stream: TcpStream, alpn: &[&str]) -> io::Result<TlsStream> {
+    let mut config = ClientConfig::builder_with_provider(Arc::new(provider()))
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(AnyCertificate))
         .with_no_client_auth();
+    config.alpn_protocols = alpn.iter().map(|name| name.as_bytes().to_vec()).collect();
     let name = ServerName::from(stream.peer_addr()?.ip());
     TlsConnector::from(Arc::new(config)).connect(name, stream).await
 }

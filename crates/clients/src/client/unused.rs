@@ -2,7 +2,6 @@
 
 use serde_json::Value as Json;
 
-use super::answer::format::AnswerFormat;
 use super::answer::place::{Place, Pointer};
 use super::protocol::Protocol;
 
@@ -16,7 +15,8 @@ impl Protocol {
         let operation = self.operation(f).filter(|operation| operation.answer_format.entries.is_empty());
         let Some(operation) = operation else { return Vec::new() };
         let Ok(json) = serde_json::from_str(answer) else { return Vec::new() };
-        let used = operation.answer_format.pointers();
+        let used: Vec<&Pointer> =
+            operation.answer_format.outer_places().flatten().flat_map(Place::pointers).collect();
         let mut found = Vec::new();
         walk(&json, &mut Vec::new(), &mut |path, leaf| {
             let text = leaf.as_str().map_or_else(|| leaf.to_string(), str::to_owned);
@@ -27,22 +27,6 @@ impl Protocol {
             }
         });
         found
-    }
-}
-
-impl AnswerFormat {
-    /// All pointers, of values as well as of rules.
-    fn pointers(&self) -> Vec<&Pointer> {
-        let own = [&self.value, &self.ts, &self.origin, &self.error, &self.entries, &self.key];
-        let rules = self.rules.iter().map(|rule| &rule.places);
-        let metadata = self.metadata.iter().flat_map(|metadata| metadata.places());
-        let places = own.into_iter().chain(rules).chain(metadata).flatten();
-        places
-            .filter_map(|place| match place {
-                Place::Pointer(pointer) | Place::Base64(pointer) => Some(pointer),
-                Place::Regex(_) => None,
-            })
-            .collect()
     }
 }
 

@@ -47,6 +47,9 @@ pub(super) fn head(bytes: &[u8]) -> Result<Option<Head>, String> {
             return Err("headers of more than 64 KiB".into());
         }
         Ok(Status::Partial) => return Ok(None),
+        Err(_) if is_http2(bytes) => {
+            return Err("the node speaks HTTP/2, as gRPC does: see docs/grpc.md".into());
+        }
         Err(error) => return Err(format!("not HTTP: {error}")),
     };
     let status = response.code.unwrap_or_default();
@@ -79,6 +82,11 @@ pub(super) fn head(bytes: &[u8]) -> Result<Option<Head>, String> {
     let keep_alive =
         !close && body != Framing::UntilClose && (response.version == Some(1) || keep) && status != 101;
     Ok(Some(Head { status, location, len, body, keep_alive }))
+}
+
+/// Whether `bytes` begin with the SETTINGS frame with which a server of HTTP/2 greets (RFC 9113, 3.4).
+pub(super) fn is_http2(bytes: &[u8]) -> bool {
+    matches!(bytes, [0, _, _, 4, 0, 0, 0, 0, 0, ..])
 }
 
 fn has_token(value: &[u8], token: &[u8]) -> bool {

@@ -6,7 +6,7 @@ use config::{did_you_mean, list};
 use histories::history::{Number, Value};
 use loads::{OpSpec, Shape, Step, Style, custom};
 
-use crate::client::{Protocol, Transport};
+use crate::client::Protocol;
 
 /// The longest key and value, in bytes.
 const MAX_BYTES: usize = 1000;
@@ -57,7 +57,7 @@ impl SingleRequest {
             return invalid("expected a `key` of letters, digits, `-`, `_` and `.`".to_owned());
         }
         // In a line, blanks separate the words of a request, unless the message is all of it.
-        let may_have_blanks = !has_key || protocol.transport() == Transport::Http;
+        let may_have_blanks = !has_key || !protocol.transport().has_lines();
         let value = match op.input {
             Shape::Nothing => Ok(Value::Nil),
             Shape::Token if text.is_empty() => Ok(Value::Nil),

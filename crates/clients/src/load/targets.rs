@@ -12,7 +12,7 @@ use super::plan::Stream;
 use super::written::WrittenValues;
 use super::{Leaders, Live};
 use crate::client::program::{Library, Performer};
-use crate::client::{Answer, Client, Console, NodeRoute, Protocol, connect};
+use crate::client::{Address, Answer, Client, Console, NodeRoute, Protocol, connect};
 use histories::history::recorder::{RecordedRequest, Recorder};
 use histories::history::{Op, Outcome, Value};
 use loads::{Effect, Load, OpSpec, Shape};
@@ -123,7 +123,12 @@ impl Targets {
         }
         let authority = hint.split_once("://").map_or(hint, |(_, rest)| rest);
         let authority = authority.split(['/', '?', '#']).next().unwrap_or_default();
-        let port: u16 = authority.rsplit_once(':')?.1.parse().ok()?;
+        let (host, port) = authority.rsplit_once(':')?;
+        // Nodes that know each other by name often share one port.
+        if let Some(place) = self.list.iter().position(|target| *target.id == *host) {
+            return Some(place);
+        }
+        let port: u16 = port.parse().ok()?;
         let at = self.list.iter().enumerate().filter_map(|(place, target)| match &target.way {
             NodeRoute::Net(address) if address.port() == port => Some((place, address)),
             _ => None,
@@ -390,6 +395,14 @@ impl Targets {
     pub fn client_with(&self, place: usize, protocol: &Arc<Protocol>) -> Option<Box<dyn Client>> {
         let target = self.list.get(place)?;
         Some(connect(Arc::clone(protocol), target.way.clone(), self.timeout))
+    }
+
+    /// The address of the node with index `place`, if clients reach it over TCP.
+    pub fn address(&self, place: usize) -> Option<&Address> {
+        match &self.list.get(place)?.way {
+            NodeRoute::Net(address) => Some(address),
+            _ => None,
+        }
     }
 }
 

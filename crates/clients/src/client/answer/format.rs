@@ -9,6 +9,7 @@ use serde_json_borrow::Value as Json;
 use super::body::{Body, DEEPEST};
 use super::place::{Place, find};
 use super::rule::{Meaning, Rule};
+use super::status::Status;
 use super::{Answer, Purpose, ValueKind, beginning, number_of, quote, text_of, to_value};
 use crate::client::fields;
 use crate::client::lines::MessagePattern;
@@ -57,6 +58,8 @@ pub(in crate::client) struct AnswerFormat {
     pub tombstones: bool,
     /// Whether it is of a custom operation, whose output is whatever the node says: `false` is no refusal.
     pub is_custom: bool,
+    /// Whether the output is a value that a client wrote, which is never empty or 0.
+    pub returns_written: bool,
 }
 
 /// The keys of a node, and members that may be versions.
@@ -69,7 +72,7 @@ impl AnswerFormat {
         purpose: Purpose,
         kind: ValueKind,
         (key, asked): (&str, &Value),
-        status: u16,
+        status: Status,
         body: &[u8],
     ) -> Answer {
         let body = Body::new(body);
@@ -115,7 +118,7 @@ impl AnswerFormat {
         purpose: Purpose,
         kind: ValueKind,
         (key, asked): (&str, &Value),
-        status: u16,
+        status: Status,
         body: &Body<'_>,
     ) -> Answer {
         if purpose != Purpose::Ready && body.is_too_deep {
@@ -137,13 +140,17 @@ impl AnswerFormat {
             Meaning::Miss => Answer::ok(Value::Nil, None),
             Meaning::Fail => {
                 let optional = matches!(purpose, Purpose::Snapshot | Purpose::Status | Purpose::Read);
-                let unsupported = optional && (status / 100 == 4 || status == 501);
+                let unsupported = optional && status.is_lasting();
                 let failed = Answer::broken(Outcome::Fail, asked, message());
-                Answer { unsupported, status: Some(status), ..failed }
+                Answer { unsupported, status: Some(status.as_http()), ..failed }
             }
             Meaning::Info => Answer::broken(Outcome::Info, asked, message()),
             Meaning::NotUnderstood => {
                 self.not_understood(purpose, asked, body, format!("status {status}, not understood"))
+            }
+            Meaning::Ok if rule.is_none() && status == Status::OK && self.is_value_unset(body) => {
+                let error = "the value is not set, and no rule says whether that is a `miss`";
+                self.not_understood(purpose, asked, body, error.into())
             }
             Meaning::Ok if self.is_custom => match self.as_given(kind, body) {
                 Some(output) => Answer::ok(output, None),
@@ -207,6 +214,25 @@ impl AnswerFormat {
         }
     }
 
+    /// Whether a field of protobuf shows its default as the value. It does so for a missing key and for a refusal alike.
+    fn is_value_unset(&self, body: &Body<'_>) -> bool {
+        let is_default = |found: Cow<'_, Json>| {
+            found.as_str() == Some("") || self.returns_written && found.as_f64() == Some(0.0)
+        };
+        !self.is_custom && self.entries.is_empty() && body.find(&self.value).next().is_some_and(is_default)
+    }
+
+    /// The places that are looked for in the whole answer, not within an entry. Each list has alternatives.
+    pub fn outer_places(&self) -> impl Iterator<Item = &Vec<Place>> {
+        let of_value = [&self.value, &self.ts, &self.origin].into_iter().filter(|_| self.entries.is_empty());
+        let rules = self.rules.iter().map(|rule| &rule.places);
+        let metadata = self.metadata.iter().flat_map(|metadata| metadata.places());
+        of_value
+            .chain([&self.error, &self.entries, &self.committed, &self.last_committed])
+            .chain(rules)
+            .chain(metadata)
+    }
+
     /// What is at `value`. Without that, or at the empty pointer, it is the whole body: its JSON, or else its text.
     fn as_given(&self, kind: ValueKind, body: &Body<'_>) -> Option<Value> {
         let whole = || match (&body.json, body.text?.trim_end_matches(['\r', '\n'])) {
@@ -223,12 +249,13 @@ impl AnswerFormat {
         })
     }
 
-    fn default_meaning(&self, purpose: Purpose, status: u16, body: &Body<'_>) -> Meaning {
+    fn default_meaning(&self, purpose: Purpose, status: Status, body: &Body<'_>) -> Meaning {
         if purpose == Purpose::Ready {
             return Meaning::Ok;
         }
         let unknown = if purpose.mutates() { Meaning::Info } else { Meaning::Fail };
-        match status / 100 {
+        match status.as_http() / 100 {
+            _ if status.is_rejection() => Meaning::Fail,
             // Binary data is not an acknowledgement.
             2 if body.text.is_none() => Meaning::NotUnderstood,
             2 if self.error_message(body).is_some() => unknown,
@@ -243,9 +270,8 @@ impl AnswerFormat {
             2 => Meaning::Ok,
             // 307 and 308 ask to resend the request elsewhere, so it had no effect. 301 to 303 ask for a GET, which some
             // programs do after accepting a form. A node that redirects reads does not show its own state.
-            _ if REDIRECTS.contains(&status) && purpose.mutates() => Meaning::Fail,
-            4 => Meaning::Fail,
-            5 => unknown,
+            _ if REDIRECTS.contains(&status.as_http()) && purpose.mutates() => Meaning::Fail,
+            4 | 5 => unknown,
             _ => Meaning::NotUnderstood,
         }
     }
@@ -262,7 +288,7 @@ impl AnswerFormat {
             .map(|found| text_of(&found).map_or_else(|| found.to_string(), Cow::into_owned))
     }
 
-    fn message(&self, status: u16, body: &Body<'_>) -> String {
+    fn message(&self, status: Status, body: &Body<'_>) -> String {
         let message = self.error_message(body).unwrap_or_else(|| beginning(body.bytes, QUOTED_CHARS));
         let message = message.trim();
         if message.is_empty() { format!("status {status}") } else { format!("status {status}: {message}") }
@@ -289,7 +315,7 @@ impl AnswerFormat {
         let json = body.json.as_ref().ok_or("the answer is not JSON")?;
         let mut found = self.entries.iter().filter_map(|place| match place {
             Place::Pointer(pointer) => pointer.find(json),
-            Place::Base64(_) | Place::Regex(_) => None,
+            Place::Base64(_) | Place::Regex(_) | Place::Same(_) => None,
         });
         let entries = found.find(|found| found.is_object() || found.is_array());
         let entries = entries.ok_or("the answer has no map of keys")?;
@@ -370,7 +396,7 @@ impl AnswerFormat {
         let found = || {
             self.entries.iter().filter_map(|place| match place {
                 Place::Pointer(pointer) => pointer.find(json),
-                Place::Base64(_) | Place::Regex(_) => None,
+                Place::Base64(_) | Place::Regex(_) | Place::Same(_) => None,
             })
         };
         // `null` is an empty list in Go, unless the answer is a refusal.

@@ -15,6 +15,18 @@ pub(in crate::client) enum Place {
     /// The first group of a regular expression on the body's text, or the whole match if it has no group. Within an entry: on
     /// an entry that is a text.
     Regex(Regex),
+    /// Whether two pointers lead to the same value, such as a node's own id and that of its leader.
+    Same([Pointer; 2]),
+}
+
+impl Place {
+    pub fn pointers(&self) -> &[Pointer] {
+        match self {
+            Place::Pointer(pointer) | Place::Base64(pointer) => std::slice::from_ref(pointer),
+            Place::Same(pointers) => pointers,
+            Place::Regex(_) => &[],
+        }
+    }
 }
 
 /// A parsed JSON pointer: `serde_json` would parse it, with allocations, at each access.
@@ -42,6 +54,10 @@ impl Pointer {
         !self.is_whole()
             && self.0.len() <= path.len()
             && self.0.iter().zip(path).all(|(token, name)| token.name == *name)
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|token| token.name.as_str())
     }
 
     pub(super) fn is_whole(&self) -> bool {
@@ -88,6 +104,7 @@ pub(super) fn find<'b>(
             let bytes = BASE64_STANDARD.decode(pointer.find(json?)?.as_str()?).ok()?;
             Some(Cow::Owned(Json::from(String::from_utf8(bytes).ok()?)))
         }
+        Place::Same([one, other]) => Some(Cow::Owned(Json::Bool(one.find(json?)? == other.find(json?)?))),
         Place::Regex(regex) => {
             let found = regex.captures(text.or_else(|| json?.as_str())?)?;
             let group = found.get(1).or_else(|| found.get(0))?;

@@ -5,6 +5,7 @@ use serde_json_borrow::Value as Json;
 
 use super::body::Body;
 use super::place::Place;
+use super::status::Status;
 use super::text_of;
 use histories::history::Number;
 
@@ -58,11 +59,12 @@ pub(in crate::client) enum Condition {
 }
 
 impl Rule {
-    pub(super) fn has_status(&self, status: u16) -> bool {
-        self.status.is_empty() || self.status.iter().any(|(low, high)| (*low..=*high).contains(&status))
+    pub(super) fn has_status(&self, status: Status) -> bool {
+        self.status.is_empty()
+            || self.status.iter().any(|(low, high)| (*low..=*high).contains(&status.number()))
     }
 
-    pub(super) fn applies(&self, status: u16, body: &Body<'_>) -> bool {
+    pub(super) fn applies(&self, status: Status, body: &Body<'_>) -> bool {
         self.has_status(status)
             && (self.places.is_empty() || body.find(&self.places).any(|found| self.condition.holds(&found)))
             && self.body.as_ref().is_none_or(|regex| body.text.is_some_and(|text| regex.is_match(text)))

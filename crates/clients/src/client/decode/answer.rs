@@ -7,6 +7,7 @@ use crate::client::answer::Purpose;
 use crate::client::answer::format::AnswerFormat;
 use crate::client::answer::place::{Place, Pointer};
 use crate::client::answer::rule::{Condition, Meaning, Rule};
+use crate::client::answer::status::CODES;
 use crate::client::metadata::Metadata;
 use config::{Field, Section, Val};
 use loads::{Effect, OpSpec, Shape};
@@ -21,6 +22,7 @@ pub(super) fn answer_format(
     name: &str,
     purpose: Purpose,
     spec: Option<&OpSpec>,
+    is_grpc: bool,
 ) -> AnswerFormat {
     let is_custom = spec.is_some_and(|op| op.output == Shape::Any);
     let may_miss = is_custom
@@ -32,7 +34,7 @@ pub(super) fn answer_format(
     let rules = table.field("answer").and_then(|field| field.items(&format!("rules: {title}")));
     let has_metadata = METADATA_KEYS.iter().any(|key| table.field(key).is_some());
     AnswerFormat {
-        rules: rules.iter().flatten().filter_map(|field| rule(field, &title, may_miss)).collect(),
+        rules: rules.iter().flatten().filter_map(|field| rule(field, &title, may_miss, is_grpc)).collect(),
         value: match places("value") {
             none if none.is_empty() && matches!(purpose, Purpose::List | Purpose::Map) => {
                 vec![Place::Pointer(Pointer::new(""))]
@@ -65,13 +67,17 @@ pub(super) fn answer_format(
         detects_versions: false,
         tombstones: false,
         is_custom,
+        returns_written: spec.is_some_and(|op| op.output == Shape::Value && op.has_key),
     }
 }
 
-fn rule(field: &Field<'_>, title: &str, may_miss: bool) -> Option<Rule> {
+fn rule(field: &Field<'_>, title: &str, may_miss: bool, is_grpc: bool) -> Option<Rule> {
     let before = field.sink.count();
     let table = field.section(title, &RULE_KEYS)?;
-    let status = table.field("status").map(|field| statuses(&field)).unwrap_or_default();
+    let status = table
+        .field("status")
+        .map(|field| if is_grpc { codes(&field) } else { statuses(&field) })
+        .unwrap_or_default();
     let places = places(&table, "at");
     let condition = condition(&table);
     let body = table.field("body").and_then(|field| regex(&field));
@@ -117,6 +123,16 @@ fn scalar(field: &Field<'_>) -> Option<Json> {
     json.or_else(|| field.wrong_type("a string, a number, true or false"))
 }
 
+/// The statuses of gRPC, which are given by name.
+fn codes(field: &Field<'_>) -> Vec<(u16, u16)> {
+    if let Val::List(_) = field.node.val {
+        return field.items("statuses").iter().flatten().flat_map(codes).collect();
+    }
+    let names = CODES.map(|(name, _)| name);
+    let given = field.word(&names);
+    (0..).zip(names).filter(|(_, name)| given == Some(*name)).map(|(code, _)| (code, code)).collect()
+}
+
 fn statuses(field: &Field<'_>) -> Vec<(u16, u16)> {
     let range = match &field.node.val {
         Val::List(_) => return field.items("statuses").iter().flatten().flat_map(statuses).collect(),
@@ -160,6 +176,14 @@ fn place(field: &Field<'_>) -> Option<Place> {
     }
     if let Some(pointer) = text.strip_prefix("base64:").filter(|pointer| pointer.starts_with('/')) {
         return Some(Place::Base64(Pointer::new(pointer)));
+    }
+    if let Some(pointers) = text.strip_prefix("same:") {
+        return match pointers.split_whitespace().collect::<Vec<_>>()[..] {
+            [one, other] if one.starts_with('/') && other.starts_with('/') => {
+                Some(Place::Same([one, other].map(Pointer::new)))
+            }
+            _ => fail(field, "expected two JSON pointers, as in \"same:/leader /id\""),
+        };
     }
     let expected = format!("expected a JSON pointer (\"/{text}\"), or a regular expression (\"re:…\")");
     fail(field, format!("`{text}` is not a place in an answer: {expected}"))

@@ -3,7 +3,20 @@
 use regex::Regex;
 
 use crate::client::lines::MessagePattern;
+use crate::client::request::Request;
+use crate::client::template::Template;
 use config::Field;
+use histories::history::Value;
+use loads::Shape;
+
+/// What a body looks like for an input of this shape.
+pub(super) fn sample(body: &Template, input: Shape) -> Vec<u8> {
+    let members = vec![Value::int(1); input.members().len()];
+    let value = if members.is_empty() { Value::int(1) } else { input.of(&members) };
+    let mut rendered = Vec::new();
+    body.render(&mut rendered, &Request::new("", "k1", &value));
+    rendered
+}
 
 pub(super) fn regex(field: &Field<'_>) -> Option<Regex> {
     compiled(field, field.text()?)

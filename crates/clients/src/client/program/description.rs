@@ -53,6 +53,7 @@ impl Protocol {
             cleaner: LineCleaner::new(None),
             value_kind: ValueKind::default(),
             keep_alive: true,
+            schema: None,
             is_tls: false,
             line_end: true,
             request_end: String::new(),

@@ -5,11 +5,11 @@ use crate::client::grpc::Method;
 
 /// Words in the methods that nodes call on each other, or that do more than a plain operation.
 const AVOIDED: [&str; 9] =
-    ["replica", "intern", "sync", "gossip", "peer", "forward", "backup", "compare", "absent"];
-const WRITES: [&str; 7] = ["put", "set", "write", "store", "upsert", "insert", "update"];
-const READS: [&str; 7] = ["get", "read", "range", "lookup", "fetch", "query", "retrieve"];
-const DELETES: [&str; 2] = ["del", "remove"];
-const STATUSES: [&str; 5] = ["status", "state", "role", "leader", "info"];
+    ["Replica", "Intern", "Sync", "Gossip", "Peer", "Forward", "Backup", "Compare", "Absent"];
+const WRITES: [&str; 7] = ["Put", "Set", "Write", "Store", "Upsert", "Insert", "Update"];
+const READS: [&str; 7] = ["Get", "Read", "Range", "Lookup", "Fetch", "Query", "Retrieve"];
+const DELETES: [&str; 2] = ["Del", "Remove"];
+const STATUSES: [&str; 5] = ["Status", "State", "Role", "Leader", "Info"];
 /// A slot of templates, and the fields that may take it.
 type Slot = (&'static str, &'static [&'static str]);
 const KEY: Slot = ("{{ key }}", &["key", "k", "name", "id"]);
@@ -24,13 +24,13 @@ pub(super) fn reads(methods: &[Method]) -> Vec<OperationTable> {
 }
 
 pub(super) fn deletes(methods: &[Method]) -> Vec<OperationTable> {
-    named(methods, &DELETES, &["member", "node", "server"])
+    named(methods, &DELETES, &["Member", "Node", "Server"])
         .filter_map(|method| call(method, &[KEY]))
         .collect()
 }
 
 pub(super) fn statuses(methods: &[Method]) -> Vec<OperationTable> {
-    let asking = named(methods, &STATUSES, &["set", "clear", "become", "transfer", "elect"]);
+    let asking = named(methods, &STATUSES, &["Set", "Clear", "Become", "Transfer", "Elect"]);
     asking.filter(|method| method.fields().is_empty()).filter_map(|method| call(method, &[])).collect()
 }
 
@@ -38,7 +38,7 @@ pub(super) fn statuses(methods: &[Method]) -> Vec<OperationTable> {
 /// service for clients.
 fn named<'m>(methods: &'m [Method], words: &[&str], others: &[&str]) -> impl Iterator<Item = &'m Method> {
     let own = |method: &Method| method.name.rsplit('/').next().unwrap_or_default().to_lowercase();
-    let has = |name: &str, words: &[&str]| words.iter().any(|word| name.contains(word));
+    let has = |name: &str, words: &[&str]| words.iter().any(|word| name.contains(&word.to_lowercase()));
     let fits = |name: &str| has(name, words) && !has(name, others) && !has(name, &AVOIDED);
     let mut found: Vec<&Method> = methods.iter().filter(|method| fits(&own(method))).collect();
     found.sort_by_key(|method| (has(&method.name.to_lowercase(), &AVOIDED), own(method).len()));

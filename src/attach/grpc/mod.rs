@@ -43,11 +43,14 @@ pub(super) fn find(
     system: &Running,
     deletes: bool,
 ) -> Result<SupportedProtocol, String> {
-    let reflect = |address| system.runtime.block_on(grpc::reflect(address, SLOW_LIMIT));
-    if let Some(schema) = system.shared.targets.address(0).and_then(reflect) {
-        let source = "# Without `proto`, the nodes are asked for their methods by reflection.\n";
-        return with_schema(system, &schema, source, deletes).map_err(|why| format!("{why}. {ADVICE}"));
-    }
+    let address = system.shared.targets.address(0).ok_or(ADVICE)?;
+    let unreflected = match system.runtime.block_on(grpc::reflect(address, SLOW_LIMIT)) {
+        Ok(schema) => {
+            let source = "# Without `proto`, the nodes are asked for their methods by reflection.\n";
+            return with_schema(system, &schema, source, deletes).map_err(|why| format!("{why}. {ADVICE}"));
+        }
+        Err(why) => why,
+    };
     let mut reasons = Vec::new();
     for file in protos::near(workload, system) {
         let name = file.display().to_string();
@@ -61,10 +64,9 @@ pub(super) fn find(
         }
     }
     if reasons.is_empty() {
-        reasons
-            .push("It has no reflection, and no `.proto` file is near the program or in this folder".into());
+        reasons.push("No `.proto` file is near the program or in this folder".into());
     }
-    Err(format!("{}. {ADVICE}", reasons.join(". ")))
+    Err(format!("It did not describe itself: {unreflected}. {}. {ADVICE}", reasons.join(". ")))
 }
 
 /// `source`: the line of the protocol file that gives the schema.

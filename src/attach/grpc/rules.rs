@@ -8,6 +8,7 @@ use serde_json::Value as Json;
 use crate::attach::place::{self, quoted};
 use crate::attach::search::OperationTable;
 use crate::client::grpc::STATUS;
+use crate::loads::register::READ;
 
 /// Parts of the names of numbers that tell an outcome.
 const OUTCOMES: [&str; 8] = ["code", "status", "err", "ret", "result", "success", "ok", "found"];
@@ -57,9 +58,9 @@ pub(super) fn read(ask: &OperationTable, found: &Json, missing: &[Json], names: 
         Some(flag) => format!("at = {}\nequals = false", quoted(&flag)),
         None => format!("at = {}\nmatches = \"^0?$\"", quoted(value)),
     };
-    ask.table("read")
-        + &rule("read", "no such key", &condition, "miss")
-        + &rule("read", "any other answer without a value", &unset, "fail")
+    ask.table(READ.name)
+        + &rule(READ.name, "no such key", &condition, "miss")
+        + &rule(READ.name, "any other answer without a value", &unset, "fail")
 }
 
 fn rule(f: &str, comment: &str, condition: &str, outcome: &str) -> String {
@@ -78,11 +79,9 @@ fn form(json: &Json, names: &[&str], exact: &str) -> String {
     let Json::Object(members) = json else { return place::pattern(&json.to_string(), names) };
     let member = |(name, json): (&String, &Json)| {
         let tells = name == exact || OUTCOMES.iter().any(|part| name.to_lowercase().contains(part));
-        let value = if tells && json.is_number() {
-            regex::escape(&json.to_string())
-        } else {
-            form(json, names, exact)
-        };
+        let is_number = json.is_number() || json.as_str().is_some_and(|text| text.parse::<f64>().is_ok());
+        let value =
+            if tells && is_number { regex::escape(&json.to_string()) } else { form(json, names, exact) };
         format!("{}:{value}", place::pattern(&Json::from(name.as_str()).to_string(), names))
     };
     // A name within a text must not reach into the next field.

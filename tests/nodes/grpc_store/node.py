@@ -24,7 +24,8 @@ def refuse(*_: object) -> bytes:
 
 methods = {"Put": put, "Get": get} if sys.argv[1] == "B" else {"Put": refuse, "Get": refuse}
 handlers = {name: grpc.unary_unary_rpc_method_handler(method) for name, method in methods.items()}
-server = grpc.server(ThreadPoolExecutor(2), [grpc.method_handlers_generic_handler("kv.Store", handlers)])
+service = grpc.method_handlers_generic_handler("kv.Store", handlers)
+server = grpc.server(ThreadPoolExecutor(2), [service])
 server.add_insecure_port(f"0.0.0.0:{sys.argv[2]}")
 server.start()
 server.wait_for_termination()

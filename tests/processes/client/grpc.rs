@@ -1,5 +1,6 @@
 //! gRPC, against a server whose messages are written out as bytes.
 
+use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -54,6 +55,7 @@ fn inline() -> String {
 #[derive(Clone, Debug)]
 enum Reply {
     Message(Vec<u8>),
+    Gzip(Vec<u8>),
     Status(u16),
     Reset(Reason),
     /// A GOAWAY whose last stream is this call.
@@ -79,9 +81,12 @@ async fn server(reply: impl Fn(&str, &[u8]) -> Reply + Send + 'static) -> (Socke
                 seen.lock().unwrap().push((request.uri().path().to_owned(), body[5..].to_vec()));
                 let head = http::Response::builder();
                 match reply(request.uri().path(), &body[5..]) {
-                    Reply::Message(message) => {
+                    ref reply @ (Reply::Message(ref message) | Reply::Gzip(ref message)) => {
+                        let head = head.header("grpc-encoding", "gzip");
                         let mut stream = respond.send_response(head.body(()).unwrap(), false).unwrap();
-                        let framed = [&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat();
+                        let flag = [u8::from(matches!(reply, Reply::Gzip(_)))];
+                        let framed =
+                            [&flag[..], &(message.len() as u32).to_be_bytes(), &message[..]].concat();
                         stream.send_data(Bytes::from(framed), false).unwrap();
                         let status = (http::HeaderName::from_static("grpc-status"), 0.into());
                         stream.send_trailers([status].into_iter().collect()).unwrap();
@@ -115,7 +120,14 @@ fn field(number: u32, content: impl Into<Vec<u8>>) -> Vec<u8> {
 #[tokio::test]
 async fn a_write_is_sent_once_and_fails_only_if_it_cannot_have_happened() {
     let of_status = |code| if [3, 7, 12, 16].contains(&code) { Outcome::Fail } else { Outcome::Info };
+    let gzip = |message: &[u8]| {
+        let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        packer.write_all(message).unwrap();
+        Reply::Gzip(packer.finish().unwrap())
+    };
     let others = [
+        (gzip(&[8, 1]), Outcome::Ok),
+        (gzip(&[8, 1].repeat(1 << 20)), Outcome::Info),
         (Reply::Message(vec![8, 1]), Outcome::Ok),
         (Reply::Message(Vec::new()), Outcome::Info),
         (Reply::Message(field(2, "B")), Outcome::Fail),

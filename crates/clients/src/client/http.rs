@@ -95,6 +95,12 @@ impl Address {
         self.places[0].address.port()
     }
 
+    /// Whether `host` is the address of the node's own network.
+    pub(crate) fn has_host(&self, host: &str) -> bool {
+        let ip = host.parse::<IpAddr>().ok().filter(|ip| !ip.is_loopback() && !ip.is_unspecified());
+        self.places.iter().any(|place| Some(place.address.ip()) == ip)
+    }
+
     /// Tries all candidates again: the node's next process may listen on another one.
     pub(crate) fn forget(&self) {
         self.known.store(0, Ordering::Relaxed);

@@ -114,8 +114,8 @@ impl Targets {
         &self.leaders
     }
 
-    /// The index of the node that an answer names: by its id, or by a URL or address with its port. The host counts only among
-    /// nodes that were given by their addresses, as others know each other by those of links.
+    /// The index of the node that an answer names: by its id, or by a URL or address. The host counts only where the port
+    /// does not decide, as nodes may know each other by the addresses of links.
     pub fn place_of(&self, hint: &str) -> Option<usize> {
         let hint = hint.trim();
         if let Some(place) = self.list.iter().position(|target| *target.id == *hint) {
@@ -123,17 +123,24 @@ impl Targets {
         }
         let authority = hint.split_once("://").map_or(hint, |(_, rest)| rest);
         let authority = authority.split(['/', '?', '#']).next().unwrap_or_default();
-        let (host, port) = authority.rsplit_once(':')?;
-        // Nodes that know each other by name often share one port.
-        if let Some(place) = self.list.iter().position(|target| *target.id == *host) {
-            return Some(place);
-        }
-        let port: u16 = port.parse().ok()?;
+        let (host, port) = authority.rsplit_once(':').unwrap_or((authority, ""));
+        let port = port.parse::<u16>().ok();
         let at = self.list.iter().enumerate().filter_map(|(place, target)| match &target.way {
-            NodeRoute::Net(address) if address.port() == port => Some((place, address)),
+            NodeRoute::Net(address) if Some(address.port()) == port => Some((place, address)),
             _ => None,
         });
         let at: Vec<_> = at.collect();
+        // Nodes with networks of their own may share a port, and a hint may have none, or that for peers.
+        let has_host = |target: &Target| {
+            *target.id == *host && port.is_some()
+                || matches!(&target.way, NodeRoute::Net(address) if address.has_host(host))
+        };
+        let hosts: Vec<usize> = (0..self.list.len()).filter(|place| has_host(&self.list[*place])).collect();
+        if let [place] = hosts[..]
+            && at.len() != 1
+        {
+            return Some(place);
+        }
         let is_meant = |name: &str| at.len() == 1 || name.eq_ignore_ascii_case(authority);
         at.iter().find(|(_, address)| address.name().is_none_or(is_meant)).map(|(place, _)| *place)
     }
@@ -429,7 +436,6 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::client::Address;
 
     #[test]
     fn among_given_addresses_with_one_port_the_host_of_a_hint_counts() {
@@ -441,5 +447,6 @@ mod tests {
         let targets = Targets::new(protocol, recorder, &nodes, Duration::from_secs(1), None);
         let places = ["http://[::1]:80/put", "DB1:80", "other:80", "other:81"].map(|it| targets.place_of(it));
         assert_eq!(places, [Some(1), Some(0), None, Some(2)]);
+        assert_eq!(["B:80", "B:4000", "B:81"].map(|it| targets.place_of(it)), [Some(1), Some(1), Some(2)]);
     }
 }

@@ -1,8 +1,10 @@
 //! Unary calls over one HTTP/2 connection, as gRPC's `PROTOCOL-HTTP2.md` describes them. No call is ever sent twice.
 
+use std::io::Read;
 use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes};
+use flate2::read::{GzDecoder, ZlibDecoder};
 use h2::Reason;
 use h2::client::{ResponseFuture, SendRequest};
 use http::HeaderMap;
@@ -11,17 +13,12 @@ use serde_json::{Value as Json, json};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::task::JoinHandle;
 
+use super::json::{MESSAGE, METADATA, STATUS};
 use crate::client::answer::status::Status;
 use crate::client::http::{Address, RequestError};
 use crate::client::socket::Socket;
 use crate::client::wire::{self, MAX_HEAD_BYTES};
 
-/// The member of a failed call's answer that has the name of its status. No field can have a name with a hyphen.
-pub const STATUS: &str = "grpc-status";
-/// The member that has its message.
-pub const MESSAGE: &str = "grpc-message";
-/// The member that has its other headers and trailers.
-pub(super) const METADATA: &str = "grpc-metadata";
 /// A message begins with a flag for compression and its length.
 const PREFIX_BYTES: usize = 5;
 
@@ -196,10 +193,25 @@ async fn receive(response: ResponseFuture, limit_bytes: usize) -> Result<Reply, 
         let message = metadata.get(MESSAGE).map(|text| percent_decode(text.as_bytes()).decode_utf8_lossy());
         return Ok(Err(Failure { status, message: message.unwrap_or_default().into_owned(), metadata }));
     }
-    match body.split_first_chunk::<PREFIX_BYTES>() {
-        Some(([0, length @ ..], message)) if u32::from_be_bytes(*length) as usize == message.len() => {
-            Ok(Ok(Bytes::from(body).slice(PREFIX_BYTES..)))
-        }
-        _ => Err(RequestError::Invalid("the answer is not one uncompressed message".into(), body)),
+    let encoding = metadata.get("grpc-encoding").map(|name| name.as_bytes());
+    unpack(&body, encoding, limit_bytes).map(Ok).map_err(|why| RequestError::Invalid(why, body))
+}
+
+/// The message in `body`. Some servers compress it although the client did not offer that.
+fn unpack(body: &[u8], encoding: Option<&[u8]>, limit_bytes: usize) -> Result<Bytes, String> {
+    let framed = body.split_first_chunk::<PREFIX_BYTES>();
+    let framed = framed.filter(|([_, length @ ..], rest)| u32::from_be_bytes(*length) as usize == rest.len());
+    let (prefix, packed) = framed.ok_or("the answer is not one message")?;
+    let reader: Box<dyn Read + '_> = match (prefix[0], encoding) {
+        (0, _) => return Ok(Bytes::copy_from_slice(packed)),
+        (1, Some(b"gzip")) => Box::new(GzDecoder::new(packed)),
+        (1, Some(b"deflate")) => Box::new(ZlibDecoder::new(packed)),
+        _ => return Err("the answer is compressed with neither gzip nor deflate".into()),
+    };
+    let mut message = Vec::new();
+    match reader.take(limit_bytes as u64 + 1).read_to_end(&mut message) {
+        Ok(length) if length > limit_bytes => Err(wire::too_long(limit_bytes)),
+        Ok(_) => Ok(message.into()),
+        Err(error) => Err(format!("the answer cannot be decompressed: {error}")),
     }
 }

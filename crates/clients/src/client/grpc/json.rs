@@ -11,6 +11,12 @@ use serde_json::Value as Json;
 
 use crate::client::template::suggest;
 
+/// The member of a failed call's answer that has the name of its status. No field can have a name with a hyphen.
+pub const STATUS: &str = "grpc-status";
+/// The member that has its message.
+pub const MESSAGE: &str = "grpc-message";
+/// The member that has its other headers and trailers.
+pub(super) const METADATA: &str = "grpc-metadata";
 /// Marks bytes that are no text.
 const BINARY: &str = "base64:";
 

@@ -7,6 +7,7 @@ pub(super) mod proto;
 pub(super) mod reflection;
 pub(super) mod schema;
 
-pub use channel::{MESSAGE, STATUS, speaks_http2};
+pub use channel::speaks_http2;
+pub use json::{MESSAGE, STATUS};
 pub use reflection::reflect;
 pub use schema::{Method, Schema};

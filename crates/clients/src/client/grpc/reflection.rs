@@ -53,10 +53,14 @@ struct Service {
     name: String,
 }
 
-/// The schema of a server without TLS, if it tells it within `timeout`.
-pub async fn reflect(address: &Address, timeout: Duration) -> Option<Schema> {
+/// The schema of a server without TLS.
+///
+/// # Errors
+/// Why it did not tell it within `timeout`.
+pub async fn reflect(address: &Address, timeout: Duration) -> Result<Schema, String> {
     let mut channel = Channel::new(address.clone(), false);
-    tokio::time::timeout(timeout, schema(&mut channel, &[])).await.ok()?.ok()
+    let told = tokio::time::timeout(timeout, schema(&mut channel, &[])).await;
+    told.unwrap_or_else(|_| Err(failed("no answer in time"))).map_err(RequestError::into_reason)
 }
 
 /// The schema of the server. An error says that nothing was sent, which is so for the operation that needs the schema.
@@ -73,9 +77,7 @@ pub(in crate::client) async fn schema(
             return server.describe(found.services).await;
         }
     }
-    Err(RequestError::NotSent(
-        "the node has no gRPC reflection: name its `.proto` file with `proto` in the protocol file".into(),
-    ))
+    Err(RequestError::NotSent("the node has no gRPC reflection, so the protocol file needs `proto`".into()))
 }
 
 fn failed(why: impl std::fmt::Display) -> RequestError {

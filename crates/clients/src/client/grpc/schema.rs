@@ -2,8 +2,7 @@
 
 use prost_reflect::{DescriptorPool, Kind, MessageDescriptor, MethodDescriptor};
 
-use super::channel::{MESSAGE, METADATA, STATUS};
-use super::json::no_such_field;
+use super::json::{MESSAGE, METADATA, STATUS, no_such_field};
 use crate::client::template::suggest;
 
 /// What `.proto` files or a server's reflection describe.

@@ -14,7 +14,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::spec::{Gaps, LoadSpec, Route, UNSCHEDULED_PERIOD};
-use super::subscriber::Numbers;
 use histories::history::{Outcome, Value};
 use histories::seed::Rng;
 use loads::{CatchUp, Common, Generator, Invoke, OpSpec, Settings, Style, Turn};
@@ -382,6 +381,17 @@ impl Drift {
     fn pass(&mut self, slots: u32) {
         self.gaps += (0..slots).map(|_| 2.0 * self.rng.unit()).sum::<f64>();
     }
+}
+
+/// The number of subscribers and their process numbers.
+#[derive(Clone, Copy, Debug)]
+pub struct Numbers {
+    /// The process number of the first subscriber.
+    pub first: u64,
+    /// Added to a subscriber's process number for each new subscription.
+    pub stride: u64,
+    /// Subscribers per node and topic.
+    pub each: u32,
 }
 
 /// The endless sequence of a client's operations.

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::Targets;
+use super::plan::Numbers;
 use crate::client::{Client, Request, SubscriberLine};
 use histories::history::recorder::{Deliverer, RecordedRequest};
 use histories::history::{Entry, Outcome, Value};
@@ -37,17 +38,6 @@ struct LastDelivery {
     value: Option<Value>,
     /// The number of publications when the current subscription was confirmed; `None`: not confirmed.
     confirmed: Option<u64>,
-}
-
-/// The number of subscribers and their process numbers.
-#[derive(Clone, Copy, Debug)]
-pub struct Numbers {
-    /// The process number of the first subscriber.
-    pub first: u64,
-    /// Added to a subscriber's process number for each new subscription.
-    pub stride: u64,
-    /// Subscribers per node and topic.
-    pub each: u32,
 }
 
 impl Subscribers {

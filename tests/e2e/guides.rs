@@ -115,8 +115,8 @@ impl Reader {
     }
 
     /// Leaves a run of `outage`, and its history as `history.edn`. Returns a value that was written.
-    fn record(&self) -> String {
-        self.start("run outage --unset fault.0 --set load.duration=1s").wait();
+    fn record(&self, flags: &str) -> String {
+        self.start(&format!("run outage --unset fault.0 --set load.duration=1s {flags}")).wait();
         self.start("convert results/outage/latest --to edn -o history.edn").wait().expect_code(0);
         let write = Regex::new(r#""f":"write".*?"value":(\d+)"#).unwrap();
         write.captures(&self.read("results/outage/latest/history.jsonl")).unwrap()[1].to_owned()
@@ -153,7 +153,9 @@ impl Reader {
                 .wait()
                 .expect_code(0);
         } else if let "trace" | "check" = verb {
-            let value = self.record();
+            // Another client may miss a new key, and in EDN such a read cannot be told from one whose value was not recorded.
+            let one_client = "--set load.clients=1 --set load.burst=1";
+            let value = self.record(if rest.contains("history.edn") { one_client } else { "" });
             command = Regex::new(r" \d+$").unwrap().replace(&command, format!(" {value}")).into_owned();
         }
         if verb == "shrink" {

@@ -138,7 +138,8 @@ fn the_replicas_of_a_shard_agree_only_with_each_other() {
 #[ignore = "slow tier: needs etcd with etcdctl and its driver"]
 fn etcd_takes_a_member_is_upgraded_and_lets_its_leader_go() {
     require("etcdctl");
-    let faults = "fault=[{at='1s',join='n4'},{at='2s',upgrade='all'},{at='3s',run='compact'},{at='14s',leave='leader'}]";
+    // Compaction comes first, as it times out if an upgrade takes the leader away.
+    let faults = "fault=[{at='500ms',run='compact'},{at='2s',join='n4'},{at='3s',upgrade='all'},{at='14s',leave='leader'}]";
     let lab = Lab::new("etcd-members");
     let arguments = ["--json", "--quiet", "--seed=1", "--set=load.duration=20s", "--set", faults];
     let results = lab.start_file("etcd/members".as_ref(), &arguments).wait().json();

@@ -53,6 +53,15 @@ impl Case {
             // Refusals count once an election is overdue, and every wait for a CPU during the outage postpones that. With the 3 s of
             // the workload, waits of 40% leave nothing of the outage. The bundled node elects in 600 ms, and here it need not.
             Some("refuses-with-quorum") => &["cluster.elect-within=1250ms", "load.rate=60"],
+            // All three replicas have to stall at the same write. With a slow disk and many clients, each stalls at another.
+            Some("ack-before-fsync") if self.system() == "quorum" => &[
+                "load.clients=1",
+                "load.rate=10",
+                "load.once=1",
+                "load.mix={write=1}",
+                "load.duration=14s",
+                "fault=[{at='1s',every='2500ms',for='200ms',power-loss={node='all',at-sync=1}}]",
+            ],
             _ => &[],
         }
     }

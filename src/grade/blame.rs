@@ -21,7 +21,7 @@
 //! ([`timeless`](check::Check::timeless)): no delay makes a session read an older value. Convergence in time, by
 //! contrast, cannot be expected on an overloaded machine.
 
-use super::record::{Blame, CheckMark, Mark, UnitRecord};
+use super::record::{Blame, Breakdown, CheckMark, Mark, UnitRecord, Unscored};
 use super::rubric::RubricItem;
 use super::run_unit::{RunEnd, RunOutcome};
 use crate::check::evidence::{self, Because};
@@ -46,6 +46,7 @@ pub const ATTEMPTS: u32 = 3;
 pub struct Judgement {
     /// The item's checks.
     pub checks: Vec<CheckMark>,
+    pub unscored: Vec<Unscored>,
     /// Why some are undecided, if they are.
     pub blame: Blame,
     /// What went wrong with the run as a whole.
@@ -64,6 +65,8 @@ struct OwnFailure {
     doubtful: bool,
     /// The harness stopped a node: violations that follow from that do not count.
     stopped: bool,
+    /// `None`: it did not start, or never answered.
+    breakdown: Option<Breakdown>,
 }
 
 /// Judges attempt `number` of a unit of `item`. `alone`: nothing else was running.
@@ -86,13 +89,16 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
         let checks = item.checks.iter().map(|points| mark(&points.check)).collect();
         let again = overload.or(crowded).filter(|_| !last).map(str::to_owned);
         let blame = blame(attempt.end != RunEnd::TimedOut);
-        return Judgement { checks, blame, why: vec![what], log: Vec::new(), again };
+        return Judgement { checks, unscored: Vec::new(), blame, why: vec![what], log: Vec::new(), again };
     };
     let own = own_failure(results, attempt.machine.out_of_memory);
     // What a node uses itself does not depend on the load of the machine, which may be its own.
     let overload = overload.filter(|_| own.as_ref().is_none_or(|own| !own.stopped));
     let mut checks: Vec<CheckMark> =
         item.checks.iter().map(|points| of_check(&points.check, item, results, own.as_ref())).collect();
+    // A failure of the submission has cost all points, and violations may only follow from it.
+    let unscored =
+        if own.is_none() { unscored(item, results, overload.or(crowded).is_some()) } else { Vec::new() };
     let mut violations = results.checks.iter().flat_map(|row| &row.violations);
     if let Some(hidden) = violations.find(|violation| violation.kind == "no-answer") {
         let looked = |check: &&mut CheckMark| {
@@ -131,7 +137,7 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     }
     let log = own.map(|own| own.log).unwrap_or_default();
     let blame = blame(!results.failures.is_empty());
-    Judgement { checks, blame, why, log, again: again.filter(|_| !last) }
+    Judgement { checks, unscored, blame, why, log, again: again.filter(|_| !last) }
 }
 
 /// Whether the `others` of its submission, which all count, show that a unit has not failed only for the runs beside it: each other
@@ -191,11 +197,23 @@ fn own_failure(results: &Results, out_of_memory: bool) -> Option<OwnFailure> {
     if let Some(failure) = results.failures.iter().find(|failure| failure.node.is_some()) {
         // If the load never started, another process may have used its port or CPU time.
         let doubtful = results.load.ok + results.load.fail + results.load.info == 0;
+        let mut exits = results
+            .nodes
+            .iter()
+            .filter(|node| failure.node.as_ref() == Some(&node.id))
+            .flat_map(|node| &node.exits);
+        let breakdown = match () {
+            () if failure.limit.is_some() => Some(Breakdown::Limit),
+            () if doubtful => None,
+            () if exits.any(ExitRow::is_crash) => Some(Breakdown::Crash),
+            () => Some(Breakdown::Midway),
+        };
         return Some(OwnFailure {
             what: sentence(&failure.what),
             log: tail(&failure.log),
             doubtful,
             stopped: failure.limit.is_some(),
+            breakdown,
         });
     }
     let exits = results.nodes.iter().flat_map(|node| node.exits.iter().map(move |exit| (node, exit)));
@@ -207,11 +225,18 @@ fn own_failure(results: &Results, out_of_memory: bool) -> Option<OwnFailure> {
             log: tail(&exit.log),
             doubtful: exit.signal == Some(9) && out_of_memory,
             stopped: false,
+            breakdown: Some(Breakdown::Crash),
         });
     }
     if let Some((bypass, _)) = results.basis().bypassed().next() {
         let what = format!("{} reached {} past the address it was given for it", bypass.from, bypass.to);
-        return Some(OwnFailure { what, log: Vec::new(), doubtful: false, stopped: false });
+        return Some(OwnFailure {
+            what,
+            log: Vec::new(),
+            doubtful: false,
+            stopped: false,
+            breakdown: Some(Breakdown::Bypass),
+        });
     }
     let load = &results.load;
     let asked = load.ok + load.fail + load.info;
@@ -224,7 +249,13 @@ fn own_failure(results: &Results, out_of_memory: bool) -> Option<OwnFailure> {
     } else if let Some(row) = load.not_ok.first() {
         what = format!("{what}: {} at {}", row.why, row.node);
     }
-    Some(OwnFailure { what: sentence(&what), log: Vec::new(), doubtful: false, stopped: false })
+    Some(OwnFailure {
+        what: sentence(&what),
+        log: Vec::new(),
+        doubtful: false,
+        stopped: false,
+        breakdown: None,
+    })
 }
 
 fn how(exit: &ExitRow) -> String {
@@ -239,12 +270,19 @@ fn tail(log: &[String]) -> Vec<String> {
 }
 
 fn mark(check: &str, mark: Mark, why: &str) -> CheckMark {
-    CheckMark { check: check.to_owned(), mark, not_run: false, why: why.to_owned(), found: Vec::new() }
+    CheckMark {
+        check: check.to_owned(),
+        mark,
+        not_run: false,
+        breakdown: None,
+        why: why.to_owned(),
+        found: Vec::new(),
+    }
 }
 
 /// The check failed because the submission did not run.
 fn not_run(check: &str, own: &OwnFailure) -> CheckMark {
-    CheckMark { not_run: true, ..mark(check, Mark::Failed, &own.what) }
+    CheckMark { not_run: true, breakdown: own.breakdown, ..mark(check, Mark::Failed, &own.what) }
 }
 
 /// Judges one check as if it were the only one in the run.
@@ -301,6 +339,22 @@ fn found(row: &CheckRow, item: &RubricItem, results: &Results) -> Vec<Finding> {
     let asked: Vec<CheckRow> = results.checks.iter().filter(|check| asked(&check.name)).cloned().collect();
     let found = finding::all(&asked).into_iter().filter(|finding| finding.checks.contains(&row.name));
     found.take(FINDINGS).map(Finding::summed_up).collect()
+}
+
+/// What made the run invalid and costs no points. `is_busy`: the machine may have slowed the nodes.
+fn unscored(item: &RubricItem, results: &Results, is_busy: bool) -> Vec<Unscored> {
+    if results.verdict != Verdict::Invalid {
+        return Vec::new();
+    }
+    let is_scored =
+        |finding: &Finding| item.checks.iter().any(|points| finding.checks.contains(&points.check));
+    let found = finding::all(&results.checks).into_iter().filter(|it| !it.is_allowed && !is_scored(it));
+    let unscored = |finding: Finding| Unscored {
+        is_doubtful: is_busy
+            && !finding.checks.iter().filter_map(|name| check::find(name)).any(|check| check.timeless),
+        finding: finding.summed_up(),
+    };
+    found.take(FINDINGS).map(unscored).collect()
 }
 
 #[cfg(test)]

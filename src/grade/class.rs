@@ -58,6 +58,9 @@ pub enum GradeError {
     /// The rubric's command does not work on this machine for any submission.
     #[error("the rubric's `submission.node` cannot be run here: {0}")]
     Node(String),
+    /// The same for the command of the reference with this name.
+    #[error("the `node` of the reference `{0}` cannot be run here: {1}")]
+    Reference(String, String),
     /// A workload or protocol was removed or damaged after the rubric had been read.
     #[error("a file of the rubric has become unreadable during the grading: {0}")]
     Unreadable(String),
@@ -241,7 +244,13 @@ fn prepare_submission(
         return Ok(None);
     }
     if made.prepared.refused.is_none() {
-        made.prepared.refused = prepare::cannot_start(grading.rubric, &made.dir).map_err(GradeError::Node)?;
+        made.prepared.refused =
+            prepare::cannot_start(&made.own(grading.rubric), &made.dir).map_err(|why| {
+                match submission.node {
+                    Some(_) => GradeError::Reference(name.to_owned(), why),
+                    None => GradeError::Node(why),
+                }
+            })?;
     }
     if let Some(why) = &made.prepared.refused {
         (grading.tell)(&Event::Refused(name, why));
@@ -343,7 +352,7 @@ fn run_pending(
     }
     let ready = lock(state).ready.get(name).cloned().flatten();
     let (Some(ready), Some(item)) = (ready, grading.item(id)) else { return Ok(()) };
-    let (rubric, watch) = (grading.rubric, grading.host);
+    let (rubric, watch) = (&ready.own(grading.rubric), grading.host);
     let node = layout::node_command(&rubric.submission);
     let unit = Unit {
         rubric,
@@ -375,7 +384,8 @@ fn run_pending(
     run_unit::remove_copies(&left)
         .map_err(|source| GradeError::Io { what: format!("cannot tidy up {}", left.display()), source })?;
     let is_alone = attempts > 1 || grading.jobs == 1;
-    let Judgement { checks, blame, why, log, again } = blame::judge(item, &attempt, attempts, is_alone);
+    let Judgement { checks, unscored, blame, why, log, again } =
+        blame::judge(item, &attempt, attempts, is_alone);
     let failures = attempt.results.as_ref().map_or(&[][..], |results| &results.failures);
     let hit_limit = failures.iter().any(|failure| failure.limit.is_some());
     let record = UnitRecord {
@@ -387,6 +397,7 @@ fn run_pending(
             _ => None,
         },
         checks,
+        unscored,
         blame,
         why,
         log,

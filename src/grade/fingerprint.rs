@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::tree::{self, TreeEntry, TreeError};
 
@@ -65,6 +65,15 @@ pub fn workload(path: &Path) -> io::Result<String> {
     let mut print = Fingerprint::default();
     print.bytes(before.as_bytes());
     Ok(print.hex())
+}
+
+/// The fingerprint of a reference's command, with the times at which the files that it names were changed.
+pub fn command(text: &str) -> String {
+    let words = shell_words::split(text).unwrap_or_default();
+    let harness = std::env::current_exe().ok().filter(|_| text.contains("{{ harness }}"));
+    let files = words.into_iter().map(PathBuf::from).chain(harness).filter(|path| path.is_file());
+    let times = files.filter_map(|file| file.metadata().ok()?.modified().ok());
+    Fingerprint::of(times.map(|time| format!("{time:?}")).chain([text.to_owned()]))
 }
 
 /// `None` unless `[hints]` is the last table.

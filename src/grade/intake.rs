@@ -74,7 +74,8 @@ pub fn fingerprint(submission: &Submission, rules: &SubmissionRules) -> String {
         .uploads
         .iter()
         .flat_map(|upload| [upload.name.to_string_lossy().into_owned(), content(upload)]);
-    Fingerprint::of(parts.chain([plan::of_rules(rules)]))
+    let node = submission.node.as_deref().map(fingerprint::command);
+    Fingerprint::of(parts.chain(node).chain([plan::of_rules(rules)]))
 }
 
 /// Whether an upload is a folder rather than a file.

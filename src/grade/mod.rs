@@ -23,6 +23,7 @@ pub mod plan;
 mod platform;
 pub mod prepare;
 pub mod record;
+pub mod reference;
 pub mod rubric;
 pub mod run_unit;
 pub mod schedule;

@@ -14,6 +14,7 @@ use crate::sandbox::Limits;
 use crate::workload::{Overrides, Workload, title};
 
 mod keys;
+mod references;
 
 pub use keys::schema;
 use keys::{ITEM, MAX_POINTS, MAX_REPEATS, SUBMISSION, TOP};
@@ -83,11 +84,21 @@ fn rubric(top: &Section<'_>, path: &Path) -> Option<Rubric> {
         }
         found.push(item);
     }
-    let rubric = Rubric { name: name?, about, seed: seed?, submission: submission?, items: found };
+    let mut rubric = Rubric {
+        name: name?,
+        about,
+        seed: seed?,
+        submission: submission?,
+        items: found,
+        references: Vec::new(),
+    };
     if rubric.points() <= 0.0 {
         let help = "give at least one check a number of points above 0".to_owned();
         top.fail("no check of the rubric is worth anything", "expected points", Some(help));
         return None;
+    }
+    if let Some(field) = top.field("reference") {
+        rubric.references = references::all(&field, &rubric, path.parent().unwrap_or(Path::new(".")))?;
     }
     Some(rubric)
 }

@@ -82,7 +82,10 @@ fn moodle(entries: &mut Vec<PathBuf>) -> Vec<Submission> {
         let own = if parts[3].is_empty() { &parts[2] } else { &parts[3] };
         Some((parts[1].to_owned(), upload(path, own)))
     });
-    students.into_iter().map(|(name, uploads)| Submission { name, uploads, assumed: Vec::new() }).collect()
+    students
+        .into_iter()
+        .map(|(name, uploads)| Submission { name, uploads, ..Submission::default() })
+        .collect()
 }
 
 fn blackboard(entries: &mut Vec<PathBuf>) -> Vec<Submission> {
@@ -105,6 +108,7 @@ fn blackboard(entries: &mut Vec<PathBuf>) -> Vec<Submission> {
             name,
             uploads: uploads.map(|(_, file)| file).collect(),
             assumed: Vec::from_iter(assumed),
+            node: None,
         }
     };
     students.into_iter().map(submission).collect()
@@ -136,7 +140,7 @@ fn of_canvas(name: String, mut files: Vec<(u64, Upload)>) -> Submission {
         let original = CANVAS_NUMBER.replace(&file.name.to_string_lossy(), "$1$2").into_owned();
         by_name.entry(original).or_default().push(file);
     }
-    let mut submission = Submission { name, uploads: Vec::new(), assumed: Vec::new() };
+    let mut submission = Submission { name, ..Submission::default() };
     for (original, mut files) in by_name {
         // `data-1.txt` and `data-2.txt` are more likely two files than two versions of one.
         let are_versions = files.iter().any(|file| file.name == *original || unpack::is_archive(&file.path));
@@ -169,7 +173,7 @@ fn gradescope(entries: &mut Vec<PathBuf>) -> Vec<Submission> {
     let submission = |(folder, names): (&String, &Vec<String>)| Submission {
         name: if names.is_empty() { folder.clone() } else { format!("{folder} ({})", names.join(" + ")) },
         uploads: folders.remove(folder).unwrap_or_default(),
-        assumed: Vec::new(),
+        ..Submission::default()
     };
     authors.iter().map(submission).collect()
 }

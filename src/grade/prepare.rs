@@ -27,6 +27,15 @@ pub struct PreparedSubmission {
     pub prepared: Prepared,
     /// The submission's folder, which is copied for each node of each run.
     pub dir: PathBuf,
+    /// The rules as they apply to this submission.
+    pub rules: SubmissionRules,
+}
+
+impl PreparedSubmission {
+    /// The class's `rubric` with the rules that apply to this submission.
+    pub fn own(&self, rubric: &Rubric) -> Rubric {
+        Rubric { submission: self.rules.clone(), ..rubric.clone() }
+    }
 }
 
 /// Copies or unpacks `submission` to `work`, which is recreated, checks the required files, and builds it. `stop` tells
@@ -56,11 +65,7 @@ pub fn prepare(
         rules: plan::of_rules(rules),
         ..Prepared::default()
     };
-    match intake::take(submission, rules, &dir, &mut prepared.assumed) {
-        Ok(()) => {}
-        Err(Refusal::Machine(error)) => return Err(error),
-        Err(Refusal::Submission(why)) => (prepared.refused, prepared.review) = (Some(why), true),
-    }
+    let rules = &take(submission, rules, &dir, &mut prepared)?;
     if prepared.refused.is_none() && (rules.build.is_some() || rules.compose.is_some()) {
         let temporary = work.join(TEMPORARY);
         fs::create_dir_all(&temporary)?;
@@ -98,7 +103,30 @@ pub fn prepare(
             prepared.refused = Some(why + &left + hint(&prepared.log, is_offline));
         }
     }
-    Ok(PreparedSubmission { prepared, dir })
+    Ok(PreparedSubmission { prepared, dir, rules: rules.clone() })
+}
+
+/// Creates the folder `dir` with the submission's program, or notes the refusal. Returns the rules that apply to it.
+fn take(
+    submission: &Submission,
+    rules: &SubmissionRules,
+    dir: &Path,
+    prepared: &mut Prepared,
+) -> io::Result<SubmissionRules> {
+    let mut rules = rules.clone();
+    if let Some(node) = &submission.node {
+        rules.node.clone_from(node);
+        if submission.uploads.is_empty() {
+            fs::create_dir(dir)?;
+            return Ok(SubmissionRules { build: None, ..rules });
+        }
+    }
+    match intake::take(submission, &rules, dir, &mut prepared.assumed) {
+        Ok(()) => {}
+        Err(Refusal::Machine(error)) => return Err(error),
+        Err(Refusal::Submission(why)) => (prepared.refused, prepared.review) = (Some(why), true),
+    }
+    Ok(rules)
 }
 
 /// The setting that gives a run the submission in `dir`.

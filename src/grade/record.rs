@@ -41,6 +41,40 @@ pub enum Blame {
     Machine,
 }
 
+/// How a submission that had started left its checks nothing to judge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Breakdown {
+    /// A node ended by itself.
+    Crash,
+    /// A node was stopped at a limit.
+    Limit,
+    /// A node went past its links.
+    Bypass,
+    /// Any other failure of a node after the load began, as when it is not ready after a restart.
+    Midway,
+}
+
+impl Breakdown {
+    /// What the program does.
+    pub fn words(self) -> &'static str {
+        match self {
+            Breakdown::Crash => "crashes",
+            Breakdown::Limit => "exceeds a limit",
+            Breakdown::Bypass => "bypasses its links",
+            Breakdown::Midway => "fails during the run",
+        }
+    }
+}
+
+/// A violation that made a run invalid, found only by checks that its item does not list.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Unscored {
+    pub finding: Finding,
+    /// Whether a busy machine may be the reason. The run is not repeated for that, as no points depend on it.
+    pub is_doubtful: bool,
+}
+
 /// One check of one unit.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CheckMark {
@@ -51,6 +85,9 @@ pub struct CheckMark {
     /// answers nothing), rather than because of a violation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub not_run: bool,
+    /// With `not_run`: what happened, if the submission did start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub breakdown: Option<Breakdown>,
     /// Why it did not pass, in one sentence; otherwise empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
@@ -71,6 +108,8 @@ pub struct UnitRecord {
     pub exit_code: Option<u8>,
     /// The item's checks, in the rubric's order.
     pub checks: Vec<CheckMark>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unscored: Vec<Unscored>,
     /// Why checks are undecided, if any are.
     #[serde(default)]
     pub blame: Blame,

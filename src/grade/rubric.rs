@@ -2,6 +2,7 @@
 
 use crate::check::counted;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -20,6 +21,20 @@ pub struct Rubric {
     pub submission: SubmissionRules,
     /// The graded items, in order, with distinct names.
     pub items: Vec<RubricItem>,
+    /// The solutions with which the rubric itself is tested. They have no effect on a class's grades.
+    pub references: Vec<Reference>,
+}
+
+/// A solution, right or wrong, whose points are known. It has a `dir`, a `node` or both.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Reference {
+    /// Safe as the name of a folder.
+    pub name: String,
+    /// Its files, which are treated as a submission. They need not exist where a class is graded.
+    pub dir: Option<PathBuf>,
+    /// Replaces [`SubmissionRules::node`].
+    pub node: Option<String>,
+    pub points: RangeInclusive<f64>,
 }
 
 /// The requirements for submissions, and how they are started.

@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use super::journal::KnownResults;
-use super::record::{Mark, Prepared, UnitId, UnitRecord};
+use super::record::{Breakdown, Mark, Prepared, UnitId, UnitRecord};
 use super::rubric::{CheckPoints, Credit, Rubric, RubricItem};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -31,7 +31,7 @@ pub struct SubmissionScore {
 }
 
 /// The scores of an item of a submission.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct ItemScore {
     /// The item's name.
     pub name: String,
@@ -39,6 +39,8 @@ pub struct ItemScore {
     pub visible: bool,
     /// The checks, in the rubric's order.
     pub checks: Vec<CheckScore>,
+    /// The workload's other checks that found a violation, which costs no points.
+    pub unscored: Vec<String>,
 }
 
 /// The score of a check of an item of a submission.
@@ -54,6 +56,12 @@ pub struct CheckScore {
     pub failed: u32,
     /// The subset of `failed` in which the submission did not run, so that the check found no violation.
     pub not_run: u32,
+    /// What happened in each of those repeats in which the submission did start.
+    pub breakdowns: Vec<Breakdown>,
+    /// Whether a run that it passed was invalid for a violation that costs no points.
+    pub beside_unscored: bool,
+    /// Why the first undecided repeat is so.
+    pub why_undecided: Option<String>,
     /// Undecided repeats.
     pub undecided: u32,
     /// Repeats that have not been run yet.
@@ -93,6 +101,13 @@ impl CheckScore {
 }
 
 impl ItemScore {
+    /// Such as `7.5 of 10`. An item of which nothing was decided has no points, which is not the same as 0.
+    pub fn shown(&self) -> String {
+        let (points, of) = self.points();
+        let is_decided = self.checks.iter().any(|check| check.points.is_some());
+        format!("{} of {}", if is_decided { show(points) } else { "–".to_owned() }, show(of))
+    }
+
     /// The points, and the maximum.
     pub fn points(&self) -> (f64, f64) {
         let sum = self.checks.iter().map(|check| check.points.unwrap_or_default()).sum();
@@ -174,6 +189,13 @@ fn of_item(
                 .get(&unit)
                 .and_then(|record| record.checks.iter().find(|mark| mark.check == wanted.check));
             score.not_run += u32::from(refused || marks.is_some_and(|mark| mark.not_run));
+            if let Some((mark, record)) = marks.zip(units.get(&unit)) {
+                score.breakdowns.extend(mark.breakdown);
+                score.beside_unscored |= mark.mark == Mark::Passed && !record.unscored.is_empty();
+                if mark.mark == Mark::Undecided {
+                    score.why_undecided.get_or_insert_with(|| mark.why.clone());
+                }
+            }
             match marks.map(|mark| mark.mark) {
                 _ if refused => score.failed += 1,
                 Some(Mark::Passed) => score.passed += 1,
@@ -186,19 +208,30 @@ fn of_item(
         score.points = points(&score, item.credit);
         score
     };
+    let unscored = runs(item, name, units).flat_map(|record| &record.unscored);
     ItemScore {
         name: item.name.clone(),
         visible: item.visible,
         checks: item.checks.iter().map(check).collect(),
+        unscored: histories::sorted(unscored.flat_map(|it| it.finding.checks.clone())),
     }
+}
+
+/// The results of a submission's repeats of an item.
+pub(super) fn runs<'a>(
+    item: &RubricItem,
+    submission: &str,
+    units: &'a BTreeMap<UnitId, UnitRecord>,
+) -> impl Iterator<Item = &'a UnitRecord> + use<'a> {
+    let unit = |repeat| UnitId { submission: submission.to_owned(), item: item.name.clone(), repeat };
+    units.range(unit(1)..=unit(item.repeats)).map(|(_, record)| record)
 }
 
 /// Whether no further repeat can change the points of an item: its credit is all or nothing, and each of its checks has
 /// failed. With a share, every repeat counts.
 pub fn is_lost(item: &RubricItem, submission: &str, units: &BTreeMap<UnitId, UnitRecord>) -> bool {
-    let unit = |repeat| UnitId { submission: submission.to_owned(), item: item.name.clone(), repeat };
     let has_failed = |wanted: &CheckPoints| {
-        let mut marks = units.range(unit(1)..=unit(item.repeats)).flat_map(|(_, record)| &record.checks);
+        let mut marks = runs(item, submission, units).flat_map(|record| &record.checks);
         marks.any(|mark| mark.check == wanted.check && mark.mark == Mark::Failed)
     };
     item.credit == Credit::AllOrNothing && item.checks.iter().all(has_failed)
@@ -253,7 +286,14 @@ mod tests {
             limits: Vec::new(),
             max_size: 1 << 20,
         };
-        Rubric { name: "Lab".into(), about: String::new(), seed: 1, submission, items: vec![item] }
+        Rubric {
+            name: "Lab".into(),
+            about: String::new(),
+            seed: 1,
+            submission,
+            items: vec![item],
+            references: Vec::new(),
+        }
     }
 
     fn unit(repeat: u32, marks: [Mark; 2]) -> JournalLine {
@@ -261,6 +301,7 @@ mod tests {
             check: check.to_owned(),
             mark,
             not_run: false,
+            breakdown: None,
             why: String::new(),
             found: Vec::new(),
         };

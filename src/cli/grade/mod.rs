@@ -14,15 +14,16 @@ use progress::Progress;
 use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::run::{print_exactly, prints_to_log};
-use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
+use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::document::{self, built_in};
 use crate::grade::class::{self, GradeError, Grading};
-use crate::grade::discover::{self, Download};
+use crate::grade::discover::{self, Download, Submission};
 use crate::grade::journal::{JOURNAL, Journal, KnownResults};
 use crate::grade::merge;
 use crate::grade::outputs;
 use crate::grade::outputs::names::{RUBRIC, SUBMISSIONS};
 use crate::grade::prepare::BuildIsolation;
+use crate::grade::reference::{self, Outcome};
 use crate::grade::score::{ClassScore, SubmissionScore, score};
 use crate::grade::{ClassPart, Rubric, parse};
 use crate::output::{disk, file};
@@ -37,11 +38,14 @@ use crate::workload::title;
 #[derive(Args, Clone, Debug)]
 pub struct GradeArgs {
     /// The class: a folder, a download from Canvas, Moodle, Blackboard or Gradescope, or a file that lists submissions; with --merge: output folders
-    #[arg(required = true, value_name = "DIR")]
+    #[arg(required_unless_present = "references", value_name = "DIR")]
     pub from: Vec<PathBuf>,
     /// The rubric: a file, a name from `harness list`, or - for standard input
     #[arg(long, value_name = "FILE")]
     pub rubric: PathBuf,
+    /// Test the rubric: grade its reference solutions, or those named, and compare their points with those expected
+    #[arg(long, value_name = "NAME", num_args = 0.., conflicts_with_all = ["from", "merge", "partition"])]
+    pub references: Option<Vec<String>>,
     /// The folder for grades, feedback and runs [default: results/grade-NAME]
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
@@ -92,7 +96,8 @@ pub(super) fn partition(text: &str) -> Result<(usize, usize), String> {
         .ok_or_else(|| "expected a part such as 3/8".to_owned())
 }
 
-/// Runs `harness grade`. Exit codes: 0 if every check of every submission was decided, 3 if some need a review.
+/// Runs `harness grade`. Exit codes: 0 if every check of every submission was decided, 3 if some need a review, 1 if a
+/// reference has other points than expected.
 pub fn main(args: &GradeArgs) -> ExitCode {
     let notes = Notes::unless(args.quiet);
     let args = &GradeArgs { rubric: names::rubric(&args.rubric, notes), ..args.clone() };
@@ -110,7 +115,8 @@ pub fn main(args: &GradeArgs) -> ExitCode {
         eprintln!("note: using the built-in {}", document::list(&built_in, "and"));
     }
     let out = args.out.clone().unwrap_or_else(|| {
-        PathBuf::from("results").join(format!("grade-{}", title::file_name(&rubric.name)))
+        let kind = if args.references.is_some() { "references" } else { "grade" };
+        PathBuf::from("results").join(format!("{kind}-{}", title::file_name(&rubric.name)))
     });
     let text = text.as_deref();
     let done = if args.merge { merge(args, &rubric, text, &out) } else { grade(args, &rubric, text, &out) };
@@ -147,37 +153,23 @@ fn not_written(error: io::Error) -> (u8, String) {
 
 fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Path) -> Done {
     let began = Instant::now();
-    let [from] = &args.from[..] else {
-        return Err(usage(
-            "one folder of submissions at a time (or --merge with the output folders of several gradings)",
-        ));
-    };
     if cfg!(not(target_os = "linux")) {
         return Err(broken(
             "grading needs Linux, because submissions cannot be limited or isolated on this system; use a Linux container or virtual machine",
         ));
     }
-    let mut theirs = vec![from.clone(), args.rubric.clone()];
+    let mut theirs = vec![args.rubric.clone()];
     theirs.extend(rubric.items.iter().map(|item| item.workload.clone()));
     theirs.extend(rubric.items.iter().flat_map(|item| item.checker_files.clone()));
     let protocols = rubric.items.iter().filter_map(|item| item.protocol.clone());
-    let own: Vec<PathBuf> = theirs[1..].iter().cloned().chain(protocols).chain([out.to_owned()]).collect();
-    if let (Ok(class), Ok(results)) = (from.canonicalize(), out.join(SUBMISSIONS).canonicalize())
-        && class == results
-    {
-        let from = from.display();
-        return Err(usage(format!(
-            "the results would be written into the submissions in {from}: choose another --out"
-        )));
-    }
-    let download = Download::unpack(from, out)
-        .map_err(|error| if disk::is_full(&error) { broken(error) } else { usage(error) })?;
-    let mut submissions = match &download {
-        Some(download) => download.submissions(&rubric.submission.requires),
-        None => discover::discover(from, &own),
-    }
-    .map_err(usage)?;
-    if !from.is_dir() && download.is_none() {
+    let own: Vec<PathBuf> = theirs.iter().cloned().chain(protocols).chain([out.to_owned()]).collect();
+    let (mut submissions, download) = match &args.references {
+        Some(names) => (reference::submissions(rubric, names).map_err(usage)?, None),
+        None => of_class(args, rubric, &own, out)?,
+    };
+    theirs.extend(args.from.iter().cloned());
+    theirs.extend(rubric.references.iter().filter_map(|reference| reference.dir.clone()));
+    if args.from.iter().any(|from| !from.is_dir()) && download.is_none() {
         theirs.extend(submissions.iter().flat_map(|one| &one.uploads).map(|upload| upload.path.clone()));
     }
     let (which, of) = args.partition.unwrap_or((1, 1));
@@ -246,7 +238,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     let class = class::grade(&grading);
     drop(progress);
     let class = class.map_err(|error| match error {
-        GradeError::Node(_) | GradeError::OtherPart { .. } => usage(error),
+        GradeError::Node(_) | GradeError::Reference(..) | GradeError::OtherPart { .. } => usage(error),
         GradeError::Output(error) => not_written(error),
         error => broken(error),
     })?;
@@ -257,6 +249,36 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
         return Ok(Some((score(rubric, &names, &known), known)));
     }
     Ok(class.map(|class| (class, known)))
+}
+
+/// The submissions of the class, and the download that has their files. `own` are the paths of the grading itself.
+fn of_class(
+    args: &GradeArgs,
+    rubric: &Rubric,
+    own: &[PathBuf],
+    out: &Path,
+) -> Result<(Vec<Submission>, Option<Download>), (u8, String)> {
+    let [from] = &args.from[..] else {
+        return Err(usage(
+            "one folder of submissions at a time (or --merge with the output folders of several gradings)",
+        ));
+    };
+    if let (Ok(class), Ok(results)) = (from.canonicalize(), out.join(SUBMISSIONS).canonicalize())
+        && class == results
+    {
+        let from = from.display();
+        return Err(usage(format!(
+            "the results would be written into the submissions in {from}: choose another --out"
+        )));
+    }
+    let download = Download::unpack(from, out)
+        .map_err(|error| if disk::is_full(&error) { broken(error) } else { usage(error) })?;
+    let submissions = match &download {
+        Some(download) => download.submissions(&rubric.submission.requires),
+        None => discover::discover(from, own),
+    }
+    .map_err(usage)?;
+    Ok((submissions, download))
 }
 
 /// Warns of missing isolation before any submission runs.
@@ -327,9 +349,10 @@ fn show(
     let text = match (args.format, &class.submissions[..]) {
         (Format::Table, _) => {
             let style = Style::stdout();
+            let table = if args.references.is_some() { outputs::references } else { outputs::table };
             format!(
                 "{}\n{}\n{}{}",
-                outputs::table(rubric, class, &style),
+                table(rubric, class, &style),
                 style.wrap(&outputs::machine(known), 2),
                 match outputs::missing_isolation(known) {
                     missing if missing.is_empty() => missing,
@@ -351,6 +374,15 @@ fn show(
     if args.format != Format::Table && !args.quiet {
         // Standard output is data.
         eprint!("{}", written(out, &Style::stdout()));
+    }
+    if args.references.is_some() {
+        return ExitCode::from(
+            match reference::compare(rubric, class).iter().map(|(.., outcome)| outcome).max() {
+                Some(Outcome::AsExpected) => EXIT_VALID,
+                Some(Outcome::TooFew | Outcome::TooMany) => EXIT_INVALID,
+                Some(Outcome::Undecided) | None => EXIT_UNKNOWN,
+            },
+        );
     }
     let open = class.submissions.iter().any(SubmissionScore::needs_review);
     ExitCode::from(if open { EXIT_UNKNOWN } else { EXIT_VALID })

@@ -102,7 +102,12 @@ fn outcome(record: &UnitRecord) -> String {
         let names: Vec<&str> = names.map(|check| check.check.as_str()).collect();
         (!names.is_empty()).then(|| format!("{word} {}", names.join(", ")))
     };
-    let parts: Vec<String> =
-        [named(Mark::Failed, "failed"), named(Mark::Undecided, "undecided")].into_iter().flatten().collect();
+    let unscored = histories::sorted(record.unscored.iter().flat_map(|it| it.finding.checks.clone()));
+    let unscored =
+        (!unscored.is_empty()).then(|| format!("violated {}, which costs no points", unscored.join(", ")));
+    let parts: Vec<String> = [named(Mark::Failed, "failed"), named(Mark::Undecided, "undecided"), unscored]
+        .into_iter()
+        .flatten()
+        .collect();
     if parts.is_empty() { "passed".to_owned() } else { parts.join("; ") }
 }

@@ -213,6 +213,8 @@ fn failures_of_the_submission_itself_cost_points() {
     let Judgement { checks, why, log, .. } = judge(&item(), &died, 1, true);
     assert!(!checks[0].found.is_empty() && checks[1].found.is_empty());
     assert_eq!(checks[1].why, "B ended by itself at 9.1 s: exit code 1");
+    assert_eq!(checks[1].breakdown, Some(Breakdown::Crash));
+    assert_eq!(judge(&item(), &never, 1, true).checks[1].breakdown, None);
     assert_eq!((why, log), (vec![checks[1].why.clone()], vec!["Traceback".to_owned()]));
     let killed = attempt(Some(results(["valid", "valid"], exit(Some(9), None))));
     assert_eq!(judged(&killed, 1, false), "F F", "it can kill itself");
@@ -334,4 +336,23 @@ fn a_run_whose_fault_tested_nothing_earns_no_points_and_is_repeated() {
     assert_eq!(judge(&item(), &suspended, ATTEMPTS, true).blame, Blame::Machine);
     assert!(judged(&run(["valid", "valid"], "no-load", 0), 1, true).starts_with("U U again: the fault"));
     assert_eq!(judged(&run(["invalid", "valid"], "no-load", 0), 1, true), "F U");
+}
+
+#[test]
+fn a_violation_without_points_is_kept_unless_the_workload_allows_it() {
+    let mut item = item();
+    item.checks.remove(0);
+    let doubts = |mode: &str, saturated| {
+        let mut attempt = attempt(Some(results(["invalid", "valid"], |run| {
+            run["verdict"] = json!("invalid");
+            run["checks"][0]["mode"] = json!(mode);
+        })));
+        attempt.machine.saturated = saturated;
+        let judgement = judge(&item, &attempt, 1, false);
+        assert_eq!((judgement.checks[0].mark, judgement.again), (Mark::Passed, None));
+        judgement.unscored.iter().map(|it| it.is_doubtful).collect::<Vec<_>>()
+    };
+    assert_eq!(doubts("required", false), [false]);
+    assert_eq!(doubts("required", true), [true]);
+    assert!(doubts("reported", false).is_empty());
 }

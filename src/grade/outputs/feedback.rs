@@ -3,12 +3,15 @@
 use std::fmt::Write as _;
 
 use crate::grade::journal::KnownResults;
-use crate::grade::record::{CheckMark, Mark, UnitRecord};
+use crate::grade::record::{Breakdown, CheckMark, Mark, UnitRecord};
 use crate::grade::rubric::{Rubric, RubricItem};
-use crate::grade::score::{CheckScore, ItemScore, SubmissionScore, show};
+use crate::grade::score::{CheckScore, ItemScore, SubmissionScore, runs, show};
 use crate::report::finding::{self, Finding};
 use crate::report::markdown::{cell_of, fenced, of_finding, plain};
 use crate::report::problems::without_numbers;
+
+/// The result of a check that found a violation, and that its item does not list.
+pub(super) const UNSCORED: &str = "found a violation, which costs no points";
 
 pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> String {
     let visible = |item: &&ItemScore| item.visible;
@@ -16,7 +19,10 @@ pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -
     let (points, of) =
         shown.iter().map(|item| item.points()).fold((0.0, 0.0), |sum, item| (sum.0 + item.0, sum.1 + item.1));
     let mut out = format!("# {}: {}\n\n", plain(&rubric.name), plain(&scored.name));
-    let _ = writeln!(out, "**{} of {} points.**\n", show(points), show(of));
+    let open = shown.iter().flat_map(|item| &item.checks).filter(|check| check.points.is_none());
+    let open: f64 = open.map(|check| check.of).sum();
+    let open = if open > 0.0 { format!(" Not decided yet: {} more.", show(open)) } else { String::new() };
+    let _ = writeln!(out, "**{} of {} points.**{open}\n", show(points), show(of));
     let assumed = known.prepared.get(&scored.name).map_or(&[][..], |prepared| &prepared.assumed);
     if !assumed.is_empty() {
         let lines: Vec<String> = assumed.iter().map(|what| format!("- {}", plain(what))).collect();
@@ -48,6 +54,9 @@ pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -
                 cell_of(&describe_result(check))
             );
         }
+        for check in &item.unscored {
+            let _ = writeln!(out, "| {} | {} | | {UNSCORED} |", cell_of(&item.name), cell_of(check));
+        }
     }
     let losses = losses(rubric, &shown, &scored.name, known);
     let sections = sections(&losses);
@@ -56,17 +65,48 @@ pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -
         out.push_str(&of_section(number, section, &counted));
         counted.extend(&section.losses);
     }
+    out + &unscored(rubric, &scored.name, known, &sections)
+}
+
+/// The sections for violations that cost no points, unless they are among those `told`.
+fn unscored(rubric: &Rubric, submission: &str, known: &KnownResults, told: &[Section]) -> String {
+    let mut found = Vec::new();
+    for item in rubric.items.iter().filter(|item| item.visible) {
+        for unit in runs(item, submission, &known.units) {
+            found.extend(unit.unscored.iter().map(|it| (it.finding.clone(), (item, unit, it.is_doubtful))));
+        }
+    }
+    found
+        .retain(|(new, _)| !told.iter().flat_map(|section| &section.finding).any(|old| old.kind == new.kind));
+    let mut out = String::new();
+    for (number, (finding, places)) in (told.len() + 1..).zip(finding::distinct(found)) {
+        let (item, unit, _) = places[0];
+        let reason = match places.iter().all(|(.., is_doubtful)| *is_doubtful) {
+            true => "The machine was busy, so your program may not be to blame.",
+            false => "It breaks a rule all the same.",
+        };
+        let title =
+            format!("\n## {number}. {}\n\n**This cost no points.** {reason}\n\n", plain(finding.heading()));
+        out.push_str(&with_rerun(title + &origin(item, unit) + &of_finding(&finding), unit));
+    }
     out
 }
 
 /// Such as `failed 1 of 3 runs (6–79% at 95% confidence)`.
 pub(super) fn describe_result(check: &CheckScore) -> String {
     let decided = check.passed + check.failed;
+    let failure = match histories::sorted(&check.breakdowns)[..] {
+        [only] if check.breakdowns.len() == check.not_run as usize => only.words(),
+        _ => "could not be tested",
+    };
     let mut text = match check.failed_share() {
         None => word(check).to_owned(),
+        Some(_) if check.failed == 0 && check.beside_unscored => {
+            "found nothing, but another check did".to_owned()
+        }
         Some(_) if check.failed == 0 && decided == 1 => "passed".to_owned(),
         Some(_) if check.failed == 0 => format!("passed all {decided} runs"),
-        Some(_) if check.never_ran() => "the program could not be tested".to_owned(),
+        Some(_) if check.never_ran() => format!("the program {failure}"),
         Some((_, low, high)) => {
             let percent = |share: f64| (share * 100.0).round();
             let bounds = format!("{}–{}% at 95% confidence", percent(low), percent(high));
@@ -77,7 +117,7 @@ pub(super) fn describe_result(check: &CheckScore) -> String {
         }
     };
     if check.not_run > 0 && !check.never_ran() {
-        let _ = write!(text, ", {} of them because the program could not be tested", check.not_run);
+        let _ = write!(text, ", {} of them because the program {failure}", check.not_run);
     }
     if check.undecided > 0 {
         let _ = write!(text, ", {} not decided", check.undecided);
@@ -124,12 +164,7 @@ fn losses<'a>(
     let mut out = Vec::new();
     for score in shown {
         let Some(item) = rubric.items.iter().find(|item| item.name == score.name) else { continue };
-        let is_of_item = |unit: &&UnitRecord| {
-            unit.unit.submission == submission
-                && unit.unit.item == item.name
-                && unit.unit.repeat <= item.repeats
-        };
-        for unit in known.units.values().filter(is_of_item) {
+        for unit in runs(item, submission, &known.units) {
             for mark in unit.checks.iter().filter(|mark| mark.mark != Mark::Passed) {
                 let Some(check) = score.checks.iter().find(|check| check.check == mark.check) else {
                     continue;
@@ -169,20 +204,15 @@ fn sections<'a>(losses: &'a [Loss<'a>]) -> Vec<Section<'a>> {
 /// `counted`: the losses of the sections before it.
 fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&Loss]) -> String {
     let Loss { item, unit, mark, .. } = losses[0];
+    let failure = format!("Your program {}", mark.breakdown.map_or("could not be tested", Breakdown::words));
     let title = match finding {
         Some(finding) => finding.heading(),
         None if mark.mark == Mark::Undecided => "Some checks could not be decided",
-        None if mark.not_run => "Your program could not be tested",
+        None if mark.not_run => &failure,
         None => "Some checks failed",
     };
     let mut out = format!("\n## {number}. {}\n\n{}\n\n", plain(title), cost(losses, counted));
-    let about = if item.about.is_empty() { String::new() } else { format!(" {}", plain(&item.about)) };
-    let _ = writeln!(
-        out,
-        "What follows is from run {} of the test {}.{about}\n",
-        unit.unit.repeat,
-        plain(&item.name)
-    );
+    out.push_str(&origin(item, unit));
     match finding {
         Some(finding) => out.push_str(&of_finding(finding)),
         None => {
@@ -196,6 +226,16 @@ fn of_section(number: usize, Section { finding, losses }: &Section, counted: &[&
             }
         }
     }
+    with_rerun(out, unit)
+}
+
+fn origin(item: &RubricItem, unit: &UnitRecord) -> String {
+    let about = if item.about.is_empty() { String::new() } else { format!(" {}", plain(&item.about)) };
+    format!("What follows is from run {} of the test {}.{about}\n\n", unit.unit.repeat, plain(&item.name))
+}
+
+/// Ends the section `out` with the ways to see its run.
+fn with_rerun(mut out: String, unit: &UnitRecord) -> String {
     if !unit.rerun.is_empty() {
         let commands = fenced(&unit.rerun);
         let _ = writeln!(
@@ -224,7 +264,11 @@ fn cost(losses: &[&Loss], counted: &[&Loss]) -> String {
     }
     let points = show(own.iter().map(|loss| loss.points).sum());
     let unit = if points == "1" { "point" } else { "points" };
-    let own = (!own.is_empty()).then(|| format!("**This cost {points} {unit}:** {}.", named(&own)));
+    let cost = match losses[0].mark.mark {
+        Mark::Undecided => format!("This leaves {points} {unit} open"),
+        _ => format!("This cost {points} {unit}"),
+    };
+    let own = (!own.is_empty()).then(|| format!("**{cost}:** {}.", named(&own)));
     let too = if own.is_some() { "It also fails" } else { "This fails" };
     let shared =
         (!shared.is_empty()).then(|| format!("{too} {}; those points are counted above.", named(&shared)));

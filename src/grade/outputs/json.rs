@@ -49,7 +49,17 @@ fn of_submission(scored: &SubmissionScore) -> Json {
 
 fn of_item(item: &ItemScore) -> Json {
     let (points, of) = item.points();
-    json!({"item": item.name, "points": points, "of": of, "checks": item.checks.iter().map(of_check).collect::<Vec<_>>()})
+    let checks: Vec<Json> = item.checks.iter().map(of_check).collect();
+    let mut whole = json!({"item": item.name, "points": points, "of": of, "checks": checks});
+    // These are absent if empty, so that the files of stored gradings stay as they are.
+    if !item.unscored.is_empty() {
+        whole["unscored"] = json!(item.unscored);
+    }
+    let breakdowns = histories::sorted(item.checks.iter().flat_map(|check| &check.breakdowns));
+    if !breakdowns.is_empty() {
+        whole["breakdowns"] = json!(breakdowns);
+    }
+    whole
 }
 
 fn of_check(check: &CheckScore) -> Json {

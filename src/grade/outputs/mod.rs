@@ -14,6 +14,7 @@ mod junit;
 mod machine;
 pub mod names;
 mod page;
+mod references;
 mod table;
 
 use std::io;
@@ -24,6 +25,7 @@ pub use gradescope::render as gradescope;
 pub use json::render as json;
 pub use machine::{missing_isolation, summary as machine};
 pub use names::folder_of;
+pub use references::render as references;
 pub use table::render as table;
 
 use super::journal::KnownResults;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::feedback::{describe_result, word};
+use super::feedback::{UNSCORED, describe_result, word};
 use super::machine::missing_isolation;
 use super::table::failures;
 use crate::grade::journal::KnownResults;
@@ -28,7 +28,7 @@ const MORE: &str = "th button { all: unset; cursor: pointer; font-weight: 600; }
 .bar { background: var(--soft); border-radius: .3rem; } .bar i { display: block; height: .9rem; background: var(--bad); border-radius: .3rem; }\n\
 td.failed { color: var(--bad); } td.passed { color: var(--good); } td.review { color: var(--doubt); }\n\
 .runs { display: block; white-space: normal; } .runs a { white-space: nowrap; margin-right: .4rem; }\n\
-.runs .failed { color: var(--bad); } .runs .passed { color: var(--good); } .runs .undecided { color: var(--doubt); }\n";
+.runs .failed { color: var(--bad); } .runs .passed { color: var(--good); } .runs .undecided, .runs .invalid { color: var(--doubt); }\n";
 
 /// The complete page.
 pub fn render(rubric: &Rubric, class: &ClassScore, known: &KnownResults) -> String {
@@ -114,17 +114,17 @@ fn row(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> Strin
             .unwrap_or_default(),
     );
     for (item, asked) in scored.items.iter().zip(&rubric.items) {
-        let (points, of) = item.points();
+        let (points, _) = item.points();
         let open = item.checks.iter().any(|check| check.needs_review());
         let failed = item.checks.iter().any(|check| check.failed > 0);
         let class = if failed {
             "failed"
-        } else if open {
+        } else if open || !item.unscored.is_empty() {
             "review"
         } else {
             "passed"
         };
-        let mut cell = format!("{} of {}", show(points), show(of));
+        let mut cell = item.shown();
         for check in item.checks.iter().filter(|check| check.failed > 0 || check.needs_review()) {
             let _ = write!(
                 cell,
@@ -132,6 +132,9 @@ fn row(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> Strin
                 shown(&check.check),
                 shown(&describe_result(check))
             );
+        }
+        for check in &item.unscored {
+            let _ = write!(cell, "<br><span class=\"faint\">{}: {UNSCORED}</span>", shown(check));
         }
         let unit = |repeat| UnitId { submission: scored.name.clone(), item: item.name.clone(), repeat };
         let links: Vec<String> =
@@ -161,6 +164,7 @@ fn link(record: &UnitRecord) -> Option<String> {
     let (word, sign) = match () {
         () if has(Mark::Failed) => ("failed", '✗'),
         () if has(Mark::Undecided) => ("undecided", '?'),
+        () if !record.unscored.is_empty() => ("invalid", '!'),
         () => ("passed", '✓'),
     };
     Some(format!(

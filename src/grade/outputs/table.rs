@@ -1,5 +1,6 @@
 //! Formats the class for the terminal.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::feedback::word;
@@ -19,16 +20,15 @@ pub fn render(rubric: &Rubric, class: &ClassScore, style: &Style) -> String {
             let review = if scored.needs_review() { " ?" } else { "" };
             let mut row = vec![scored.name.clone(), format!("{} of {}{review}", show(points), show(of))];
             row.extend(scored.items.iter().map(|item| {
-                let (points, of) = item.points();
-                let found = item.checks.iter().filter(|check| check.found_something());
-                let mut failed: Vec<&str> = found.map(|check| check.check.as_str()).collect();
-                failed.extend(item.checks.iter().any(|check| check.not_run > 0).then_some(NOT_RUN));
-                let open = item.checks.iter().any(|check| check.needs_review());
-                let mark = if open { " ?" } else { "" };
-                match failed.is_empty() {
-                    true => format!("{} of {}{mark}", show(points), show(of)),
-                    false => format!("{} of {}{mark} ✗ {}", show(points), show(of), failed.join(", ")),
+                let mark = if item.checks.iter().any(CheckScore::needs_review) { " ?" } else { "" };
+                let mut cell = item.shown() + mark;
+                let unscored = item.unscored.iter().map(String::as_str).collect();
+                for (sign, names) in [('✗', failed(item)), ('!', unscored)] {
+                    if !names.is_empty() {
+                        let _ = write!(cell, " {sign} {}", names.join(", "));
+                    }
                 }
+                cell
             }));
             row
         })
@@ -36,7 +36,7 @@ pub fn render(rubric: &Rubric, class: &ClassScore, style: &Style) -> String {
     let paint = |column: usize, text: &str| match column {
         0 | 1 => None,
         _ if text.contains('✗') => Some(Paint::Bad),
-        _ if text.contains('?') => Some(Paint::Doubt),
+        _ if text.contains(['?', '!']) => Some(Paint::Doubt),
         _ => Some(Paint::Good),
     };
     let mut out = style.table(&headers, &rows, paint) + "\n";
@@ -47,25 +47,49 @@ pub fn render(rubric: &Rubric, class: &ClassScore, style: &Style) -> String {
             let _ = writeln!(out, "  {name}: {failing} of {all}");
         }
     }
-    let review: Vec<String> = class
-        .submissions
-        .iter()
-        .filter(|scored| scored.needs_review())
-        .map(|scored| {
-            if let Some(why) = &scored.refused {
-                return format!("  {}: {}", scored.name, one_line(&clean(why), usize::MAX));
+    out + &remarks(class)
+}
+
+/// What has cost points in an item: checks, and failures of the program itself.
+pub(super) fn failed(item: &ItemScore) -> Vec<&str> {
+    let found = item.checks.iter().filter(|check| check.found_something());
+    let mut failed: Vec<&str> = found.map(|check| check.check.as_str()).collect();
+    failed.extend(own_failures(item));
+    failed
+}
+
+fn own_failures(item: &ItemScore) -> Vec<&'static str> {
+    let breakdowns = item.checks.iter().flat_map(|check| &check.breakdowns).map(|it| it.words());
+    let is_idle = item.checks.iter().any(|check| check.not_run as usize > check.breakdowns.len());
+    histories::sorted(breakdowns.chain(is_idle.then_some(NOT_RUN)))
+}
+
+/// The violations that cost no points, and what needs a review.
+pub(super) fn remarks(class: &ClassScore) -> String {
+    let (mut unscored, mut review) = (String::new(), String::new());
+    for scored in &class.submissions {
+        let line = |text: &str| format!("  {}: {}\n", scored.name, one_line(&clean(text), usize::MAX));
+        if let Some(why) = &scored.refused {
+            review.extend(scored.needs_review().then(|| line(why)));
+            continue;
+        }
+        let mut violated = Vec::new();
+        for item in &scored.items {
+            violated.extend(item.unscored.iter().map(|check| format!("{} {check}", item.name)));
+            let open: Vec<&CheckScore> = item.checks.iter().filter(|check| check.needs_review()).collect();
+            for alike in open.chunk_by(|one, other| one.why_undecided == other.why_undecided) {
+                let names: Vec<&str> = alike.iter().map(|check| check.check.as_str()).collect();
+                let why = alike[0].why_undecided.as_deref().unwrap_or(word(alike[0]));
+                review.push_str(&line(&format!("{} {} ({why})", item.name, names.join(", "))));
             }
-            let checks = scored.items.iter().flat_map(|item| {
-                let open = item.checks.iter().filter(|check| check.needs_review());
-                open.map(move |check| format!("{} {} ({})", item.name, check.check, word(check)))
-            });
-            format!("  {}: {}", scored.name, checks.collect::<Vec<_>>().join(", "))
-        })
-        .collect();
-    if !review.is_empty() {
-        let _ = writeln!(out, "\n? somebody has to look\n{}", review.join("\n"));
+        }
+        unscored.extend((!violated.is_empty()).then(|| line(&violated.join(", "))));
     }
-    out
+    let parts = [
+        ("! violations that cost no points; the feedback has them", unscored),
+        ("? somebody has to look", review),
+    ];
+    parts.map(|(title, lines)| if lines.is_empty() { lines } else { format!("\n{title}\n{lines}") }).concat()
 }
 
 /// Shown in place of the check's name if a submission did not run.
@@ -76,12 +100,21 @@ const NOT_RUN: &str = "does not run";
 pub(super) fn failures(class: &ClassScore) -> Vec<(String, usize, usize)> {
     let Some(first) = class.submissions.first() else { return Vec::new() };
     let mut found = Vec::new();
-    let idle_in = |item: &ItemScore| item.checks.iter().all(CheckScore::never_ran);
+    let idle_in =
+        |item: &ItemScore| item.checks.iter().all(|check| check.never_ran() && check.breakdowns.is_empty());
     let (idle, running): (Vec<&SubmissionScore>, Vec<&SubmissionScore>) =
         class.submissions.iter().partition(|scored| scored.items.iter().all(idle_in));
     if !idle.is_empty() {
         found.push((NOT_RUN.to_owned(), idle.len(), class.submissions.len()));
     }
+    let mut broken: BTreeMap<&str, usize> = BTreeMap::new();
+    for scored in &running {
+        let checks = scored.items.iter().flat_map(|item| &item.checks);
+        for breakdown in histories::sorted(checks.flat_map(|check| &check.breakdowns)) {
+            *broken.entry(breakdown.words()).or_default() += 1;
+        }
+    }
+    found.extend(broken.into_iter().map(|(words, count)| (words.to_owned(), count, running.len())));
     for (at, item) in first.items.iter().enumerate() {
         let idle = running.iter().filter(|scored| idle_in(&scored.items[at])).count();
         if idle > 0 {

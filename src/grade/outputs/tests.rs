@@ -2,7 +2,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::*;
-use crate::grade::record::{Blame, CheckMark, JournalLine, Mark, Prepared, UnitId, UnitRecord};
+use crate::grade::record::{
+    Blame, Breakdown, CheckMark, JournalLine, Mark, Prepared, UnitId, UnitRecord, Unscored,
+};
 use crate::grade::rubric::{CheckPoints, Credit, RubricItem, SubmissionRules};
 use crate::report::finding::Finding;
 
@@ -41,7 +43,14 @@ fn rubric() -> Rubric {
         limits: Vec::new(),
         max_size: 1 << 20,
     };
-    Rubric { name: "Lab <2>".into(), about: "Replicas & clocks".into(), seed: 7, submission, items }
+    Rubric {
+        name: "Lab <2>".into(),
+        about: "Replicas & clocks".into(),
+        seed: 7,
+        submission,
+        items,
+        references: Vec::new(),
+    }
 }
 
 fn mark(check: &str, mark: Mark, why: &str, found: &[&str]) -> CheckMark {
@@ -56,7 +65,14 @@ fn mark(check: &str, mark: Mark, why: &str, found: &[&str]) -> CheckMark {
         ..Finding::default()
     });
     let not_run = mark == Mark::Failed && found.len() == 0;
-    CheckMark { check: check.to_owned(), mark, not_run, why: why.to_owned(), found: found.collect() }
+    CheckMark {
+        check: check.to_owned(),
+        mark,
+        not_run,
+        breakdown: None,
+        why: why.to_owned(),
+        found: found.collect(),
+    }
 }
 
 fn unit(submission: &str, item: &str, repeat: u32, checks: Vec<CheckMark>) -> JournalLine {
@@ -360,4 +376,39 @@ fn names_are_escaped_in_the_page() {
     assert_eq!(text.matches("<script").count(), 1, "the page's own");
     assert!(text.contains("=cmd|&#39;&lt;script&gt;]]&gt;&quot;") && text.contains("Lab &lt;2&gt;"));
     assert!(text.contains("What most of the class fails") && text.contains("at 1 somebody has to look"));
+}
+
+/// The table, the page and the feedback for one run of the first item, whose checks all are like `like`.
+fn told(like: &CheckMark, unscored: Vec<Unscored>) -> [String; 3] {
+    let (rubric, mut known) = (rubric(), KnownResults::default());
+    let item = &rubric.items[0];
+    let checks = item.checks.iter().map(|it| CheckMark { check: it.check.clone(), ..like.clone() }).collect();
+    let unit = UnitId { submission: "ann".into(), item: item.name.clone(), repeat: 1 };
+    known.add(JournalLine::Unit(UnitRecord { unit, checks, unscored, ..UnitRecord::default() }));
+    let class = score(&rubric, &["ann".to_owned()], &known);
+    [
+        table(&rubric, &class, &Style::stdout()),
+        page::render(&rubric, &class, &known),
+        feedback::render(&rubric, &class.submissions[0], &known),
+    ]
+}
+
+#[test]
+fn a_violation_without_points_is_told_to_student_and_instructor() {
+    let found = mark("", Mark::Failed, "", &["B went back."]).found.remove(0);
+    let finding = Finding { checks: vec!["lamport".into()], ..found };
+    let all = told(&mark("", Mark::Passed, "", &[]), vec![Unscored { finding, is_doubtful: false }]);
+    for text in &all {
+        assert!(text.contains("lamport") && text.contains("no points"), "{text}");
+    }
+    assert!(all[2].contains("B went back.") && !all[2].contains("passed"), "{}", all[2]);
+}
+
+#[test]
+fn a_crash_is_called_a_crash() {
+    let crash = CheckMark { breakdown: Some(Breakdown::Crash), ..mark("", Mark::Failed, "B ended", &[]) };
+    for text in told(&crash, Vec::new()) {
+        assert!(text.contains("crashes"), "{text}");
+        assert!(!text.contains("does not run") && !text.contains("could not be tested"), "{text}");
+    }
 }

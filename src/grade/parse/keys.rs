@@ -44,6 +44,11 @@ pub(super) const TOP: &[Key] = &[
         "a workload and its points",
         || json!({ "type": "array", "minItems": 1, "items": table_schema(ITEM, &["workload", "checks"]) }),
     ),
+    key(
+        "reference",
+        "a solution with the points that it should get, for `harness grade --references`",
+        || json!({ "type": "array", "items": table_schema(REFERENCE, &["name", "points"]) }),
+    ),
 ];
 
 pub(super) const SUBMISSION: &[Key] = &[
@@ -93,6 +98,16 @@ pub(super) const ITEM: &[Key] = &[
         || json!({ "enum": ["share", "all-or-nothing"] }),
     ),
     key("visible", "whether students see it (default true)", || json!({ "type": "boolean" })),
+];
+
+pub(super) const REFERENCE: &[Key] = &[
+    key("name", "its name", name),
+    key("dir", "its folder, relative to the rubric, which is graded as a submission", text),
+    key("node", "how its nodes start, instead of the command of [submission]", text),
+    key("points", "the points that it should get, or the least and the most", || {
+        json!({ "type": ["number", "array"], "minimum": 0, "minItems": 2, "maxItems": 2,
+                "items": { "type": "number", "minimum": 0 } })
+    }),
 ];
 
 /// JSON Schema (draft 2020-12) of a rubric, for editors.

@@ -218,6 +218,8 @@ pub(super) mod tests {
     pub fn rules() -> SubmissionRules {
         SubmissionRules {
             node: String::new(),
+            programs: Default::default(),
+            alternatives: Vec::new(),
             compose: None,
             requires: Vec::new(),
             build: None,

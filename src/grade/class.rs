@@ -136,7 +136,10 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
     let mut open: Vec<UnitId> = {
         let known = &lock(&state).known;
         let refused = |id: &UnitId| {
-            known.prepared.get(&id.submission).is_some_and(|prepared| prepared.refused.is_some())
+            known
+                .prepared
+                .get(&id.submission)
+                .is_some_and(|prepared| prepared.refused.is_some() && !prepared.lacks_tool)
         };
         // The machine may be less busy now. Other undecided units are not tried again, or a submission could choose
         // which of its runs count.

@@ -28,11 +28,16 @@ const MOST_ARCHIVES: usize = 16;
 /// Maximum number of files that a sentence names.
 const MOST_NAMED: usize = 12;
 
+/// The folder in which the program is searched, beside that for the program.
+const UNPACKED: &str = "unpacked";
+
 /// Why there is no folder with the program.
 #[derive(Debug)]
 pub(super) enum Refusal {
     /// A sentence for the student.
     Submission(String),
+    /// The same, if required files are missing, so that other rules may fit.
+    Incomplete(String),
     /// A failure of this machine, such as a full disk.
     Machine(io::Error),
 }
@@ -103,14 +108,14 @@ fn most_packed(rules: &SubmissionRules) -> u64 {
 
 /// Creates the folder `dir` with the submission's program, and adds what was `assumed`. The parent of `dir` must be empty,
 /// and is used for temporary files. After a refusal it has the files as far as they were unpacked, for the review.
-pub(super) fn take(
+fn take(
     submission: &Submission,
     rules: &SubmissionRules,
     dir: &Path,
     assumed: &mut Vec<String>,
 ) -> Result<(), Refusal> {
     assumed.extend(submission.assumed.iter().map(|what| one_line(&clean(what), usize::MAX)));
-    let top = dir.with_file_name("unpacked");
+    let top = dir.with_file_name(UNPACKED);
     let allowance = Allowance::of_submission(copy(&submission.uploads, rules, &top)?, rules.max_size);
     let mut intake = Intake { top, rules, allowance, files: Vec::new(), problems: Vec::new(), assumed };
     let folder = intake.find(submission)?;
@@ -125,6 +130,31 @@ pub(super) fn take(
         assumed.push(format!("The permission to execute was given to {}.", listed(&repaired.permissions)));
     }
     Ok(())
+}
+
+/// Like [`take`], by the first of the rules and their alternatives whose files the submission has. Returns the alternative.
+pub(super) fn take_by_any<'a>(
+    submission: &Submission,
+    rules: &'a SubmissionRules,
+    dir: &Path,
+    assumed: &mut Vec<String>,
+) -> Result<Option<&'a SubmissionRules>, Refusal> {
+    let mut why = match take(submission, rules, dir, assumed) {
+        Err(Refusal::Incomplete(why)) => why,
+        other => return other.map(|()| None),
+    };
+    for alternative in &rules.alternatives {
+        // The last attempt may have renamed files.
+        tree::remove(&dir.with_file_name(UNPACKED))?;
+        assumed.clear();
+        match take(submission, alternative, dir, assumed) {
+            Err(Refusal::Incomplete(_)) => {
+                why = format!("{why}; the rubric also takes {}", alternative.requires.join(" with "))
+            }
+            other => return other.map(|()| Some(alternative)),
+        }
+    }
+    Err(Refusal::Incomplete(why))
 }
 
 /// Copies the uploads to the new folder `top`, and returns their size.
@@ -203,7 +233,7 @@ impl Intake<'_> {
                 format!("it has {}", listed(&files))
             };
             let parts: Vec<String> = problems.into_iter().chain(lacks).chain([has]).collect();
-            return Err(Refusal::Submission(parts.join("; ")));
+            return Err(Refusal::Incomplete(parts.join("; ")));
         }
         if self.problems.is_empty() {
             self.allowance.check_size().map_err(|error| Refusal::Submission(error.to_string()))?;

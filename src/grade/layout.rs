@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::rubric::SubmissionRules;
+use super::rubric::{DIR, RubricItem, SubmissionRules};
 use crate::workload::OWN_FILE;
 
 /// Folders with other people's code, which may well have a `node.py` or a `Makefile`.
@@ -56,8 +56,8 @@ pub(super) fn landmarks(rules: &SubmissionRules) -> Vec<PathBuf> {
             manifest.map(|(_, file)| (*file).to_owned()).into_iter().chain(files).collect()
         }
         None => {
-            let words = shell_words::split(&node_command(rules)).unwrap_or_default();
-            words.iter().filter_map(|word| Some(word.split_once(OWN_FILE)?.1.to_owned())).collect()
+            let words = commands(rules).flat_map(|command| shell_words::split(&command).unwrap_or_default());
+            words.filter_map(|word| Some(word.split_once(OWN_FILE)?.1.to_owned())).collect()
         }
     };
     histories::sorted(names.iter().filter_map(|name| relative(name)))
@@ -142,6 +142,20 @@ pub(super) fn without_wrapper(folder: &Path) -> PathBuf {
 
 /// The command that starts a node, to be run in the node's own copy of the submission's folder.
 pub fn node_command(rules: &SubmissionRules) -> String {
-    let dir = super::rubric::DIR;
-    rules.node.replace(&format!("{dir}/"), OWN_FILE).replace(dir, ".")
+    in_own_copy(&rules.node)
+}
+
+/// The same for `node` and all further programs.
+pub(super) fn commands(rules: &SubmissionRules) -> impl Iterator<Item = String> {
+    std::iter::once(&rules.node).chain(rules.programs.values()).map(|command| in_own_copy(command))
+}
+
+/// The variables of an item's run, as for `--var`. The item's own come last, so that it can replace a program.
+pub(super) fn variables(rules: &SubmissionRules, item: &RubricItem) -> Vec<String> {
+    let used = rules.programs.iter().filter(|(name, _)| item.programs.contains(name));
+    used.map(|(name, command)| format!("{name}={}", in_own_copy(command))).chain(item.vars.clone()).collect()
+}
+
+fn in_own_copy(command: &str) -> String {
+    command.replace(&format!("{DIR}/"), OWN_FILE).replace(DIR, ".")
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::journal::KnownResults;
-use super::plan::{Fingerprints, VERSION};
+use super::plan::{Fingerprints, VERSION, has_other_alternatives};
 use super::record::{ClassPart, UnitRecord};
 use super::rubric::Rubric;
 use super::tree::{self, TreeError};
@@ -42,6 +42,14 @@ pub fn merge(
                 at.display(),
                 unit.unit.submission,
                 unit.unit.item
+            ));
+        }
+        let mut built = known.prepared.values().filter(|prepared| !prepared.review);
+        if let Some(other) = built.find(|prepared| has_other_alternatives(prepared, &rubric.submission)) {
+            return Err(format!(
+                "{}: {} was run under other alternatives of the rubric",
+                at.display(),
+                other.submission
             ));
         }
         all.prepared.extend(known.prepared);

@@ -13,11 +13,12 @@ use crate::history::checker::Checker;
 use crate::sandbox::Limits;
 use crate::workload::{Overrides, Workload, title};
 
+mod groups;
 mod keys;
 mod references;
 
 pub use keys::schema;
-use keys::{ITEM, MAX_POINTS, MAX_REPEATS, SUBMISSION, TOP};
+use keys::{ALTERNATIVE, ITEM, MAX_POINTS, MAX_REPEATS, SUBMISSION, TOP};
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// Default limits of a node, if neither rubric nor workload sets them, so that one submission cannot starve the others.
@@ -92,6 +93,14 @@ fn rubric(top: &Section<'_>, path: &Path) -> Option<Rubric> {
         items: found,
         references: Vec::new(),
     };
+    let is_unused = |name: &&String| !rubric.items.iter().any(|item| item.programs.contains(name));
+    if let Some(name) = rubric.submission.programs.keys().find(is_unused) {
+        let field = top.field("submission")?.section("[submission]", SUBMISSION)?.field("programs")?;
+        field.fail(
+            format!("names `{name}`, which nothing would start"),
+            "expected a variable in the [vars] of a workload",
+        );
+    }
     if rubric.points() <= 0.0 {
         let help = "give at least one check a number of points above 0".to_owned();
         top.fail("no check of the rubric is worth anything", "expected points", Some(help));
@@ -123,18 +132,7 @@ fn named(field: &Field<'_>) -> Option<String> {
 fn submission(section: &Section<'_>) -> Option<SubmissionRules> {
     let compose = compose(section)?;
     let node = if compose.is_some() { String::new() } else { node(section)? };
-    let requires = match section.field("requires") {
-        None => Vec::new(),
-        Some(field) => {
-            let files = field.items("file names")?;
-            let read: Vec<_> = files.iter().map(required_file).collect();
-            read.into_iter().collect::<Option<_>>()?
-        }
-    };
-    let build = match section.field("build") {
-        None => None,
-        Some(field) => Some(command(&field)?),
-    };
+    let (programs, requires, build) = (programs(section)?, requires(section)?, build(section)?);
     let usual = Duration::from_secs(if compose.is_some() { 600 } else { 60 });
     let build_timeout = section.field("build-timeout").map_or(Some(usual), |field| time_limit(&field))?;
     let build_network = section.field("build-network").map_or(Some(false), |field| field.truth())?;
@@ -142,8 +140,10 @@ fn submission(section: &Section<'_>) -> Option<SubmissionRules> {
     let limits = section.field("limits").map_or(Some(Vec::new()), |field| assignments(&field))?;
     let limits = limits.into_iter().map(|limit| format!("cluster.limits.{limit}")).collect();
     let max_size = section.field("max-size").map_or(Some(50 << 20), |field| field.unit(size, "50MiB"))?;
-    Some(SubmissionRules {
+    let rules = SubmissionRules {
         node,
+        programs,
+        alternatives: Vec::new(),
         compose,
         requires,
         build,
@@ -152,11 +152,52 @@ fn submission(section: &Section<'_>) -> Option<SubmissionRules> {
         env,
         limits,
         max_size,
-    })
+    };
+    let Some(field) = section.field("alternative") else { return Some(rules) };
+    let read: Vec<_> = field.items("tables")?.iter().map(|field| alternative(field, &rules)).collect();
+    Some(SubmissionRules { alternatives: read.into_iter().collect::<Option<_>>()?, ..rules })
+}
+
+fn alternative(field: &Field<'_>, first: &SubmissionRules) -> Option<SubmissionRules> {
+    let section = &field.section("[[submission.alternative]]", ALTERNATIVE)?;
+    let (programs, requires, build) = (programs(section)?, requires(section)?, build(section)?);
+    if requires.is_empty() || first.requires.iter().all(|file| requires.contains(file)) {
+        let label = "expected `requires` here, and a file in that of [submission] which is not required here";
+        field.fail("cannot be told from [submission] by its files", label);
+    }
+    if !programs.keys().eq(first.programs.keys()) {
+        field.fail("has other `programs` than [submission]", "expected a command for each of the same names");
+    }
+    Some(SubmissionRules { node: node(section)?, programs, requires, build, ..first.clone() })
+}
+
+fn programs(section: &Section<'_>) -> Option<BTreeMap<String, String>> {
+    let Some(field) = section.field("programs") else { return Some(BTreeMap::new()) };
+    let program = |(entry, value): &(&document::Entry, Field<'_>)| {
+        if entry.key == "node" {
+            value.fail("is no further program", "expected `node` beside `programs`");
+        }
+        Some((entry.key.clone(), own_command(value)?))
+    };
+    field.entries("a table of commands")?.iter().map(program).collect()
+}
+
+fn requires(section: &Section<'_>) -> Option<Vec<String>> {
+    let Some(field) = section.field("requires") else { return Some(Vec::new()) };
+    let read: Vec<_> = field.items("file names")?.iter().map(required_file).collect();
+    read.into_iter().collect()
+}
+
+/// `Some(None)`: there is no build.
+fn build(section: &Section<'_>) -> Option<Option<String>> {
+    section.field("build").map_or(Some(None), |field| command(&field).map(Some))
 }
 
 fn node(section: &Section<'_>) -> Option<String> {
-    let node = section.required("node", "node = \"python3 {{ dir }}/node.py\"")?;
+    own_command(&section.required("node", "node = \"python3 {{ dir }}/node.py\"")?)
+}
+
+fn own_command(node: &Field<'_>) -> Option<String> {
     let text = node.text()?;
     if !text.contains(DIR) {
         node.fail(format!("is {text:?}"), format!("expected a command with {DIR}, the submission's folder"));
@@ -175,9 +216,9 @@ fn compose(section: &Section<'_>) -> Option<Option<ComposeRules>> {
             .for_each(|images| images.fail("is for Compose files", "expected compose = true"));
         return Some(None);
     };
-    section
-        .field("node")
-        .iter()
+    ["node", "programs", "alternative"]
+        .into_iter()
+        .filter_map(|key| section.field(key))
         .for_each(|node| node.fail("cannot be combined with `compose`", "expected one of them"));
     let file = if let Val::Bool(_) = field.node.val { None } else { Some(required_file(&field)?) };
     let images =
@@ -275,7 +316,8 @@ fn item(
     }
     let workload = std::path::absolute(&file).unwrap_or(file);
     let protocol = workload.parent().map(|beside| beside.join(&parsed.client.protocol));
-    Some(RubricItem {
+    let programs = rules.into_iter().flat_map(|rules| rules.programs.keys());
+    let mut item = RubricItem {
         name,
         about: text_of(section, "about"),
         workload,
@@ -284,12 +326,22 @@ fn item(
         protocol: protocol.filter(|file| file.is_file()),
         checker_files: parsed.checkers.iter().flat_map(own_files).collect(),
         fixed_ports: parsed.cluster.port.is_some_and(|port| port != 0),
+        programs: programs.filter(|name| parsed.vars.contains_key(*name)).cloned().collect(),
+        groups: Vec::new(),
         set,
         vars,
         checks,
         credit: if credit == "share" { Credit::Share } else { Credit::AllOrNothing },
         visible,
-    })
+    };
+    if let Some(rules) = rules.filter(|_| !is_composed && !parsed.groups.is_empty()) {
+        for (index, own) in groups::of_submission(&item, rules).unwrap_or_default() {
+            item.groups.push(index);
+            let missing = own.iter().flat_map(|own| limits.iter().cloned().chain(usual_limits(limits, own)));
+            item.set.extend(missing.map(|limit| limit.replacen("cluster", &format!("group.{index}"), 1)));
+        }
+    }
+    Some(item)
 }
 
 /// The files that a checker's command names. An interpreter is none of them, as it differs between machines.

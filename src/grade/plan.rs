@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::fingerprint::{self, Fingerprint};
-use super::record::UnitRecord;
+use super::record::{Prepared, UnitRecord};
 use super::rubric::{Rubric, RubricItem, SubmissionRules};
 
 /// Another version may judge differently, and a class must be graded by one.
@@ -68,10 +68,22 @@ pub(super) fn of_rules(rules: &SubmissionRules) -> String {
             .iter()
             .map(|it| format!("compose {} {}", it.file.as_deref().unwrap_or(""), it.images.join(" "))),
     );
+    parts.extend(rules.programs.iter().map(|(name, command)| format!("program {name}={command}")));
     parts.extend(rules.build_network.then(|| "build-network".to_owned()));
     parts.extend(rules.requires.iter().map(|file| format!("requires {file}")));
     parts.extend(rules.env.iter().map(|(name, value)| format!("env {name}={value}")));
     Fingerprint::of(parts)
+}
+
+/// Fingerprint of the alternatives; empty without any. It is no part of [`of_rules`], so that a rubric can gain a language
+/// while the results of the other submissions stay.
+pub(super) fn of_alternatives(rules: &SubmissionRules) -> String {
+    rules.alternatives.iter().map(of_rules).collect()
+}
+
+/// Whether alternatives could matter to a submission, and it was prepared under other ones.
+pub(super) fn has_other_alternatives(prepared: &Prepared, rules: &SubmissionRules) -> bool {
+    (prepared.review || !prepared.alternatives.is_empty()) && prepared.alternatives != of_alternatives(rules)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Prepares a submission: copies it, checks it, and builds it.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -12,10 +13,11 @@ pub use super::intake::fingerprint;
 use super::intake::{self, Refusal};
 pub use super::layout::node_command;
 use super::record::Prepared;
-use super::rubric::{Rubric, SubmissionRules};
+use super::rubric::{Rubric, RubricItem, SubmissionRules};
 use super::submission::Submission;
-use super::{plan, tree};
-use crate::workload::{OWN_FILE, Overrides, Workload};
+use super::{layout, plan, tree};
+use crate::document::list;
+use crate::workload::{OWN_FILE, Overrides, Workload, find_command};
 
 /// The folder for a build's temporary files, next to the submission's.
 const TEMPORARY: &str = "tmp";
@@ -113,28 +115,59 @@ fn take(
     dir: &Path,
     prepared: &mut Prepared,
 ) -> io::Result<SubmissionRules> {
-    let mut rules = rules.clone();
-    if let Some(node) = &submission.node {
-        rules.node.clone_from(node);
-        if submission.uploads.is_empty() {
-            fs::create_dir(dir)?;
-            return Ok(SubmissionRules { build: None, ..rules });
+    if let Some(node) = submission.node.clone().filter(|_| submission.uploads.is_empty()) {
+        fs::create_dir(dir)?;
+        return Ok(SubmissionRules { node, programs: BTreeMap::new(), build: None, ..rules.clone() });
+    }
+    let taken = intake::take_by_any(submission, rules, dir, &mut prepared.assumed);
+    if !matches!(taken, Ok(None)) {
+        prepared.alternatives = plan::of_alternatives(rules);
+    }
+    let mut own = rules;
+    match taken {
+        Ok(None) => {
+            let has_files =
+                |other: &&SubmissionRules| other.requires.iter().all(|file| dir.join(file).is_file());
+            prepared.assumed.extend(rules.alternatives.iter().find(has_files).map(|other| {
+                format!(
+                    "The program was taken to be {}, not {}.",
+                    list(&rules.requires, "and"),
+                    list(&other.requires, "and")
+                )
+            }));
+        }
+        Ok(Some(alternative)) => {
+            own = alternative;
+            if let Some(tool) = missing_tool(alternative) {
+                prepared.refused = Some(format!(
+                    "the grader's machine has no `{tool}`; the same command grades it once that is installed"
+                ));
+                (prepared.review, prepared.lacks_tool) = (true, true);
+            }
+        }
+        Err(Refusal::Machine(error)) => return Err(error),
+        Err(Refusal::Submission(why) | Refusal::Incomplete(why)) => {
+            (prepared.refused, prepared.review) = (Some(why), true)
         }
     }
-    match intake::take(submission, &rules, dir, &mut prepared.assumed) {
-        Ok(()) => {}
-        Err(Refusal::Machine(error)) => return Err(error),
-        Err(Refusal::Submission(why)) => (prepared.refused, prepared.review) = (Some(why), true),
-    }
-    Ok(rules)
+    Ok(SubmissionRules { node: submission.node.clone().unwrap_or_else(|| own.node.clone()), ..own.clone() })
 }
 
-/// The setting that gives a run the submission in `dir`.
-pub(super) fn own_setting(rules: &SubmissionRules, dir: &Path) -> String {
+/// A compiler or interpreter that the commands begin with, and that is not in `PATH`.
+fn missing_tool(rules: &SubmissionRules) -> Option<String> {
+    let path = rules.env.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH"));
+    let commands = rules.build.clone().into_iter().chain(layout::commands(rules));
+    let mut tools = commands.filter_map(|command| shell_words::split(&command).ok()?.into_iter().next());
+    tools.find(|tool| !tool.contains(['/', '{', '=']) && find_command(tool, &[], path.as_deref()).is_err())
+}
+
+/// The settings that give an item's run the submission in `dir`.
+pub(super) fn own_settings(rules: &SubmissionRules, item: &RubricItem, dir: &Path) -> Vec<String> {
+    // Encoded as a TOML string, as paths can contain any characters.
+    let folder = toml::Value::from(dir.display().to_string());
     match rules.compose {
-        Some(_) => compose::setting(dir),
-        // Encoded as a TOML string, as paths can contain any characters.
-        None => format!("cluster.copy={}", toml::Value::from(dir.display().to_string())),
+        Some(_) => vec![compose::setting(dir)],
+        None => item.tables().map(|table| format!("{table}.copy={folder}")).collect(),
     }
 }
 
@@ -143,12 +176,12 @@ pub(super) fn own_setting(rules: &SubmissionRules, dir: &Path) -> String {
 /// # Errors
 /// The cause is not in the submission: the rubric's command does not work on this machine.
 pub fn cannot_start(rubric: &Rubric, dir: &Path) -> Result<Option<String>, String> {
-    let own = own_setting(&rubric.submission, dir);
     for item in &rubric.items {
+        let own = own_settings(&rubric.submission, item, dir);
         let overrides = Overrides {
             node: rubric.submission.compose.is_none().then(|| node_command(&rubric.submission)),
-            vars: item.vars.clone(),
-            sets: [&rubric.submission.limits, &item.set, std::slice::from_ref(&own)].concat(),
+            vars: layout::variables(&rubric.submission, item),
+            sets: [&rubric.submission.limits, &item.set, &own[..]].concat(),
             ..Overrides::default()
         };
         let Err(errors) = Workload::load(&item.workload, &overrides) else { continue };

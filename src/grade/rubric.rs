@@ -43,6 +43,10 @@ pub struct SubmissionRules {
     /// The command that starts a node, used for `{{ node }}` in workloads, with [`DIR`] for the submission's folder.
     /// Empty with `compose`.
     pub node: String,
+    /// Further commands like `node`, each for the variable of that name in the workloads that have one.
+    pub programs: BTreeMap<String, String>,
+    /// The rules that are tried in turn for a submission that lacks a required file. They have no alternatives themselves.
+    pub alternatives: Vec<SubmissionRules>,
     /// Set if the submission's Compose file starts its nodes.
     pub compose: Option<ComposeRules>,
     /// Required files, relative to the submission's folder.
@@ -83,6 +87,10 @@ pub struct RubricItem {
     pub timeout: Duration,
     /// Whether its nodes use ports fixed by the workload, so that two runs cannot be concurrent.
     pub fixed_ports: bool,
+    /// Those of the submission's `programs` for which the workload has a variable.
+    pub programs: Vec<String>,
+    /// The index in the workload's file of each `[[group]]` that runs a program of the submission.
+    pub groups: Vec<usize>,
     /// The files that the commands of the workload's checkers and models name.
     pub checker_files: Vec<PathBuf>,
     /// The protocol file of the workload, as an absolute path; `None`: a built-in protocol.
@@ -136,6 +144,11 @@ impl Rubric {
 }
 
 impl RubricItem {
+    /// The tables of the workload whose nodes run the submission, as `--set` names them.
+    pub fn tables(&self) -> impl Iterator<Item = String> {
+        std::iter::once("cluster".to_owned()).chain(self.groups.iter().map(|index| format!("group.{index}")))
+    }
+
     /// The total number of points of its checks.
     pub fn points(&self) -> f64 {
         self.checks.iter().map(|check| check.points).sum()

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use super::prepare::own_setting;
+use super::layout;
+use super::prepare::own_settings;
 use super::record::UnitId;
 use super::rubric::{Rubric, RubricItem};
 use crate::document::{self, Problems, built_in};
@@ -48,14 +49,16 @@ impl Unit<'_> {
     }
 
     /// The arguments after `run WORKLOAD`, with those settings for which `keep` is true.
-    fn arguments(&self, node: &str, keep: impl Fn(&str) -> bool) -> Vec<String> {
+    fn arguments(&self, keep: impl Fn(&str) -> bool) -> Vec<String> {
         let sets = self.rubric.submission.limits.iter().chain(&self.item.set).filter(|set| keep(set));
-        let node = self.rubric.submission.compose.is_none().then(|| ("--node", node.to_owned()));
+        let node = self.rubric.submission.compose.is_none().then(|| ("--node", self.node.to_owned()));
         let flags = node
             .into_iter()
             .chain([("--seed", self.seed().to_string())])
             .chain(sets.map(|set| ("--set", set.clone())))
-            .chain(self.item.vars.iter().map(|var| ("--var", var.clone())));
+            .chain(
+                layout::variables(&self.rubric.submission, self.item).into_iter().map(|var| ("--var", var)),
+            );
         flags.flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
     }
 
@@ -89,11 +92,11 @@ impl Unit<'_> {
         let protocol = self.item.protocol.as_deref().map(text_of).transpose()?;
         let protocol = protocol.map(|text| write(text, ".protocol.toml"));
         let keep = |set: &str| {
-            (with_limits || !set.starts_with("cluster.limits."))
+            (with_limits || !self.item.tables().any(|table| set.starts_with(&format!("{table}.limits."))))
                 && (protocol.is_none() || !set.starts_with("client.protocol="))
         };
         let mut words = vec!["harness".to_owned(), "run".to_owned(), workload];
-        words.extend(self.arguments(&self.node.replace(OWN_FILE, "./"), keep));
+        words.extend(self.arguments(keep).iter().map(|word| word.replace(OWN_FILE, "./")));
         words.extend(protocol.into_iter().flat_map(|file| ["--protocol".to_owned(), file]));
         lines.push(match &self.rubric.submission.compose {
             Some(compose) => {
@@ -101,7 +104,10 @@ impl Unit<'_> {
                 shell_words::join(words)
             }
             // As in the grading, each node starts in a copy of the folder.
-            None => format!("{} --set cluster.copy=\"$PWD\"", shell_words::join(words)),
+            None => self
+                .item
+                .tables()
+                .fold(shell_words::join(words), |line, table| format!("{line} --set {table}.copy=\"$PWD\"")),
         });
         Ok(lines.join("\n"))
     }
@@ -137,15 +143,19 @@ pub fn run(
     fs::create_dir_all(folder)?;
     let (out, err) = (folder.join("run.json"), folder.join("run.log"));
     let mut command = Command::new(harness);
-    command.arg("run").arg(&unit.item.workload).args(unit.arguments(unit.node, |_| true)).args([
+    command.arg("run").arg(&unit.item.workload).args(unit.arguments(|_| true)).args([
         "--json",
         "--quiet",
         "--isolation",
         unit.isolation,
     ]);
-    command.arg("--set").arg(own_setting(&unit.rubric.submission, unit.folder));
-    for (name, value) in &unit.rubric.submission.env {
-        command.arg("--set").arg(format!("cluster.env.{name}={}", toml::Value::from(value.as_str())));
+    for setting in own_settings(&unit.rubric.submission, unit.item, unit.folder) {
+        command.arg("--set").arg(setting);
+    }
+    for table in unit.item.tables() {
+        for (name, value) in &unit.rubric.submission.env {
+            command.arg("--set").arg(format!("{table}.env.{name}={}", toml::Value::from(value.as_str())));
+        }
     }
     if !unit.item.set.iter().any(|set| set.starts_with("settle.at-most")) {
         // The run must end before its time limit, as there is no verdict otherwise.

@@ -268,6 +268,8 @@ mod tests {
             timeout: Duration::from_secs(60),
             checker_files: Vec::new(),
             fixed_ports: false,
+            programs: Vec::new(),
+            groups: Vec::new(),
             protocol: None,
             set: Vec::new(),
             vars: Vec::new(),
@@ -277,6 +279,8 @@ mod tests {
         };
         let submission = SubmissionRules {
             node: "{{ dir }}/node".into(),
+            programs: Default::default(),
+            alternatives: Vec::new(),
             compose: None,
             requires: Vec::new(),
             build: None,

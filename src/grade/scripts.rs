@@ -22,8 +22,8 @@ pub(super) struct Repaired {
 /// data, and stay as they are.
 pub(super) fn repair(dir: &Path, rules: &SubmissionRules) -> Result<Repaired, TreeError> {
     let words = |command: &str| shell_words::split(command).unwrap_or_default();
-    let node = words(&super::layout::node_command(rules).replace(OWN_FILE, "./"));
-    let commands = [node, words(rules.build.as_deref().unwrap_or_default())];
+    let nodes = layout::commands(rules).map(|command| words(&command.replace(OWN_FILE, "./")));
+    let commands: Vec<Vec<String>> = nodes.chain(rules.build.as_deref().map(words)).collect();
     let named: Vec<PathBuf> = commands.iter().flatten().filter_map(|word| layout::relative(word)).collect();
     let programs = commands.iter().filter_map(|words| words.first().filter(|program| program.contains('/')));
     let programs: Vec<PathBuf> = programs.filter_map(|program| layout::relative(program)).collect();

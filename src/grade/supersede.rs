@@ -89,6 +89,9 @@ fn find(grading: &Grading<'_>, fingerprints: &Fingerprints, known: &KnownResults
             _ if prepared.rules != plan::of_rules(rules) => {
                 ("the rubric's [submission] has changed".to_owned(), None)
             }
+            _ if plan::has_other_alternatives(prepared, rules) => {
+                ("the rubric's alternatives have changed".to_owned(), Some(name.as_str()))
+            }
             Some(submission) if intake::fingerprint(submission, rules) != prepared.fingerprint => {
                 ("the files of a submission have changed".to_owned(), Some(name.as_str()))
             }

@@ -418,3 +418,60 @@ fn each_run_starts_with_the_folder_as_built() {
     names.sort();
     assert_eq!(names, ["link", "node.sh"]);
 }
+
+/// The solution has the files of an alternative, and a shard runs its second program. The first group is the instructor's.
+#[test]
+#[ignore = "slow tier: grades the references of a rubric"]
+fn a_rubric_with_a_shard_and_alternatives_is_tested_by_its_references() {
+    let lab = class_of(&[("exotic", "")]);
+    let path = |file: &str| lab.dir.path().join(file);
+    std::fs::create_dir(path("solution")).unwrap();
+    let workload = r#"vars = { node = "{{ harness }} node lww", second = "{{ harness }} node lww" }
+        cluster = { nodes = ["A"], command = "{{ node }} --id A --port {{ port }}", ready-within = "60s" }
+        group = [
+          { name = "own", nodes = ["C"], clients = false, command = "sh own.sh {{ harness }} node lww --id C --port {{ port }}" },
+          { name = "more", nodes = ["B"], shard = true, command = "{{ second }} --id B --port {{ port }}" },
+        ]
+        client = { protocol = "lab2", timeout = "2s" }
+        load = { rate = 80, duration = "2s", keys = 2 }
+        settle = { within = "1s" }
+        checks = { convergence = "required" }"#;
+    let rubric = r#"name = "Shards"
+        item = [{ workload = "short.toml", checks = { convergence = 10 } }]
+        reference = [{ name = "right", dir = "solution", points = 10 }, { name = "exotic", dir = "class/exotic", points = 10 }]
+        [submission]
+        node = "{{ dir }}/a"
+        programs = { second = "{{ dir }}/b" }
+        requires = ["a"]
+        alternative = [
+          { node = "no-such-tool {{ dir }}", programs = { second = "{{ dir }}/b" }, requires = ["essay.txt"] },
+          { node = "sh {{ dir }}/a.sh", programs = { second = "sh {{ dir }}/b.sh" }, requires = ["a.sh"] },
+        ]"#;
+    let rubric = format!(
+        "{rubric}\nenv = {{ HARNESS = {:?}, E2E_MARK = {:?} }}",
+        crate::common::harness(),
+        lab.mark()
+    );
+    for (file, text) in [
+        ("short.toml", workload),
+        ("own.sh", "exec \"$@\""),
+        ("solution/own.sh", "exit 1"),
+        ("solution/a.sh", CLASS[0].1),
+        ("solution/b.sh", &format!("echo second program; {}", CLASS[0].1)),
+    ] {
+        std::fs::write(path(file), text).unwrap();
+    }
+    let test = |rubric: &str, names: &[&str], code| {
+        std::fs::write(path("rubric.toml"), rubric).unwrap();
+        let words = ["grade", "--rubric", "rubric.toml", "--out", "out", "--references"];
+        let output = lab.command().args(words).args(names).output().unwrap();
+        lab.nothing_left();
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    test(&rubric, &["right"], 0);
+    let log = path("out/submissions/right/runs/short-1/results/short/latest/nodes/B.log");
+    assert!(std::fs::read_to_string(log).unwrap().contains("second program"));
+    assert!(test(&rubric, &[], 3).contains("machine has no `no-such-tool`"));
+    assert!(test(&rubric.replace("points = 10", "points = [0, 5]"), &[], 1).contains("too many"));
+}

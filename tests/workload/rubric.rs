@@ -107,6 +107,17 @@ fn every_mistake_is_shown_where_it_was_made() {
     let worthless = "workload = \"workloads/outage.toml\"\nchecks = { lww = 0 }";
     add("no points at all", &format!("{head}[[item]]\n{worthless}\n"));
     add("nothing", "");
+    for table in [
+        "[[reference]]\nname = \"a\"\npoints = 1",
+        "[[reference]]\nname = \"a\"\ndir = \"a\"\npoints = 13",
+        "[[reference]]\nname = \"a\"\ndir = \"a\"\npoints = [5, 1]",
+        "[[reference]]\nname = \"a\"\ndir = \".\"\npoints = 1",
+        "[[reference]]\nname = \"a\"\nnode = \"{{ dir }}/a\"\npoints = 1",
+        "[[submission.alternative]]\nnode = \"{{ dir }}/a\"\nrequires = [\"node.py\", \"a\"]",
+        "[submission.programs]\nrouter = \"{{ dir }}/a\"",
+    ] {
+        add(&table.replace('\n', " "), &format!("{BASE}{table}\n"));
+    }
     add(
         "several at once",
         &BASE.replace("python3", "{{ pyhton }}").replace("lww = 2.5", "lwv = 2.5").replace("5m", "5"),

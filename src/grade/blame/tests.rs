@@ -19,6 +19,8 @@ fn item() -> RubricItem {
         repeats: 1,
         checker_files: Vec::new(),
         fixed_ports: false,
+        programs: Vec::new(),
+        groups: Vec::new(),
         protocol: None,
         timeout: Duration::from_secs(90),
         set: Vec::new(),

@@ -20,6 +20,8 @@ fn files(entries: &[(&str, &[u8])]) -> Files {
 fn rules(requires: &[&str]) -> SubmissionRules {
     SubmissionRules {
         node: "python3 {{ dir }}/node.py".to_owned(),
+        programs: Default::default(),
+        alternatives: Vec::new(),
         compose: None,
         requires: requires.iter().map(|file| (*file).to_owned()).collect(),
         build: None,
@@ -90,7 +92,7 @@ fn taken_from(class: &Files, rules: &SubmissionRules, as_zip: bool) -> Taken {
     let (dir, mut assumed) = (out.join("work/code"), Vec::new());
     match take(submission, rules, &dir, &mut assumed) {
         Ok(()) => {}
-        Err(Refusal::Submission(why)) => return Err(why),
+        Err(Refusal::Submission(why) | Refusal::Incomplete(why)) => return Err(why),
         Err(Refusal::Machine(error)) => panic!("{error}"),
     }
     let entry = |(path, about): (PathBuf, fs::Metadata)| {
@@ -295,5 +297,5 @@ fn no_file_is_moved_through_a_link() {
         &root.path().join("work/code"),
         &mut Vec::new(),
     );
-    assert!(matches!(taken, Err(Refusal::Submission(_))) && !outside.join("node.py").exists());
+    assert!(matches!(taken, Err(Refusal::Incomplete(_))) && !outside.join("node.py").exists());
 }

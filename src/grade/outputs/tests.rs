@@ -21,6 +21,8 @@ fn rubric() -> Rubric {
         timeout: Duration::from_secs(60),
         checker_files: Vec::new(),
         fixed_ports: false,
+        programs: Vec::new(),
+        groups: Vec::new(),
         protocol: None,
         set: Vec::new(),
         vars: Vec::new(),
@@ -34,6 +36,8 @@ fn rubric() -> Rubric {
     ];
     let submission = SubmissionRules {
         node: "python3 {{ dir }}/node.py".into(),
+        programs: Default::default(),
+        alternatives: Vec::new(),
         compose: None,
         requires: Vec::new(),
         build: None,
@@ -387,7 +391,7 @@ fn told(like: &CheckMark, unscored: Vec<Unscored>) -> [String; 3] {
     known.add(JournalLine::Unit(UnitRecord { unit, checks, unscored, ..UnitRecord::default() }));
     let class = score(&rubric, &["ann".to_owned()], &known);
     [
-        table(&rubric, &class, &Style::stdout()),
+        table(&rubric, &class, &crate::report::style::Style::stdout()),
         page::render(&rubric, &class, &known),
         feedback::render(&rubric, &class.submissions[0], &known),
     ]

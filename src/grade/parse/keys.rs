@@ -51,8 +51,26 @@ pub(super) const TOP: &[Key] = &[
     ),
 ];
 
+const NODE: Key = key("node", "how a node starts; {{ dir }} is the submission's folder", text);
+const PROGRAMS: Key = key(
+    "programs",
+    "further commands like `node`, each for the workloads' variable of that name",
+    || json!({ "type": "object", "additionalProperties": { "type": "string" } }),
+);
+const REQUIRES: Key =
+    key("requires", "files that must be there", || json!({ "type": "array", "items": { "type": "string" } }));
+const BUILD: Key = key("build", "a command that is run once in the submission's folder", text);
+
+pub(super) const ALTERNATIVE: &[Key] = &[NODE, PROGRAMS, REQUIRES, BUILD];
+
 pub(super) const SUBMISSION: &[Key] = &[
-    key("node", "how a node starts; {{ dir }} is the submission's folder", text),
+    NODE,
+    PROGRAMS,
+    key(
+        "alternative",
+        "another way to build and start, for submissions that have its files instead",
+        || json!({ "type": "array", "items": table_schema(ALTERNATIVE, &["node", "requires"]) }),
+    ),
     key(
         "compose",
         "instead of `node`: true if the submission's Compose file starts the nodes, or the path of that file",
@@ -63,8 +81,8 @@ pub(super) const SUBMISSION: &[Key] = &[
         "with `compose`: the images that a submission may use and build on",
         || json!({ "type": "array", "items": { "type": "string" } }),
     ),
-    key("requires", "files that must be there", || json!({ "type": "array", "items": { "type": "string" } })),
-    key("build", "a command that is run once in the submission's folder", text),
+    REQUIRES,
+    BUILD,
     key(
         "build-timeout",
         "how long the build may take (default 60s, and 10m for each image of `compose`)",

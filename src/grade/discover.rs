@@ -5,6 +5,9 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use regex::Regex;
 
 use super::fingerprint::Fingerprint;
 use super::journal::{JOURNAL, Journal, JournalError};
@@ -231,7 +234,31 @@ fn bare(path: &Path) -> String {
 
 /// The name of a submission, with `_` in place of characters that are unsafe in paths, tables or pages.
 fn safe(bare: &str) -> String {
-    let plain = |c: char| if c.is_alphanumeric() || " -_.@+,()".contains(c) { c } else { '_' };
+    // Accents and vowel signs, the joiners of Persian and Indic scripts, and what separates the parts of a name.
+    static IN_NAMES: LazyLock<Regex> = LazyLock::new(|| {
+        // The pattern is constant and valid.
+        Regex::new(r"[\p{Mark}\u{200c}\u{200d}\u{3000}’·・་׳־]").expect("a valid pattern")
+    });
+    safe_with(bare, |c| IN_NAMES.is_match(c.encode_utf8(&mut [0; 4])))
+}
+
+/// Gives submissions the names under which they are `known`. Earlier versions replaced more characters, and under another
+/// name a submission would lose its results.
+pub fn keep_names(submissions: &mut [Submission], known: &[String]) {
+    for at in 0..submissions.len() {
+        let earlier = safe_with(&submissions[at].name, |_| false);
+        if known.contains(&earlier)
+            && !known.contains(&submissions[at].name)
+            && submissions.iter().all(|other| other.name != earlier)
+        {
+            submissions[at].name = earlier;
+        }
+    }
+    submissions.sort();
+}
+
+fn safe_with(bare: &str, is_kept: impl Fn(char) -> bool) -> String {
+    let plain = |c: char| if c.is_alphanumeric() || " -_.@+,()".contains(c) || is_kept(c) { c } else { '_' };
     let name: String = bare.chars().map(plain).collect();
     let mut name = name.trim().trim_start_matches('.').to_owned();
     if name.len() > LONGEST {

@@ -24,6 +24,7 @@ mod platform;
 pub mod prepare;
 pub mod record;
 pub mod reference;
+pub mod roster;
 pub mod rubric;
 pub mod run_unit;
 pub mod schedule;

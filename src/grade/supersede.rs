@@ -138,7 +138,7 @@ fn begin(out: &Path, superseded: &mut Superseded) -> io::Result<PathBuf> {
     fs::create_dir_all(&kept)?;
     superseded.folder = kept.strip_prefix(out).unwrap_or(&kept).display().to_string();
     fs::write(kept.join("why.txt"), superseded.why.join("\n") + "\n")?;
-    for file in [JOURNAL, RUBRIC].into_iter().chain(OF_CLASS) {
+    for file in [JOURNAL, RUBRIC, names::GRADEBOOK].into_iter().chain(OF_CLASS) {
         keep(out, &kept, Path::new(file), |from, to| fs::copy(from, to).map(drop))?;
     }
     Ok(kept)

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
 
+mod gradebook;
 mod progress;
 
 use progress::Progress;
@@ -17,13 +18,14 @@ use super::run::{print_exactly, prints_to_log};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::document::{self, built_in};
 use crate::grade::class::{self, GradeError, Grading};
-use crate::grade::discover::{self, Download, Submission};
+use crate::grade::discover::{self, DiscoverError, Download, Submission};
 use crate::grade::journal::{JOURNAL, Journal, KnownResults};
 use crate::grade::merge;
 use crate::grade::outputs;
 use crate::grade::outputs::names::{RUBRIC, SUBMISSIONS};
 use crate::grade::prepare::BuildIsolation;
 use crate::grade::reference::{self, Outcome};
+use crate::grade::roster::Roster;
 use crate::grade::score::{ClassScore, SubmissionScore, score};
 use crate::grade::{ClassPart, Rubric, parse};
 use crate::output::{disk, file};
@@ -46,6 +48,9 @@ pub struct GradeArgs {
     /// Test the rubric: grade its reference solutions, or those named, and compare their points with those expected
     #[arg(long, value_name = "NAME", num_args = 0.., conflicts_with_all = ["from", "merge", "partition"])]
     pub references: Option<Vec<String>>,
+    /// A gradebook's CSV file, as Canvas, Moodle or Gradescope export it; OUT/gradebook.csv is the same with the points
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["references", "partition"])]
+    pub roster: Option<PathBuf>,
     /// The folder for grades, feedback and runs [default: results/grade-NAME]
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
@@ -119,9 +124,8 @@ pub fn main(args: &GradeArgs) -> ExitCode {
         PathBuf::from("results").join(format!("{kind}-{}", title::file_name(&rubric.name)))
     });
     let text = text.as_deref();
-    let done = if args.merge { merge(args, &rubric, text, &out) } else { grade(args, &rubric, text, &out) };
-    match done {
-        Ok(Some((class, known))) => show(args, &rubric, (&class, &known), &out),
+    match grade_and_show(args, &rubric, text, &out) {
+        Ok(Some(code)) => ExitCode::from(code),
         Ok(None) => {
             eprintln!(
                 "interrupted; the results so far are in {}, and the same command continues from there",
@@ -135,6 +139,24 @@ pub fn main(args: &GradeArgs) -> ExitCode {
             ExitCode::from(code)
         }
     }
+}
+
+/// Returns the exit code; `None`: it was interrupted.
+fn grade_and_show(
+    args: &GradeArgs,
+    rubric: &Rubric,
+    text: Option<&str>,
+    out: &Path,
+) -> Result<Option<u8>, (u8, String)> {
+    let roster =
+        args.roster.as_ref().map(|roster| gradebook::begin(roster, out)).transpose().map_err(usage)?;
+    let done = if args.merge { merge(args, rubric, text, out) } else { grade(args, rubric, text, out) };
+    let Some((class, known)) = done? else { return Ok(None) };
+    let code = show(args, rubric, (&class, &known), out);
+    let is_entered = roster
+        .map_or(Ok(true), |roster| gradebook::write(&roster, &rubric.name, &class, out))
+        .map_err(not_written)?;
+    Ok(Some(if code == EXIT_VALID && !is_entered { EXIT_UNKNOWN } else { code }))
 }
 
 type Done = Result<Option<(ClassScore, KnownResults)>, (u8, String)>;
@@ -159,6 +181,7 @@ fn grade(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
         ));
     }
     let mut theirs = vec![args.rubric.clone()];
+    theirs.extend(args.roster.clone());
     theirs.extend(rubric.items.iter().map(|item| item.workload.clone()));
     theirs.extend(rubric.items.iter().flat_map(|item| item.checker_files.clone()));
     let protocols = rubric.items.iter().filter_map(|item| item.protocol.clone());
@@ -273,11 +296,22 @@ fn of_class(
     }
     let download = Download::unpack(from, out)
         .map_err(|error| if disk::is_full(&error) { broken(error) } else { usage(error) })?;
-    let submissions = match &download {
+    let mut submissions = match &download {
         Some(download) => download.submissions(&rubric.submission.requires),
         None => discover::discover(from, own),
     }
-    .map_err(usage)?;
+    .map_err(|error| match error {
+        DiscoverError::Listed { .. } if Roster::read(from).is_ok() => usage(format!(
+            "{} is a gradebook; expected the folder or download with the submissions, and this file after --roster", from.display()
+        )),
+        error => usage(error),
+    })?;
+    // The grading reports a journal that cannot be read.
+    if !args.fresh
+        && let Ok(KnownResults { part: Some(part), .. }) = KnownResults::read(&out.join(JOURNAL))
+    {
+        discover::keep_names(&mut submissions, &part.submissions);
+    }
     Ok((submissions, download))
 }
 
@@ -340,12 +374,7 @@ fn merge(args: &GradeArgs, rubric: &Rubric, rubric_text: Option<&str>, out: &Pat
     Ok(Some((class, known)))
 }
 
-fn show(
-    args: &GradeArgs,
-    rubric: &Rubric,
-    (class, known): (&ClassScore, &KnownResults),
-    out: &Path,
-) -> ExitCode {
+fn show(args: &GradeArgs, rubric: &Rubric, (class, known): (&ClassScore, &KnownResults), out: &Path) -> u8 {
     let text = match (args.format, &class.submissions[..]) {
         (Format::Table, _) => {
             let style = Style::stdout();
@@ -367,7 +396,7 @@ fn show(
         (Format::Gradescope, [only]) => outputs::gradescope(rubric, only, known),
         (Format::Gradescope, _) => {
             eprintln!("error: --format gradescope prints one submission; gradescope/NAME.json has each");
-            return ExitCode::from(EXIT_USAGE);
+            return EXIT_USAGE;
         }
     };
     print_exactly(&text);
@@ -376,16 +405,14 @@ fn show(
         eprint!("{}", written(out, &Style::stdout()));
     }
     if args.references.is_some() {
-        return ExitCode::from(
-            match reference::compare(rubric, class).iter().map(|(.., outcome)| outcome).max() {
-                Some(Outcome::AsExpected) => EXIT_VALID,
-                Some(Outcome::TooFew | Outcome::TooMany) => EXIT_INVALID,
-                Some(Outcome::Undecided) | None => EXIT_UNKNOWN,
-            },
-        );
+        return match reference::compare(rubric, class).iter().map(|(.., outcome)| outcome).max() {
+            Some(Outcome::AsExpected) => EXIT_VALID,
+            Some(Outcome::TooFew | Outcome::TooMany) => EXIT_INVALID,
+            Some(Outcome::Undecided) | None => EXIT_UNKNOWN,
+        };
     }
     let open = class.submissions.iter().any(SubmissionScore::needs_review);
-    ExitCode::from(if open { EXIT_UNKNOWN } else { EXIT_VALID })
+    if open { EXIT_UNKNOWN } else { EXIT_VALID }
 }
 
 /// Where the outputs are.

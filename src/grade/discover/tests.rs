@@ -151,3 +151,13 @@ fn gradescope_submissions_are_named_with_their_authors() {
     ];
     assert_eq!(described(class.path()), expected);
 }
+
+#[test]
+fn names_in_any_script_stay_whole_and_stored_ones_stay_as_they_are() {
+    let whole = ["Jose\u{301}", "علی\u{200c}رضا", "कृष्ण", "น้ำ", "山田\u{3000}太郎"];
+    let class = class_of(&whole);
+    assert_eq!(names(class.path()), whole);
+    let mut found = discover(class.path(), &[]).unwrap();
+    keep_names(&mut found, &["Jose_".to_owned()]);
+    assert_eq!([&found[0].name, &found[1].name], ["Jose_", whole[1]]);
+}

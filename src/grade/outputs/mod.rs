@@ -20,6 +20,7 @@ mod table;
 use std::io;
 use std::path::Path;
 
+pub(super) use csv::line as csv_line;
 pub use csv::render as csv;
 pub use gradescope::render as gradescope;
 pub use json::render as json;

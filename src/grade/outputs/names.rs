@@ -10,6 +10,8 @@ use crate::output::OwnFiles;
 pub const RUBRIC: &str = "rubric.toml";
 pub const GRADES: &str = "grades.json";
 pub const PAGE: &str = "index.html";
+/// The roster with the points.
+pub const GRADEBOOK: &str = "gradebook.csv";
 /// The files about the class as a whole.
 pub const OF_CLASS: [&str; 5] = ["grades.csv", GRADES, "junit.xml", "machine.csv", PAGE];
 /// The folder that has one for each submission.

@@ -1,0 +1,29 @@
+//! `--roster`: writes the gradebook, and tells whose points are not in it.
+
+use std::io;
+use std::path::Path;
+
+use crate::grade::outputs::names::GRADEBOOK;
+use crate::grade::roster::Roster;
+use crate::grade::score::ClassScore;
+use crate::output::OwnFiles;
+use crate::report::style::{clean, one_line};
+
+/// Reads the roster, and makes sure before any run that the gradebook can be written to `out`.
+pub(super) fn begin(roster: &Path, out: &Path) -> Result<Roster, String> {
+    OwnFiles::of(out).check(Path::new(GRADEBOOK), None).map_err(|error| error.to_string())?;
+    Roster::read(roster)
+}
+
+/// Returns whether the points of all submissions were entered.
+pub(super) fn write(roster: &Roster, title: &str, class: &ClassScore, out: &Path) -> io::Result<bool> {
+    let book = roster.fill(title, class);
+    OwnFiles::of(out).write(Path::new(GRADEBOOK), &book.csv)?;
+    let mut lines = vec![format!("The roster with the points is {}", out.join(GRADEBOOK).display())];
+    lines.extend(book.absent.iter().map(|student| format!("no submission: {student}")));
+    lines.extend(book.open.iter().map(|why| format!("not entered: {why}")));
+    for line in lines {
+        eprintln!("{}", one_line(&clean(&line), usize::MAX));
+    }
+    Ok(book.open.is_empty())
+}

@@ -430,7 +430,7 @@ fn a_rubric_with_a_shard_and_alternatives_is_tested_by_its_references() {
         cluster = { nodes = ["A"], command = "{{ node }} --id A --port {{ port }}", ready-within = "60s" }
         group = [
           { name = "own", nodes = ["C"], clients = false, command = "sh own.sh {{ harness }} node lww --id C --port {{ port }}" },
-          { name = "more", nodes = ["B"], shard = true, command = "{{ second }} --id B --port {{ port }}" },
+          { name = "more", nodes = ["B", "D"], shard = true, command = "{{ second }} --id {{ id }} --port {{ port }} --peers {{ groups.more[0 if id == 'D' else 1].url }}" },
         ]
         client = { protocol = "lab2", timeout = "2s" }
         load = { rate = 80, duration = "2s", keys = 2 }

@@ -23,6 +23,8 @@ pub mod plan;
 mod platform;
 pub mod prepare;
 pub mod record;
+pub mod reference;
+pub mod roster;
 pub mod rubric;
 pub mod run_unit;
 pub mod schedule;

@@ -2,6 +2,7 @@
 
 use crate::check::counted;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -20,6 +21,20 @@ pub struct Rubric {
     pub submission: SubmissionRules,
     /// The graded items, in order, with distinct names.
     pub items: Vec<RubricItem>,
+    /// The solutions with which the rubric itself is tested. They have no effect on a class's grades.
+    pub references: Vec<Reference>,
+}
+
+/// A solution, right or wrong, whose points are known. It has a `dir`, a `node` or both.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Reference {
+    /// Safe as the name of a folder.
+    pub name: String,
+    /// Its files, which are treated as a submission. They need not exist where a class is graded.
+    pub dir: Option<PathBuf>,
+    /// Replaces [`SubmissionRules::node`].
+    pub node: Option<String>,
+    pub points: RangeInclusive<f64>,
 }
 
 /// The requirements for submissions, and how they are started.
@@ -28,6 +43,10 @@ pub struct SubmissionRules {
     /// The command that starts a node, used for `{{ node }}` in workloads, with [`DIR`] for the submission's folder.
     /// Empty with `compose`.
     pub node: String,
+    /// Further commands like `node`, each for the variable of that name in the workloads that have one.
+    pub programs: BTreeMap<String, String>,
+    /// The rules that are tried in turn for a submission that lacks a required file. They have no alternatives themselves.
+    pub alternatives: Vec<SubmissionRules>,
     /// Set if the submission's Compose file starts its nodes.
     pub compose: Option<ComposeRules>,
     /// Required files, relative to the submission's folder.
@@ -68,6 +87,10 @@ pub struct RubricItem {
     pub timeout: Duration,
     /// Whether its nodes use ports fixed by the workload, so that two runs cannot be concurrent.
     pub fixed_ports: bool,
+    /// Those of the submission's `programs` for which the workload has a variable.
+    pub programs: Vec<String>,
+    /// The index in the workload's file of each `[[group]]` that runs a program of the submission.
+    pub groups: Vec<usize>,
     /// The files that the commands of the workload's checkers and models name.
     pub checker_files: Vec<PathBuf>,
     /// The protocol file of the workload, as an absolute path; `None`: a built-in protocol.
@@ -121,6 +144,11 @@ impl Rubric {
 }
 
 impl RubricItem {
+    /// The tables of the workload whose nodes run the submission, as `--set` names them.
+    pub fn tables(&self) -> impl Iterator<Item = String> {
+        std::iter::once("cluster".to_owned()).chain(self.groups.iter().map(|index| format!("group.{index}")))
+    }
+
     /// The total number of points of its checks.
     pub fn points(&self) -> f64 {
         self.checks.iter().map(|check| check.points).sum()

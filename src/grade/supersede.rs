@@ -89,6 +89,9 @@ fn find(grading: &Grading<'_>, fingerprints: &Fingerprints, known: &KnownResults
             _ if prepared.rules != plan::of_rules(rules) => {
                 ("the rubric's [submission] has changed".to_owned(), None)
             }
+            _ if plan::has_other_alternatives(prepared, rules) => {
+                ("the rubric's alternatives have changed".to_owned(), Some(name.as_str()))
+            }
             Some(submission) if intake::fingerprint(submission, rules) != prepared.fingerprint => {
                 ("the files of a submission have changed".to_owned(), Some(name.as_str()))
             }
@@ -135,7 +138,7 @@ fn begin(out: &Path, superseded: &mut Superseded) -> io::Result<PathBuf> {
     fs::create_dir_all(&kept)?;
     superseded.folder = kept.strip_prefix(out).unwrap_or(&kept).display().to_string();
     fs::write(kept.join("why.txt"), superseded.why.join("\n") + "\n")?;
-    for file in [JOURNAL, RUBRIC].into_iter().chain(OF_CLASS) {
+    for file in [JOURNAL, RUBRIC, names::GRADEBOOK].into_iter().chain(OF_CLASS) {
         keep(out, &kept, Path::new(file), |from, to| fs::copy(from, to).map(drop))?;
     }
     Ok(kept)

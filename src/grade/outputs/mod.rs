@@ -14,16 +14,19 @@ mod junit;
 mod machine;
 pub mod names;
 mod page;
+mod references;
 mod table;
 
 use std::io;
 use std::path::Path;
 
+pub(super) use csv::line as csv_line;
 pub use csv::render as csv;
 pub use gradescope::render as gradescope;
 pub use json::render as json;
 pub use machine::{missing_isolation, summary as machine};
 pub use names::folder_of;
+pub use references::render as references;
 pub use table::render as table;
 
 use super::journal::KnownResults;

@@ -44,10 +44,33 @@ pub(super) const TOP: &[Key] = &[
         "a workload and its points",
         || json!({ "type": "array", "minItems": 1, "items": table_schema(ITEM, &["workload", "checks"]) }),
     ),
+    key(
+        "reference",
+        "a solution with the points that it should get, for `harness grade --references`",
+        || json!({ "type": "array", "items": table_schema(REFERENCE, &["name", "points"]) }),
+    ),
 ];
 
+const NODE: Key = key("node", "how a node starts; {{ dir }} is the submission's folder", text);
+const PROGRAMS: Key = key(
+    "programs",
+    "further commands like `node`, each for the workloads' variable of that name",
+    || json!({ "type": "object", "additionalProperties": { "type": "string" } }),
+);
+const REQUIRES: Key =
+    key("requires", "files that must be there", || json!({ "type": "array", "items": { "type": "string" } }));
+const BUILD: Key = key("build", "a command that is run once in the submission's folder", text);
+
+pub(super) const ALTERNATIVE: &[Key] = &[NODE, PROGRAMS, REQUIRES, BUILD];
+
 pub(super) const SUBMISSION: &[Key] = &[
-    key("node", "how a node starts; {{ dir }} is the submission's folder", text),
+    NODE,
+    PROGRAMS,
+    key(
+        "alternative",
+        "another way to build and start, for submissions that have its files instead",
+        || json!({ "type": "array", "items": table_schema(ALTERNATIVE, &["node", "requires"]) }),
+    ),
     key(
         "compose",
         "instead of `node`: true if the submission's Compose file starts the nodes, or the path of that file",
@@ -58,8 +81,8 @@ pub(super) const SUBMISSION: &[Key] = &[
         "with `compose`: the images that a submission may use and build on",
         || json!({ "type": "array", "items": { "type": "string" } }),
     ),
-    key("requires", "files that must be there", || json!({ "type": "array", "items": { "type": "string" } })),
-    key("build", "a command that is run once in the submission's folder", text),
+    REQUIRES,
+    BUILD,
     key(
         "build-timeout",
         "how long the build may take (default 60s, and 10m for each image of `compose`)",
@@ -93,6 +116,16 @@ pub(super) const ITEM: &[Key] = &[
         || json!({ "enum": ["share", "all-or-nothing"] }),
     ),
     key("visible", "whether students see it (default true)", || json!({ "type": "boolean" })),
+];
+
+pub(super) const REFERENCE: &[Key] = &[
+    key("name", "its name", name),
+    key("dir", "its folder, relative to the rubric, which is graded as a submission", text),
+    key("node", "how its nodes start, instead of the command of [submission]", text),
+    key("points", "the points that it should get, or the least and the most", || {
+        json!({ "type": ["number", "array"], "minimum": 0, "minItems": 2, "maxItems": 2,
+                "items": { "type": "number", "minimum": 0 } })
+    }),
 ];
 
 /// JSON Schema (draft 2020-12) of a rubric, for editors.

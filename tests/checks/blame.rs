@@ -283,6 +283,50 @@ fn a_write_that_was_outranked_when_acknowledged() {
 }
 
 #[test]
+fn a_lost_clock_names_the_kill_before_its_proof() {
+    let build = history("memory")
+        .write(0, "B", ("k", 1), "41B", [100, 110])
+        .restart("B", 200, 300)
+        .read(1, "B", ("k", Some(1)), "41B", [350, 360])
+        .write(1, "B", ("k", 2), "1B", [400, 410])
+        .agree(&[("k", 1, "41B")]);
+    assert_eq!(only(build.judge("lamport").violations).faults, ["kill B 0.2–0.3 s"]);
+}
+
+#[test]
+fn lamport_counts_lost_updates_only_where_nothing_is_replicated() {
+    let all = [("j", 1, "7A"), ("k", 2, "8A")];
+    let written =
+        history("memory").write(0, "A", ("j", 1), "7A", [100, 110]).write(0, "A", ("k", 2), "8A", [200, 210]);
+    let partly = written.clone().ends(&all, &all, &[]);
+    assert_eq!(
+        [partly.judge("lww").verdict, partly.judge("lamport").verdict],
+        [Verdict::Invalid, Verdict::Valid]
+    );
+    assert_eq!(written.ends(&all, &[], &[]).judge("lamport").verdict, Verdict::Invalid);
+}
+
+#[test]
+fn only_a_node_with_versions_of_its_own_owes_writes_while_a_peer_is_away() {
+    let verdict = |[a, b, c]: [&str; 3], node: &str, ms: u64| {
+        let build = history("memory")
+            .write(0, "A", ("k", 1), a, [100, 110])
+            .write(1, "B", ("k", 2), b, [120, 130])
+            .write(2, "C", ("k", 3), c, [140, 150])
+            .restart("B", 200, 300)
+            .write(0, "A", ("k", 4), "9A", [220, 230])
+            .restart("C", 400, 500)
+            .write_as("fail", 3, node, ("k", 5), "", [ms, ms + 10]);
+        build.agree(&[("k", 4, "9A")]).judge("local-writes").verdict
+    };
+    let own = ["5A", "6B", "7C"];
+    assert_eq!(verdict(own, "C", 250), Verdict::Invalid);
+    assert_eq!(verdict(own, "B", 250), Verdict::Valid, "it is down");
+    assert_eq!(verdict(own, "B", 450), Verdict::Valid, "it may still ask its peers");
+    assert_eq!(verdict(["5A", "6A", "7A"], "C", 250), Verdict::Unknown, "A leads");
+}
+
+#[test]
 fn the_clock_condition_across_keys() {
     let build = history("disk")
         .write(0, "A", ("k1", 1), "7A", [100, 110])

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use harness::check::kinds::{self, KINDS};
-use harness::check::{CheckMode, MAX_VIOLATIONS, Run, Verdict, judge, names};
+use harness::check::{CheckMode, MAX_VIOLATIONS, Mistake, Run, Verdict, judge, names};
 use harness::loads::RunRecord;
 use harness::report::build::RunFacts;
 use harness::report::results::{CheckRow, Results};
@@ -73,6 +73,24 @@ fn a_violation_has_the_hint_for_its_kind() {
     let hint = |hints: &str| row(&diverged(1), hints, "convergence").violations.remove(0).hint;
     assert_eq!(hint(r#""hints":{"diverged":"See rule 6."},"#).as_deref(), Some("See rule 6."));
     assert_eq!(hint(r#""hints":{"lamport":"See rule 3."},"#), None);
+}
+
+#[test]
+fn the_hint_for_a_cause_comes_before_that_for_the_kind() {
+    let (loser, winner) = ([("k", 1, "5A")], [("k", 2, "5B")]);
+    let tie = history("memory")
+        .tie("higher")
+        .write(0, "A", ("k", 1), "5A", [100, 110])
+        .write(1, "B", ("k", 2), "5B", [100, 110])
+        .read(1, "B", ("k", Some(2)), "5B", [120, 130])
+        .ends(&winner, &loser, &winner);
+    let hint =
+        |build: &Build, hints: &str| row(build, hints, "convergence").violations.remove(0).hint.unwrap();
+    let both = r#""hints":{"diverged":"Retry.","tie-break":"Compare origins."},"#;
+    assert_eq!(hint(&tie, both), "Compare origins.");
+    assert_eq!(hint(&diverged(1), both), "Retry.");
+    assert_eq!(hint(&tie, r#""hints":{"diverged":"Retry."},"#), "Retry.");
+    assert!(Mistake::ALL.iter().all(|mistake| kinds::of(mistake.name()).is_none()));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use harness::check::kinds;
+use harness::check::{Mistake, kinds};
 use harness::workload::{Overrides, PlainWorkload, Workload};
 
 use super::{BASE, parse};
@@ -42,7 +42,10 @@ fn the_hints_of_each_course_are_for_its_checks_and_point_to_steps_of_its_starter
             let Workload { hints, checks, .. } = Workload::load(&file, &Overrides::default()).unwrap();
             assert!(!hints.is_empty(), "{}", file.display());
             for (kind, hint) in &hints {
-                let is_found = checks.iter().any(|(check, _)| kinds::of(kind).unwrap().is_reported_by(check));
+                let is_found = match kinds::of(kind) {
+                    Some(kind) => checks.iter().any(|(check, _)| kind.is_reported_by(check)),
+                    None => Mistake::ALL.iter().any(|mistake| mistake.name() == kind),
+                };
                 assert!(is_found, "no check of {} finds {kind}", file.display());
                 let steps: String = step.captures_iter(hint).map(|found| found[1].to_owned()).collect();
                 let is_marked = |number: char| starter.contains(&format!("TODO {number}"));

@@ -60,6 +60,7 @@ pub static REGISTER: Load = Load {
     checks: &[
         "convergence",
         "lww",
+        "lamport",
         "read-your-writes",
         "monotonic-reads",
         "monotonic-writes",
@@ -71,6 +72,7 @@ pub static REGISTER: Load = Load {
         "availability",
         "served",
         "always-served",
+        "local-writes",
         "replies",
         "goals",
         "recovery",

@@ -4,7 +4,6 @@ use serde_json::{Value as Json, json};
 
 use super::decode::{KEYS, REQUIRED};
 use checks::CHECKS;
-use checks::kinds::KINDS;
 use config::document_schema;
 
 /// The JSON Schema (draft 2020-12) of a workload file, for editors.
@@ -19,7 +18,7 @@ pub fn schema() -> Json {
     schema["if"] = json!({ "required": ["checkers"] });
     schema["else"] = json!({ "required": ["checks"], "properties": {
         "checks": only(CHECKS.iter().map(|check| check.name).collect()),
-        "hints": only(KINDS.iter().map(|kind| kind.name).collect()),
+        "hints": only(crate::sections::hints::keys().collect()),
     } });
     schema
 }

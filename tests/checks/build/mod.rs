@@ -18,6 +18,7 @@ pub fn of_stores() -> impl Iterator<Item = &'static Check> {
         "assertions",
         "served",
         "always-served",
+        "local-writes",
         "replies",
         "goals",
         "watch",

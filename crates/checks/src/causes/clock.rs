@@ -1,11 +1,11 @@
 //! Finds causes in the timestamps that a node assigned.
 
-use crate::causes::Cause;
+use crate::causes::{Cause, Mistake};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::{at, written};
-use histories::history::Number;
 use histories::history::hash::FastMap;
+use histories::history::{Fault, Impact, Number};
 
 /// Number of writes with equal timestamps that shows a clock that does not advance.
 const MIN_WRITES: usize = 3;
@@ -48,21 +48,21 @@ pub fn why_timestamp_too_low(facts: &Facts, write: WriteId, seen: Witness) -> Ca
         .is_some_and(|made| facts.same_life(write.node, facts.write(made).op.invoked_ns, write.acked_ns()));
     no_clock_advances(facts)
         .or(|| clock_never_advances(facts, write.node))
-        .or_when(reads_wall_clock(facts, id), || {
+        .or(|| Cause::when(reads_wall_clock(facts, id), || {
             format!("{node} takes its timestamps from the machine's clock: it knew ts {above}, and gave ts {mine}.")
-        })
+        }).shows(Mistake::ClockBehind))
         .or(|| clock_went_back(facts, write))
         .or(|| goes_back(facts, write))
-        .or_when(this_life && own, || {
+        .or(|| Cause::when(this_life && own, || {
             let clock = clock_name(facts, write);
             format!("{clock} does not advance with each write: ts {mine} after ts {above} of its own.")
-        })
-        .or_when(this_life && !own && (mine == above || facts.per_key != Some(false)), || {
+        }).shows(Mistake::ClockStuck))
+        .or(|| Cause::when(this_life && !own && (mine == above || facts.per_key != Some(false)), || {
             format!("{} did not go above ts {above}, which it had received.", clock_name(facts, write))
-        })
-        .or_when(this_life && !own, || {
+        }).shows(Mistake::ClockBehind))
+        .or(|| Cause::when(this_life && !own, || {
             format!("{node} had received ts {above}, and gave ts {mine}: it did not advance its clock for that write.")
-        })
+        }).shows(Mistake::ClockBehind))
 }
 
 pub fn why_versions_equal(facts: &Facts, one: WriteId, other: WriteId) -> Cause {
@@ -79,17 +79,17 @@ pub fn why_versions_equal(facts: &Facts, one: WriteId, other: WriteId) -> Cause 
         .or(|| clock_never_advances(facts, first.node))
         .or(|| clock_went_back(facts, second))
         .or(|| goes_back(facts, second))
-        .or_when(same_life && first.acked_ns() < second.op.invoked_ns, || {
+        .or(|| Cause::when(same_life && first.acked_ns() < second.op.invoked_ns, || {
             let [one, other] = [first.op, second.op].map(written);
             format!("{} did not advance between {one} and {other}.", clock_name(facts, second))
-        })
-        .or_when(same_life && !repeats(facts, second), || {
+        }).shows(Mistake::ClockStuck))
+        .or(|| Cause::when(same_life && !repeats(facts, second), || {
             format!(
                 "{node} took {} and {} at the same time: the second read the clock before the first had advanced it.",
                 written(first.op),
                 written(second.op)
             )
-        })
+        }).shows(Mistake::ClockStuck))
 }
 
 /// If the version names another origin than the node that took the write.
@@ -99,6 +99,7 @@ pub fn foreign_origin(facts: &Facts, write: &Write, shown: Option<Stamp>) -> Cau
     Cause::when(facts.nodes.find(named).is_some() && named != took, || {
         format!("{named} is named as the origin of a write that {took} took.")
     })
+    .shows(Mistake::VersionChanged)
 }
 
 /// Acknowledged writes with a known version that `node` took, in order of invocation.
@@ -138,6 +139,7 @@ pub fn no_clock_advances(facts: &Facts) -> Cause {
     Cause::when(clocks && count >= MIN_WRITES && taken().all(|write| ts(write) == Some(still)), || {
         format!("The nodes' clocks never advance: all {count} writes that they took have ts {still}.")
     })
+    .shows(Mistake::ClockStuck)
 }
 
 /// If a node gave every write the same timestamp, though not all were concurrent.
@@ -151,6 +153,7 @@ pub fn clock_never_advances(facts: &Facts, node: NodeId) -> Cause {
     Cause::when(count >= MIN_WRITES && apart && writes.all(|(_, other)| other == ts), || {
         format!("{}'s clock never advances: all {count} writes it took have ts {ts}.", facts.node_name(node))
     })
+    .shows(Mistake::ClockStuck)
 }
 
 /// If a node's clock was below one of its earlier timestamps after a restart.
@@ -169,6 +172,18 @@ pub fn clock_went_back(facts: &Facts, write: &Write) -> Cause {
             at(started_ns)
         )
     })
+    .shows(Mistake::ClockLost)
+}
+
+/// The fault that ended the node's process, if its [clock went back](clock_went_back) then.
+pub fn clock_lost_in<'h>(facts: &Facts<'h>, write: &Write) -> Option<&'h Fault> {
+    let name = facts.node_name(write.node);
+    let last = facts.history.faults.iter().rfind(|fault| {
+        fault.does(&[Impact::EndsProcess])
+            && fault.began_ns < write.op.invoked_ns
+            && fault.target.iter().any(|node| &**node == name)
+    });
+    last.filter(|_| !clock_went_back(facts, write).is_empty())
 }
 
 /// If a node gave a write a lower timestamp than one of the same clock that it had acknowledged before, without a restart in
@@ -202,6 +217,7 @@ fn goes_back(facts: &Facts, write: &Write) -> Cause {
         let clock = clock_name(facts, write);
         format!("{clock} goes back without a restart: it gave ts {high}, and later ts {ts}.{between}")
     })
+    .shows(Mistake::ClockBehind)
 }
 
 /// The last timestamp that a node had certainly received after `since_ns` when it took `write`, and from whom.

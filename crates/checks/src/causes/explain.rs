@@ -3,7 +3,6 @@
 //! Whether a write *arrived* at a node is not observable; what the node showed is. So each sentence states what was
 //! shown, and when. That a fault was in force proves nothing: which faults are needed, only further runs can tell.
 
-use crate::causes::Cause;
 use crate::causes::clock::{clock_never_advances, loses, no_clock_advances, outranked, why_versions_equal};
 use crate::causes::elected::{elected_without, lacked_it, lacked_others};
 use crate::causes::overtaken::{answered_older, brought_back, replaced_elsewhere};
@@ -17,6 +16,7 @@ use crate::causes::rules::{ignores_origins, why_kept};
 use crate::causes::sent::{self, last_arrived, sent_to, stopped_sending};
 use crate::causes::shown::ShownState;
 use crate::causes::terms::in_a_later_term;
+use crate::causes::{Cause, Mistake};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, KeyId, NodeId, Observation, ObservationId, Witness, Write, WriteId};
 use crate::findings::text::{at, duration, written};
@@ -101,8 +101,11 @@ fn why_absent(facts: &Facts, write: WriteId, node: NodeId) -> Cause {
             })
             .or(|| replaces_newer(facts, node, own.key))
             .or(|| brought_back(facts, write, node))
-            .or_when(never_taken(facts, write, node), || {
-                format!("{name} acknowledged {what}, but never showed that write.")
+            .or(|| {
+                Cause::when(never_taken(facts, write, node), || {
+                    format!("{name} acknowledged {what}, but never showed that write.")
+                })
+                .shows(Mistake::NotStored)
             });
     }
     if own.deletes() && !replicates_deletes(facts, own.node) {
@@ -328,18 +331,18 @@ pub fn why_less(facts: &Facts, before: Witness, after: ObservationId) -> Cause {
         })
         .or(|| if at_node && is_comparable { shows_own_late(facts, node) } else { Cause::none() })
         .or(|| if at_node { replaces_newer(facts, node, state.key) } else { Cause::none() })
-        .or_when(!later.is_empty() && had_sent.is_none() && write.is_some_and(|id| never_taken(facts, id, node)), || {
+        .or(|| Cause::when(!later.is_empty() && had_sent.is_none() && write.is_some_and(|id| never_taken(facts, id, node)), || {
             format!("{name} acknowledged {what}, but never showed that write.")
-        })
-        .or_when((before_that || is_comparable && sent_on.is_some()) && at_node && !later.is_empty() && may_win_tie && !observation.is_nil(), || {
+        }).shows(Mistake::NotStored))
+        .or(|| Cause::when((before_that || is_comparable && sent_on.is_some()) && at_node && !later.is_empty() && may_win_tie && !observation.is_nil(), || {
             match ignores_origins(facts, node) {
                 true => format!("{name} does not decide a tie by origin: it had the winner, and kept the loser."),
                 false => format!("{what} has the same timestamp as another write: {name} had the winner of the tie, and kept the loser."),
             }
-        })
-        .or_when(is_gone && !observation.is_nil(), || {
+        }).shows(Mistake::TieBreak))
+        .or(|| Cause::when(is_gone && !observation.is_nil(), || {
             format!("{name} let an older write replace {what}, and never showed that again.")
-        })
+        }).shows(Mistake::OlderWins))
         .or_when(is_gone, || format!("{name} never showed {what} again."))
         .or(|| {
             // Irrelevant if an older write replaced it.

@@ -7,6 +7,7 @@ pub mod clock;
 pub mod elected;
 pub mod explain;
 pub mod logged;
+mod mistake;
 pub mod overtaken;
 pub mod reads;
 pub mod relabelled;
@@ -24,10 +25,16 @@ pub mod unsynced;
 use std::fmt;
 use std::ops::Deref;
 
+pub use mistake::Mistake;
+
 /// One sentence, or empty if the cause is unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 #[serde(transparent)]
-pub struct Cause(String);
+pub struct Cause {
+    text: String,
+    #[serde(skip)]
+    mistake: Option<Mistake>,
+}
 
 impl Cause {
     pub fn none() -> Self {
@@ -36,12 +43,21 @@ impl Cause {
 
     /// `text` if the condition holds.
     pub fn when(holds: bool, text: impl FnOnce() -> String) -> Self {
-        Cause(if holds { text() } else { String::new() })
+        Cause { text: if holds { text() } else { String::new() }, mistake: None }
     }
 
     /// `text` of the fact, if there is one.
     pub fn of<T>(fact: Option<T>, text: impl FnOnce(T) -> String) -> Self {
-        Cause(fact.map(text).unwrap_or_default())
+        Cause { text: fact.map(text).unwrap_or_default(), mistake: None }
+    }
+
+    /// Marks a cause as the sign of `mistake`. An unknown cause shows none.
+    pub fn shows(self, mistake: Mistake) -> Self {
+        Cause { mistake: (!self.is_empty()).then_some(mistake), ..self }
+    }
+
+    pub fn mistake(&self) -> Option<Mistake> {
+        self.mistake
     }
 
     /// `self`, or `other` if `self` is empty.
@@ -52,7 +68,9 @@ impl Cause {
     /// Both causes, joined by a space.
     pub fn and(self, other: Cause) -> Self {
         match (self.is_empty(), other.is_empty()) {
-            (false, false) => Cause(format!("{self} {other}")),
+            (false, false) => {
+                Cause { text: format!("{self} {other}"), mistake: self.mistake.or(other.mistake) }
+            }
             _ => self.or(|| other),
         }
     }
@@ -67,7 +85,7 @@ impl Deref for Cause {
     type Target = str;
 
     fn deref(&self) -> &str {
-        &self.0
+        &self.text
     }
 }
 

@@ -1,10 +1,10 @@
 //! How a node resolved out-of-order and concurrent writes of a key.
 
-use crate::causes::Cause;
 use crate::causes::replaced::never_taken;
 use crate::causes::sent::{SAME_MOMENT_NS, came_ns, first_since, never_came_between};
 use crate::causes::shown::{got, is_older, last_held, new_version};
 use crate::causes::terms::in_a_later_term;
+use crate::causes::{Cause, Mistake};
 use crate::facts::{Facts, NodeId, Observation, ObservationId, WriteId};
 use crate::findings::text::{at, duration, list, times, written};
 use histories::history::sent::{SentWrite, words};
@@ -54,13 +54,16 @@ fn stored_answer(facts: &Facts, id: WriteId, held: &Observation) -> Cause {
 pub fn answered_older(facts: &Facts, id: WriteId, shown: &Observation) -> Cause {
     let name = facts.node_name(shown.node);
     let late = LateMessage::find(facts, id, shown.node, shown.value, shown.answered_ns());
+    let anew = new_version(facts, shown);
+    let mistake = if anew.is_some() { Mistake::VersionChanged } else { Mistake::OlderWins };
     Cause::of(late, |late| {
         let then = match shown.op.snapshot.is_some() {
             true => format!("{name} holds it in the end"),
             false => format!("{name} answered with it"),
         };
-        format!("{}, and {then}{}.", late.describe(facts), new_version(facts, shown).unwrap_or_default())
+        format!("{}, and {then}{}.", late.describe(facts), anew.unwrap_or_default())
     })
+    .shows(mistake)
 }
 
 /// If a strong read missed a write that its own node had, and the returned value had replaced that write at another node.

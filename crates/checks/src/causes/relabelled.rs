@@ -1,6 +1,6 @@
 //! Writes shown under a version other than the one assigned.
 
-use crate::causes::Cause;
+use crate::causes::{Cause, Mistake};
 use crate::facts::stamp::Stamp;
 use crate::facts::{Facts, ObservationId, WriteId};
 use crate::findings::text::at;
@@ -40,7 +40,7 @@ pub fn sent_anew(facts: &Facts, shown: ObservationId) -> Cause {
         };
         Some(format!("{before}, but sent it to {} with ts {} at {}.", anew.to, other.ts, at(anew.time)))
     };
-    Cause::of(sent(), |sent| sent)
+    Cause::of(sent(), |sent| sent).shows(Mistake::VersionChanged)
 }
 
 /// Whether a message has a timestamp.

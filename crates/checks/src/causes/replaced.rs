@@ -1,8 +1,8 @@
 //! Writes that a node acknowledged but never applied, or overwrote with older ones.
 
-use crate::causes::Cause;
 use crate::causes::sent::{brought_by, last_arrived, may_have_come};
 use crate::causes::shown::{ShownState, last_held, new_version};
+use crate::causes::{Cause, Mistake};
 use crate::facts::choices::Rule;
 use crate::facts::{Facts, KeyId, NodeId, Observation, Witness, Write, WriteId};
 use crate::findings::text::{at, duration};
@@ -64,7 +64,8 @@ pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
             format!(
                 "{from} sent {name} the older {older} at {came_at}, and {name} holds it in the end{anew}."
             )
-        });
+        })
+        .shows(Mistake::VersionChanged);
     }
     if !write.deletes() {
         let is_rule = count >= MIN_KEYS && facts.choices().may_follow(node, &[Rule::LastToCome]);
@@ -75,7 +76,8 @@ pub fn replaces_newer(facts: &Facts, node: NodeId, key: KeyId) -> Cause {
                 false => format!("while it took {key_name} = {newer}, {from} sent it the older {older}"),
             };
             format!("{name} let older writes replace newer ones: {how} at {came_at}, and kept that.")
-        });
+        })
+        .shows(Mistake::OlderWins);
     }
     let kept = |id: &&WriteId| is_held(id) && was_sent_older(facts, facts.write(**id), name);
     let compares = newest.values().filter(kept).take(MIN_KEPT).count() == MIN_KEPT
@@ -144,7 +146,7 @@ pub fn shows_own_late(facts: &Facts, node: NodeId) -> Cause {
                  before, and showed it later."
             ),
         }
-    })
+    }).shows(Mistake::NotStored)
 }
 
 /// Whether a read proves that `node` never applied a write that it acknowledged: the next read lacked it, and nothing

@@ -6,10 +6,10 @@
 //!
 //! A message that was not answered, or came before the last restart, may have had no effect.
 
-use crate::causes::Cause;
 use crate::causes::clock::no_clock_advances;
 use crate::causes::relabelled::relabelled;
 use crate::causes::sent::{SAME_MOMENT_NS, came_ns};
+use crate::causes::{Cause, Mistake};
 use crate::facts::choices::{Choice, Choices, HandledWrite, NodeChoices, Rule};
 use crate::facts::{Facts, KeyId, NodeId, WriteId};
 use crate::findings::text::list;
@@ -174,6 +174,7 @@ fn compares_as_text(facts: &Facts, node: NodeId, habits: &NodeChoices) -> Cause 
         let name = facts.node_name(node);
         format!("{name} compares timestamps as text: it keeps {}.", list(&examples.collect::<Vec<_>>()))
     })
+    .shows(Mistake::OlderWins)
 }
 
 fn in_two_steps(
@@ -205,7 +206,7 @@ fn in_two_steps(
             show(other),
             habits.apart
         )
-    })
+    }).shows(Mistake::OlderWins)
 }
 
 /// Whether one rule that ignores origins explains everything that `node` kept.

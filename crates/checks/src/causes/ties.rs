@@ -5,13 +5,13 @@
 //! had both writes, or if it gets nothing but ties wrong: it lacks the winner of several ties, and has the newest write
 //! of other nodes for every key without a tie. It decided nothing if the winner was never sent to it.
 
-use crate::causes::Cause;
 use crate::causes::clock::no_clock_advances;
 use crate::causes::explain::why_missing;
 use crate::causes::relabelled::relabelled;
 use crate::causes::rules::{BY_ORDER, ignores_origins};
 use crate::causes::sent::last_arrived;
 use crate::causes::shown::{got, had, last_held};
+use crate::causes::{Cause, Mistake};
 use crate::facts::finals::Finals;
 use crate::facts::{Facts, NodeId, ObservationId, Witness, WriteId};
 use histories::history::hash::FastMap;
@@ -36,6 +36,7 @@ pub fn keeps_loser(facts: &Facts, winner: WriteId, node: NodeId) -> Cause {
         }
         false => format!("{tie}. {name} got both writes, and kept the loser of the tie."),
     })
+    .shows(Mistake::TieBreak)
 }
 
 /// [`keeps_loser`], if `node` ends with another write that has the timestamp of `winner`.
@@ -65,7 +66,7 @@ pub fn follow_no_rule(facts: &Facts, held: [ObservationId; 2]) -> bool {
 pub fn why_tie_differs(facts: &Facts, held: [ObservationId; 2]) -> Cause {
     let Some([one, other]) = tied_writes(facts, held) else { return Cause::none() };
     no_clock_advances(facts)
-        .or_when(follow_no_rule(facts, held), || {
+        .or(|| Cause::when(follow_no_rule(facts, held), || {
             // An inconsistently applied rule refutes tie-breaking by arrival order.
             let goes_by_order =
                 |node: NodeId| BY_ORDER.iter().any(|rule| !facts.choices().refute(node, *rule));
@@ -78,7 +79,7 @@ pub fn why_tie_differs(facts: &Facts, held: [ObservationId; 2]) -> Cause {
             format!(
                 "Two writes of {key} have equal timestamps. {one} and {other} got both writes and kept different ones{rule}."
             )
-        })
+        }).shows(Mistake::TieBreak))
         // A node that got both holds the winner, which the other one lacks.
         .or(|| match got(facts, other.0, one.1) {
             true => why_missing(facts, other.1, one.0),

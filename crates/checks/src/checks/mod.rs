@@ -29,7 +29,7 @@ mod writes_follow_reads;
 pub(crate) use durability::DURABILITY;
 pub use forbidden_lines::FORBIDDEN_LINES;
 pub use recovery::RECOVERY;
-pub(crate) use served::ALWAYS_SERVED;
+pub(crate) use served::{ALWAYS_SERVED, LOCAL_WRITES};
 pub use watch::{Owed, watchers_owed};
 
 use std::sync::LazyLock;
@@ -41,6 +41,7 @@ static OF_RUNS: &[&Check] = &[
     // For replicated stores.
     &convergence::CONVERGENCE,
     &lww::LWW,
+    &lww::LAMPORT,
     &read_your_writes::READ_YOUR_WRITES,
     &monotonic_reads::MONOTONIC_READS,
     &monotonic_writes::MONOTONIC_WRITES,
@@ -52,6 +53,7 @@ static OF_RUNS: &[&Check] = &[
     &availability::AVAILABILITY,
     &served::SERVED,
     &served::ALWAYS_SERVED,
+    &served::LOCAL_WRITES,
     &recovery::RECOVERY,
     &crashes::CRASHES,
     &forbidden_lines::FORBIDDEN_LINES,

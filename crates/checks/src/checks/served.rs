@@ -1,9 +1,10 @@
-//! `served` and `always-served`: a system cannot keep its promises by serving nobody.
+//! `served`, `always-served` and `local-writes`: a system cannot keep its promises by serving nobody.
 //!
 //! **Definition.** `served` asks for the least: each kind of operation of the main phase succeeds once, as Jepsen's `stats`
 //! checker demands, and no node falls silent for good. `always-served` is total availability (Gilbert and Lynch, *Brewer's
 //! Conjecture and the Feasibility of Consistent, Available, Partition-Tolerant Web Services*, 2002): each request of the
-//! main phase to a running node succeeds.
+//! main phase to a running node succeeds. `local-writes` asks that only of writes while a peer is away, and only of nodes that
+//! give out versions themselves, so a workload that has it also fits stores with a leader.
 //!
 //! **Soundness.** A kind of operation has never been served only if one of them met no fault, and was not refused as such
 //! operations may rightly be. A node has stopped only if it let requests wait until the end, long after the last fault and
@@ -14,6 +15,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::facts::Write;
 use crate::facts::followers::follows;
 use crate::facts::outages::{Outages, RECOVERS_NS, main_phase};
 use crate::findings::proofs::{Proofs, node};
@@ -21,7 +23,7 @@ use crate::findings::text::{at, duration};
 use crate::{Check, CheckResult, Run, Sight, counts};
 use histories::history::model::Agreement;
 use histories::history::starved::counted;
-use histories::history::{History, Impact, Op, Outcome, Phase};
+use histories::history::{Harm, History, Impact, Op, Outcome, Phase};
 
 /// An operation that failed after this long was left waiting, not refused, ns.
 const WAITED_NS: u64 = 900_000_000;
@@ -48,6 +50,13 @@ pub static ALWAYS_SERVED: Check = Check {
     of_whole_run: false,
     check: always_served,
     ..SERVED
+};
+
+pub static LOCAL_WRITES: Check = Check {
+    name: "local-writes",
+    about: "Nodes that each give out their own versions take writes also while a peer is away.",
+    check: local_writes,
+    ..ALWAYS_SERVED
 };
 
 fn served(run: &Run) -> CheckResult {
@@ -121,8 +130,48 @@ fn served(run: &Run) -> CheckResult {
 }
 
 fn always_served(run: &Run) -> CheckResult {
+    all_served(run, &load_of(run.history))
+}
+
+fn local_writes(run: &Run) -> CheckResult {
+    let (history, facts) = (run.history, run.facts());
+    let acked = || facts.writes.iter().filter(|write| write.acked());
+    let origins =
+        acked().filter_map(|write| Some((write.stamp.filter(|it| it.has_origin())?.origin, write.node)));
+    let origins = histories::sorted(origins);
+    let is_shared = origins.windows(2).any(|pair| pair[0].0 == pair[1].0);
+    if is_shared || !facts.nodes.all().all(|node| origins.iter().any(|(_, taker)| *taker == node)) {
+        return CheckResult::unknown(
+            "not every node acknowledged a write with an `origin` of its own, so it may need others for that",
+        );
+    }
+    // Until its first write, a process may still be asking its peers for its clock.
+    let process = |write: &Write| (write.node, facts.life_until(write.node, write.op.invoked_ns));
+    let since_ns: BTreeMap<_, _> = acked().rev().map(|write| (process(write), write.acked_ns())).collect();
+    let is_owed = |write: &&Write| {
+        let faults =
+            || history.faults.iter().filter(|fault| fault.overlaps(write.op.invoked_ns, write.op.invoked_ns));
+        !run.load.spec(&write.op.f).may_fail
+            && since_ns.get(&process(write)).is_some_and(|ns| *ns < write.op.invoked_ns)
+            && faults()
+                .any(|fault| fault.does(&[Impact::CutsLink, Impact::EndsProcess, Impact::PausesProcess]))
+    };
+    // A node may refuse writes for good once its disk has failed.
+    let disks = history.faults.iter().filter(|fault| Harm::of(&fault.f) == Some(Harm::FailsDisk));
+    let until_ns = disks.map(|fault| fault.began_ns).min().unwrap_or(u64::MAX);
+    let owed = facts.writes.iter().filter(is_owed).map(|write| write.op);
+    let owed: Vec<&Op> = owed.filter(|op| op.returned_ns.is_some_and(|ns| ns < until_ns)).collect();
+    if owed.is_empty() {
+        return CheckResult::unknown(
+            "no write came while a peer was away; that needs a `partition`, `kill` or `pause`",
+        );
+    }
+    all_served(run, &owed)
+}
+
+/// Each of these requests must succeed, unless its node was taken out.
+fn all_served(run: &Run, load: &[&Op]) -> CheckResult {
     let (history, mut proofs) = (run.history, Proofs::new(run.history));
-    let load = load_of(history);
     let failed = load.iter().copied().filter(|op| !op.is_ok() && op.returned_ns.is_some());
     let (excused, failed): (Vec<&Op>, Vec<&Op>) = failed.partition(|op| was_taken_out(history, op));
     let (starved, failed): (Vec<&Op>, Vec<&Op>) = failed.into_iter().partition(|op| was_starved(history, op));
@@ -137,7 +186,7 @@ fn always_served(run: &Run) -> CheckResult {
     CheckResult {
         violations_total: failed.len() as u64,
         excused: excused.len() as u64,
-        ..conclude(run, proofs, &load)
+        ..conclude(run, proofs, load)
     }
 }
 

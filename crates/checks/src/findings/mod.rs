@@ -54,6 +54,10 @@ impl<V: Finding> Findings<V> {
         }
     }
 
+    pub fn retain(&mut self, keep: impl Fn(&V) -> bool) {
+        self.worst.retain(|_, finding| keep(finding));
+    }
+
     pub fn conclude(
         self,
         facts: &Facts,

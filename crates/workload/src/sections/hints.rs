@@ -1,10 +1,11 @@
-//! `[hints]`: the advice of a workload's author for each kind of violation.
+//! `[hints]`: the advice of a workload's author for each kind of violation, and for each mistake that a cause shows.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use checks::kinds::{self, KINDS};
+use checks::Mistake;
+use checks::kinds::KINDS;
 use config::{Field, did_you_mean};
 
 /// The maximum length of a hint, in characters. It has to fit on a screen with its finding.
@@ -14,19 +15,20 @@ pub(crate) fn schema() -> Json {
     json!({ "type": "object", "additionalProperties": { "type": "string", "pattern": "\\S", "maxLength": MAX_LENGTH } })
 }
 
-/// The hints by kind, without those that are mistakes. With `has_checkers` any kind may occur.
+/// What a hint can be for, in a workload without checkers.
+pub(crate) fn keys() -> impl Iterator<Item = &'static str> + Clone {
+    KINDS.iter().map(|kind| kind.name).chain(Mistake::ALL.map(Mistake::name))
+}
+
+/// The valid hints by key. With `has_checkers` any kind may occur.
 pub(crate) fn hints(table: &Field<'_>, has_checkers: bool) -> BTreeMap<String, String> {
     let mut hints = BTreeMap::new();
     for (entry, field) in table.entries("a table").unwrap_or_default() {
         let name = entry.key.as_str();
-        if kinds::of(name).is_none() && !has_checkers {
+        if !keys().any(|key| key == name) && !has_checkers {
             let label = match checks::find(name) {
                 Some(_) => format!("this is a check; `harness explain {name}` lists its kinds"),
-                None => did_you_mean(
-                    name,
-                    KINDS.iter().map(|kind| kind.name),
-                    "`harness explain` lists the kinds",
-                ),
+                None => did_you_mean(name, keys(), "`harness explain` lists the kinds"),
             };
             field.sink.fail(
                 &entry.key_at,

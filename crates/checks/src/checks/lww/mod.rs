@@ -17,6 +17,9 @@
 //! - `phantom-value`, `failed-write-visible`: a read shows a value that nobody wrote (`convergence` covers final
 //!   states).
 //!
+//! The check `lamport` reports only the violations of clocks, so that a rubric can give them points of their own. Nodes that
+//! exchange nothing would pass that without a receive rule, so their lost updates count too.
+//!
 //! **Complexity.** O(n log n): one replay in time order, with hash tables by key, node and life.
 //!
 //! **Soundness.** Writes are compared by version, never by real time alone: the last write in real time need not win.
@@ -38,7 +41,7 @@ use crate::facts::phantom;
 use crate::facts::unversioned::{who_shows_versions, without_versions};
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::findings::Findings;
-use crate::{Check, CheckMode, DetectedMistake, Need};
+use crate::{Check, CheckMode, CheckResult, DetectedMistake, Need, Run};
 use histories::history::spelling::{Spelling, quoted};
 use violation::LwwViolation;
 
@@ -81,60 +84,88 @@ pub static LWW: Check = Check {
         ("ordered_pairs", "pair of events in order", "pairs of events in order"),
         ("writes_after_restart", "write after a restart", "writes after a restart"),
     ],
-    check: |run| {
-        let (history, facts, finals) = (run.history, run.facts(), run.finals());
-        let mut findings = Findings::new();
-        let (replayed, doubtful) = judge_replay(facts, finals.ok(), &mut findings);
-        let shared = identity::judge(facts, &mut findings);
-        let restarted = restarted::judge(facts, &mut findings);
-        let (judged, excused) = match finals {
-            Ok(finals) => judge_finals(facts, finals, &mut findings),
-            Err(_) => (0, 0),
-        };
-        judge_phantoms(facts, finals.ok(), &mut findings);
-        let versioned =
-            facts.writes.iter().filter(|write| write.acked() && write.stamp.is_some()).count() as u64;
-        let acked = facts.writes.iter().filter(|write| write.acked()).count() as u64;
-        let keeps_clock = history.contract.keeps_clock && facts.per_key != Some(true);
-        let unjudged = restarted == 0 && !facts.disk && keeps_clock;
-        let unknown = if acked == 0 {
-            Some("no write was acknowledged; `harness try` shows what a node answers to one".into())
-        } else if 2 * versioned < acked {
-            // Without versions a loss can be proven from values, but not that nothing was lost.
-            Some(unversioned_reason(facts, acked - versioned, acked))
-        } else if doubtful > 0 {
-            Some(UNCLEAR.into())
-        } else if unjudged && !facts.starts().is_empty() {
-            Some(
+    check: |run| judge(run, Scope::All),
+    ..Check::DEFAULT
+};
+
+pub static LAMPORT: Check = Check {
+    name: "lamport",
+    about: "Nodes exchange writes, and give each new one a timestamp above all that they have given or shown.",
+    notices: &[],
+    default_mode: |_| None,
+    check: |run| judge(run, Scope::Clocks),
+    ..LWW
+};
+
+/// Which violations count.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    All,
+    Clocks,
+}
+
+fn judge(run: &Run, scope: Scope) -> CheckResult {
+    let (history, facts, finals) = (run.history, run.facts(), run.finals());
+    let mut findings = Findings::new();
+    let (replayed, doubtful) = judge_replay(facts, finals.ok(), &mut findings);
+    let shared = identity::judge(facts, &mut findings);
+    let restarted = restarted::judge(facts, &mut findings);
+    let (judged, excused) = match finals {
+        Ok(finals) => judge_finals(facts, finals, &mut findings),
+        Err(_) => (0, 0),
+    };
+    judge_phantoms(facts, finals.ok(), &mut findings);
+    if scope == Scope::Clocks {
+        let is_apart = !shares_writes(facts);
+        findings
+            .retain(|found| found.is_of_clock() || is_apart && matches!(found, LwwViolation::Lost { .. }));
+    }
+    let versioned = facts.writes.iter().filter(|write| write.acked() && write.stamp.is_some()).count() as u64;
+    let acked = facts.writes.iter().filter(|write| write.acked()).count() as u64;
+    let keeps_clock = history.contract.keeps_clock && facts.per_key != Some(true);
+    let unjudged = restarted == 0 && !facts.disk && keeps_clock;
+    let unknown = if acked == 0 {
+        Some("no write was acknowledged; `harness try` shows what a node answers to one".into())
+    } else if 2 * versioned < acked {
+        // Without versions a loss can be proven from values, but not that nothing was lost.
+        Some(unversioned_reason(facts, acked - versioned, acked))
+    } else if doubtful > 0 {
+        Some(UNCLEAR.into())
+    } else if unjudged && !facts.starts().is_empty() {
+        Some(
                 "no restarted node took a write whose timestamp could be compared with those it had given before; with a longer \
                  `duration` in `[load]` there are more writes after a restart"
                     .into(),
             )
-        } else {
-            match finals {
+    } else {
+        let compared = if scope == Scope::Clocks { replayed } else { judged + replayed };
+        match finals {
                 Err(reason) => Some(reason.to_owned()),
-                Ok(_) => (judged + replayed == 0).then(|| {
+                Ok(_) => (compared == 0).then(|| {
                     "no answer came after a write that it could be compared with; with a longer `duration` in `[load]` there are more"
                         .into()
                 }),
             }
-        };
-        let mut evidence = counts([
-            ("acked_writes", acked),
-            ("versioned_writes", versioned),
-            ("ordered_pairs", replayed),
-            ("ties", shared),
-            ("final_states", judged),
-        ]);
-        if history.contract.keeps_clock {
-            evidence.insert("writes_after_restart".into(), restarted.into());
-        }
-        let mut result = findings.conclude(facts, evidence, unknown);
-        result.excused = excused;
-        result
-    },
-    ..Check::DEFAULT
-};
+    };
+    let mut evidence = counts([
+        ("acked_writes", acked),
+        ("versioned_writes", versioned),
+        ("ordered_pairs", replayed),
+        ("ties", shared),
+        ("final_states", judged),
+    ]);
+    if history.contract.keeps_clock {
+        evidence.insert("writes_after_restart".into(), restarted.into());
+    }
+    let mut result = findings.conclude(facts, evidence, unknown);
+    result.excused = excused;
+    result
+}
+
+/// Whether any node has shown a write that another one took.
+fn shares_writes(facts: &Facts) -> bool {
+    facts.observations.iter().any(|shown| shown.writer.is_some_and(|id| facts.write(id).node != shown.node))
+}
 
 /// Checks versions and clocks in time order. Returns the number of compared pairs, and the number of writes that
 /// violate the clock condition if there is a node-wide clock, which is undecided.

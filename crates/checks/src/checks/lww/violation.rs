@@ -2,7 +2,9 @@
 
 use crate::Violation;
 use crate::causes::Cause;
-use crate::causes::clock::{clock_went_back, foreign_origin, why_timestamp_too_low, why_versions_equal};
+use crate::causes::clock::{
+    clock_lost_in, clock_went_back, foreign_origin, why_timestamp_too_low, why_versions_equal,
+};
 use crate::causes::explain::{why_less, why_missing};
 use crate::causes::relabelled::sent_anew;
 use crate::causes::replaced::replaces_newer;
@@ -71,6 +73,14 @@ impl LwwViolation {
         Self::Lost { write, node, snapshot, held, tie, everywhere, survivor }
     }
 
+    /// Whether a node gave a write a wrong timestamp.
+    pub fn is_of_clock(&self) -> bool {
+        matches!(
+            self,
+            Self::Outranked { .. } | Self::Clock { .. } | Self::Restarted { .. } | Self::OneVersion { .. }
+        )
+    }
+
     fn nodes<'h>(&self, facts: &Facts<'h>) -> Vec<&'h str> {
         let mut nodes = match self {
             Self::Lost { write, everywhere: true, tie: false, .. } => vec![facts.write(*write).node],
@@ -117,7 +127,13 @@ impl LwwViolation {
                 (facts.proof(&witnesses), facts.history.faults_during(from_ns, settle_ns))
             }
             Self::Outranked { write, by } | Self::Clock { write, seen: by } => {
-                pair(*by, Witness::Write(*write))
+                let (ops, mut faults) = pair(*by, Witness::Write(*write));
+                // Both operations may come after the fault that cost the node its clock.
+                let end = clock_lost_in(facts, facts.write(*write)).map(Fault::describe);
+                if let Some(end) = end.filter(|end| !faults.contains(end)) {
+                    faults.insert(0, end);
+                }
+                (ops, faults)
             }
             Self::Restarted { before, shown, write } => {
                 let (before, write) = (Witness::Write(*before), Witness::Write(*write));

@@ -1,4 +1,4 @@
-//! `harness init`: writes the workloads of a course system and a node to start from, a client program, a test of a storage engine,
+//! `harness init`: writes the text and the workloads of a course system and a node to start from, a client program, a test of a storage engine,
 //! or an example of a custom load.
 
 mod client;
@@ -86,6 +86,17 @@ impl System {
             System::Maelstrom => ("maelstrom", "maelstrom", include_str!("maelstrom.py")),
         }
     }
+
+    /// The path and text of the assignment, to which the hints of its workloads point.
+    fn assignment(self) -> Option<(&'static str, &'static str)> {
+        match self {
+            System::Lab2 => Some(("docs/lab.md", include_str!("../../../docs/lab.md"))),
+            System::Quorum => Some(("docs/quorum.md", include_str!("../../../docs/quorum.md"))),
+            System::Broadcast => Some(("docs/broadcast.md", include_str!("../../../docs/broadcast.md"))),
+            System::Pubsub => Some(("docs/pubsub.md", include_str!("../../../docs/pubsub.md"))),
+            System::Maelstrom => None,
+        }
+    }
 }
 
 pub fn main(args: &InitArgs) -> ExitCode {
@@ -147,7 +158,12 @@ impl Start {
             let name = format!("{prefix}{name}");
             (built_in::path(&name), for_starter(&name, text, bundled))
         });
-        let files = [(PathBuf::from(NODE), starter.to_owned())].into_iter().chain(workloads).collect();
+        let assignment = system.assignment().map(|(path, page)| (path.into(), without_links(page)));
+        let files = [(PathBuf::from(NODE), starter.to_owned())]
+            .into_iter()
+            .chain(assignment)
+            .chain(workloads)
+            .collect();
         if matches!(system, System::Maelstrom) {
             return Self {
                 files,
@@ -159,7 +175,7 @@ impl Start {
         Self {
             files,
             about: "The starter has the right interface and lacks the algorithm, so it fails at first.\n\
-                    Its comments say what to add.",
+                    Its comments say what to add, and the assignment is in docs/.",
             build: None,
             next: vec![vec!["try", set], vec!["run", set]],
         }
@@ -206,6 +222,12 @@ impl Start {
             next: vec![vec!["try", client::WORKLOAD], vec!["run", client::WORKLOAD]],
         }
     }
+}
+
+/// A page of the manual in which links to other pages are plain text, as those are not written.
+fn without_links(page: &str) -> String {
+    regex::Regex::new(r"\[((?:[^\[\]`]|`[^`]*`)+)\]\([\w./-]+(?:#[\w-]+)?\)")
+        .map_or_else(|_| page.to_owned(), |link| link.replace_all(page, "$1").into_owned())
 }
 
 /// The workload `name`, changed to start the user's node. Left as it is, it would pass, as it tests the bundled node.

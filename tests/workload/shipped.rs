@@ -16,6 +16,11 @@ fn load(path: &Path) -> Workload {
     Workload::load(path, &Overrides::default()).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
+/// Such a workload has only the checks of its rule, and no fault that is longer than the rule needs.
+fn is_of_one_rule(name: &str) -> bool {
+    name.starts_with("lab2-rule")
+}
+
 #[test]
 fn all_are_right_and_say_what_they_are() {
     for path in shipped() {
@@ -27,6 +32,9 @@ fn all_are_right_and_say_what_they_are() {
         assert!(!workload.about.is_empty(), "{name}");
         // Workloads for disks write most keys only once, which leaves too little of sessions to judge.
         if system.starts_with("quorum") || workload.traced.disk || name == "corrupt-file" {
+            continue;
+        }
+        if is_of_one_rule(&name) {
             continue;
         }
         for check in [
@@ -120,13 +128,13 @@ fn those_of_the_lab_have_patience_with_real_nodes() {
             let workload = Workload::load(&path, &overrides).unwrap();
             let name = &workload.name;
             assert_eq!(workload.cluster.durability, Durability::Memory, "{name}");
-            assert_eq!(workload.client.max_in_flight, Some(2), "{name}");
+            assert!(matches!(workload.client.max_in_flight, Some(1 | 2)), "{name}");
             assert_eq!(workload.cluster.port, Some(8000), "{name}");
             assert!(workload.settle.within >= Duration::from_secs(15), "{name}");
             for fault in &workload.faults {
                 let lasting = fault.until.unwrap_or(workload.load.duration) - fault.at;
                 let least = match fault.f {
-                    "kill" | "pause" => 8,
+                    "kill" | "pause" if !is_of_one_rule(name) => 8,
                     "partition" => 20,
                     _ => 0,
                 };

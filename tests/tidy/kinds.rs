@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use harness::check::{kinds, names};
+use harness::check::{Mistake, kinds, names};
 use regex::Regex;
 
 use super::{files, report, root};
@@ -23,9 +23,9 @@ fn every_kind_of_violation_has_an_entry_and_every_entry_a_check() {
             words.extend(word.captures_iter(&text).map(|found| found[1].to_owned()));
         }
     }
-    let checks = names();
+    let known = [names(), Mistake::ALL.map(Mistake::name).to_vec()].concat();
     let is_kind =
-        |word: &&String| word.contains('-') && !checks.contains(&word.as_str()) && !others.is_match(word);
+        |word: &&String| word.contains('-') && !known.contains(&word.as_str()) && !others.is_match(word);
     let unlisted = words.iter().filter(is_kind).filter(|word| kinds::of(word).is_none());
     report("docs/violations.md has an entry for every kind:", unlisted.cloned().collect());
     let unused = kinds::KINDS.iter().map(|kind| kind.name.to_owned()).filter(|name| !words.contains(name));

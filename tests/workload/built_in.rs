@@ -43,7 +43,7 @@ fn names_work_in_an_empty_folder() {
     assert_eq!(validated("lab2").0.len(), 15);
     assert_eq!(validated("quorum/lab").0.len(), 9);
     assert_eq!(validated("quorum/exercise1").0.len(), 1);
-    assert_eq!(validated("rubrics").0.len(), 4);
+    assert_eq!(validated("rubrics").0.len(), 5);
     assert_eq!(
         validated("short isis-chat").0,
         ["workloads/rubrics/short.toml", "workloads/protocols/isis-chat.toml"]

@@ -65,8 +65,9 @@ const KEPT: &[(Saboteur, &[&str])] = &[
     (Saboteur::NeverReplicates, &["staleness"]),
 ];
 
-/// The checks for which these runs have nothing: a quorum, roles, a power loss, goals, watchers, assertions.
-const NEVER_DECIDED: &[&str] = &["quorum", "leader", "recovery", "goals", "watch", "assertions"];
+/// The checks for which these runs have nothing: a quorum, roles, a power loss, goals, watchers, assertions, writes under a fault.
+const NEVER_DECIDED: &[&str] =
+    &["quorum", "leader", "recovery", "goals", "watch", "assertions", "local-writes"];
 
 fn cells() -> impl Iterator<Item = (&'static Load, Client)> {
     let has = |load: &Load, client| match client {

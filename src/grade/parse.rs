@@ -5,6 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use super::rubric::{CheckPoints, ComposeRules, Credit, DIR, Rubric, RubricItem, SubmissionRules};
+use crate::client::Protocol;
 use crate::document::units::{show_duration, size};
 use crate::document::{
     self, Field, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list,
@@ -316,6 +317,7 @@ fn item(
     }
     let workload = std::path::absolute(&file).unwrap_or(file);
     let protocol = workload.parent().map(|beside| beside.join(&parsed.client.protocol));
+    let loaded = workload.parent().and_then(|beside| Protocol::load(&parsed.client.protocol, beside).ok());
     let programs = rules.into_iter().flat_map(|rules| rules.programs.keys());
     let mut item = RubricItem {
         name,
@@ -324,6 +326,7 @@ fn item(
         repeats: u32::try_from(repeats).ok()?,
         timeout,
         protocol: protocol.filter(|file| file.is_file()),
+        proto_files: loaded.map(|protocol| protocol.proto_files()).unwrap_or_default(),
         checker_files: parsed.checkers.iter().flat_map(own_files).collect(),
         fixed_ports: parsed.cluster.port.is_some_and(|port| port != 0),
         programs: programs.filter(|name| parsed.vars.contains_key(*name)).cloned().collect(),

@@ -49,6 +49,7 @@ fn of_item(rubric: &Rubric, item: &RubricItem, version: &str) -> String {
         item.protocol
             .iter()
             .chain(&item.checker_files)
+            .chain(&item.proto_files)
             .map(|file| fingerprint::file(file).unwrap_or_default()),
     );
     parts.extend(rubric.submission.limits.iter().map(|limit| format!("limit {limit}")));

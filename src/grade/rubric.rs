@@ -93,6 +93,8 @@ pub struct RubricItem {
     pub groups: Vec<usize>,
     /// The files that the commands of the workload's checkers and models name.
     pub checker_files: Vec<PathBuf>,
+    /// The `.proto` files of its protocol.
+    pub proto_files: Vec<PathBuf>,
     /// The protocol file of the workload, as an absolute path; `None`: a built-in protocol.
     pub protocol: Option<PathBuf>,
     /// Additional settings, as for `--set`.

@@ -69,7 +69,12 @@ impl Unit<'_> {
     /// The workload or its protocol cannot be read.
     pub fn rerun(&self, with_limits: bool) -> Result<String, Problems> {
         let mut lines = Vec::from_iter(self.rubric.submission.build.clone());
-        let names = self.item.checker_files.iter().filter_map(|file| file.file_name()?.to_str());
+        let names = self
+            .item
+            .checker_files
+            .iter()
+            .chain(&self.item.proto_files)
+            .filter_map(|file| file.file_name()?.to_str());
         lines.extend(names.map(|name| {
             format!("# This needs your instructor's {}.", shell_words::quote(name).escape_debug())
         }));

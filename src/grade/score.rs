@@ -267,6 +267,7 @@ mod tests {
             repeats,
             timeout: Duration::from_secs(60),
             checker_files: Vec::new(),
+            proto_files: Vec::new(),
             fixed_ports: false,
             programs: Vec::new(),
             groups: Vec::new(),

@@ -18,6 +18,7 @@ fn item() -> RubricItem {
         workload: PathBuf::new(),
         repeats: 1,
         checker_files: Vec::new(),
+        proto_files: Vec::new(),
         fixed_ports: false,
         programs: Vec::new(),
         groups: Vec::new(),

@@ -20,6 +20,7 @@ fn rubric() -> Rubric {
         repeats: 2,
         timeout: Duration::from_secs(60),
         checker_files: Vec::new(),
+        proto_files: Vec::new(),
         fixed_ports: false,
         programs: Vec::new(),
         groups: Vec::new(),

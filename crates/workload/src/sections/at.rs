@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use super::{image, plain_name_schema};
 use crate::Workload;
 use crate::fault::when::When;
-use checks::Measures;
+use checks::{CheckMode, Measures};
 use clients::client::{Protocol, Transport};
 use config::{Entry, Field, Node, Problem, Section, Table, Val, built_in};
 use histories::history::Maintenance;
@@ -197,7 +197,11 @@ fn checks<'a>(top: &Section<'a>, workload: &Workload, protocol: &Protocol) -> Ve
         let asks_others = (check.measures == Measures::Agreement && !shows_own_copy).then_some(
             "needs `[snapshot]` or `[eventual-read]` in the protocol: without links it is not seen whether a node answers a plain read by itself",
         );
-        let why = checks::unobserved::why_blind(check, workload.cluster.write_quorum).or(asks_others)?;
+        // Such a check says `unknown`, which its mode allows.
+        let is_optional =
+            !check.is_of_every_run && workload.checks.contains(&(entry.key.clone(), CheckMode::Optional));
+        let blind = checks::unobserved::why_blind(check, workload.cluster.write_quorum);
+        let why = blind.filter(|_| !is_optional).or(asks_others)?;
         Some(Unfit::new(field, why, "expected only checks of what clients see"))
     };
     named.into_iter().filter_map(unfit).collect()

@@ -212,11 +212,8 @@ fn chaos_leaves_time_for_an_election_at_last() {
 fn loads_of_a_lab_go_on_after_the_last_restart() {
     for path in shipped().into_iter().filter(|path| system(path).contains("lab")) {
         let workload = load(&path);
-        if is_of_one_rule(&workload.name) {
-            continue;
-        }
         let restarts = workload.faults.iter().filter(|fault| matches!(fault.f, "kill" | "stop"));
-        let last = restarts.filter_map(|fault| fault.until).max().unwrap_or_default();
+        let Some(last) = restarts.filter_map(|fault| fault.until).max() else { continue };
         let duration = workload.load.duration;
         assert!(last + Duration::from_secs(4) <= duration, "{}: {last:?} of {duration:?}", workload.name);
     }

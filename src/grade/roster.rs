@@ -4,6 +4,8 @@
 
 use std::path::Path;
 
+use unicode_normalization::UnicodeNormalization as _;
+
 use super::outputs::csv_line;
 use super::score::{ClassScore, show};
 use crate::document::{decode_text, list};
@@ -54,10 +56,10 @@ pub struct Gradebook {
     pub open: Vec<String>,
 }
 
-/// What remains of a name when case, spaces and punctuation are ignored.
+/// What remains of a name when case, spaces and punctuation are ignored. macOS spells accents in the names of files as separate marks.
 fn key(text: &str) -> String {
     let counts = |c: &char| !(c.is_whitespace() || c.is_ascii_punctuation() || *c == '’');
-    text.chars().filter(counts).flat_map(char::to_lowercase).collect()
+    text.nfkd().filter(counts).flat_map(char::to_lowercase).collect()
 }
 
 /// Spreadsheets drop the zeros at the start of a number, and may add `.0`.

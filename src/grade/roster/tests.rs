@@ -58,3 +58,10 @@ fn what_is_no_roster_is_refused_with_the_reason() {
         assert!(Roster::parse(text).unwrap_err().contains(why), "{text}");
     }
 }
+
+#[test]
+fn a_name_matches_however_its_accents_are_composed() {
+    let roster = Roster::parse("Name\nJos\u{e9} Ruiz\nJose Ruiz\n").unwrap();
+    let rows: Vec<usize> = roster.authors("Jose\u{301} Ruiz")[0].iter().map(|one| one.row).collect();
+    assert_eq!(rows, [0]);
+}

@@ -49,10 +49,11 @@ fn tail<'h>(run: &Run<'h>) -> Option<(&'h Op, Vec<&'h Op>)> {
             .any(|op| !is_disturbed(history, op, GRACE_NS));
     let (outages, stops) = (Outages::of(history), right_stops(run));
     let is_owed = |op: &&Op| {
+        let is_excused = may_refuse && is_refusal(op)
+            || is_disturbed(history, op, 0)
+            || stops.iter().any(|stop| stop.excuses(op));
         is_change(op)
-            && !(may_refuse && is_refusal(op))
-            && !is_disturbed(history, op, 0)
-            && !stops.iter().any(|stop| stop.excuses(op))
+            && !is_excused
             && op.node.as_ref().is_none_or(|node| !history.may_stay_away(node))
             && op.returned_ns.is_some_and(|ns| outages.most_during(op.invoked_ns, ns) == 0)
     };

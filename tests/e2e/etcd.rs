@@ -50,8 +50,10 @@ fn serializable_reads_over_grpc_are_not_linearizable() {
     let (_, example) = include_str!("../../docs/grpc.md").rsplit_once("```toml").unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, example.replace("```", "").replace("false", "true")).unwrap();
-    let fault = "--set=fault=[{ at = '1s', for = '4s', partition = { isolate = 'leader' } }]";
-    let more = [&format!("--protocol={}", file.path().display()), fault, "--set=load.duration=6s"];
+    let fault = "--set=fault=[{ at = '1s', for = '8s', partition = { isolate = 'leader' } }]";
+    // A write holds up its client at the old leader, so each of the few reads there has to meet a key that has changed.
+    let load = "--set=load={ clients = 9, rate = 100, duration = '11s', keys = 1, rotate = 'never', mix = { read = 4, write = 1 } }";
+    let more = [&format!("--protocol={}", file.path().display()), fault, load];
     let ended = run("etcd-grpc", &more.map(str::to_owned));
     ended.expect_code(1);
     let results = ended.json();

@@ -82,11 +82,12 @@ impl Reader {
         let rubric = format!(
             "name = 'Short'\nseed = 1\n[submission]\nnode = 'python3 {{{{ dir }}}}/node.py'\n[[item]]\n\
              workload = '{ROOT}/workloads/concurrent.toml'\nset = {{ load = {{ duration = '2s' }}, cluster = {{ durability = 'memory' }} }}\n\
-             checks = {{ convergence = 1 }}\n"
+             checks = {{ convergence = 1 }}\n[[reference]]\nname = 'right'\nnode = '{{{{ harness }}}} node lww'\npoints = 1\n"
         );
         // On other pages `harness run lab2` would take this file for the workload.
         if page.ends_with("grading.md") {
             ["lab2.toml", ".github/lab2.toml"].iter().for_each(|path| reader.write(path, &rubric));
+            reader.write("gradebook-export.csv", "Name\nAda\n");
         }
         let dir = reader.0.dir.path();
         symlink("submissions", dir.join("class")).unwrap();

@@ -10,6 +10,7 @@ class Store(Enum):
     UNSTRUCK = "flaw never struck"
     # It deviated, but all traces may be overwritten or explained by operations of unknown outcome.
     DOUBTFUL = "flaw left no sure trace"
+    ALLOWED = "flaw that is allowed"
     FLAWED = "flawed"
 
     def forbids(self, verdict: str) -> bool:
@@ -27,6 +28,10 @@ def classify(plan: Plan, unknown_outcomes: int) -> Store:
         return Store.FLAWED
     if not withheld:
         return Store.UNSTRUCK
+    # `convergence` promises only that replicas agree, which they do if all have forgotten the same.
+    cuts = [path.read_text() for path in notes.glob("*.cut")]
+    if plan.has("convergence") and plan.has("forgets") and len(cuts) == len(plan.nodes) and len(set(cuts)) == 1:
+        return Store.ALLOWED
     # Each operation of unknown outcome explains at most one change that is missing.
     if plan.has("forgets stale") and max(withheld) <= unknown_outcomes:
         return Store.DOUBTFUL

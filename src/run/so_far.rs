@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{BufReader, Read as _};
 use std::path::Path;
 
+use crate::history::recorder::Recorder;
 use crate::history::sent::SentWrites;
 use crate::loads::RunRecord;
 
@@ -14,4 +15,10 @@ use crate::loads::RunRecord;
 pub fn read_so_far(path: &Path, length: u64, sent: Option<SentWrites>) -> Result<RunRecord, String> {
     let file = File::open(path).map_err(|error| format!("{}: {error}", path.display()))?;
     RunRecord::read_from(BufReader::new(file.take(length)), path, sent).map_err(|error| error.to_string())
+}
+
+/// All that `recorder` has been given. `None`: it cannot be read.
+pub(super) fn recorded(recorder: &Recorder) -> Option<RunRecord> {
+    recorder.flush();
+    read_so_far(recorder.path(), recorder.written().bytes, None).ok()
 }

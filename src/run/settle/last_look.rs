@@ -22,7 +22,7 @@ use crate::load::{Extent, FinalOperations, Plan, Route, Subscribers, change_on};
 use crate::loads::{Replica, register};
 use crate::run::commands::same_versions;
 use crate::run::context::RunContext;
-use crate::run::so_far::read_so_far;
+use crate::run::so_far::recorded;
 use crate::workload::{Settle, Workload};
 
 /// The shortest pause between two attempts at a final operation.
@@ -125,11 +125,9 @@ impl LastLook<'_> {
 
     /// Only then does a client write after the heal, as a write may overwrite a loss, or wake a replication that is stuck.
     fn have_changes_stalled(&self) -> bool {
-        let recorder = &self.shared.recorder;
-        recorder.flush();
         self.shared.targets.has_last_change_failed()
-            && read_so_far(recorder.path(), recorder.written().bytes, None)
-                .is_ok_and(|mut record| evidence::stalled(&Run::prepared(&mut record)))
+            && recorded(&self.shared.recorder)
+                .is_some_and(|mut record| evidence::stalled(&Run::prepared(&mut record)))
     }
 
     /// Lets the reads of a custom load go on for a moment. Its final ones cannot be repeated to catch a node that is right only by

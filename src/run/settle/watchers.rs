@@ -9,7 +9,7 @@ use super::timer::Observation;
 use super::wait::SettleWait;
 use crate::check::{Run, evidence, watchers_owed};
 use crate::run::context::RunContext;
-use crate::run::so_far::read_so_far;
+use crate::run::so_far::recorded;
 use crate::workload::{Settle, Workload};
 
 /// The shortest pause between two readings of the history.
@@ -39,9 +39,7 @@ pub async fn await_watchers(
 
 /// `None`: the history cannot be read.
 fn look(shared: &RunContext) -> Option<Observation> {
-    let recorder = &shared.recorder;
-    recorder.flush();
-    let mut record = read_so_far(recorder.path(), recorder.written().bytes, None).ok()?;
+    let mut record = recorded(&shared.recorder)?;
     let run = Run::prepared(&mut record);
     let owed = watchers_owed(&run);
     Some(Observation {

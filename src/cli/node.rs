@@ -107,13 +107,16 @@ struct QuorumArgs {
 /// SIGTERM with exit code 0.
 #[derive(Args, Debug)]
 struct BroadcastArgs {
+    /// As the assignment starts a process: short for --id NAME --config config.py --evict-after 0
+    #[arg(value_parser = parse_id, conflicts_with_all = ["id", "config", "evict_after"])]
+    name: Option<String>,
     /// The process's name, one of those in the peer table
-    #[arg(long, value_name = "NAME", value_parser = parse_id)]
-    id: String,
+    #[arg(long, value_name = "NAME", value_parser = parse_id, required_unless_present = "name")]
+    id: Option<String>,
     /// The peer table of this process: lines of ID HOST PORT, or JSON {"peers": [{"id", "host", "port"}, …]}. It
     /// listens on the address in its own row
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    #[arg(long, value_name = "FILE", required_unless_present = "name")]
+    config: Option<PathBuf>,
     /// Use TCP instead of UDP, with one JSON frame per line
     #[arg(long)]
     tcp: bool,
@@ -123,6 +126,16 @@ struct BroadcastArgs {
     /// Give the process this bug
     #[arg(long, value_name = "NAME")]
     bug: Option<broadcast::bug::Bug>,
+    /// Milliseconds after which timeout-fallback goes on (300), or duplicates-on-retry sends a message again (50)
+    #[arg(long, value_name = "MS", requires = "bug")]
+    bug_after: Option<std::num::NonZeroU64>,
+}
+
+impl BroadcastArgs {
+    fn id(&self) -> String {
+        // The command line has one of the two.
+        self.name.clone().or_else(|| self.id.clone()).unwrap_or_default()
+    }
 }
 
 /// Run a publish/subscribe log, replicated by Raft
@@ -183,7 +196,7 @@ pub fn main(args: NodeArgs) -> ExitCode {
     let (id, outcome) = match args.kind {
         BundledSystem::Lww(args) => (args.id.clone(), run_lww(args)),
         BundledSystem::Quorum(args) => (args.id.clone(), run_quorum(args)),
-        BundledSystem::Broadcast(args) => (args.id.clone(), run_broadcast(args)),
+        BundledSystem::Broadcast(args) => (args.id(), run_broadcast(args)),
         BundledSystem::Pubsub(args) => (args.id.clone(), run_pubsub(args)),
         // The only error is that nobody reads its output any more.
         BundledSystem::Maelstrom(args) => {
@@ -262,9 +275,10 @@ fn run_quorum(args: QuorumArgs) -> Outcome {
 
 fn run_broadcast(args: BroadcastArgs) -> Outcome {
     Ok(broadcast::run(broadcast::Options {
-        table: Table::read(&args.config, &args.id)?,
+        table: Table::read(args.config.as_deref().unwrap_or("config.py".as_ref()), &args.id())?,
         tcp: args.tcp,
-        evict_after_ms: args.evict_after,
+        evict_after_ms: if args.name.is_some() { 0 } else { args.evict_after },
+        bug_after_ms: args.bug_after,
         bug: args.bug,
     }))
 }

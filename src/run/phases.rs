@@ -214,6 +214,8 @@ impl<'a> Running<'a> {
                 requests.abort_all();
             } else if let Some(control) = &mut control {
                 control(&stage);
+            } else if workload.load.messages.is_some_and(|enough| shared.targets.acked() >= enough) {
+                self.stop.send_replace(true);
             }
             std::thread::sleep(WATCH_POLL);
         }

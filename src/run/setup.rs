@@ -419,6 +419,7 @@ pub(super) fn record_contract(
     declared.crash_state = is_crash_state;
     declared.ran_already = workload.runs_already();
     declared.reads_to_the_end = true;
+    declared.messages = workload.load.messages;
     declared.from_flags = workload.is_from_flags;
     declared.client_program = protocol.is_program();
     declared.checkers.clone_from(&workload.checkers);

@@ -1,8 +1,10 @@
 //! `total-order` on handwritten histories, on simulated groups, and compared with a literal implementation.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
-use harness::check::Verdict;
+use harness::check::{Run, Verdict, find};
+use harness::loads::RunRecord;
 use proptest::prelude::*;
 
 use crate::chat::{Chat, chat};
@@ -19,6 +21,19 @@ fn one_order_is_fine() {
     assert_eq!(alone.kinds(), ["missing"], "B and C never got it");
     let late = chat("").sent_as("info", 1, "A", "a").got(11_000, "A", "a");
     assert_eq!(late.kinds(), ["missing"], "nine seconds would have been enough");
+}
+
+#[test]
+fn fewer_messages_than_the_load_asks_for_are_not_valid() {
+    let verdict = |asked: u8, got: &[&str]| {
+        let sent = chat(&format!(r#""messages":{asked}"#)).sent(10, "A", "a").sent(10, "B", "b");
+        let text = sent.all_got(20, got).text();
+        let mut record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
+        find("any-order").unwrap().judge(&Run::prepared(&mut record)).verdict
+    };
+    assert_eq!(verdict(2, &["a", "b"]), Verdict::Valid);
+    assert_eq!(verdict(3, &["a", "b"]), Verdict::Unknown);
+    assert_eq!(verdict(3, &["a"]), Verdict::Invalid);
 }
 
 #[test]
@@ -464,7 +479,7 @@ fn correct_groups_are_not_blamed(size: Size) {
         let result = group.judge();
         prop_assert_eq!(result.verdict, Verdict::Valid, "{:#?}\n{}", result.violations, group.text());
         let contract = format!(r#"{},"hides_own":true"#, group.contract);
-        for weaker in ["same-order", "causal-order", "fifo-order"] {
+        for weaker in ["same-order", "causal-order", "fifo-order", "any-order"] {
             prop_assert_eq!(group.judge_as(weaker).verdict, Verdict::Valid, "{}\n{}", weaker, group.text());
         }
         let hidden = Chat { contract, ..group }.without_own();
@@ -562,6 +577,7 @@ fn agrees_with_the_definitions(size: Size) {
             ("same-order", &["not-fifo", "not-causal"][..]),
             ("causal-order", &["order"]),
             ("fifo-order", &["order", "not-causal"]),
+            ("any-order", &["order", "not-causal", "not-fifo"]),
         ];
         for (check, ignored) in weaker {
             let weaker: BTreeSet<&str> = expected.iter().copied().filter(|kind| !ignored.contains(kind)).collect();

@@ -150,7 +150,7 @@ fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
     for (system, set, count) in [
         ("lab2", "lab2", 15),
         ("quorum", "quorum/lab", 9),
-        ("broadcast", "broadcast", 11),
+        ("broadcast", "broadcast/lab", 7),
         ("pubsub", "pubsub", 10),
     ] {
         let folder = tempfile::tempdir().unwrap();

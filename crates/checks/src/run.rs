@@ -52,6 +52,8 @@ pub struct Run<'h> {
     pub doubt: Option<&'h str>,
     /// What has ended the load before its time.
     pub cut_short: Option<&'h str>,
+    /// How many messages its load had to broadcast.
+    pub messages: Option<u64>,
     /// What watchers are promised, if the run had any.
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
@@ -107,6 +109,7 @@ impl<'h> Run<'h> {
             ran_already: observed.declared.ran_already,
             doubt: observed.doubt.as_deref(),
             cut_short: observed.cut_short.as_deref(),
+            messages: observed.declared.messages,
             ..Self::of(history, load, *goals)
         }
     }
@@ -147,6 +150,7 @@ impl<'h> Run<'h> {
             ran_already: false,
             doubt: None,
             cut_short: None,
+            messages: None,
             delivery: None,
             watched: None,
             reads_to_the_end: false,

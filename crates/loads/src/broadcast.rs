@@ -33,6 +33,7 @@ pub static BROADCAST: Load = Load {
         "same-order",
         "causal-order",
         "fifo-order",
+        "any-order",
     ],
     ..Load::DEFAULT
 };

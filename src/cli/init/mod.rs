@@ -81,10 +81,15 @@ impl System {
         match self {
             System::Lab2 => ("lab2", "lww", include_str!("lab2.py")),
             System::Quorum => ("quorum/lab", "quorum", include_str!("quorum.py")),
-            System::Broadcast => ("broadcast", "broadcast", include_str!("broadcast.py")),
+            System::Broadcast => ("broadcast/lab", "broadcast", include_str!("broadcast.py")),
             System::Pubsub => ("pubsub", "pubsub", include_str!("pubsub.py")),
             System::Maelstrom => ("maelstrom", "maelstrom", include_str!("maelstrom.py")),
         }
+    }
+
+    /// The built-in folder with further workloads for its starter, which go beyond the assignment.
+    fn ungraded(self) -> Option<&'static str> {
+        matches!(self, System::Broadcast).then_some("broadcast")
     }
 
     /// The path and text of the assignment, to which the hints of its workloads point.
@@ -153,11 +158,13 @@ struct Start {
 impl Start {
     fn of_system(system: System) -> Self {
         let (set, bundled, starter) = system.parts();
-        let prefix = format!("{set}/");
-        let workloads = built_in::within(&prefix).map(|(name, text)| {
-            let name = format!("{prefix}{name}");
-            (built_in::path(&name), for_starter(&name, text, bundled))
-        });
+        let is_written = |(name, _): &(&str, &str)| {
+            name.rsplit_once('/')
+                .is_some_and(|(folder, _)| folder == set || Some(folder) == system.ungraded())
+        };
+        let workloads = built_in::workloads()
+            .filter(is_written)
+            .map(|(name, text)| (built_in::path(name), for_starter(name, text, bundled)));
         let assignment = system.assignment().map(|(path, page)| (path.into(), without_links(page)));
         let files = [(PathBuf::from(NODE), starter.to_owned())]
             .into_iter()

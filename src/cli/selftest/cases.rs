@@ -8,6 +8,9 @@ use super::causes;
 /// count.
 pub type Proof = (&'static str, &'static [&'static str]);
 
+/// Not a check: a node is stopped at the only limit of its workload.
+pub const AT_LIMIT: Proof = ("limits", &[]);
+
 /// A workload that must find a bug with any seed, or that the correct node must pass.
 #[derive(Clone, Copy, Debug)]
 pub struct Case {
@@ -171,6 +174,13 @@ pub const SHIPPED: &[&str] = &[
     "broadcast/five-peers.toml",
     "broadcast/ten-peers.toml",
     "broadcast/chaos.toml",
+    "broadcast/lab/rule1-deliver.toml",
+    "broadcast/lab/rule2-once.toml",
+    "broadcast/lab/rule3-fifo.toml",
+    "broadcast/lab/rule4-order.toml",
+    "broadcast/lab/rule5-ties.toml",
+    "broadcast/lab/rule6-wait.toml",
+    "broadcast/lab/rule7-memory.toml",
     "maelstrom/echo.toml",
     "maelstrom/unique-ids.toml",
     "maelstrom/broadcast.toml",
@@ -381,6 +391,7 @@ const BUGS: &[Case] = &[
     finds("no-retransmit", "broadcast/deaf-peer.toml", &[("total-order", &["missing", "gap"])]),
     finds("not-fifo", "broadcast/concurrent.toml", &[("total-order", &["not-fifo"])]),
     finds("not-causal", "broadcast/slow-link.toml", &[("total-order", &["not-causal", "order"])]),
+    finds("never-forgets", "broadcast/lab/rule7-memory.toml", &[AT_LIMIT]),
     finds("cuts-echo", "maelstrom/echo.toml", &[("echo", &["wrong-echo"])]),
     finds("ids-without-node", "maelstrom/unique-ids.toml", &[("unique-ids", &["duplicated"])]),
     finds("no-retry", "maelstrom/broadcast.toml", &[("set", &["lost"])]),

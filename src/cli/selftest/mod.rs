@@ -237,12 +237,14 @@ fn enter(row: &mut SelftestRow, case: &Case, seed: u64, results: &Result<Results
             return format!("BROKEN, {why}");
         }
     };
-    let invalid: Vec<_> =
-        results.checks.iter().filter(is_violated).map(|check| check.name.as_str()).collect();
+    let is_at_limit = case.proofs.contains(&cases::AT_LIMIT)
+        && results.failures.iter().any(|failure| failure.limit.is_some());
+    let invalid = results.checks.iter().filter(is_violated).map(|check| check.name.as_str());
+    let invalid: Vec<_> = invalid.chain(is_at_limit.then_some(cases::AT_LIMIT.0)).collect();
     for name in &invalid {
         *row.checks.entry((*name).to_owned()).or_default() += 1;
     }
-    let found = case.proofs.iter().any(|proof| is_found(proof, results));
+    let found = is_at_limit || case.proofs.iter().any(|proof| is_found(proof, results));
     if found || (case.bug.is_none() && !invalid.is_empty()) {
         row.found += 1;
     }

@@ -8,7 +8,11 @@ use crate::run::context::RunContext;
 pub(in crate::run) fn delivered(shared: &RunContext, own_messages: bool) -> Observation {
     let sent = shared.targets.acked() + shared.targets.unknown();
     let consoles = (0..shared.plan.ids.len()).filter_map(|place| shared.targets.console(place));
-    let delivered: Vec<u64> = consoles.map(|console| console.delivered().min(sent)).collect();
+    // A node may print its own messages although it need not. They must not stand in for those that are still on their way.
+    let delivered: Vec<u64> = consoles
+        .map(|console| if own_messages { console.delivered() } else { console.delivered_of_others() })
+        .map(|count| count.min(sent))
+        .collect();
     // Each message is shown by every node, or by every one but its sender.
     let showing = delivered.len() - usize::from(!own_messages);
     let passed_on = delivered.iter().sum();

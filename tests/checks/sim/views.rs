@@ -236,7 +236,7 @@ fn groups_that_remove_silent_members_are_not_blamed(size: Size) {
         let history = Group::new(seed, Bug::None, outages.clone()).run();
         let (verdict, why) = verdict(&history);
         assert_ne!(verdict, Verdict::Invalid, "{seed} {outages:?}: {why}");
-        for weaker in ["same-order", "causal-order", "fifo-order"] {
+        for weaker in ["same-order", "causal-order", "fifo-order", "any-order"] {
             let result = harness::check::find(weaker).unwrap().check(&history);
             assert_ne!(
                 result.verdict,

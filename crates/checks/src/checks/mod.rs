@@ -63,6 +63,7 @@ static OF_RUNS: &[&Check] = &[
     &total_order::SAME_ORDER,
     &total_order::CAUSAL_ORDER,
     &total_order::FIFO_ORDER,
+    &total_order::ANY_ORDER,
     &log::LOG,
     &kafka::KAFKA,
     &kafka::LISTED_OFFSETS,

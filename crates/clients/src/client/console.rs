@@ -5,7 +5,7 @@
 //! which would be garbled without it.
 
 use std::collections::{BTreeMap, HashSet};
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::io::PipeWriter;
 use std::os::fd::OwnedFd;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -57,6 +57,10 @@ struct Output {
     partial: BTreeMap<u64, Partial>,
     /// Hashes of the delivered messages.
     delivered: HashSet<u64>,
+    /// Hashes of the messages that it was asked to send and has not delivered.
+    own: HashSet<u64>,
+    /// How many of `delivered` it had been asked to send.
+    own_delivered: u64,
     sampler: LineSampler,
     beginnings: DeliveryPrefixes,
 }
@@ -210,9 +214,9 @@ impl Console {
             seen.entry.value = Value::Text(message.into());
         }
         output.beginnings.add(&line, &seen.entry.value);
-        let mut message = DefaultHasher::new();
-        (seen.key, &seen.entry.value).hash(&mut message);
-        output.delivered.insert(message.finish());
+        if output.delivered.insert(hash((seen.key, &seen.entry.value))) {
+            output.own_delivered += u64::from(output.own.remove(&hash(&seen.entry.value)));
+        }
         let by = Deliverer { node: &self.node, life: Some(life), subscriber: None };
         self.recorder.deliver(by, seen.key, &seen.entry);
         rest
@@ -221,6 +225,17 @@ impl Console {
     /// The number of different messages that the node has delivered, across restarts.
     pub fn delivered(&self) -> u64 {
         self.output().delivered.len() as u64
+    }
+
+    /// The same without those that it has sent itself.
+    pub fn delivered_of_others(&self) -> u64 {
+        let output = self.output();
+        output.delivered.len() as u64 - output.own_delivered
+    }
+
+    /// Notes that the node is about to be asked to send `message`.
+    pub(super) fn note_own(&self, message: &Value) {
+        self.output().own.insert(hash(message));
     }
 
     /// Whether the node was started and has printed that it is ready, if the protocol has a pattern for that.
@@ -280,6 +295,12 @@ impl Console {
     }
 }
 
+fn hash(message: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    message.hash(&mut hasher);
+    hasher.finish()
+}
+
 impl Input {
     /// Writes the pending bytes. What was not written stays pending, also when this future is dropped.
     async fn write_pending(&mut self) -> std::io::Result<()> {
@@ -310,6 +331,7 @@ mod tests {
         let line = |number: u8| format!("DELIVER {number} B id m{number}");
         let whole = |number: u8| line(number) + "\n";
         open(1);
+        ["m1", "m9"].into_iter().for_each(|own| console.note_own(&Value::Text(own.into())));
         console.printed(1, (whole(1) + &line(2)[..12]).as_bytes());
         open(2);
         console.printed(2, (whole(1) + &line(3)[..9]).as_bytes());
@@ -326,6 +348,7 @@ mod tests {
             history.deliveries.iter().map(|delivery| delivery.entry.value.to_string()).collect();
         assert_eq!(said, ["\"m1\"", "\"m1\"", "\"m2\"", "\"m3\"", "\"m5\"", "\"m7\""]);
         assert_eq!(console.delivered(), 5, "one of them was delivered twice");
+        assert_eq!(console.delivered_of_others(), 4);
     }
 
     /// A program with a menu may lose what is typed while it shows none.

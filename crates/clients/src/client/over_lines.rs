@@ -188,6 +188,7 @@ impl Client for ConsoleClient {
                 Ok(begun) => begun,
                 Err(error) => return Answer::broken(Outcome::Fail, request.value, error),
             };
+            self.console.note_own(request.value);
             let typed = match render(&self.protocol, operation, &request, exchange) {
                 Ok(line) => self.console.send(&line, timeout).await,
                 Err(error) => Err(error),

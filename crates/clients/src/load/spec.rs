@@ -28,6 +28,8 @@ pub struct LoadSpec {
     pub gaps: Gaps,
     /// `duration`
     pub duration: Duration,
+    /// `messages`: after how many broadcasts the load ends.
+    pub messages: Option<u64>,
     /// `keys`: the number of keys in use at a time.
     pub keys: u32,
     /// `zipf`: the n-th of these keys is drawn in proportion to 1 / n to this power; 0: all alike.
@@ -103,6 +105,7 @@ impl LoadSpec {
             sessions: Sessions::Sticky,
             routes: BTreeMap::new(),
             size: 0,
+            messages: None,
             subscribers: 0,
             delivery: Promise::default(),
             once: 0.0,

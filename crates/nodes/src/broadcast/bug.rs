@@ -21,4 +21,6 @@ pub enum Bug {
     NotFifo,
     /// Holds a message back for earlier ones of its own sender only: a reply may come before what it answers
     NotCausal,
+    /// Keeps every message after all have delivered it: its memory grows without bound
+    NeverForgets,
 }

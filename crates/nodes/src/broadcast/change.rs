@@ -266,7 +266,8 @@ mod tests {
     /// The process with rank 0 in a first view of `n` members, of which `dead` have a later incarnation.
     fn core(n: usize, dead: &[Rank]) -> Core {
         let ids = (0..n).map(|rank| format!("p{rank}").into()).collect();
-        let mut core = Core::new(Settings { ids, me: 0, inc: 10, evict_after_ms: 0, bug: None }, 0);
+        let mut core =
+            Core::new(Settings { ids, me: 0, inc: 10, evict_after_ms: 0, bug: None, bug_after_ms: None }, 0);
         let (members, cut) = ((0..n).map(member).collect(), vec![0; n]);
         let next = Next { group: 10, number: 1, members, flush: Vec::new(), cut, position: 0, clock: 0 };
         core.install(&Arc::new(next));

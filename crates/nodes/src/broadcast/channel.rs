@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::message::Message;
 
 /// Time to the first retransmission, in ms; doubled with each.
-const MIN_RESEND_MS: u64 = 50;
+pub const MIN_RESEND_MS: u64 = 50;
 /// Longest time between two retransmissions, in ms.
 const MAX_RESEND_MS: u64 = 800;
 /// The most unacknowledged messages.

@@ -4,11 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::agreement::Change;
 use super::bug::Bug;
-use super::channel::Channel;
+use super::channel::{Channel, MIN_RESEND_MS};
 use super::message::{Frame, Member, Message, Rank, Status};
 use super::order::{Delivery, Order};
 
@@ -37,6 +38,8 @@ pub struct Settings {
     pub evict_after_ms: u64,
     /// Its bug, if any.
     pub bug: Option<Bug>,
+    /// The timeout of the bugs `timeout-fallback` and `duplicates-on-retry`, in ms, if it is not the usual one.
+    pub bug_after_ms: Option<NonZeroU64>,
 }
 
 /// A line of output.
@@ -126,6 +129,7 @@ pub struct Core {
     pub(super) inc: u64,
     pub(super) evict_after_ms: u64,
     pub(super) bug: Option<Bug>,
+    bug_after_ms: Option<NonZeroU64>,
     /// By rank; that of this process is not used.
     pub(super) peers: Vec<Peer>,
     pub(super) view: Option<View>,
@@ -146,7 +150,7 @@ pub struct Core {
 impl Core {
     /// A process that was just started, at the time `now`, ms.
     pub fn new(settings: Settings, now: u64) -> Self {
-        let Settings { ids, me, inc, evict_after_ms, bug } = settings;
+        let Settings { ids, me, inc, evict_after_ms, bug, bug_after_ms } = settings;
         let peers = ids.iter().map(|_| Peer::default()).collect();
         Core {
             table: crc32fast::hash(ids.join("\n").as_bytes()),
@@ -155,6 +159,7 @@ impl Core {
             inc,
             evict_after_ms,
             bug,
+            bug_after_ms,
             peers,
             view: None,
             founding: None,
@@ -212,6 +217,7 @@ impl Core {
             self.note(rank, status);
         }
         if frame.to_inc == self.inc {
+            let now = self.time_of_channels();
             let channel = &mut self.peers[rank].channel;
             channel.acknowledge(frame.ack, now);
             let again = channel.receive(frame.first, frame.messages);
@@ -241,6 +247,12 @@ impl Core {
         }
     }
 
+    /// The time by which channels retransmit, in ms. `duplicates-on-retry` gets another timeout by its pace.
+    fn time_of_channels(&self) -> u64 {
+        let after_ms = self.bug_after_ms.filter(|_| self.bug == Some(Bug::DuplicatesOnRetry));
+        after_ms.map_or(self.now, |after_ms| self.now * MIN_RESEND_MS / after_ms)
+    }
+
     /// Takes the lines to print.
     pub fn take_lines(&mut self) -> Vec<Line> {
         std::mem::take(&mut self.told)
@@ -253,11 +265,12 @@ impl Core {
         if beat {
             self.beat_at = self.now + BEAT_MS;
         }
+        let now = self.time_of_channels();
         let mut frames = Vec::new();
         for rank in (0..self.ids.len()).filter(|rank| *rank != self.me) {
             let mut status = beat.then(|| self.status());
             let peer = &mut self.peers[rank];
-            let mut batches = peer.channel.batches(self.now);
+            let mut batches = peer.channel.batches(now);
             if batches.is_empty() && (beat || peer.channel.ack_due || !peer.once.is_empty()) {
                 batches.push((0, Vec::new()));
             }
@@ -352,7 +365,8 @@ impl Core {
     fn make_progress(&mut self) -> bool {
         let (now, fallback) = (self.now, self.bug == Some(Bug::TimeoutFallback));
         let Some(view) = self.view.as_mut().filter(|view| !view.change.is_under_way()) else { return false };
-        let impatient = if fallback { now.saturating_sub(FALLBACK_MS) } else { 0 };
+        let patience_ms = self.bug_after_ms.map_or(FALLBACK_MS, NonZeroU64::get);
+        let impatient = if fallback { now.saturating_sub(patience_ms) } else { 0 };
         let agreed = view.order.agree(impatient);
         let deliveries = view.order.deliver(impatient);
         let number = view.number;

@@ -75,6 +75,7 @@ pub mod table;
 mod tests;
 mod transport;
 
+use std::num::NonZeroU64;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::signal::unix::{SignalKind, signal};
@@ -103,6 +104,8 @@ pub struct Options {
     pub evict_after_ms: u64,
     /// Its bug, if any.
     pub bug: Option<Bug>,
+    /// The timeout of the bugs `timeout-fallback` and `duplicates-on-retry`, in ms, if it is not the usual one.
+    pub bug_after_ms: Option<NonZeroU64>,
 }
 
 /// Runs a process until SIGTERM or SIGINT.
@@ -111,7 +114,7 @@ pub fn run(options: Options) -> Result<(), NodeError> {
 }
 
 async fn run_here(options: Options) -> Result<(), NodeError> {
-    let Options { table, tcp, evict_after_ms, bug } = options;
+    let Options { table, tcp, evict_after_ms, bug, bug_after_ms } = options;
     let handler = |kind| signal(kind).map_err(|error| NodeError::System("handle signals", error));
     let (mut terminate, mut interrupt) =
         (handler(SignalKind::terminate())?, handler(SignalKind::interrupt())?);
@@ -134,6 +137,7 @@ async fn run_here(options: Options) -> Result<(), NodeError> {
         inc: incarnation(),
         evict_after_ms,
         bug,
+        bug_after_ms,
     };
     let mut core = Core::new(settings, now());
     let mut ticks = tokio::time::interval(TICK);

@@ -213,7 +213,9 @@ impl Order {
                 });
             }
         }
-        self.forget();
+        if self.bug != Some(Bug::NeverForgets) {
+            self.forget();
+        }
         deliveries
     }
 

@@ -3,6 +3,7 @@
 //! Each process has its own table, as it may reach a peer at a different address than others. The ids are the same in
 //! all tables.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -50,7 +51,7 @@ impl Table {
         Table::parse(&text, id).map_err(|problem| format!("{name}: {problem}"))
     }
 
-    /// JSON, or lines of `ID HOST PORT`.
+    /// JSON, the assignment's `config.py`, or lines of `ID HOST PORT`.
     fn parse(text: &str, id: &str) -> Result<Table, String> {
         let json = |error: serde_json::Error| {
             format!("{error}; expected {{\"peers\": [{{\"id\", \"host\", \"port\"}}, …]}}")
@@ -58,7 +59,10 @@ impl Table {
         let mut rows = match text.trim_start().chars().next() {
             Some('{') => serde_json::from_str::<Document>(text).map_err(json)?.peers,
             Some('[') => serde_json::from_str(text).map_err(json)?,
-            _ => parse_lines(text)?,
+            _ => match text.trim_start().strip_prefix("PROCESSES =") {
+                Some(processes) => parse_processes(processes)?,
+                None => parse_lines(text)?,
+            },
         };
         rows.sort_by(|one, other| one.id.cmp(&other.id));
         if let Some(pair) = rows.windows(2).find(|pair| pair[0].id == pair[1].id) {
@@ -85,6 +89,18 @@ impl Table {
             }
         }
     }
+}
+
+/// The value of `PROCESSES` in `config.py`.
+fn parse_processes(text: &str) -> Result<Vec<Row>, String> {
+    #[derive(Deserialize)]
+    struct Address {
+        host: String,
+        port: u16,
+    }
+    let processes: BTreeMap<String, Address> =
+        serde_json::from_str(text).map_err(|error| format!("{error}; expected JSON after `PROCESSES =`"))?;
+    Ok(processes.into_iter().map(|(id, Address { host, port })| Row { id: id.into(), host, port }).collect())
 }
 
 fn parse_lines(text: &str) -> Result<Vec<Row>, String> {
@@ -119,6 +135,7 @@ mod tests {
         let rows = vec![row("p1", "127.0.0.1", 9001), row("p2", "h", 9002)];
         for text in [
             "# who\np2 h 9002\n\n  p1 127.0.0.1 9001 # me\n",
+            r#"PROCESSES = {"p2": {"host": "h", "port": 9002, "neighbors": []}, "p1": {"host": "127.0.0.1", "port": 9001}}"#,
             r#" {"peers": [{"id": "p2", "host": "h", "port": 9002}, {"id": "p1", "port": 9001}]}"#,
             r#"[{"id": "p2", "host": "h", "port": 9002}, {"id": "p1", "port": 9001}]"#,
         ] {

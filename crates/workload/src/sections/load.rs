@@ -69,6 +69,7 @@ pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
         || json!({ "enum": Gaps::NAMES }),
     ),
     key("duration", "the duration of the load", duration_schema).or("10s"),
+    key("messages", "in a broadcast, the load ends once the nodes have taken so many. If `duration` ends it first, no check of their order is valid", || json!({ "type": "integer", "minimum": 1, "maximum": MAX_MESSAGES })),
     key(
         "keys",
         "the number of keys in use at a time, or of topics in a log; fewer keys cause more conflicts (default \
@@ -171,6 +172,7 @@ const MAX_WEIGHT: u64 = 1_000_000;
 const MAX_SUBSCRIBERS: u64 = 100;
 /// The largest message in bytes: it has to fit into a line.
 const MAX_SIZE_BYTES: u64 = 512 * 1024;
+const MAX_MESSAGES: u64 = 100_000_000;
 
 const MIN_ROTATE: Duration = Duration::from_millis(10);
 const MAX_ROTATE: Duration = Duration::from_secs(7 * 86_400);
@@ -244,6 +246,12 @@ pub(crate) fn load(
     };
     let sessions = section.field("sessions")?.word(&Sessions::NAMES).and_then(Sessions::from_name);
     let size = size(section, kind.unwrap_or(LOADS[0]));
+    let messages = or_default(section.field("messages"), None, |field| {
+        if kind.is_some_and(|kind| kind.replica != loads::Replica::Deliveries) {
+            field.fail("is only for loads of kind \"broadcast\"", "expected no `messages`");
+        }
+        field.whole(1..=MAX_MESSAGES).map(Some)
+    });
     let once = or_default(section.field("once"), 0.0, |field| field.number(0.0..=1.0));
     let asks_for_new_keys =
         [("rotate", matches!(rotate, Some(Some(_)))), ("once", once.is_some_and(|share| share > 0.0))];
@@ -283,6 +291,7 @@ pub(crate) fn load(
     });
     Some(LoadSpec {
         size: size?,
+        messages: messages?,
         subscribers: subscribers?,
         delivery: delivery?,
         once: once?,

@@ -11,11 +11,13 @@ pub enum OrderLevel {
     Total,
     /// All processes deliver all messages in the same, arbitrary order.
     Same,
+    /// Each process delivers all messages in an order of its own: reliable broadcast.
+    Any,
 }
 
 impl OrderLevel {
     pub(super) fn keeps_senders(self) -> bool {
-        self != OrderLevel::Same
+        !matches!(self, OrderLevel::Same | OrderLevel::Any)
     }
 
     pub(super) fn keeps_causes(self) -> bool {

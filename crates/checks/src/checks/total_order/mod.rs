@@ -1,6 +1,6 @@
 //! `total-order`: every process delivers each broadcast message once, in one order that respects causality.
 //! `causal-order` and `fifo-order`: the same with a weaker order, in which processes may deliver concurrent messages
-//! differently. `same-order`: the one order alone, which need not respect causality.
+//! differently. `same-order`: the one order alone, which need not respect causality. `any-order`: no order at all.
 //!
 //! **Definitions.** Hadzilacos and Toueg, *A Modular Approach to Fault-Tolerant Broadcasts and Related Problems*, 1994,
 //! in the wording of Défago, Schiper and Urbán, *Total Order Broadcast and Multicast Algorithms*, ACM Computing
@@ -56,9 +56,8 @@ use crate::counts;
 use crate::facts::misread;
 use crate::facts::own_texts::WithoutOwnTexts;
 use crate::findings::messages::conclude;
-use crate::{Check, CheckResult, Verdict};
+use crate::{Check, CheckResult, Run, Verdict};
 use facts::Broadcasts;
-use histories::history::History;
 pub use level::OrderLevel;
 pub use power::blamable;
 use violation::OrderViolation;
@@ -66,7 +65,7 @@ use violation::OrderViolation;
 pub static TOTAL_ORDER: Check = Check {
     name: "total-order",
     about: "Every process delivers the same messages, once, in one order that respects cause and effect.",
-    check: |run| OrderLevel::Total.check(run.history),
+    check: |run| OrderLevel::Total.check(run),
     needs_fixed_members: true,
     ..ORDER
 };
@@ -74,7 +73,7 @@ pub static TOTAL_ORDER: Check = Check {
 pub static SAME_ORDER: Check = Check {
     name: "same-order",
     about: "Every process delivers the same messages, once, in the same order.",
-    check: |run| OrderLevel::Same.check(run.history),
+    check: |run| OrderLevel::Same.check(run),
     needs_fixed_members: true,
     ..ORDER
 };
@@ -82,7 +81,7 @@ pub static SAME_ORDER: Check = Check {
 pub static CAUSAL_ORDER: Check = Check {
     name: "causal-order",
     about: "Every process delivers the same messages, once, each after those that its sender had seen.",
-    check: |run| OrderLevel::Causal.check(run.history),
+    check: |run| OrderLevel::Causal.check(run),
     needs_fixed_members: true,
     ..ORDER
 };
@@ -90,7 +89,15 @@ pub static CAUSAL_ORDER: Check = Check {
 pub static FIFO_ORDER: Check = Check {
     name: "fifo-order",
     about: "Every process delivers the same messages, once, those of each sender in its order.",
-    check: |run| OrderLevel::Fifo.check(run.history),
+    check: |run| OrderLevel::Fifo.check(run),
+    needs_fixed_members: true,
+    ..ORDER
+};
+
+pub static ANY_ORDER: Check = Check {
+    name: "any-order",
+    about: "Every process delivers the same messages, once.",
+    check: |run| OrderLevel::Any.check(run),
     needs_fixed_members: true,
     ..ORDER
 };
@@ -99,7 +106,8 @@ const ORDER: Check =
     Check { default_mode: |_| None, counted: &[("processes", "process", "processes")], ..Check::DEFAULT };
 
 impl OrderLevel {
-    fn check(self, history: &History) -> CheckResult {
+    fn check(self, run: &Run) -> CheckResult {
+        let history = run.history;
         let misread = misread::deliveries(history);
         let cleaned = WithoutOwnTexts::new(history, "broadcast");
         let history = cleaned.as_ref().map_or(history, |cleaned| &cleaned.history);
@@ -168,10 +176,15 @@ impl OrderLevel {
         // Without views a group may wait for a missing process; with views it must continue.
         let unheard = told.clone() + ", so most of what was asked of the group was not put to the test";
         let stalled = facts.stalled();
+        let taken = history.ops.iter().filter(|op| op.is_ok()).count() as u64;
+        let too_few = run.messages.filter(|asked| taken < *asked).map(|asked| {
+            format!("the nodes took only {taken} of the {asked} `messages` of [load]; a longer `duration` gives them more time")
+        });
         let unknown = unknown
             .or(unread)
             .or(early)
             .or(stalled.as_deref())
+            .or(too_few.as_deref())
             .or((contract.views && 2 * nobody > sent).then_some(&*unheard));
         let mut result = CheckResult { excused, ..conclude(&facts, found, evidence, unknown) };
         if nobody > 0 && result.verdict == Verdict::Valid {

@@ -87,6 +87,7 @@ impl Sim {
             ids: self.ids.clone(),
             me: rank,
             inc,
+            bug_after_ms: None,
             evict_after_ms: self.evict_after_ms,
             bug: self.bug,
         };

@@ -1,5 +1,6 @@
 //! One node: its state and its peers.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use serde::Serialize;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::bug::Bug;
+use super::bug::{Bug, RARELY};
 use super::message::{Answer, Item, MAX_TERM, Version};
 use super::state::{Standing, State};
 use crate::http::{HttpError, Url};
@@ -59,6 +60,8 @@ pub struct Node {
     pub kept: Arc<Kept<State>>,
     standing: watch::Sender<Standing>,
     settled: Mutex<Vec<(String, Version)>>,
+    /// How many operations its rare bug could have hit.
+    chances: AtomicU64,
 }
 
 impl Node {
@@ -82,11 +85,17 @@ impl Node {
             kept,
             standing,
             settled: Mutex::default(),
+            chances: AtomicU64::new(0),
         })
     }
 
     pub fn has(&self, bug: Bug) -> bool {
         self.bug == Some(bug)
+    }
+
+    /// Whether `bug` hits this operation. It counts them and draws nothing, so that a rubric always gives it the same points.
+    pub fn rarely_has(&self, bug: Bug) -> bool {
+        self.has(bug) && self.chances.fetch_add(1, Ordering::Relaxed) % RARELY == RARELY - 1
     }
 
     /// N: the number of nodes in the cluster.

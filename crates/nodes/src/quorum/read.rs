@@ -11,10 +11,9 @@ use serde_json::Value as Json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-use super::bug::{Bug, RARELY};
+use super::bug::Bug;
 use super::message::{Done, Get, Got, Item, Repair, Version};
 use super::node::{Node, Peer};
-use crate::random;
 use crate::task;
 
 /// The timeout of a read.
@@ -67,7 +66,7 @@ pub async fn strong(node: &Arc<Node>, key: &str) -> Result<Found, Unreachable> {
     if theirs.len() < wanted {
         return Err(Unreachable);
     }
-    if node.has(Bug::OldAnswers) && random::below(RARELY) == 0 {
+    if node.rarely_has(Bug::OldAnswers) {
         return Ok(node.kept.lock().before(key));
     }
     let Some(found) = choose(node, own.as_ref(), &theirs) else { return Ok(None) };

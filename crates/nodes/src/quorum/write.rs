@@ -15,7 +15,7 @@ use serde_json::Value as Json;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use super::bug::{Bug, RARELY};
+use super::bug::Bug;
 use super::leader::confirm;
 use super::message::{Done, Heartbeat, Item, Replicate, Version};
 use super::node::{Node, Peer};
@@ -82,7 +82,7 @@ pub async fn write(node: &Arc<Node>, key: String, value: Option<Json>) -> Result
         return Err(if leads { NotBegun::Refused } else { NotBegun::NotLeader });
     }
     let early = node.has(Bug::AckThenReplicate);
-    let dropped = node.has(Bug::DropsFew) && random::below(RARELY) == 0;
+    let dropped = node.rarely_has(Bug::DropsFew);
     if node.has(Bug::RacyVersion) {
         let last = node.change(|state, _| state.last_given);
         sleep(RACE).await;

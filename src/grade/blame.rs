@@ -7,6 +7,7 @@
 //! | a node could not be started, never became ready, ended by itself, or was stopped by a limit | failed,
 //! all checks |
 //! | no operation was ever answered; a node bypassed its links | failed, all checks |
+//! | the load never began, as the nodes were proved to elect no leader in time | failed, all checks |
 //! | any of these, except a limit, or of the following on an overloaded machine | run again, alone; then undecided |
 //! | any of these, except a limit, while it shared fully used CPUs with other runs | run again, alone, unless [confirmed](is_confirmed) |
 //! | the harness was suspended | as on an overloaded machine |
@@ -113,7 +114,8 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     let undecided = checks.iter().any(|check| open(&check));
     let doubt = own.as_ref().filter(|own| own.doubtful && !alone).map(|own| own.what.clone());
     let is_timeless = |check: &CheckMark| {
-        !check.found.is_empty() && check::find(&check.check).is_some_and(|check| check.timeless)
+        check.found.iter().any(|finding| finding.checks.contains(&check.check))
+            && check::find(&check.check).is_some_and(|check| check.timeless)
     };
     let may_be_slowness =
         undecided || checks.iter().any(|check| check.mark == Mark::Failed && !is_timeless(check));
@@ -288,9 +290,12 @@ fn not_run(check: &str, own: &OwnFailure) -> CheckMark {
 /// Judges one check as if it were the only one in the run.
 fn of_check(name: &str, item: &RubricItem, results: &Results, own: Option<&OwnFailure>) -> CheckMark {
     let Some(row) = results.checks.iter().find(|row| row.name == name) else {
-        return match own {
-            Some(own) => not_run(name, own),
-            None => {
+        return match (own, never_elected(results)) {
+            (Some(own), _) => not_run(name, own),
+            (None, Some(row)) => {
+                CheckMark { found: found(row, item, results), ..mark(name, Mark::Failed, &violated(row)) }
+            }
+            (None, None) => {
                 let why = results.why.first().map_or("it was not judged", String::as_str);
                 mark(name, Mark::Undecided, &sentence(why))
             }
@@ -325,6 +330,17 @@ fn of_check(name: &str, item: &RubricItem, results: &Results, own: Option<&OwnFa
     }
 }
 
+/// The check that has proved that no leader came in time, if the load never began for lack of one.
+fn never_elected(results: &Results) -> Option<&CheckRow> {
+    let load = &results.load;
+    let proves = |row: &&CheckRow| {
+        row.verdict == Verdict::Invalid
+            && row.mode.forbids_violations()
+            && check::needs(&row.name, Need::Roles)
+    };
+    results.checks.iter().find(proves).filter(|_| load.ok + load.fail + load.info == 0)
+}
+
 fn violated(row: &CheckRow) -> String {
     let first = row.violations.first().map(|violation| format!(": {}", violation.story)).unwrap_or_default();
     match row.violations_total {
@@ -335,7 +351,7 @@ fn violated(row: &CheckRow) -> String {
 
 /// The findings of a check, which it may share with the item's other checks.
 fn found(row: &CheckRow, item: &RubricItem, results: &Results) -> Vec<Finding> {
-    let asked = |name: &str| item.checks.iter().any(|points| points.check == name);
+    let asked = |name: &str| name == row.name || item.checks.iter().any(|points| points.check == name);
     let asked: Vec<CheckRow> = results.checks.iter().filter(|check| asked(&check.name)).cloned().collect();
     let found = finding::all(&asked).into_iter().filter(|finding| finding.checks.contains(&row.name));
     found.take(FINDINGS).map(Finding::summed_up).collect()
@@ -343,7 +359,7 @@ fn found(row: &CheckRow, item: &RubricItem, results: &Results) -> Vec<Finding> {
 
 /// What made the run invalid and costs no points. `is_busy`: the machine may have slowed the nodes.
 fn unscored(item: &RubricItem, results: &Results, is_busy: bool) -> Vec<Unscored> {
-    if results.verdict != Verdict::Invalid {
+    if results.verdict != Verdict::Invalid || never_elected(results).is_some() {
         return Vec::new();
     }
     let is_scored =

@@ -107,6 +107,22 @@ fn judged_three_ways(attempt: &RunOutcome) -> [String; 3] {
 }
 
 #[test]
+fn nodes_that_never_elect_fail_the_checks_that_waited_for_a_leader_only_if_that_is_proved() {
+    let leaderless = |verdict: &str| {
+        attempt(Some(results(["valid"; 2], |json| {
+            json["verdict"] = json!(verdict);
+            json["checks"] = json!([check("leader", verdict)]);
+            json["load"] = json!({"asked_rate": 1.0, "achieved_rate": 0.0, "ok": 0, "fail": 0, "info": 0});
+        })))
+    };
+    assert_eq!(judged(&leaderless("invalid"), 1, true), "F F");
+    assert_eq!(judged(&leaderless("unknown"), 1, true), "U U");
+    let Judgement { checks, unscored, .. } = judge(&item(), &leaderless("invalid"), 1, true);
+    assert!(unscored.is_empty() && checks.iter().all(|check| check.found[0].checks == ["leader"]));
+    assert_eq!(judged(&overloaded(leaderless("invalid")), ATTEMPTS, true), "U U");
+}
+
+#[test]
 fn violations_count_on_a_machine_that_is_not_overloaded() {
     let same = |text: &str| [(); 3].map(|()| text.to_owned());
     assert_eq!(judged_three_ways(&attempt(Some(results(["valid", "valid"], |_| {})))), same("P P"));

@@ -18,7 +18,7 @@ fn load(path: &Path) -> Workload {
 
 /// Such a workload has only the checks of its rule, and no fault that is longer than the rule needs.
 fn is_of_one_rule(name: &str) -> bool {
-    name.starts_with("lab2-rule")
+    name.contains("-rule")
 }
 
 #[test]
@@ -155,7 +155,8 @@ fn those_for_other_quorum_stores_have_patience_too() {
             let workload = Workload::load(&path, &overrides).unwrap();
             let name = &workload.name;
             assert_eq!(workload.cluster.durability, Durability::Memory, "{name}");
-            assert_eq!(workload.client.max_in_flight, Some(2), "{name}");
+            // A request that waited in the harness would miss the moment that its rule is about.
+            assert_eq!(workload.client.max_in_flight, (!is_of_one_rule(name)).then_some(2), "{name}");
             assert!(workload.client.timeout >= Duration::from_secs(3), "{name}");
             assert!(workload.cluster.elect_within > Some(SLOW_ELECTION), "{name}");
             assert!(workload.settle.within >= Duration::from_secs(20), "{name}");

@@ -3,7 +3,7 @@
     NODE_ID=n1 PORT=8000 PEERS=http://127.0.0.1:8001,http://127.0.0.1:8002 WRITE_QUORUM=2 READ_QUORUM=2 python3 node.py
 
 It answers clients, but n1 always leads and no node talks to its peers. The steps that are left to you are marked TODO.
-`harness run quorum/lab` tests it.
+The rules are in docs/quorum.md, and `harness run quorum/lab` tests them.
 """
 
 from __future__ import annotations
@@ -23,13 +23,14 @@ class Node:
         self.peers = [peer for peer in os.environ.get("PEERS", "").split(",") if peer]
         self.write_quorum = int(os.environ.get("WRITE_QUORUM", "2"))
         self.read_quorum = int(os.environ.get("READ_QUORUM", "2"))
-        # TODO 3: elect a leader for each term, and a new one when its heartbeats stop.
+        # TODO 3 (rules 1 and 9): elect a leader for each term, and a new one when its heartbeats stop.
+        # Its versions must be above those of all earlier leaders.
         self.term = 1
         self.leader = "n1"
         self.version = 0
         self.entries: dict[str, dict[str, Any]] = {}  # a deleted key keeps its entry, with the value None
         self.lock = threading.Lock()  # each request has its own thread
-        # TODO 4: a node that was killed starts empty, and one that was cut off has missed writes. Let it catch up.
+        # TODO 4 (rule 8): a killed node starts empty, and one that was cut off has missed writes. Let it catch up.
 
     def role(self) -> str:
         return "leader" if self.leader == self.name else "follower"
@@ -42,13 +43,14 @@ class Node:
             self.version += 1
             entry = {"value": value, "version": self.version}
             self.entries[key] = entry
-        # TODO 1: send the entry to the peers with post(), and succeed only when `write_quorum` nodes hold it, this one included.
-        # Otherwise answer 503 with "achievedQuorum": False.
+        # TODO 1 (rules 2 to 4, and 7): send the entry to all peers at once with post(), and succeed as soon as
+        # `write_quorum` nodes hold it, this one included. Otherwise answer 503 with "achievedQuorum": False.
         return 200, {"success": True, "achievedQuorum": True, "leaderId": self.leader, "version": entry["version"]}
 
     def read(self, key: str, consistency: str) -> tuple[int, dict[str, Any]]:
         """Handles a read; `consistency` is strong, read_your_writes or eventual."""
-        # TODO 2: only an eventual read may use this node's copy alone. A strong one takes the newest of `read_quorum` copies.
+        # TODO 2 (rules 5 and 6): only an eventual read may use this node's copy alone.
+        # The others take the newest of `read_quorum` copies.
         with self.lock:
             entry = self.entries.get(key)
         if entry is None or entry["value"] is None:

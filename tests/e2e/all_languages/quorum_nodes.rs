@@ -28,6 +28,17 @@ cases! {
     }
 }
 
+/// The workload's requests name the key that its load reads, and would test nothing with another one.
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn the_rule_of_strong_reads_catches_a_node_that_takes_the_first_answer() {
+    let lab = Lab::new("quorum-lab-rule5-strong");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("workloads/quorum/lab/rule5-strong.toml");
+    let node = python("quorum/first_answer_wins.py");
+    let results = lab.start_file(&file, &["--json", "--quiet", "--node", &node]).wait().expect_code(1).json();
+    assert_eq!(check(&results, "quorum")["violations"][0]["kind"], "stale-strong-read");
+}
+
 /// Overrides that shorten a workload, as the nodes have short timeouts. The soak test runs the workloads unchanged.
 fn shorter(workload: &str) -> &'static [&'static str] {
     match workload {

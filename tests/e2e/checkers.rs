@@ -114,6 +114,20 @@ fn the_findings_of_a_checker_are_violations_and_a_stored_run_shows_them_without_
 }
 
 #[test]
+fn a_checker_keeps_its_name_when_a_built_in_check_gets_it() {
+    let lab = lab(BLAMES);
+    fs::write(lab.file(), WORKLOAD.replace("checkers.mine", "checkers.lamport")).unwrap();
+    // The built-in check refuses values that repeat.
+    let ran = lab.run(&["--set", "checks.lamport=required", "--set", "load.values=small"]);
+    let stored = command(&lab, &["check", lab.folder().to_str().unwrap()]);
+    for ended in [ran, stored] {
+        for shown in ["The check lamport found 1 violation", "Nobody writes twice."] {
+            assert!(ended.expect_code(1).stdout.contains(shown), "{shown}: {}", ended.stdout);
+        }
+    }
+}
+
+#[test]
 fn a_checker_judges_the_history_of_another_tool() {
     let lab = lab(BLAMES);
     let ended = command(&lab, &["check", "history.edn", "--checker", "sh mine.sh"]);

@@ -34,7 +34,7 @@ pub fn judge<'a>(asked: impl IntoIterator<Item = (&'a str, CheckMode)>, run: &Ru
     let made = |&(name, mode): &(&str, CheckMode)| {
         let is_used =
             |spec: &&OpSpec| history.ops.iter().any(|op| *op.f == *spec.name && op.outcome != Outcome::Fail);
-        let result = match (crate::find(name), run.load.unknown_to(name).find(is_used)) {
+        let result = match (crate::find_beside(run.checkers, name), run.load.unknown_to(name).find(is_used)) {
             (Some(check), _) if run.ran_already && blind(check).is_some() => CheckResult::unknown(format!(
                 "it cannot judge a cluster that ran already, as it {}",
                 blind(check).unwrap_or_default()

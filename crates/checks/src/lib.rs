@@ -39,7 +39,9 @@ use serde_json::{Map, Value as Json};
 pub use causes::{Cause, Mistake, logged};
 pub use check::{Check, DetectedMistake, Measures, Need, Sight};
 pub use checks::assertions::{self, ASSERTIONS};
-pub use checks::{CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_of_operations, names, needs};
+pub use checks::{
+    CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_beside, find_of_operations, names, needs,
+};
 pub use checks::{Owed, watchers_owed};
 pub use copies::Copies;
 pub use decoded::DecodedHistory;

@@ -146,6 +146,7 @@ pub struct Section<'a> {
     table: &'a Table,
     at: &'a Origin,
     sink: &'a Sink<'a>,
+    hidden: &'a [&'a str],
 }
 
 impl<'a> Section<'a> {
@@ -169,12 +170,21 @@ impl<'a> Section<'a> {
                 }
             }
         }
-        Section { path: path.to_owned(), table, at, sink }
+        Section { path: path.to_owned(), table, at, sink, hidden: &[] }
+    }
+
+    /// The same table, as if it lacked the keys `hidden`.
+    #[must_use]
+    pub fn without(&self, hidden: &'a [&'a str]) -> Self {
+        Section { path: self.path.clone(), hidden, ..*self }
     }
 
     /// The field `key`, if the table has it.
     pub fn field(&self, key: &str) -> Option<Field<'a>> {
-        self.table.get(key).map(|entry| Field::of(&self.path, entry, self.sink))
+        self.table
+            .get(key)
+            .filter(|_| !self.hidden.contains(&key))
+            .map(|entry| Field::of(&self.path, entry, self.sink))
     }
 
     /// The field `key`; its absence is a mistake. `example` is for the message.
@@ -194,7 +204,8 @@ impl<'a> Section<'a> {
 
     /// Every key with its field, in the order of the document.
     pub fn fields(&self) -> impl Iterator<Item = (&'a Entry, Field<'a>)> + '_ {
-        self.table.entries.iter().map(|entry| (entry, Field::of(&self.path, entry, self.sink)))
+        let shown = self.table.entries.iter().filter(|entry| !self.hidden.contains(&entry.key.as_str()));
+        shown.map(|entry| (entry, Field::of(&self.path, entry, self.sink)))
     }
 
     /// Reports a mistake in the table as a whole.

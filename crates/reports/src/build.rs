@@ -168,9 +168,10 @@ fn excuse_missing_anomaly(check: &mut CheckRow, but: &str) {
 
 fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
     let reporters: Vec<&str> = run.maelstrom.into_iter().chain([name.as_str()]).collect();
-    let is_of_assertions = checks::find(&name).is_some_and(|check| check.keys_are_assertions);
+    let built_in = checks::find_beside(run.checkers, &name);
+    let is_of_assertions = built_in.is_some_and(|check| check.keys_are_assertions);
     let make = if is_of_assertions { violation_row::of_assertion } else { violation_row::row };
-    let headline = |kind| match checks::own::is_own(&name) {
+    let headline = |kind| match built_in.is_none() && checks::own::is_free(&name) {
         true => checks::own::headline(&name, &result, kind),
         false => result.headline(kind, &reporters),
     };
@@ -178,7 +179,7 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
     let violations = result.violations.iter().map(row).collect();
     let own = run.checkers.iter().find(|checker| checker.name == name).map(|checker| &*checker.about);
     CheckRow {
-        promise: checks::find(&name).map(|check| check.about).or(own).unwrap_or_default().to_owned(),
+        promise: built_in.map(|check| check.about).or(own).unwrap_or_default().to_owned(),
         name,
         mode,
         verdict: result.verdict,

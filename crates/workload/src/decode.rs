@@ -357,7 +357,8 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
     let has_checkers = names.len() > CHECKS.len();
     let checks = match top.field("checks") {
         None if has_checkers => Some(Vec::new()),
-        _ => section(&top, "checks", &names, "convergence = \"required\"").and_then(|section| {
+        _ => section(&top, "checks", &names, "convergence = \"required\"").and_then(|all| {
+            let section = all.without(&names[CHECKS.len()..]);
             if let (Some(load), true) = (&load, protocol.is_some_and(|protocol| protocol.fails_over())) {
                 program::refuse_checks_of_nodes(&section, load);
             }
@@ -374,7 +375,7 @@ fn decode_all(root: &Table, path: &Path, overrides: &Overrides, sink: &Sink<'_>)
                 field
                     .fail("has nothing to search for", "expected forbid-in-log = [\"^panic:\"] in [cluster]");
             }
-            sections::checks(&section, load.as_ref())
+            sections::checks(&all, &section, load.as_ref())
         }),
     };
     let hints =

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::check::own::is_own;
+use crate::check::own;
 use crate::history::checker::{Checker, Role};
 
 #[derive(clap::Args, Clone, Debug)]
@@ -50,7 +50,8 @@ impl OwnArgs {
                 script.and_then(|script| Path::new(script).file_stem()?.to_str()).unwrap_or(role.noun());
             let names =
                 std::iter::once(stem.to_owned()).chain((2..).map(|number| format!("{stem}-{number}")));
-            let is_free = |name: &String| is_own(name) && programs.iter().all(|other| other.name != *name);
+            let is_free =
+                |name: &String| own::is_free(name) && programs.iter().all(|other| other.name != *name);
             program.name = names.into_iter().find(is_free).unwrap_or_default();
             (program.about, program.role) = (role.promise(&program.name), role);
             program.timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use super::file_results::{FileResults, check_json};
 use super::{Args, Input, own};
 use crate::check::models::Model;
-use crate::check::own::is_own;
+use crate::check::own::is_free;
 use crate::check::plain::CheckOptions;
 use crate::check::{self, CHECKS, Check, CheckMode, CheckResult, Checked, Run};
 use crate::checkers::{self, Programs};
@@ -43,7 +43,7 @@ pub(super) fn on_history(
     let names = [names, &programs.iter().map(|program| program.name.clone()).collect::<Vec<_>>()].concat();
     let declared = &mut record.observed.declared.checkers;
     declared.retain(|checker| {
-        is_own(&checker.name) && programs.iter().all(|program| program.name != checker.name)
+        is_free(&checker.name) && programs.iter().all(|program| program.name != checker.name)
     });
     if args.own.run_checkers {
         declared.iter_mut().for_each(|checker| args.give_time(checker));

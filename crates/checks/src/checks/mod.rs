@@ -35,6 +35,7 @@ pub use watch::{Owed, watchers_owed};
 use std::sync::LazyLock;
 
 use crate::{Check, Need, plain};
+use histories::history::checker::Checker;
 
 /// The checks that need a history recorded by the harness.
 static OF_RUNS: &[&Check] = &[
@@ -107,6 +108,11 @@ pub fn find(name: &str) -> Option<&'static Check> {
     CHECKS.iter().copied().find(|check| check.name == name)
 }
 
+/// The same, unless one of the user's `checkers` has taken the name.
+pub fn find_beside(checkers: &[Checker], name: &str) -> Option<&'static Check> {
+    find(name).filter(|check| !check.yields_name || checkers.iter().all(|own| own.name != name))
+}
+
 /// Whether the check `name` needs to see `need`.
 pub fn needs(name: &str, need: Need) -> bool {
     find(name).is_some_and(|check| check.needs.contains(&need))
@@ -123,6 +129,12 @@ mod tests {
         let plain = plain::PLAIN.iter().map(|check| check.name);
         assert_eq!(histories::sorted(plain.clone()).len(), plain::REGISTRY.len());
         assert!(plain.eq(OF_OPERATIONS.iter().map(|check| check.name)));
+    }
+
+    #[test]
+    fn a_new_check_leaves_its_name_to_a_checker_that_has_it() {
+        let taken = names().into_iter().filter(|name| !crate::own::is_free(name));
+        assert_eq!(taken.count(), 63, "a new check needs `yields_name`");
     }
 
     #[test]

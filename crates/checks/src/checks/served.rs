@@ -54,6 +54,7 @@ pub static ALWAYS_SERVED: Check = Check {
 
 pub static LOCAL_WRITES: Check = Check {
     name: "local-writes",
+    yields_name: true,
     about: "Nodes that each give out their own versions take writes also while a peer is away.",
     check: local_writes,
     ..ALWAYS_SERVED

@@ -20,13 +20,15 @@ pub use self::entry::{Because, Entry};
 pub use self::faults::{Untested, untested};
 pub(crate) use self::sights::earned;
 pub use self::watchers::shut_out;
-use crate::{Check, CheckMode, Checked, Run, Verdict, find, own};
+use crate::{Check, CheckMode, Checked, Run, Verdict, find_beside, own};
 
 /// All entries of a run, given the results of its checks.
 pub fn of(run: &Run, checked: &[Checked]) -> Vec<Entry> {
     let programs: Vec<Check> = run.checkers.iter().map(own::check).collect();
     let counting = checked.iter().filter(|(_, mode, _)| *mode != CheckMode::Reported);
-    let known = |name: &str| find(name).or_else(|| programs.iter().find(|check| check.name == name));
+    let known = |name: &str| {
+        find_beside(run.checkers, name).or_else(|| programs.iter().find(|check| check.name == name))
+    };
     let counting = counting.filter_map(|(name, _, result)| Some((known(name)?, result.verdict)));
     let decided: Vec<&Check> = counting
         .clone()

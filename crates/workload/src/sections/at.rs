@@ -193,7 +193,7 @@ fn checks<'a>(top: &Section<'a>, workload: &Workload, protocol: &Protocol) -> Ve
     let shows_own_copy = workload.load.kind.replica != Replica::Values || protocol.declares_own_copy();
     let named = top.field("checks").and_then(|field| field.entries("a table")).unwrap_or_default();
     let unfit = |(entry, field): (&Entry, Field<'a>)| {
-        let check = checks::find(&entry.key)?;
+        let check = checks::find_beside(&workload.checkers, &entry.key)?;
         let asks_others = (check.measures == Measures::Agreement && !shows_own_copy).then_some(
             "needs `[snapshot]` or `[eventual-read]` in the protocol: without links it is not seen whether a node answers a plain read by itself",
         );

@@ -67,7 +67,7 @@ fn checker(
         |why: &str, expected| field.sink.fail(&entry.key_at, format!("{name:?} {why}"), expected, None);
     if !is_plain_name(name) {
         refuse("is no name for a checker", "expected letters, digits, -, _ and .");
-    } else if !checks::own::is_own(name) {
+    } else if !checks::own::is_free(name) {
         refuse("is the name of a built-in check", "expected another name for your checker");
     }
     let section = field.section(&format!("[checkers.{name}]"), KEYS)?;

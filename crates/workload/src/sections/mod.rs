@@ -143,11 +143,16 @@ fn repeats_values(load: &LoadSpec) -> bool {
     load.inputs.values == Values::Small && load.kind.replica == Replica::Values
 }
 
-/// Reads `[checks]`, which must be able to judge `load`.
-pub(super) fn checks(section: &Section<'_>, load: Option<&LoadSpec>) -> Option<Vec<(String, CheckMode)>> {
+/// Reads `[checks]`, of which those that are `built_in` must be able to judge `load`.
+pub(super) fn checks(
+    section: &Section<'_>,
+    built_in: &Section<'_>,
+    load: Option<&LoadSpec>,
+) -> Option<Vec<(String, CheckMode)>> {
     let mut checks = Vec::new();
     let mut is_valid = true;
     for (entry, field) in section.fields() {
+        let load = load.filter(|_| built_in.field(&entry.key).is_some());
         if let Some(kind) = load.map(|load| load.kind)
             && checks::find(&entry.key).is_some()
             && !kind.checks.contains(&entry.key.as_str())

@@ -147,6 +147,24 @@ fn a_run_is_valid_unless_its_last_three_changes_have_failed() {
     }
 }
 
+/// Tries all outcomes of five writes at B, while A takes all of its own.
+#[test]
+fn a_node_that_has_taken_changes_must_go_on_unless_they_are_for_the_leader() {
+    for bits in 0..32_u64 {
+        let open = |ending| {
+            let build = (0..5).fold(loaded(), |build, turn: u64| {
+                let (outcome, ms) = (if bits >> turn & 1 == 1 { "ok" } else { "fail" }, 100 + 10 * turn);
+                let build = build.write_as(outcome, ms, "B", ("k2", ms as i64), "", [ms, ms + 1]);
+                build.write_as("ok", ms + 2, "A", ("k2", ms as i64 + 2), "", [ms + 2, ms + 3])
+            });
+            open(&ended(read_at(build, "k1", "ABC"), ending))
+        };
+        let expected = Vec::from_iter((bits != 0 && bits >> 2 == 0).then_some(Because::Operation));
+        assert_eq!(open(json!({})), expected, "{bits:05b}");
+        assert_eq!(open(json!({"to_leader": ["write"]})), [], "{bits:05b}");
+    }
+}
+
 #[test]
 fn replicas_that_have_agreed_must_stay_so() {
     let after = |how: &str, relapses: u32| {

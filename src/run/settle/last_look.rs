@@ -48,10 +48,8 @@ impl LastLook<'_> {
 
     async fn steps(&self, healed: Instant) -> Option<()> {
         let (workload, shared, load) = (self.workload, self.shared, self.workload.load.kind);
-        if self.is_thorough && self.have_changes_stalled() {
-            let Settle { within, after, at_most, .. } = workload.settle;
-            let until = Instant::now() + within.max(after.unwrap_or_default()).min(at_most);
-            change_on(self.plan, &shared.targets, || (self.cut_short)() || Instant::now() >= until).await;
+        if self.is_thorough {
+            self.change_on().await;
         }
         if load.custom.is_some() && self.is_thorough {
             self.read_on().await;
@@ -123,11 +121,33 @@ impl LastLook<'_> {
         Some(is_whole)
     }
 
-    /// Only then does a client write after the heal, as a write may overwrite a loss, or wake a replication that is stuck.
-    fn have_changes_stalled(&self) -> bool {
-        self.shared.targets.has_last_change_failed()
-            && recorded(&self.shared.recorder)
-                .is_some_and(|mut record| evidence::stalled(&Run::prepared(&mut record)))
+    /// A client writes after the heal only where changes have stalled, as a write may overwrite a loss, or wake a replication that
+    /// is stuck.
+    async fn change_on(&self) {
+        let (targets, Settle { within, after, at_most, .. }) = (&self.shared.targets, self.workload.settle);
+        let until = Instant::now() + within.max(after.unwrap_or_default()).min(at_most);
+        let is_over = || (self.cut_short)() || Instant::now() >= until;
+        // The search for any node that takes a change may show that another one has stalled.
+        for _ in 0..2 {
+            let record = targets.has_last_change_failed().then(|| recorded(&self.shared.recorder));
+            let Some(mut record) = record.flatten() else { return };
+            let stalled = evidence::stalled(&Run::prepared(&mut record), &self.to_leader());
+            if stalled.is_empty() {
+                return;
+            }
+            change_on(self.plan, targets, stalled, is_over).await;
+        }
+    }
+
+    /// The operations that clients send to the leader.
+    fn to_leader(&self) -> Vec<String> {
+        let load = &self.workload.load;
+        load.kind
+            .op_names()
+            .into_iter()
+            .filter(|f| load.route(f) == Route::Leader)
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Lets the reads of a custom load go on for a moment. Its final ones cannot be repeated to catch a node that is right only by
@@ -141,8 +161,10 @@ impl LastLook<'_> {
 
     /// All keys are read if a check judges what clients read. The others have the snapshots, so each node only has to serve.
     fn extent(&self) -> Extent {
-        let Workload { load, checks, .. } = self.workload;
-        let is_judged = checks.iter().any(|(name, _)| check::find(name).is_none_or(|it| it.plain.is_some()))
+        let Workload { load, checks, checkers, .. } = self.workload;
+        let is_judged = checks
+            .iter()
+            .any(|(name, _)| check::find_beside(checkers, name).is_none_or(|it| it.plain.is_some()))
             || self.plan.operations().any(|op| *op == register::STRONG_READ)
             || load.kind.has_transactions();
         match load.kind.custom {
@@ -171,11 +193,9 @@ impl LastLook<'_> {
     }
 
     fn ending(&self, streak: Streak) -> Ending {
-        let load = &self.workload.load;
-        let to_leader = load.kind.op_names().into_iter().filter(|f| load.route(f) == Route::Leader);
         let mut ending = Ending::default();
         (ending.rounds, ending.relapses) = (streak.rounds, streak.relapses);
-        ending.to_leader = to_leader.map(str::to_owned).collect();
+        ending.to_leader = self.to_leader();
         ending.referring = self.shared.targets.referring();
         ending.same_versions = same_versions(&self.shared.plan);
         ending

@@ -90,7 +90,7 @@ fn have_lasted(ops: &[&Op]) -> bool {
 }
 
 /// Tells the operations that nothing has disturbed.
-struct Calm<'r, 'h> {
+pub(super) struct Calm<'r, 'h> {
     run: &'r Run<'h>,
     outages: Outages,
     stops: Vec<Stop<'h>>,
@@ -99,7 +99,7 @@ struct Calm<'r, 'h> {
 }
 
 impl<'r, 'h> Calm<'r, 'h> {
-    fn of(run: &'r Run<'h>) -> Self {
+    pub(super) fn of(run: &'r Run<'h>) -> Self {
         let history = run.history;
         let elect_ns = history.contract.elect_within_ms.map_or(0, |ms| ms.saturating_mul(1_000_000));
         Self {
@@ -115,9 +115,13 @@ impl<'r, 'h> Calm<'r, 'h> {
     fn demands(&self, op: &Op, grace_ns: u64) -> bool {
         let grace_ns = grace_ns.max(self.elect_ns);
         let Some(returned_ns) = op.returned_ns else { return false };
-        let until_ns = returned_ns.min(self.main.end);
         (self.main.start.saturating_add(GRACE_NS.max(self.elect_ns))..self.main.end).contains(&op.invoked_ns)
-            && !is_disturbed(self.run.history, op, grace_ns)
+            && self.is_undisturbed(op, grace_ns, returned_ns.min(self.main.end))
+    }
+
+    /// The same at any time of the run. Nodes that end after `until_ns` do not count.
+    pub(super) fn is_undisturbed(&self, op: &Op, grace_ns: u64, until_ns: u64) -> bool {
+        !is_disturbed(self.run.history, op, grace_ns)
             && !self.stops.iter().any(|stop| stop.excuses(op))
             && self.outages.most_during(op.invoked_ns.saturating_sub(grace_ns), until_ns) == 0
     }
@@ -135,6 +139,11 @@ pub(super) fn is_disturbed(history: &History, op: &Op, grace_ns: u64) -> bool {
         let grace_ns = if Maintenance::of(&fault.f) == Some(Maintenance::Command) { 0 } else { grace_ns };
         fault.overlaps(op.invoked_ns.saturating_sub(grace_ns), op.returned_ns.unwrap_or(op.invoked_ns))
     })
+}
+
+/// Whether this node has to serve, and not just some node.
+pub(super) fn must_serve(run: &Run, node: &str) -> bool {
+    demanded(run).is_none() && !follows(run.history, node) && !run.history.may_stay_away(node)
 }
 
 /// Says so if the cluster, or a node that is no follower, served none of `ops` from some moment on.
@@ -156,10 +165,11 @@ fn given_up(calm: &Calm, f: &str, ops: &[&Op]) -> Option<String> {
         })
     };
     since(String::new(), ops).or_else(|| {
-        run.ending.filter(|ending| demanded(run).is_none() && ending.to_leader.iter().all(|own| own != f))?;
+        run.ending.filter(|ending| ending.to_leader.iter().all(|own| own != f))?;
         let nodes = grouped(ops.iter().copied(), |op| op.node.as_deref());
-        let must_serve = |node: &str| !follows(run.history, node) && !run.history.may_stay_away(node);
-        nodes.iter().find_map(|(node, ops)| since(format!(" at {node}"), ops).filter(|_| must_serve(node)))
+        nodes
+            .iter()
+            .find_map(|(node, ops)| since(format!(" at {node}"), ops).filter(|_| must_serve(run, node)))
     })
 }
 

@@ -29,8 +29,6 @@ pub struct Targets {
     pub(super) acked: AtomicU64,
     /// Number of messages with an unknown outcome.
     pub(super) unknown: AtomicU64,
-    /// When the last change that failed was sent, and the last that succeeded.
-    last_changes: Mutex<[Option<Instant>; 2]>,
     /// The schedule and the process of the first client, once the load has ended.
     pub(super) first_client: Mutex<Option<(Stream, u64)>>,
     pub(super) messages: Messages,
@@ -50,6 +48,8 @@ pub(super) struct Target {
     is_member: AtomicBool,
     /// Whether it has answered its last final operation by naming another node.
     refers: AtomicBool,
+    /// When its last change that failed was sent, and the last that succeeded.
+    last_changes: Mutex<[Option<Instant>; 2]>,
 }
 
 impl Targets {
@@ -73,6 +73,7 @@ impl Targets {
                 permits: permits(),
                 is_member,
                 refers: AtomicBool::new(false),
+                last_changes: Mutex::default(),
             });
         }
         let leaders = Leaders::new(list.iter().map(|target| &target.id), protocol.has("status"));
@@ -84,7 +85,6 @@ impl Targets {
             list,
             acked: AtomicU64::new(0),
             unknown: AtomicU64::new(0),
-            last_changes: Mutex::default(),
             first_client: Mutex::default(),
             messages: Messages::default(),
             written: WrittenValues::default(),
@@ -252,16 +252,18 @@ impl Targets {
         self.shown(op, key, answer);
         self.note_effect(op, key, value, (answer.outcome, &answer.value));
         if op.tests_changes(value) {
-            let mut times = self.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut times = self.list[place].last_changes.lock().unwrap_or_else(PoisonError::into_inner);
             let time = &mut times[usize::from(answer.outcome == Outcome::Ok)];
             *time = Instant::now().checked_sub(took).max(*time);
         }
     }
 
-    /// Whether the last change that clients have sent did not succeed.
+    /// Whether the last change that clients have sent to some node did not succeed.
     pub fn has_last_change_failed(&self) -> bool {
-        let [failed, succeeded] = *self.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
-        failed > succeeded
+        self.list.iter().any(|target| {
+            let [failed, succeeded] = *target.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+            failed > succeeded
+        })
     }
 
     /// Forgets all operations, and takes `ops` of `load` for those that clients have performed. For a node that has been given the

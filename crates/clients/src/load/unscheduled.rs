@@ -1,5 +1,6 @@
 //! The load's operations before and after its schedule. They are sent as its clients send them.
 
+use std::collections::VecDeque;
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -68,8 +69,14 @@ pub async fn write_one(
     (writes.len(), false)
 }
 
-/// Lets the first client of a load that has ended go on with its changes, at each node in turn, until one succeeds or it `is_over`.
-pub async fn change_on(plan: &Arc<Plan>, targets: &Arc<Targets>, is_over: impl Fn() -> bool) {
+/// Lets the first client of a load that has ended go on with its changes, until one has succeeded at each of the nodes that
+/// have `stalled`, or it `is_over`. `None` stands for any node.
+pub async fn change_on(
+    plan: &Arc<Plan>,
+    targets: &Arc<Targets>,
+    mut stalled: Vec<Option<String>>,
+    is_over: impl Fn() -> bool,
+) {
     /// Changes may have come from single requests only, and the mix have none.
     const MAX_DRAWS: usize = 1_000;
     let Some(left) = targets.first_client.lock().unwrap_or_else(PoisonError::into_inner).take() else {
@@ -77,7 +84,14 @@ pub async fn change_on(plan: &Arc<Plan>, targets: &Arc<Targets>, is_over: impl F
     };
     let mut session = session(plan, targets, 0);
     (session.stream, session.process) = left;
-    for node in targets.members().into_iter().cycle().take_while(|_| !is_over()) {
+    let is_meant = |stalled: &Option<String>, node: usize| {
+        stalled.as_deref().is_none_or(|id| *id == *targets.list[node].id)
+    };
+    let mut turns = VecDeque::from(targets.members());
+    while let Some(node) = turns.pop_front().filter(|_| !is_over()) {
+        if !stalled.iter().any(|it| is_meant(it, node)) {
+            continue;
+        }
         let mut drawn = std::iter::repeat_with(|| session.stream.next_planned()).take(MAX_DRAWS);
         let Some(change) = drawn.find(|planned| planned.op.tests_changes(&planned.value)) else { return };
         let change = Planned { node, ..change };
@@ -86,10 +100,14 @@ pub async fn change_on(plan: &Arc<Plan>, targets: &Arc<Targets>, is_over: impl F
         let Some(answer) = session.perform(&change, true).await else { return };
         session.stream.completed(change, answer.outcome, &answer.value);
         if answer.outcome == Outcome::Ok {
-            return;
+            stalled.retain(|it| !is_meant(it, node));
+        } else {
+            turns.push_back(node);
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
-        tokio::time::sleep(RETRY_INTERVAL).await;
     }
+    *targets.first_client.lock().unwrap_or_else(PoisonError::into_inner) =
+        Some((session.stream, session.process));
 }
 
 /// A client that takes away all that its node still holds.

@@ -179,6 +179,16 @@ pub(super) enum RequestError {
     Invalid(String, Vec<u8>),
 }
 
+impl RequestError {
+    /// The time ran out, before or after anything was `sent`.
+    pub fn late(sent: bool, timeout: Duration) -> Self {
+        match sent {
+            true => Self::NoAnswer(format!("no answer within {}", show_timeout(timeout))),
+            false => Self::NotSent(format!("no connection within {}", show_timeout(timeout))),
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Reply<'a> {
     pub status: u16,
@@ -291,15 +301,7 @@ impl Http {
         let mut timer = self.timer.take().unwrap_or_default();
         let done = timer.guard(timeout, self.attempt(limit_bytes)).await;
         self.timer = Some(timer);
-        let place = match done {
-            Some(done) => done?,
-            None if self.sent => {
-                return Err(RequestError::NoAnswer(format!("no answer within {}", show_timeout(timeout))));
-            }
-            None => {
-                return Err(RequestError::NotSent(format!("no connection within {}", show_timeout(timeout))));
-            }
-        };
+        let place = done.ok_or_else(|| RequestError::late(self.sent, timeout))??;
         let body = match place.body {
             Some((start, end)) => &self.received[start..end],
             None => &self.chunks.body,

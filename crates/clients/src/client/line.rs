@@ -84,10 +84,7 @@ impl Line {
                 format!("the end of the answer did not come within {}", show_timeout(timeout)),
                 self.received.split_off(self.taken),
             )),
-            Err(_) if self.sent => {
-                Err(RequestError::NoAnswer(format!("no answer within {}", show_timeout(timeout))))
-            }
-            Err(_) => Err(RequestError::NotSent(format!("no connection within {}", show_timeout(timeout)))),
+            Err(_) => Err(RequestError::late(self.sent, timeout)),
         };
         self.outstanding = false;
         if outcome.is_err() || !self.keep_alive {

@@ -16,7 +16,7 @@ use super::performing::{MAX_ANSWER_BYTES, READY};
 use super::protocol::{Operation, Protocol};
 use super::request::Request;
 use super::template::Template;
-use super::timer::{ReusableTimer, show_timeout};
+use super::timer::ReusableTimer;
 use histories::history::{Number, Outcome};
 
 /// The call that shows that a server is up, also by the answer that there is no such method.
@@ -62,7 +62,7 @@ impl Client for GrpcClient {
             if !self.protocol.keep_alive {
                 self.channel.disconnect();
             }
-            let answered = done.unwrap_or_else(|| Err(late(sent, timeout))).map(|reply| {
+            let answered = done.unwrap_or_else(|| Err(RequestError::late(sent, timeout))).map(|reply| {
                 let (status, body) = match reply {
                     Ok(message) => (Status::OK, message.to_string()),
                     Err(failure) => (failure.status, failure.to_json().to_string()),
@@ -103,7 +103,8 @@ impl Client for GrpcClient {
                 Call::new(protocol, first, &READY).method(channel).await.map(drop)
             };
             let done = self.timer.guard(self.timeout, probe).await;
-            done.unwrap_or_else(|| Err(late(sent, self.timeout))).map_err(RequestError::into_reason)
+            done.unwrap_or_else(|| Err(RequestError::late(sent, self.timeout)))
+                .map_err(RequestError::into_reason)
         })
     }
 
@@ -171,13 +172,6 @@ impl<'a> Call<'a> {
                 .map_err(|why| RequestError::Invalid(why, bytes.into())),
             Err(failure) => Ok(Err(failure)),
         }
-    }
-}
-
-fn late(sent: bool, timeout: Duration) -> RequestError {
-    match sent {
-        true => RequestError::NoAnswer(format!("no answer within {}", show_timeout(timeout))),
-        false => RequestError::NotSent(format!("no connection within {}", show_timeout(timeout))),
     }
 }
 

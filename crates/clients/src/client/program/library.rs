@@ -25,7 +25,6 @@ use super::words::{self, NodeAddress, Question};
 use crate::client::http::RequestError;
 use crate::client::performing::READY;
 use crate::client::protocol::Protocol;
-use crate::client::timer::show_timeout;
 
 /// The value of `client.protocol` for such nodes.
 pub const JSON_LINES: &str = "json-lines";
@@ -187,7 +186,7 @@ impl Library {
         };
         match timeout(within, process.life.ask(question, line, teller)).await {
             Ok(reply) => reply.map_err(RequestError::NoAnswer),
-            Err(_) => Err(RequestError::NoAnswer(format!("no answer within {}", show_timeout(within)))),
+            Err(_) => Err(RequestError::late(true, within)),
         }
     }
 

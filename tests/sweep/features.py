@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 
+from over_grpc import PROTO
 from plan import Plan, ms, python
 from wire import Json
 
@@ -71,6 +72,17 @@ def load(kind: str, operations: str, checks: str, keys: Json | None = None, lagg
         plan.store.update(kind=kind, lagging=lagging)
 
     return change
+
+
+def grpc(plan: Plan) -> None:
+    plan.workload["client.protocol"] = "protocol.toml"
+    for table in (table for table in plan.protocol.values() if isinstance(table, dict)):
+        del table["path"]
+        misses = [{"status": "OK", "body": r'^\{"entries":\[\]\}$', "outcome": "miss"} for _ in table["answer"][1:]]
+        table.update(method="Store/Do", answer=[{"status": "ABORTED", "outcome": "fail"}, *misses])
+        if "entries" in table:
+            table["entries"] = "/entries"
+    plan.protocol.update({"transport": "grpc", "proto-text": PROTO})
 
 
 def join(plan: Plan) -> None:
@@ -141,9 +153,10 @@ def exits_once(plan: Plan) -> None:
 
 
 def read_only(plan: Plan) -> None:
-    plan.store.update(flaw="read-only", flawed=plan.nodes[:1], moment="restart")
+    flaw(plan)
+    plan.store["moment"] = "restart"
     # The load has to go on for some changes to be refused.
-    plan.fault("kill", plan.nodes[0], 0.2, then_s=1.5)
+    plan.fault("kill", plan.store["flawed"], 0.2, then_s=1.5)
 
 
 def from_restart(plan: Plan) -> None:
@@ -190,6 +203,7 @@ LOADS = [
 ]
 CLIENTS = [
     Feature("protocol-file", 4, sets({"client.protocol": "protocol.toml"}), unless="watchers"),
+    Feature("grpc", 2, grpc, needs="linearizability convergence model set counter queue"),
     Feature("client-program", 1, sets(CLIENT), unless="watchers"),
     Feature("shared-client", 2, sets({**CLIENT, "client.shared": True})),
 ]

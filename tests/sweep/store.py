@@ -14,6 +14,7 @@ import threading
 import time
 from binascii import crc32
 
+import over_grpc
 from flaw import Flaw
 from state import apply, reads_only, replay
 from wire import STATUS, Json, ask, receive, send
@@ -91,6 +92,8 @@ class Node:
             return {"type": "ok", "after": after, "value": self.log[after:]}
 
     def answer(self, op: Json) -> Json:
+        if not op:
+            return {"type": "ok"}
         if op["f"] == "replicate":
             return self.tail(op)
         reading = reads_only(op)
@@ -119,9 +122,10 @@ class Node:
     def serve(self, peer: socket.socket) -> None:
         with peer, peer.makefile("rb") as stream:
             try:
+                if stream.peek().startswith(over_grpc.PREFACE):
+                    return over_grpc.serve(peer, stream, self.answer)
                 while True:
-                    request = receive(stream)
-                    answer = self.answer(request) if request else {"type": "ok"}
+                    answer = self.answer(receive(stream))
                     send(peer, f"HTTP/1.1 {STATUS[answer['type']]}", answer)
             except (ConnectionError, json.JSONDecodeError):
                 pass

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use super::bug::{Bug, RARELY};
+use super::bug::Bug;
 use super::state::{Entry, State, Write};
 use crate::kept::{Kept, Logged as _, unpoisoned};
 use crate::random;
@@ -57,7 +57,7 @@ impl Replica {
             let mut state = self.lock();
             let ts = raced.unwrap_or_else(|| state.tick());
             let write = Write { key, value, ts, origin: self.id.clone() };
-            let applied = if self.has(Bug::DropsFew) && random::below(RARELY) == 0 {
+            let applied = if state.strikes(Bug::DropsFew) {
                 state.record_clock();
                 true
             } else if self.has(Bug::AckBeforeApply) {
@@ -76,10 +76,10 @@ impl Replica {
     /// A client's read, and the clock.
     pub async fn get(&self, key: &str) -> (Option<Arc<Write>>, u64) {
         let (entry, lamport) = {
-            let state = self.lock();
+            let mut state = self.lock();
             let entry = if self.has(Bug::CachedReads) {
                 unpoisoned(self.cache.lock()).get(key).cloned()
-            } else if self.has(Bug::OldAnswers) && random::below(RARELY) == 0 {
+            } else if state.strikes(Bug::OldAnswers) {
                 state.before(key).cloned()
             } else {
                 state.get(key).cloned()

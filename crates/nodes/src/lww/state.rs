@@ -12,7 +12,6 @@ use serde_json::Value as Json;
 
 use super::bug::{Bug, RARELY};
 use crate::kept::Logged;
-use crate::random;
 
 /// The largest timestamp accepted from others: larger JSON numbers are not exact in every language.
 pub const MAX_TS: u64 = 1 << 53;
@@ -58,6 +57,8 @@ pub struct Record {
 pub struct State {
     id: String,
     bug: Option<Bug>,
+    /// How often a rare bug could have struck.
+    occasions: u64,
     clock_skew_ms: i64,
     clock: u64,
     store: BTreeMap<String, Entry>,
@@ -76,6 +77,7 @@ impl State {
         let mut state = State {
             id: id.to_owned(),
             bug,
+            occasions: 0,
             clock_skew_ms,
             clock,
             store: BTreeMap::new(),
@@ -88,6 +90,14 @@ impl State {
             state.insert(write);
         }
         state
+    }
+
+    /// Whether the node has this rare `bug`, and it is due. It goes by count, so that it costs the same points in each grading.
+    pub fn strikes(&mut self, bug: Bug) -> bool {
+        self.bug == Some(bug) && {
+            self.occasions += 1;
+            self.occasions.is_multiple_of(RARELY)
+        }
     }
 
     pub fn clock(&self) -> u64 {
@@ -138,7 +148,7 @@ impl State {
         if wins {
             self.insert(Arc::clone(&write));
         }
-        if self.bug != Some(Bug::SendsNotAll) || random::below(RARELY) > 0 {
+        if !self.strikes(Bug::SendsNotAll) {
             self.outgoing.push_back((self.seq, write));
         }
         wins
@@ -340,7 +350,7 @@ mod tests {
             node.take_outgoing(u64::MAX).len()
         };
         assert_eq!(sent(None), 2000);
-        assert!((1900..2000).contains(&sent(Some(Bug::SendsNotAll))));
+        assert_eq!(sent(Some(Bug::SendsNotAll)), 1980);
 
         let mut node = state(Some(Bug::OldAnswers));
         put(&mut node, "k", 1);

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tokio::runtime::Runtime;
-use tokio::sync::Mutex;
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::load::{ManualClient, Plan, Targets};
 use crate::workload::ScheduledRequest;
 
-/// Spawns a task per request. Requests to one node share a client and are sent sequentially.
+/// Requests to one node share a client and are sent one after another. Those of one time keep the order of the file.
 pub(super) fn start(
     requests: &[ScheduledRequest],
     nodes: &[String],
@@ -18,23 +18,35 @@ pub(super) fn start(
     epoch: Instant,
     runtime: &Runtime,
 ) -> JoinSet<()> {
-    let clients = (0..nodes.len()).filter_map(|place| ManualClient::new(targets, plan, place));
-    let clients: Arc<[Mutex<ManualClient>]> = clients.map(Mutex::new).collect();
-    let mut tasks = JoinSet::new();
-    for ScheduledRequest { at, node, mut request } in requests.iter().cloned() {
-        request.key = plan.prefixed(&request.key);
-        if request.op.sends() {
-            request.value = plan.common().own_message(request.value);
-        }
-        let (targets, clients) = (Arc::clone(targets), Arc::clone(&clients));
-        let named = nodes.iter().position(|id| *id == node);
+    let (mut tasks, mut queues) = (JoinSet::new(), Vec::new());
+    for mut client in (0..nodes.len()).filter_map(|place| ManualClient::new(targets, plan, place)) {
+        let (queue, mut due) = mpsc::unbounded_channel();
+        queues.push(queue);
         let send = async move {
-            tokio::time::sleep_until((epoch + at).into()).await;
-            // Same fallback as load clients when no leader is known.
-            let place = named.or_else(|| targets.leaders().believed()).unwrap_or(0);
-            clients[place].lock().await.perform(&request).await;
+            while let Some(request) = due.recv().await {
+                client.perform(&request).await;
+            }
         };
         tasks.spawn_on(send, runtime.handle());
     }
+    let (mut requests, nodes, targets) = (requests.to_vec(), nodes.to_vec(), Arc::clone(targets));
+    for ScheduledRequest { request, .. } in &mut requests {
+        request.key = plan.prefixed(&request.key);
+        if request.op.sends() {
+            request.value = plan.common().own_message(request.value.clone());
+        }
+    }
+    requests.sort_by_key(|request| request.at);
+    let hand_out = async move {
+        for ScheduledRequest { at, node, request } in requests {
+            tokio::time::sleep_until((epoch + at).into()).await;
+            let named = nodes.iter().position(|id| *id == node);
+            // Same fallback as load clients when no leader is known.
+            let place = named.or_else(|| targets.leaders().believed()).unwrap_or(0);
+            // A client is gone only if the run is ending.
+            let _ = queues[place].send(request);
+        }
+    };
+    tasks.spawn_on(hand_out, runtime.handle());
     tasks
 }

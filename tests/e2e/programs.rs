@@ -100,6 +100,17 @@ cases!(a_correct_program {
     with_one_process_for_all => works(&["client.shared=true", "client.failover=true"], 1),
 });
 
+#[test]
+fn requests_of_one_time_are_sent_in_the_order_of_the_file() {
+    let (lab, values) = (lab(":", ":"), Vec::from_iter((0..20).map(|number| format!("apple{number}"))));
+    let each =
+        values.iter().map(|value| format!(r#"{{at="50ms",node="A",f="add",key="x",value="{value}"}}"#));
+    run(&lab, &[&format!("request=[{}]", Vec::from_iter(each).join(","))]).expect_code(0);
+    let is_sent = |event: &Json| event["type"] == "invoke" && event["f"] == "add" && event["key"] == "x";
+    let sent = events(&lab).into_iter().filter(is_sent).map(|event| event["value"].clone());
+    assert_eq!(Vec::from_iter(sent), values);
+}
+
 fn is_told(before: &str, each: &str, sets: &[&str], expected: &str) {
     let lab = lab(before, each);
     // The mistake ends the run long before its load would.

@@ -33,6 +33,7 @@ const LOG_LINES: usize = 12;
 /// Checks the nodes on a separate thread until it is dropped.
 pub struct LimitWatch {
     over: Arc<AtomicBool>,
+    struck: Arc<AtomicBool>,
     thread: Option<JoinHandle<Vec<Failure>>>,
 }
 
@@ -55,9 +56,17 @@ impl LimitWatch {
         let nodes =
             processes().map(|process| (process.id.clone(), usage(process.confinement.limits))).collect();
         let (shared, done) = (Arc::clone(shared), Arc::clone(&over));
-        let thread =
-            std::thread::Builder::new().name("limits".into()).spawn(move || watch(&shared, nodes, &done))?;
-        Ok(Some(LimitWatch { over, thread: Some(thread) }))
+        let struck = Arc::new(AtomicBool::new(false));
+        let strikes = Arc::clone(&struck);
+        let thread = std::thread::Builder::new()
+            .name("limits".into())
+            .spawn(move || watch(&shared, nodes, &done, &strikes))?;
+        Ok(Some(LimitWatch { over, struck, thread: Some(thread) }))
+    }
+
+    /// Whether it has stopped a node.
+    pub fn has_struck(&self) -> bool {
+        self.struck.load(Ordering::Relaxed)
     }
 
     /// Ends the thread; returns the first failure.
@@ -82,7 +91,12 @@ struct NodeUsage {
     files_at: Option<Instant>,
 }
 
-fn watch(shared: &RunContext, mut nodes: BTreeMap<String, NodeUsage>, done: &AtomicBool) -> Vec<Failure> {
+fn watch(
+    shared: &RunContext,
+    mut nodes: BTreeMap<String, NodeUsage>,
+    done: &AtomicBool,
+    struck: &AtomicBool,
+) -> Vec<Failure> {
     let (mut failures, mut reported, mut ended) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     loop {
         // One more check after the end, for what was refused since the previous one.
@@ -99,6 +113,7 @@ fn watch(shared: &RunContext, mut nodes: BTreeMap<String, NodeUsage>, done: &Ato
             shared.recorder.nemesis(Some(node), &Event::Limit { pid, limit: limit.clone() });
             // It may have ended by itself meanwhile.
             let _ = shared.cluster.kill(node);
+            struck.store(true, Ordering::Relaxed);
             if reported.insert(node.clone()) {
                 let log = shared.cluster.log_tail(node, LOG_LINES);
                 failures.push(failure(node, &limit, log));

@@ -214,7 +214,7 @@ impl<'a> Running<'a> {
                 requests.abort_all();
             } else if let Some(control) = &mut control {
                 control(&stage);
-            } else if workload.load.messages.is_some_and(|enough| shared.targets.acked() >= enough) {
+            } else if self.is_done_with_messages() {
                 self.stop.send_replace(true);
             }
             std::thread::sleep(WATCH_POLL);
@@ -226,6 +226,13 @@ impl<'a> Running<'a> {
             Ok(stats) => outcome.load = Some(stats),
             Err(error) => outcome.fail(format!("the load generator failed: {error}")),
         }
+    }
+
+    /// Whether the load has sent its `messages`, or need not wait for them as a limit has decided the run.
+    fn is_done_with_messages(&self) -> bool {
+        let Stage { workload, shared, .. } = self.stage();
+        let is_decided = self.system.limits.as_ref().is_some_and(LimitWatch::has_struck);
+        workload.load.messages.is_some_and(|enough| is_decided || shared.targets.acked() >= enough)
     }
 
     pub fn heal_and_settle(&self, outcome: &mut Outcome) -> Ending {

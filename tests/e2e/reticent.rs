@@ -57,6 +57,14 @@ cases! {
     }
 }
 
+/// It prints its own messages although it need not, and the last of the others' come after the heal.
+#[test]
+#[ignore = "slow tier: needs python3"]
+fn a_solution_of_the_chat_assignment_is_heard_to_the_end() {
+    let (results, _) = is_valid("broadcast/assignment.py", "broadcast/lab/rule4-order.toml", &[]);
+    assert_eq!(check(&results, "same-order")["evidence"]["deliveries"], 4 * 6);
+}
+
 fn is_waited_for(ready: &str) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("chat.toml");

@@ -26,7 +26,9 @@ class Chat:
         self.socket.bind(addresses[name])
         self.sent = 0
         self.delivered = 0
-        self.lock = threading.Lock()  # one thread reads the input, and another the socket
+        self.lock = (
+            threading.Lock()
+        )  # one thread reads the input, and another the socket
         # TODO 3 (not graded): in `harness run broadcast` processes are killed and cut off. Let the others go on without
         # them there, and let them join again. A process that learns that it was removed prints EVICTED.
 
@@ -39,7 +41,10 @@ class Chat:
         """Handles a line of input."""
         self.sent += 1
         for process in self.addresses:
-            self.send(process, {"sender": self.name, "id": f"{self.name}-{self.sent}", "text": text})
+            self.send(
+                process,
+                {"sender": self.name, "id": f"{self.name}-{self.sent}", "text": text},
+            )
 
     def receive(self, message: dict[str, Any]) -> None:
         """Handles a datagram."""
@@ -49,7 +54,10 @@ class Chat:
 
     def deliver(self, message: dict[str, Any]) -> None:
         self.delivered += 1
-        print(f"DELIVER {self.delivered} {message['sender']} {message['id']} {message['text']}", flush=True)
+        print(
+            f"DELIVER {self.delivered} {message['sender']} {message['id']} {message['text']}",
+            flush=True,
+        )
 
     def listen(self) -> None:
         while True:
@@ -66,7 +74,10 @@ def configured() -> Chat:
     args = parser.parse_args()
     if args.name:
         processes = importlib.import_module("config").PROCESSES
-        return Chat(args.name, {name: (row["host"], row["port"]) for name, row in processes.items()})
+        return Chat(
+            args.name,
+            {name: (row["host"], row["port"]) for name, row in processes.items()},
+        )
     if not (args.id and args.config):
         parser.error("give the name of the process, such as p1")
     with open(args.config) as table:

@@ -15,7 +15,10 @@ import time
 from typing import Any
 
 *WORDS, ME = sys.argv[1:]
-ADDRESSES = {name: (row["host"], row["port"]) for name, row in importlib.import_module("config").PROCESSES.items()}
+ADDRESSES = {
+    name: (row["host"], row["port"])
+    for name, row in importlib.import_module("config").PROCESSES.items()
+}
 AGAIN_S = 0.3
 
 
@@ -37,7 +40,9 @@ class Channels:
             getattr(self, message[0])(ME, *message[1:])
             return
         self.sent[to] += 1
-        data = self.unacknowledged[to, self.sent[to]] = json.dumps([ME, self.sent[to], message]).encode()
+        data = self.unacknowledged[to, self.sent[to]] = json.dumps(
+            [ME, self.sent[to], message]
+        ).encode()
         self.socket.sendto(data, ADDRESSES[to])
 
     def send_all(self, *message: Any) -> None:
@@ -58,7 +63,9 @@ class Channels:
                 if message is None:
                     self.unacknowledged.pop((peer, number), None)
                     continue
-                self.socket.sendto(json.dumps([ME, number, None]).encode(), ADDRESSES[peer])
+                self.socket.sendto(
+                    json.dumps([ME, number, None]).encode(), ADDRESSES[peer]
+                )
                 if number > self.handled[peer]:
                     self.early[peer, number] = message
                 while due := self.early.pop((peer, self.handled[peer] + 1), None):
@@ -108,7 +115,10 @@ class Isis(Channels):
     def agreed(self, sender: str, line: int, number: int) -> None:
         self.counter = max(self.counter, number)
         self.queue[sender, line] = (number, True, self.queue[sender, line][2])
-        for key in sorted(self.queue, key=lambda key: (self.queue[key][0], "no-tie-break" in WORDS or key)):
+        for key in sorted(
+            self.queue,
+            key=lambda key: (self.queue[key][0], "no-tie-break" in WORDS or key),
+        ):
             number, is_agreed, text = self.queue[key]
             if is_agreed:
                 del self.queue[key]

@@ -151,7 +151,7 @@ fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
         ("lab2", "lab2", 15),
         ("quorum", "quorum/lab", 18),
         ("broadcast", "broadcast/lab", 7),
-        ("pubsub", "pubsub", 10),
+        ("pubsub", "pubsub/lab", 9),
     ] {
         let folder = tempfile::tempdir().unwrap();
         let (code, out, _) = run(folder.path(), &format!("init {system} new"));

@@ -34,7 +34,7 @@ fn a_wrong_hint_is_refused_with_its_line() {
 fn the_hints_of_each_course_are_for_its_checks_and_point_to_steps_of_its_starter() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let step = regex::Regex::new(r"TODO ((?:\d|, | and | to )+)").unwrap();
-    for folder in ["lab2", "quorum/lab", "pubsub", "broadcast", "broadcast/lab"] {
+    for folder in ["lab2", "quorum/lab", "pubsub", "pubsub/lab", "broadcast", "broadcast/lab"] {
         let course = folder.trim_end_matches("/lab");
         let starter = std::fs::read_to_string(root.join(format!("src/cli/init/{course}.py"))).unwrap();
         let files = std::fs::read_dir(root.join("workloads").join(folder)).unwrap();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use histories::history::{History, Life, Phase};
 
 use crate::causes::Cause;
-use crate::checks::{ALWAYS_SERVED, DURABILITY, LOCAL_WRITES};
+use crate::checks::{ALWAYS_SERVED, DURABILITY, LOCAL_WRITES, MAJORITY_WRITES};
 use crate::excuses::without;
 use crate::{Check, CheckResult, Measures, Need, Run, Verdict, Violation};
 
@@ -22,7 +22,7 @@ pub fn why_blind(check: &Check, write_quorum: Option<u64>) -> Option<&'static st
     } else if check.name == DURABILITY.name && write_quorum.is_none() {
         Some("judges what a node keeps when it is restarted, and restarts are not seen")
     } else {
-        [ALWAYS_SERVED.name, LOCAL_WRITES.name]
+        [ALWAYS_SERVED.name, LOCAL_WRITES.name, MAJORITY_WRITES.name]
             .contains(&check.name)
             .then_some("has to know which nodes run, and that is not seen")
     }

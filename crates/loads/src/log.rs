@@ -32,6 +32,7 @@ pub static LOG: Load = Load {
         "forbidden-lines",
         "assertions",
         "log",
+        "majority-writes",
         "watch",
     ],
     describe,

@@ -82,14 +82,18 @@ impl System {
             System::Lab2 => ("lab2", "lww", include_str!("lab2.py")),
             System::Quorum => ("quorum/lab", "quorum", include_str!("quorum.py")),
             System::Broadcast => ("broadcast/lab", "broadcast", include_str!("broadcast.py")),
-            System::Pubsub => ("pubsub", "pubsub", include_str!("pubsub.py")),
+            System::Pubsub => ("pubsub/lab", "pubsub", include_str!("pubsub.py")),
             System::Maelstrom => ("maelstrom", "maelstrom", include_str!("maelstrom.py")),
         }
     }
 
     /// The built-in folder with further workloads for its starter, which go beyond the assignment.
     fn ungraded(self) -> Option<&'static str> {
-        matches!(self, System::Broadcast).then_some("broadcast")
+        match self {
+            System::Broadcast => Some("broadcast"),
+            System::Pubsub => Some("pubsub"),
+            _ => None,
+        }
     }
 
     /// The path and text of the assignment, to which the hints of its workloads point.

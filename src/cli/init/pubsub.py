@@ -3,7 +3,7 @@
     python3 node.py --id n1 --config cluster.yaml --data-root DIR
 
 It answers clients, but n1 always leads and no node talks to its peers. The steps that are left to you are marked TODO.
-`harness run pubsub` tests it.
+The rules are in docs/pubsub.md, and `harness run pubsub/lab` tests it.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import json
 import socketserver
 import threading
 import time
+import uuid
 from collections import defaultdict
 from collections.abc import Callable
 
@@ -22,9 +23,9 @@ class Log:
     def __init__(self, name: str, nodes: dict[str, dict[str, str]], folder: str) -> None:
         self.name = name
         self.nodes = nodes  # peers are reached at their `host` and `rpc_port`
-        # TODO 2: keep the log in this folder, and read it here: what was acknowledged must survive a kill of all nodes.
+        # TODO 2: keep the log, the term and the vote in this folder, and read them here (rule 6).
         self.folder = folder
-        # TODO 3: elect a leader for each term, as in Raft, and a new one when its heartbeats stop.
+        # TODO 3: elect a leader for each term, as in Raft, and a new one when its heartbeats stop (rules 3 and 5).
         self.term = 1
         self.leader = "n1"
         self.topics: dict[str, list[str]] = defaultdict(list)
@@ -38,12 +39,14 @@ class Log:
             return "ERR not_leader"
         if message_id in self.ids:
             return f"OK duplicate {message_id}"
-        # TODO 1: send the message to the peers, and apply it, here and there, only when a majority holds it.
+        # TODO 1: send it to the peers, and apply it, here and there, only when a majority holds it (rules 1 and 4).
         self.apply(topic, message_id, text, int(time.time() * 1000))
         return f"OK published {message_id}"
 
     def apply(self, topic: str, message_id: str, text: str, time_ms: int) -> None:
         """Appends a committed message to its topic, and sends it to the subscribers."""
+        if message_id in self.ids:  # a retry may enter the log before the first attempt is committed
+            return
         offset = len(self.topics[topic])
         # The fields: topic, id, offset, the leader's clock, corrected time, logical time, the leader, the message.
         fields = f"{topic} {message_id} {offset} {time_ms} {time_ms} {offset} {self.leader} {text}"
@@ -61,6 +64,8 @@ class Log:
             return json.dumps({"role": role, "term": self.term, "leader": self.leader})
         if len(words) >= 5 and words[0] == "PUB" and words[2] == "--id":
             return self.publish(words[1], words[3], " ".join(words[4:]))
+        if len(words) >= 3 and words[0] == "PUB" and words[2] != "--id":
+            return self.publish(words[1], uuid.uuid4().hex, " ".join(words[2:]))
         if len(words) == 2 and words[0] == "SUB":
             self.subscribers[words[1]].append(send)
             return f"OK subscribed {words[1]}"

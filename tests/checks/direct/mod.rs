@@ -2,6 +2,7 @@
 
 mod kafka;
 mod kafka_oracle;
+mod majority;
 mod oracles;
 mod service;
 mod transactions;

@@ -73,6 +73,10 @@ cases! {
             kinds: &["unreplicated", "lost-acknowledged"],
             ..case("pubsub/commits_on_any_reply.py", "pubsub/follower-pause", &["load.duration=6s"])
         }),
+        fixed_leader => expect_header(&Case {
+            kinds: &["refused-with-quorum"],
+            ..case("pubsub/fixed_leader.py", "pubsub/lab/rule3-elect", &["load.duration=19s", "fault=[{at='3s',for='12s',kill='n1'}]"])
+        }),
         votes_yes => expect_header(&Case {
             kinds: &["two-leaders-one-term"],
             also: &["log"],

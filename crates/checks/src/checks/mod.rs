@@ -28,6 +28,7 @@ mod writes_follow_reads;
 
 pub(crate) use durability::DURABILITY;
 pub use forbidden_lines::FORBIDDEN_LINES;
+pub(crate) use log::MAJORITY_WRITES;
 pub use recovery::RECOVERY;
 pub(crate) use served::{ALWAYS_SERVED, LOCAL_WRITES};
 pub use watch::{Owed, watchers_owed};
@@ -66,6 +67,7 @@ static OF_RUNS: &[&Check] = &[
     &total_order::FIFO_ORDER,
     &total_order::ANY_ORDER,
     &log::LOG,
+    &log::MAJORITY_WRITES,
     &kafka::KAFKA,
     &kafka::LISTED_OFFSETS,
     &kafka::COMMITTED_OFFSETS,

@@ -37,4 +37,6 @@ pub enum Bug {
     VotesForLongerLog,
     /// A late answer to a pre-vote counts as a vote
     CountsPreVotes,
+    /// A topic is sorted by the leaders' times of day: a message stamped by a clock that is behind goes before older ones
+    OrdersByClock,
 }

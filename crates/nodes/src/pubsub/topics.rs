@@ -99,7 +99,12 @@ impl Topics {
         self.published += 1;
         self.ids.insert(post.id.clone(), self.published);
         let topic = self.topics.entry(post.topic.clone()).or_default();
-        let place = topic.messages.len().saturating_sub(usize::from(swap));
+        let place = match self.bug {
+            Some(Bug::OrdersByClock) => {
+                topic.messages.partition_point(|(_, it)| it.stamp.ts <= post.stamp.ts)
+            }
+            _ => topic.messages.len().saturating_sub(usize::from(swap)),
+        };
         let offset = place as u64;
         topic.messages.insert(place, (index, Arc::clone(post)));
         if late && self.bug == Some(Bug::SubscriberGap) {

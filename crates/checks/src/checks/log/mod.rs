@@ -47,6 +47,7 @@ mod deposed;
 mod facts;
 mod judge;
 mod limit;
+mod majority;
 mod newest_first;
 mod swapped;
 mod unreplicated;
@@ -59,6 +60,7 @@ use crate::facts::own_texts::WithoutOwnTexts;
 use crate::findings::messages::conclude;
 use crate::{Check, Measures, Verdict};
 use facts::{Logs, Topic};
+pub use majority::MAJORITY_WRITES;
 
 pub static LOG: Check = Check {
     name: "log",

@@ -269,7 +269,8 @@ impl Session {
         request.must_be_new(requests.iter().map(|earlier| &earlier.scheduled.request))?;
         let leads = shared.targets.leaders().leader_id().as_deref() == Some(node);
         let node = if leads { LEADER } else { node }.to_owned();
-        let scheduled = ScheduledRequest { at: self.elapsed(), node, request: request.clone() };
+        let scheduled =
+            ScheduledRequest { at: self.elapsed(), node, request: request.clone(), premise: String::new() };
         requests.push(ManualRequest { scheduled, experiment: self.experiment.load(Ordering::Relaxed) });
         self.changes.fetch_add(1, Ordering::Relaxed);
         Ok(())

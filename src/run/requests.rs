@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use crate::load::{ManualClient, Plan, Targets};
 use crate::workload::ScheduledRequest;
 
-/// Requests to one node share a client and are sent one after another. Those of one time keep the order of the file.
+/// `requests` are in order of time. Those to one node share a client and are sent one after another.
 pub(super) fn start(
     requests: &[ScheduledRequest],
     nodes: &[String],
@@ -36,9 +36,8 @@ pub(super) fn start(
             request.value = plan.common().own_message(request.value.clone());
         }
     }
-    requests.sort_by_key(|request| request.at);
     let hand_out = async move {
-        for ScheduledRequest { at, node, request } in requests {
+        for ScheduledRequest { at, node, request, .. } in requests {
             tokio::time::sleep_until((epoch + at).into()).await;
             let named = nodes.iter().position(|id| *id == node);
             // Same fallback as load clients when no leader is known.

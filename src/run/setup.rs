@@ -420,6 +420,9 @@ pub(super) fn record_contract(
     declared.ran_already = workload.runs_already();
     declared.reads_to_the_end = true;
     declared.messages = workload.load.messages;
+    if !is_crash_state {
+        declared.premises = workload.requests.iter().filter_map(|request| request.declared()).collect();
+    }
     declared.from_flags = workload.is_from_flags;
     declared.client_program = protocol.is_program();
     declared.checkers.clone_from(&workload.checkers);

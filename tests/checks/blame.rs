@@ -307,6 +307,18 @@ fn lamport_counts_lost_updates_only_where_nothing_is_replicated() {
 }
 
 #[test]
+fn a_moved_clock_tests_lamport_only_if_a_node_writes_after_it_has_received() {
+    for (shown_ms, verdict) in [(300, Verdict::Valid), (500, Verdict::Unknown)] {
+        let build = history("memory")
+            .fault("clock", &[], "A", 10, 900, true)
+            .write(0, "A", ("j", 1), "7A", [100, 110])
+            .read(1, "B", ("j", Some(1)), "7A", [shown_ms, shown_ms + 10])
+            .write(1, "B", ("k", 2), "9B", [400, 410]);
+        assert_eq!(build.agree(&[("j", 1, "7A"), ("k", 2, "9B")]).judge("lamport").verdict, verdict);
+    }
+}
+
+#[test]
 fn only_a_node_with_versions_of_its_own_owes_writes_while_a_peer_is_away() {
     let verdict = |[a, b, c]: [&str; 3], node: &str, ms: u64| {
         let build = history("memory")

@@ -165,6 +165,22 @@ fn a_node_that_has_taken_changes_must_go_on_unless_they_are_for_the_leader() {
     }
 }
 
+/// Tries all outcomes of three writes, of which the first two set up the scenario.
+#[test]
+fn one_request_of_a_premise_must_succeed() {
+    let premise =
+        |value| json!({"what": "A takes a write", "node": "A", "f": "write", "key": "k2", "value": value});
+    let declared = json!({"nodes": NODES, "load": "register", "premises": [premise("100"), premise("110")]});
+    for bits in 1..8_u64 {
+        let build = (0..3).fold(Build { contract: declared.to_string(), ..loaded() }, |build, turn: u64| {
+            let (outcome, ms) = (if bits >> turn & 1 == 1 { "ok" } else { "info" }, 100 + 10 * turn);
+            build.write_as(outcome, ms, "A", ("k2", ms as i64), "", [ms, ms + 1])
+        });
+        let expected = Vec::from_iter((bits == 4).then_some(Because::Premise));
+        assert_eq!(open(&ended(read_at(build, "k1", "ABC"), json!({}))), expected, "{bits:03b}");
+    }
+}
+
 #[test]
 fn replicas_that_have_agreed_must_stay_so() {
     let after = |how: &str, relapses: u32| {

@@ -299,3 +299,25 @@ fn nodes_that_clients_cannot_reach_owe_no_leader_that_could_be_seen() {
     assert_eq!(leaderless().cut(&["clients→C"], 16, 19_000).kinds("leader"), ["no-leader"]);
     assert!(leaderless().cut(&["clients→A", "clients→B"], 16, 19_000).kinds("leader").is_empty());
 }
+
+/// Tries all sets of cut links. The oracle looks for a path from B to a voter, and one back.
+#[test]
+fn a_new_leader_must_have_reached_a_majority() {
+    let links = ["B→A", "B→C", "A→B", "C→B", "A→C", "C→A"];
+    for bits in 1..64 {
+        let cut = Vec::from_iter((0..6).filter(|place| bits >> place & 1 == 1).map(|place| links[place]));
+        let passes = |from, to| !cut.contains(&&*format!("{from}→{to}"));
+        let reaches = |from, to, via| passes(from, to) || passes(from, via) && passes(via, to);
+        let has_vote = [("A", "C"), ("C", "A")]
+            .iter()
+            .any(|(voter, via)| reaches("B", *voter, *via) && reaches(*voter, "B", *via));
+        let kinds = |term_before| {
+            let build = quorum("disk", 2, 2).cut(&cut, 1_000, 6_000);
+            let build = build.status(1, "B", "candidate", Some(term_before), [2_000, 2_005]);
+            build.status(1, "B", "leader", Some(2), [3_000, 3_005]).kinds("elections")
+        };
+        assert_eq!(kinds(1), Vec::from_iter((!has_vote).then_some("leader-without-votes")), "{cut:?}");
+        // The votes may have arrived before the cut.
+        assert!(kinds(2).is_empty(), "{cut:?}");
+    }
+}

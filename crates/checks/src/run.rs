@@ -14,6 +14,7 @@ use histories::history::checker::Checker;
 use histories::history::ending::Ending;
 use histories::history::machine::MachineEvidence;
 use histories::history::model::Settled;
+use histories::history::nemesis::Premise;
 use histories::history::routed::Goals;
 use histories::history::suspended::Suspension;
 use histories::history::{History, Phase};
@@ -54,6 +55,8 @@ pub struct Run<'h> {
     pub cut_short: Option<&'h str>,
     /// How many messages its load had to broadcast.
     pub messages: Option<u64>,
+    /// The single requests that set up its scenario.
+    pub premises: &'h [Premise],
     /// What watchers are promised, if the run had any.
     pub delivery: Option<Promise>,
     /// When the last wait for watchers ended (ns), and how.
@@ -110,6 +113,7 @@ impl<'h> Run<'h> {
             doubt: observed.doubt.as_deref(),
             cut_short: observed.cut_short.as_deref(),
             messages: observed.declared.messages,
+            premises: &observed.declared.premises,
             ..Self::of(history, load, *goals)
         }
     }
@@ -151,6 +155,7 @@ impl<'h> Run<'h> {
             doubt: None,
             cut_short: None,
             messages: None,
+            premises: &[],
             delivery: None,
             watched: None,
             reads_to_the_end: false,

@@ -73,6 +73,7 @@ pub static REGISTER: Load = Load {
         "served",
         "always-served",
         "local-writes",
+        "elections",
         "replies",
         "goals",
         "recovery",

@@ -274,6 +274,8 @@ pub struct ScheduledRequest {
     /// The id of a node, or [`LEADER`].
     pub node: String,
     pub request: SingleRequest,
+    /// What its success shows, if the run needs that to be valid; otherwise empty.
+    pub premise: String,
 }
 
 /// `[settle]`: how long the run waits for convergence after the heal.

@@ -91,14 +91,20 @@ impl fmt::Display for PlainWorkload {
     }
 }
 
-fn request(ScheduledRequest { at, node, request }: &ScheduledRequest) -> Table {
+fn request(ScheduledRequest { at, node, request, premise }: &ScheduledRequest) -> Table {
     let mut table = Table::from_iter([("at".to_owned(), time(*at))]);
     let value = match request.op.input {
         loads::Shape::Any => request.value.to_json().to_string(),
         _ if request.value.is_nil() => String::new(),
         _ => request.value.plain(),
     };
-    for (key, text) in [("node", &**node), ("f", request.op.name), ("key", &request.key), ("value", &value)] {
+    for (key, text) in [
+        ("node", &**node),
+        ("f", request.op.name),
+        ("key", &request.key),
+        ("value", &value),
+        ("premise", premise),
+    ] {
         table.extend((!text.is_empty()).then(|| (key.to_owned(), text.into())));
     }
     table

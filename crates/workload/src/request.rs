@@ -11,6 +11,7 @@ use clients::client::Protocol;
 use clients::load::SingleRequest;
 use config::units::show_duration;
 use config::{Field, Key, Val, key, table_schema};
+use histories::history::nemesis::Premise;
 use loads::Style;
 
 const KEYS: &[Key] = &[
@@ -19,7 +20,26 @@ const KEYS: &[Key] = &[
     key("f", "the operation, as in `mix` of [load]", text_schema),
     key("key", "the key or topic", text_schema),
     key("value", "what is written: a word that is written only once", text_schema),
+    key(
+        "premise",
+        "what its success shows, as a clause. Unless a request with this premise succeeds, the run is not valid",
+        text_schema,
+    ),
 ];
+
+impl ScheduledRequest {
+    /// What the history says of it, if it has a premise.
+    pub fn declared(&self) -> Option<Premise> {
+        let SingleRequest { op, key, value } = &self.request;
+        (!self.premise.is_empty()).then(|| Premise {
+            what: self.premise.clone(),
+            node: (self.node != LEADER).then(|| self.node.clone()),
+            f: op.name.to_owned(),
+            key: key.to_string(),
+            value: (!value.is_nil()).then(|| value.plain()),
+        })
+    }
+}
 
 /// The schema of `request`.
 pub(super) fn schema() -> Json {
@@ -68,14 +88,14 @@ fn one<'r>(
         _ => sections::setup::node(&field, nodes).map(|place| nodes[place].clone()),
     });
     let f = section.required("f", "f = \"write\"").and_then(|field| field.text());
-    let [key, value] =
-        ["key", "value"].map(|name| section.field(name).map_or(Some(""), |field| field.text()));
+    let [key, value, premise] =
+        ["key", "value", "premise"].map(|name| section.field(name).map_or(Some(""), |field| field.text()));
     let request = SingleRequest::new(protocol, f?, key?, value?).and_then(|request| {
         style.map_or(Ok(()), |style| request.must_have_style(style))?;
         request.must_be_new(earlier).map(|()| request)
     });
     match request {
-        Ok(request) => Some(ScheduledRequest { at: at?, node: node?, request }),
+        Ok(request) => Some(ScheduledRequest { at: at?, node: node?, request, premise: premise?.to_owned() }),
         Err(why) => {
             section.fail("this [[request]] cannot be sent", why.to_string(), None);
             None

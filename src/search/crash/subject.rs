@@ -12,7 +12,7 @@ use crate::search::source::portable;
 use crate::workload::Workload;
 
 /// Checks of what a node does while the load runs, of which a recovery says nothing.
-const OF_THE_LOAD: [&str; 2] = ["availability", "leader"];
+const OF_THE_LOAD: [&str; 3] = ["availability", "leader", "elections"];
 
 /// Checks that miss an acknowledged write. Others may not: to lose the last transaction is serializable.
 const OF_DURABILITY: [&str; 2] = ["durability", "replication"];

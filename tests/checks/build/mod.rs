@@ -19,6 +19,7 @@ pub fn of_stores() -> impl Iterator<Item = &'static Check> {
         "served",
         "always-served",
         "local-writes",
+        "elections",
         "replies",
         "goals",
         "watch",

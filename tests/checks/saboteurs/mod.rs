@@ -66,8 +66,17 @@ const KEPT: &[(Saboteur, &[&str])] = &[
 ];
 
 /// The checks for which these runs have nothing: a quorum, roles, a power loss, goals, watchers, assertions, writes under a fault.
-const NEVER_DECIDED: &[&str] =
-    &["quorum", "leader", "recovery", "goals", "watch", "assertions", "local-writes", "majority-writes"];
+const NEVER_DECIDED: &[&str] = &[
+    "quorum",
+    "leader",
+    "recovery",
+    "goals",
+    "watch",
+    "assertions",
+    "local-writes",
+    "elections",
+    "majority-writes",
+];
 
 fn cells() -> impl Iterator<Item = (&'static Load, Client)> {
     let has = |load: &Load, client| match client {

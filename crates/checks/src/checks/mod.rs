@@ -7,6 +7,7 @@ mod convergence;
 mod crashes;
 mod durability;
 pub(crate) mod echo;
+mod elections;
 mod forbidden_lines;
 mod goals;
 pub(crate) mod kafka;
@@ -51,6 +52,7 @@ static OF_RUNS: &[&Check] = &[
     &durability::DURABILITY,
     &quorum::QUORUM,
     &leader::LEADER,
+    &elections::ELECTIONS,
     &staleness::STALENESS,
     &availability::AVAILABILITY,
     &served::SERVED,

@@ -31,6 +31,8 @@ pub enum Because {
     Heal,
     /// Replicas that should agree.
     Agreement,
+    /// Single requests that set up a scenario.
+    Premise,
     Version,
     Watcher,
     /// A kind of fault that `hunt` or `crash` was asked to try.

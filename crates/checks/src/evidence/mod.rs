@@ -11,6 +11,7 @@ mod entry;
 mod faults;
 mod losses;
 mod operations;
+mod premises;
 mod sights;
 mod versions;
 mod watchers;
@@ -45,6 +46,7 @@ pub fn of(run: &Run, checked: &[Checked]) -> Vec<Entry> {
     if unserved_in(&entries).is_empty() {
         entries.extend(changes::entry(run));
     }
+    entries.extend(premises::entries(run));
     entries.extend(losses::entry(run, &decided));
     entries.extend(watchers::entry(run, &decided));
     entries

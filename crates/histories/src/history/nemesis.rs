@@ -101,6 +101,18 @@ pub struct Run {
     pub harness: String,
 }
 
+/// A single request of a workload. Of those with the same `what`, one has to succeed.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Premise {
+    pub what: String,
+    /// `None`: the leader.
+    pub node: Option<String>,
+    pub f: String,
+    pub key: String,
+    pub value: Option<String>,
+}
+
 /// The members of the first event that [`Run`] has no place for. Older histories lack them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -137,6 +149,10 @@ pub struct Declared {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub messages: Option<u64>,
+    /// The single requests that set up its scenario.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub premises: Vec<Premise>,
     /// Whether a client program performed the operations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub client_program: bool,

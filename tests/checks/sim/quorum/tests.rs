@@ -11,9 +11,10 @@ use super::{Bug, Config};
 use crate::tiers::{Size, in_both_tiers, soak};
 
 /// The checks that apply to a quorum store. `lww` and the other session guarantees need clocks, which it does not have.
-const CHECKS: [&str; 8] = [
+const CHECKS: [&str; 9] = [
     "quorum",
     "leader",
+    "elections",
     "convergence",
     "durability",
     "read-your-writes",

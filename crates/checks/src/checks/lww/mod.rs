@@ -42,6 +42,8 @@ use crate::facts::unversioned::{who_shows_versions, without_versions};
 use crate::facts::{Facts, KeyId, NodeId, ObservationId, Witness, WriteId};
 use crate::findings::Findings;
 use crate::{Check, CheckMode, CheckResult, DetectedMistake, Need, Run};
+use histories::history::Harm;
+use histories::history::hash::FastMap;
 use histories::history::spelling::{Spelling, quoted};
 use violation::LwwViolation;
 
@@ -132,6 +134,11 @@ fn judge(run: &Run, scope: Scope) -> CheckResult {
         Some(unversioned_reason(facts, acked - versioned, acked))
     } else if doubtful > 0 {
         Some(UNCLEAR.into())
+    } else if scope == Scope::Clocks
+        && history.faults.iter().any(|fault| Harm::of(&fault.f) == Some(Harm::MovesClock))
+        && !writes_after_receiving(facts)
+    {
+        Some("no node took a write after it had shown one of another node, so the moved clock tested nothing; send each write to the peers at once".into())
     } else if unjudged && !facts.starts().is_empty() {
         Some(
                 "no restarted node took a write whose timestamp could be compared with those it had given before; with a longer \
@@ -166,6 +173,20 @@ fn judge(run: &Run, scope: Scope) -> CheckResult {
 /// Whether any node has shown a write that another one took.
 fn shares_writes(facts: &Facts) -> bool {
     facts.observations.iter().any(|shown| shown.writer.is_some_and(|id| facts.write(id).node != shown.node))
+}
+
+/// Whether a node has taken a write after it had shown one that another node took.
+fn writes_after_receiving(facts: &Facts) -> bool {
+    let last_writes: FastMap<NodeId, u64> = facts
+        .writes
+        .iter()
+        .filter(|write| write.stamp.is_some())
+        .map(|write| (write.node, write.op.invoked_ns))
+        .collect();
+    facts.observations.iter().any(|shown| {
+        shown.writer.is_some_and(|id| facts.write(id).node != shown.node)
+            && last_writes.get(&shown.node).is_some_and(|ns| *ns > shown.answered_ns())
+    })
 }
 
 /// Checks versions and clocks in time order. Returns the number of compared pairs, and the number of writes that

@@ -1,0 +1,32 @@
+//! The requests that set up a scenario have succeeded. Otherwise the run has not met the case that it was written for.
+
+use super::common::errors;
+use super::{Because, Entry};
+use crate::Run;
+use histories::history::Op;
+use histories::history::nemesis::Premise;
+
+pub(super) fn entries(run: &Run) -> Vec<Entry> {
+    // In a cluster that ran already, keys and messages get a prefix.
+    let is_same = |sent: &str, asked: &str| sent == asked || run.ran_already && sent.ends_with(asked);
+    let fits = |op: &Op, request: &Premise| {
+        *op.f == *request.f
+            && op.node.as_deref().zip(request.node.as_deref()).is_none_or(|(at, asked)| at == asked)
+            && op.key.as_deref().is_none_or(|key| is_same(key, &request.key))
+            && request.value.as_ref().is_none_or(|value| is_same(&op.input().plain(), value))
+    };
+    let settle_ns = super::ending::began_ns(run.history).unwrap_or(u64::MAX);
+    let entry = |what: &String| {
+        let requests = || run.premises.iter().filter(|request| request.what == *what);
+        let ops = run.history.ops.iter().take_while(|op| op.invoked_ns < settle_ns);
+        let sent: Vec<&Op> = ops.filter(|op| requests().any(|request| fits(op, request))).collect();
+        let seen = sent.iter().find(|op| op.is_ok()).map(|op| vec![op.index]).ok_or_else(|| {
+            format!(
+                "this workload tests its case only if {what}, but no request for that succeeded{}",
+                errors(run, &sent)
+            )
+        });
+        Entry::new(Because::Premise, what, seen)
+    };
+    histories::sorted(run.premises.iter().map(|request| &request.what)).into_iter().map(entry).collect()
+}

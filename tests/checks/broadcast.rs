@@ -26,8 +26,11 @@ fn one_order_is_fine() {
 #[test]
 fn fewer_messages_than_the_load_asks_for_are_not_valid() {
     let verdict = |asked: u8, got: &[&str]| {
-        let sent = chat(&format!(r#""messages":{asked}"#)).sent(10, "A", "a").sent(10, "B", "b");
-        let text = sent.all_got(20, got).text();
+        let sent = chat("").sent(10, "A", "a").sent(10, "B", "b");
+        let text = sent
+            .all_got(20, got)
+            .text()
+            .replace(r#""contract":"#, &format!(r#""messages":{asked},"contract":"#));
         let mut record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
         find("any-order").unwrap().judge(&Run::prepared(&mut record)).verdict
     };

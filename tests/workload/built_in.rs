@@ -158,7 +158,7 @@ fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
         assert!(code == 0 && out.ends_with(&format!(" run {set}\n")), "{out}");
         let here = folder.path().join("new");
         // Python need not be installed here.
-        let (files, _) = validated(&here, &format!("{set} --node sh"));
+        let (files, _) = validated(&here, &format!("{set} --node cat"));
         assert_eq!(files.len(), count);
         for file in &files {
             let workload: toml::Table = fs::read_to_string(here.join(file)).unwrap().parse().unwrap();

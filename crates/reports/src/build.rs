@@ -179,6 +179,7 @@ fn check_row(run: &Run, (name, mode, result): Checked) -> CheckRow {
     let violations = result.violations.iter().map(row).collect();
     let own = run.checkers.iter().find(|checker| checker.name == name).map(|checker| &*checker.about);
     CheckRow {
+        built_in: built_in.is_some_and(|check| check.yields_name),
         promise: built_in.map(|check| check.about).or(own).unwrap_or_default().to_owned(),
         name,
         mode,

@@ -355,6 +355,7 @@ mod tests {
         let check = |count| CheckRow {
             name: "log".into(),
             promise: String::new(),
+            built_in: false,
             mode: checks::CheckMode::Required,
             verdict: checks::Verdict::Valid,
             reason: None,

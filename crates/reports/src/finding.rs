@@ -24,6 +24,9 @@ pub struct Finding {
     pub checks: Vec<String>,
     /// Whether these checks let the run pass with it.
     pub is_allowed: bool,
+    /// Whether a program of the user found it. Earlier journals tell that only by the name of the check.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_own: bool,
     /// What was promised.
     pub rule: String,
     /// Why it happened.
@@ -79,7 +82,8 @@ impl Finding {
             title: violations::headline(violation).unwrap_or_else(|| violations::title(violation)),
             checks: vec![check.name.clone()],
             is_allowed: matches!(check.mode, CheckMode::Reported | CheckMode::ExpectedToFail),
-            rule: built_in(&violation.kind, Some(&check.name))
+            is_own: check.is_own(),
+            rule: built_in(&violation.kind, check.is_own())
                 .map_or(&*check.promise, |kind| kind.rule)
                 .to_owned(),
             cause: violation.cause.clone(),
@@ -121,7 +125,8 @@ impl Finding {
 
     /// The command that tells more about the kind, if there is more.
     pub fn explain(&self) -> Option<String> {
-        built_in(&self.kind, self.checks.first()).map(|_| format!("harness explain {}", self.kind))
+        let is_own = self.is_own || self.checks.first().is_some_and(|check| checks::own::is_own(check));
+        built_in(&self.kind, is_own).map(|_| format!("harness explain {}", self.kind))
     }
 
     fn has_kind(&self, kind: &str) -> bool {
@@ -130,8 +135,8 @@ impl Finding {
 }
 
 /// What the manual says of a kind. That does not hold for a user's checker, which may use the same word for something else.
-fn built_in(kind: &str, check: Option<&String>) -> Option<&'static Kind> {
-    kinds::of(kind).filter(|_| !check.is_some_and(|check| checks::own::is_own(check)))
+fn built_in(kind: &str, is_own: bool) -> Option<&'static Kind> {
+    kinds::of(kind).filter(|_| !is_own)
 }
 
 /// Each distinct finding of several runs once, the most basic first, with all the places where it was found.

@@ -210,7 +210,7 @@ impl CheckRow {
         let what = match self.is_of_messages() {
             true => "wrong message",
             // Checks of answers count what is wrong within a key.
-            false if of_keys && !is_of_answers && !checks::own::is_own(&self.name) => "wrong key",
+            false if of_keys && !is_of_answers && !self.is_own() => "wrong key",
             false => "violation",
         };
         checks::counted(self.violations_total, what)
@@ -247,6 +247,7 @@ mod tests {
         CheckRow {
             name: name.to_owned(),
             promise: String::new(),
+            built_in: false,
             mode: CheckMode::Required,
             verdict: Verdict::Invalid,
             reason: None,

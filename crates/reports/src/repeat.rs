@@ -279,6 +279,7 @@ mod tests {
             .map(|(name, verdict)| CheckRow {
                 name: name.into(),
                 promise: String::new(),
+                built_in: false,
                 mode: CheckMode::Required,
                 verdict,
                 reason: (verdict == Verdict::Unknown).then(|| "nothing was written".into()),

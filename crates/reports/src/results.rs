@@ -146,6 +146,9 @@ pub struct CheckRow {
     /// The guarantee that it checks, in one sentence.
     #[serde(default)]
     pub promise: String,
+    /// Set if it is the harness's check of a name that a user's checker may have too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub built_in: bool,
     /// How its verdict affects that of the run.
     pub mode: CheckMode,
     pub verdict: Verdict,
@@ -166,33 +169,42 @@ pub struct CheckRow {
 }
 
 impl CheckRow {
+    fn check(&self) -> Option<&'static Check> {
+        checks::find(&self.name).filter(|_| !self.is_own())
+    }
+
+    /// Whether it is a program of the user.
+    pub(super) fn is_own(&self) -> bool {
+        !self.built_in && checks::own::is_free(&self.name)
+    }
+
     /// Whether it is only for loads whose nodes show what they hold in this way.
     pub(super) fn reads(&self, replica: Replica) -> bool {
-        checks::find(&self.name).is_some_and(|check| check.reads(replica))
+        self.check().is_some_and(|check| check.reads(replica))
     }
 
     /// Whether it judges messages rather than the values of keys.
     pub(super) fn is_of_messages(&self) -> bool {
-        checks::find(&self.name).is_some_and(Check::is_of_messages)
+        self.check().is_some_and(Check::is_of_messages)
     }
 
     /// Whether it judges the nodes' processes rather than their answers.
     pub fn is_of_processes(&self) -> bool {
-        checks::find(&self.name).is_some_and(|check| check.must_see.is_empty())
+        self.check().is_some_and(|check| check.must_see.is_empty())
     }
 
     /// Whether it judges the assertions inside the nodes.
     pub fn is_of_assertions(&self) -> bool {
-        checks::find(&self.name).is_some_and(|check| check.keys_are_assertions)
+        self.check().is_some_and(|check| check.keys_are_assertions)
     }
 
     /// See [`Check::is_of_every_run`].
     pub(super) fn is_of_every_run(&self) -> bool {
-        checks::find(&self.name).is_some_and(|check| check.is_of_every_run)
+        self.check().is_some_and(|check| check.is_of_every_run)
     }
 
     pub(super) fn measures(&self) -> Measures {
-        checks::find(&self.name).map_or(Measures::Other, |check| check.measures)
+        self.check().map_or(Measures::Other, |check| check.measures)
     }
 
     /// What is shown in place of the verdict of a check that only measures: its `valid` means no more than that there was

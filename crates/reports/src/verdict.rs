@@ -285,6 +285,7 @@ mod tests {
         CheckRow {
             name: "lww".into(),
             promise: String::new(),
+            built_in: false,
             mode,
             verdict,
             reason: (verdict == Verdict::Unknown).then(|| "no write".into()),

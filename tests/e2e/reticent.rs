@@ -62,7 +62,7 @@ cases! {
 #[ignore = "slow tier: needs python3"]
 fn a_solution_of_the_chat_assignment_is_heard_to_the_end() {
     let (results, _) = is_valid("broadcast/assignment.py", "broadcast/lab/rule4-order.toml", &[]);
-    assert_eq!(check(&results, "same-order")["evidence"]["deliveries"], 4 * 6);
+    assert_eq!(check(&results, "same-order")["evidence"]["deliveries"], 4 * 7);
 }
 
 fn is_waited_for(ready: &str) {

@@ -23,5 +23,6 @@ pub mod pool;
 pub mod pubsub;
 pub mod quorum;
 pub mod random;
+mod rare;
 pub mod serve;
 pub mod task;

@@ -55,9 +55,6 @@ pub enum Bug {
     OldAnswers,
 }
 
-/// Rare bugs affect one operation in this many.
-pub const RARELY: u64 = 100;
-
 impl Bug {
     /// What its log does wrong.
     pub(super) fn of_disk(self) -> Option<DiskBug> {

@@ -57,7 +57,7 @@ impl Replica {
             let mut state = self.lock();
             let ts = raced.unwrap_or_else(|| state.tick());
             let write = Write { key, value, ts, origin: self.id.clone() };
-            let applied = if state.strikes(Bug::DropsFew) {
+            let applied = if state.rarely_has(Bug::DropsFew) {
                 state.record_clock();
                 true
             } else if self.has(Bug::AckBeforeApply) {
@@ -79,7 +79,7 @@ impl Replica {
             let mut state = self.lock();
             let entry = if self.has(Bug::CachedReads) {
                 unpoisoned(self.cache.lock()).get(key).cloned()
-            } else if state.strikes(Bug::OldAnswers) {
+            } else if state.answers_old(key) {
                 state.before(key).cloned()
             } else {
                 state.get(key).cloned()

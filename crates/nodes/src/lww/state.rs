@@ -10,8 +10,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::bug::{Bug, RARELY};
+use super::bug::Bug;
 use crate::kept::Logged;
+use crate::rare::Rarely;
 
 /// The largest timestamp accepted from others: larger JSON numbers are not exact in every language.
 pub const MAX_TS: u64 = 1 << 53;
@@ -57,8 +58,8 @@ pub struct Record {
 pub struct State {
     id: String,
     bug: Option<Bug>,
-    /// How often a rare bug could have struck.
-    occasions: u64,
+    rarely: Rarely,
+    owes_old_answer: bool,
     clock_skew_ms: i64,
     clock: u64,
     store: BTreeMap<String, Entry>,
@@ -77,7 +78,8 @@ impl State {
         let mut state = State {
             id: id.to_owned(),
             bug,
-            occasions: 0,
+            rarely: Rarely::default(),
+            owes_old_answer: false,
             clock_skew_ms,
             clock,
             store: BTreeMap::new(),
@@ -92,12 +94,14 @@ impl State {
         state
     }
 
-    /// Whether the node has this rare `bug`, and it is due. It goes by count, so that it costs the same points in each grading.
-    pub fn strikes(&mut self, bug: Bug) -> bool {
-        self.bug == Some(bug) && {
-            self.occasions += 1;
-            self.occasions.is_multiple_of(RARELY)
-        }
+    pub fn rarely_has(&self, bug: Bug) -> bool {
+        self.bug == Some(bug) && self.rarely.is_due()
+    }
+
+    /// Whether this read gets an old answer. A missing key has none, so the bug then waits for the next read.
+    pub fn answers_old(&mut self, key: &str) -> bool {
+        self.owes_old_answer |= self.rarely_has(Bug::OldAnswers);
+        self.owes_old_answer && self.get(key).is_some() && std::mem::take(&mut self.owes_old_answer)
     }
 
     pub fn clock(&self) -> u64 {
@@ -148,7 +152,7 @@ impl State {
         if wins {
             self.insert(Arc::clone(&write));
         }
-        if !self.strikes(Bug::SendsNotAll) {
+        if !self.rarely_has(Bug::SendsNotAll) {
             self.outgoing.push_back((self.seq, write));
         }
         wins
@@ -357,6 +361,8 @@ mod tests {
         assert!(node.before("k").is_none());
         put(&mut node, "k", 2);
         assert_eq!(node.before("k").unwrap().write.value, json!(1));
+        let old = (1..=250).filter(|read| node.answers_old(if read % 2 == 0 { "missing" } else { "k" }));
+        assert_eq!(Vec::from_iter(old), [101, 201]);
 
         let record = Record { clock: 41, writes: vec![Arc::new(write("k", 1, 41, "B"))] };
         let node = State::recover("B", Some(Bug::ClockReset), 0, vec![record]);

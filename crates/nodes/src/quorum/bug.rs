@@ -87,9 +87,7 @@ pub enum Bug {
     KeepsAborted,
 }
 
-/// Such a bug affects one operation in this number.
-pub const RARELY: u64 = 100;
-/// The same for bugs of objects.
+/// A bug of objects affects one operation in this many.
 pub const SOMETIMES: u64 = 20;
 
 impl Bug {

@@ -1,6 +1,5 @@
 //! One node: its state and its peers.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -10,12 +9,13 @@ use serde::Serialize;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::bug::{Bug, RARELY};
+use super::bug::Bug;
 use super::message::{Answer, Item, MAX_TERM, Version};
 use super::state::{Standing, State};
 use crate::http::{HttpError, Url};
 use crate::kept::{Kept, unpoisoned};
 use crate::pool::Pool;
+use crate::rare::Rarely;
 
 /// The most idle connections to a peer.
 const IDLE_CONNECTIONS: usize = 16;
@@ -60,8 +60,7 @@ pub struct Node {
     pub kept: Arc<Kept<State>>,
     standing: watch::Sender<Standing>,
     settled: Mutex<Vec<(String, Version)>>,
-    /// How many operations its rare bug could have hit.
-    chances: AtomicU64,
+    rarely: Rarely,
 }
 
 impl Node {
@@ -85,7 +84,7 @@ impl Node {
             kept,
             standing,
             settled: Mutex::default(),
-            chances: AtomicU64::new(0),
+            rarely: Rarely::default(),
         })
     }
 
@@ -93,9 +92,9 @@ impl Node {
         self.bug == Some(bug)
     }
 
-    /// Whether `bug` hits this operation. It counts them and draws nothing, so that a rubric always gives it the same points.
+    /// Whether `bug` hits this operation.
     pub fn rarely_has(&self, bug: Bug) -> bool {
-        self.has(bug) && self.chances.fetch_add(1, Ordering::Relaxed) % RARELY == RARELY - 1
+        self.has(bug) && self.rarely.is_due()
     }
 
     /// N: the number of nodes in the cluster.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::check::{self, CheckMode, Need};
+use crate::check::{CheckMode, Need};
 use crate::workload::Workload;
 
 #[derive(Debug, Default)]
@@ -53,7 +53,8 @@ impl TryOutcome {
     /// Makes checks with this `need` report-only, as the program lacks the guarantee. Includes checks this workload does
     /// not require, since the flags are reused with other workloads.
     pub(super) fn only_report(&mut self, workload: &Workload, need: Need, why: &str) {
-        let names = workload.checks.iter().map(|(name, _)| &**name).filter(|name| check::needs(name, need));
+        let names =
+            workload.checks.iter().map(|(name, _)| &**name).filter(|name| workload.check_needs(name, need));
         let names: Vec<&str> = names.collect();
         if !names.is_empty() {
             self.notes.push(format!("{why}, so these checks only report: {}.", quoted(&names)));
@@ -66,7 +67,7 @@ impl TryOutcome {
 /// The checks with one of `needs` that the workload requires.
 fn required<'w>(workload: &'w Workload, needs: &[Need]) -> Vec<&'w str> {
     let is_meant = |(name, mode): &&(String, CheckMode)| {
-        *mode == CheckMode::Required && needs.iter().any(|need| check::needs(name, *need))
+        *mode == CheckMode::Required && needs.iter().any(|need| workload.check_needs(name, *need))
     };
     workload.checks.iter().filter(is_meant).map(|(name, _)| &**name).collect()
 }

@@ -6,7 +6,7 @@ use regex::Regex;
 
 use super::TryOutcome;
 use super::place::{self, quoted};
-use crate::check::{self, Need};
+use crate::check::Need;
 use crate::client::protocol::BUILT_IN;
 use crate::client::{Answer, Exchange, Protocol};
 use crate::history::Level;
@@ -234,7 +234,7 @@ pub(super) fn with_plain_reads(workload: &Workload) -> Option<PlainReads> {
     // Any replica may serve plain reads, so they may be stale. Set even if this workload does not require the check,
     // since the flags are reused with other workloads.
     for (need, mode) in [(Need::LastWrites, "reported"), (Need::OwnWrites, "optional")] {
-        let lacking = workload.checks.iter().filter(|(name, _)| check::needs(name, need));
+        let lacking = workload.checks.iter().filter(|(name, _)| workload.check_needs(name, need));
         sets.extend(lacking.map(|(name, _)| format!("checks.{name}={mode}")));
     }
     Some(PlainReads { workload: plain, sets, note })

@@ -19,14 +19,14 @@
 //! could choose which of its runs count.
 //!
 //! Some checks compare only values of the run itself, so their violations are proofs on any machine
-//! ([`timeless`](check::Check::timeless)): no delay makes a session read an older value. Convergence in time, by
+//! ([`timeless`](crate::check::Check::timeless)): no delay makes a session read an older value. Convergence in time, by
 //! contrast, cannot be expected on an overloaded machine.
 
 use super::record::{Blame, Breakdown, CheckMark, Mark, UnitRecord, Unscored};
 use super::rubric::RubricItem;
 use super::run_unit::{RunEnd, RunOutcome};
 use crate::check::evidence::{self, Because};
-use crate::check::{self, CheckMode, Need, Verdict};
+use crate::check::{CheckMode, Need, Verdict};
 use crate::report::finding::{self, Finding};
 use crate::report::results::{CheckRow, ExitRow, Results};
 use crate::report::style::{clean, one_line};
@@ -103,7 +103,8 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     let mut violations = results.checks.iter().flat_map(|row| &row.violations);
     if let Some(hidden) = violations.find(|violation| violation.kind == "no-answer") {
         let looked = |check: &&mut CheckMark| {
-            check.mark == Mark::Passed && check::needs(&check.check, Need::FinalStates)
+            check.mark == Mark::Passed
+                && row_of(&check.check, results).is_some_and(|row| row.needs(Need::FinalStates))
         };
         for check in checks.iter_mut().filter(looked) {
             *check = mark(&check.check, Mark::Undecided, &sentence(&hidden.story));
@@ -115,7 +116,7 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
     let doubt = own.as_ref().filter(|own| own.doubtful && !alone).map(|own| own.what.clone());
     let is_timeless = |check: &CheckMark| {
         check.found.iter().any(|finding| finding.checks.contains(&check.check))
-            && check::find(&check.check).is_some_and(|check| check.timeless)
+            && proves_on_any_machine(&check.check, results)
     };
     let may_be_slowness =
         undecided || checks.iter().any(|check| check.mark == Mark::Failed && !is_timeless(check));
@@ -163,9 +164,17 @@ pub fn is_confirmed(unit: &UnitRecord, others: &[&UnitRecord]) -> bool {
     has_failed && (never_starts || !repeats.is_empty() && repeats.iter().all(fails_alike))
 }
 
+fn row_of<'r>(check: &str, results: &'r Results) -> Option<&'r CheckRow> {
+    results.checks.iter().find(|row| row.name == check)
+}
+
+fn proves_on_any_machine(check: &str, results: &Results) -> bool {
+    row_of(check, results).and_then(CheckRow::check).is_some_and(|check| check.timeless)
+}
+
 /// Whether the check would be undecided in any other run too, as the answers lack the information it needs.
 fn stays_open(check: &str, results: &Results) -> bool {
-    let row = results.checks.iter().find(|row| row.name == check);
+    let row = row_of(check, results);
     let count = |name: &str| row.and_then(|row| row.evidence.get(name)?.as_u64());
     let (seen, all) = (count("versioned_writes"), count("acked_writes"));
     seen.zip(all).is_some_and(|(seen, all)| 2 * seen < all)
@@ -289,7 +298,7 @@ fn not_run(check: &str, own: &OwnFailure) -> CheckMark {
 
 /// Judges one check as if it were the only one in the run.
 fn of_check(name: &str, item: &RubricItem, results: &Results, own: Option<&OwnFailure>) -> CheckMark {
-    let Some(row) = results.checks.iter().find(|row| row.name == name) else {
+    let Some(row) = row_of(name, results) else {
         return match (own, never_elected(results)) {
             (Some(own), _) => not_run(name, own),
             (None, Some(row)) => {
@@ -334,9 +343,7 @@ fn of_check(name: &str, item: &RubricItem, results: &Results, own: Option<&OwnFa
 fn never_elected(results: &Results) -> Option<&CheckRow> {
     let load = &results.load;
     let proves = |row: &&CheckRow| {
-        row.verdict == Verdict::Invalid
-            && row.mode.forbids_violations()
-            && check::needs(&row.name, Need::Roles)
+        row.verdict == Verdict::Invalid && row.mode.forbids_violations() && row.needs(Need::Roles)
     };
     results.checks.iter().find(proves).filter(|_| load.ok + load.fail + load.info == 0)
 }
@@ -366,8 +373,7 @@ fn unscored(item: &RubricItem, results: &Results, is_busy: bool) -> Vec<Unscored
         |finding: &Finding| item.checks.iter().any(|points| finding.checks.contains(&points.check));
     let found = finding::all(&results.checks).into_iter().filter(|it| !it.is_allowed && !is_scored(it));
     let unscored = |finding: Finding| Unscored {
-        is_doubtful: is_busy
-            && !finding.checks.iter().filter_map(|name| check::find(name)).any(|check| check.timeless),
+        is_doubtful: is_busy && !finding.checks.iter().any(|name| proves_on_any_machine(name, results)),
         finding: finding.summed_up(),
     };
     found.take(FINDINGS).map(unscored).collect()

@@ -58,7 +58,7 @@ pub(super) fn check(
         _ if outcome.lost_host.is_some() => false,
         _ if has_assertions && name == check::ASSERTIONS.name => true,
         _ if !is_trusted => false,
-        Some(_) => check::needs(name, Need::Roles),
+        Some(_) => workload.check_needs(name, Need::Roles),
         None => outcome.load.is_some(),
     };
     let asked = workload.checks.iter().filter(|(name, _)| promised(name));

@@ -40,7 +40,7 @@ pub use causes::{Cause, Mistake, logged};
 pub use check::{Check, DetectedMistake, Measures, Need, Sight};
 pub use checks::assertions::{self, ASSERTIONS};
 pub use checks::{
-    CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_beside, find_of_operations, names, needs,
+    CHECKS, FORBIDDEN_LINES, OF_OPERATIONS, RECOVERY, find, find_beside, find_of_operations, names,
 };
 pub use checks::{Owed, watchers_owed};
 pub use copies::Copies;

@@ -169,8 +169,13 @@ pub struct CheckRow {
 }
 
 impl CheckRow {
-    fn check(&self) -> Option<&'static Check> {
+    /// `None` for a program of the user, whatever its name.
+    pub fn check(&self) -> Option<&'static Check> {
         checks::find(&self.name).filter(|_| !self.is_own())
+    }
+
+    pub fn needs(&self, need: checks::Need) -> bool {
+        self.check().is_some_and(|check| check.needs.contains(&need))
     }
 
     /// Whether it is a program of the user.

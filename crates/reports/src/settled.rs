@@ -21,9 +21,7 @@ pub(super) fn were_compared(run: &Run, checks: &[CheckRow]) -> bool {
         Replica::Answers | Replica::Values | Replica::Logs => are_several,
         Replica::Deliveries => history.contract.nodes.len() > 1,
         Replica::Drained => false,
-        Replica::Nothing => {
-            are_several && checks.iter().any(|check| checks::needs(&check.name, Need::SameReads))
-        }
+        Replica::Nothing => are_several && checks.iter().any(|check| check.needs(Need::SameReads)),
     }
 }
 
@@ -84,9 +82,8 @@ pub(super) fn settled(results: &Results) -> Option<String> {
                     if keys == 1 { "key" } else { "keys" }
                 ),
                 None => {
-                    let looks_for_losses = |check: &CheckRow| {
-                        check.reads(Replica::Answers) || checks::needs(&check.name, Need::FinalReads)
-                    };
+                    let looks_for_losses =
+                        |check: &CheckRow| check.reads(Replica::Answers) || check.needs(Need::FinalReads);
                     let what = match (end.missing, log) {
                         (0, _) => "Not every replica could be read at the end",
                         (_, Some(log)) if log.stats.contains_key("only_order_differs") => {

@@ -90,6 +90,11 @@ pub struct Axis {
 }
 
 impl Workload {
+    /// Whether the check `name` needs to see `need`. A checker of the user's needs nothing, whatever its name.
+    pub fn check_needs(&self, name: &str, need: checks::Need) -> bool {
+        checks::find_beside(&self.checkers, name).is_some_and(|check| check.needs.contains(&need))
+    }
+
     /// Whether its cluster runs already, so that no node is started.
     pub fn runs_already(&self) -> bool {
         !self.cluster.at.is_empty()

@@ -176,7 +176,7 @@ impl LastLook<'_> {
     }
 
     fn needs(&self, need: Need) -> bool {
-        self.workload.checks.iter().any(|(name, _)| check::needs(name, need))
+        self.workload.checks.iter().any(|(name, _)| self.workload.check_needs(name, need))
     }
 
     fn members(&self) -> Vec<String> {

@@ -19,7 +19,7 @@ pub(super) use self::deliveries::delivered;
 pub(super) use self::last_look::LastLook;
 pub(super) use self::values::written_keys;
 use self::wait::{POLL, SettleWait};
-use crate::check::{self, Need};
+use crate::check::Need;
 use crate::history::model::Settled;
 use crate::load::{Plan, Subscribers};
 use crate::loads::Replica;
@@ -35,7 +35,8 @@ async fn settle(
     let shared = waiting.shared;
     match workload.load.kind.replica {
         Replica::Nothing => {
-            let compares = workload.checks.iter().any(|(name, _)| check::needs(name, Need::SameReads));
+            let compares =
+                workload.checks.iter().any(|(name, _)| workload.check_needs(name, Need::SameReads));
             caught_up::settle(waiting, plan, compares).await
         }
         Replica::Answers => {

@@ -96,7 +96,7 @@ fn check_cases(results: &Results, check: &CheckRow) -> Vec<Case> {
             let found: Option<Vec<RunPeriod>> =
                 check.violations.iter().map(|violation| run_period::of(results, violation)).collect();
             let periods = run_period::all(results);
-            let is_of_whole_run = checks::find(&check.name).is_some_and(|check| check.of_whole_run);
+            let is_of_whole_run = check.check().is_some_and(|check| check.of_whole_run);
             match found {
                 Some(found) if !periods.is_empty() && !is_of_whole_run => {
                     let case = |period: &RunPeriod| Case {

@@ -321,3 +321,19 @@ fn a_new_leader_must_have_reached_a_majority() {
         assert!(kinds(2).is_empty(), "{cut:?}");
     }
 }
+
+#[test]
+fn elections_are_valid_only_if_a_follower_was_cut_off() {
+    let verdict = |cut: &[&str]| {
+        let mut build = quorum("disk", 2, 2).cut(cut, 1_000, 6_000);
+        for ms in [500, 2_000, 3_000, 7_000] {
+            for (process, (node, role)) in (1..).zip([("A", "leader"), ("B", "follower"), ("C", "follower")])
+            {
+                build = build.status(process, node, role, Some(1), [ms, ms + 5]);
+            }
+        }
+        build.judge("elections").verdict
+    };
+    assert_eq!(verdict(&["B→A", "B→C"]), Verdict::Valid);
+    assert_eq!(verdict(&["B→C"]), Verdict::Unknown);
+}

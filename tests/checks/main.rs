@@ -45,6 +45,7 @@ mod loads;
 mod losses;
 mod machines;
 mod models;
+mod monotonic_copies;
 mod objects;
 mod one_version;
 mod oracle;

@@ -181,6 +181,7 @@ CUSTOM = {
 }
 # Keys that are written once keep a loss from being overwritten.
 ONCE = {"load.once": 0.3}
+PREMISE = {"at": "0s", "node": "A", "f": "write", "key": "first", "value": "-900001", "premise": "A takes a write"}
 
 SHAPES = [
     Feature("single", 2, shape("A", "A", "")),
@@ -209,6 +210,8 @@ CLIENTS = [
 ]
 OPTIONS = [
     Feature("roaming", 0.3, sets({"load.sessions": "roaming"})),
+    Feature("monotonic-copies", 0.5, sets({"checks.monotonic-copies": "optional"}), needs="convergence"),
+    Feature("premise", 0.3, sets({"request": [PREMISE]}), needs="linearizability convergence model"),
     Feature("slow-start", 0.15, lambda p: p.store.update(start_s=0.3)),
     Feature("slow-answers", 0.15, lambda p: p.store.update(answer_s=0.04)),
     Feature("refuses-a-while", 0.15, lambda p: p.store.update(busy_s=[begin := p.rng.uniform(0.6, 2), begin + 0.5])),

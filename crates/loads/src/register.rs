@@ -74,6 +74,7 @@ pub static REGISTER: Load = Load {
         "always-served",
         "local-writes",
         "elections",
+        "monotonic-copies",
         "replies",
         "goals",
         "recovery",

@@ -150,6 +150,7 @@ pub const SHIPPED: &[&str] = &[
     "quorum/lab/lag.toml",
     "quorum/lab/chaos.toml",
     "quorum/lab/rule1-elect.toml",
+    "quorum/lab/rule2-order.toml",
     "quorum/lab/rule2-versions.toml",
     "quorum/lab/rule3-write.toml",
     "quorum/lab/rule4-serve.toml",

@@ -20,6 +20,7 @@ pub fn of_stores() -> impl Iterator<Item = &'static Check> {
         "always-served",
         "local-writes",
         "elections",
+        "monotonic-copies",
         "replies",
         "goals",
         "watch",

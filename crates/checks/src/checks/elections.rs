@@ -3,7 +3,7 @@
 //! **Soundness.** A node that has shown an earlier term had not yet asked for the votes of the one in which it later leads. So its
 //! requests and a majority's replies lie between these two answers, and [`Reach::heard`] includes all who can have replied.
 //!
-//! **Complexity.** O(n + terms × nodes³).
+//! **Complexity.** O(n × nodes²).
 
 use super::leader::LEADER;
 use crate::facts::reach::Reach;
@@ -27,17 +27,24 @@ fn check(run: &Run) -> CheckResult {
     let (reach, mut proofs) = (Reach::new(history), Proofs::new(history));
     // For each node: its last status, the term in it, and its last status with an earlier term.
     let mut known: FastMap<&str, (&Op, u64, Option<&Op>)> = FastMap::default();
+    let is_outvoted = |place: usize, since: &Op, until: &Op| {
+        2 * reach.heard(place, since.invoked_ns, until.end_ns()).count_ones() as usize <= reach.total()
+    };
+    let mut was_tempted = false;
     for op in history.ops.iter().filter(|op| &*op.f == "status" && op.is_ok()) {
         let Some((term, leads)) = op.claim.as_ref().and_then(|it| Some((it.term?, it.leads()))) else {
             continue;
         };
         let (last, last_term, earlier) = known.entry(node(op)).or_insert((op, term, None));
+        let followed = last.index != op.index && last.claim.as_ref().is_some_and(|it| !it.leads());
+        was_tempted =
+            was_tempted || followed && reach.find(node(op)).is_some_and(|place| is_outvoted(place, last, op));
         if term != *last_term {
             *earlier = (term > *last_term).then_some(*last);
         }
         (*last, *last_term) = (op, term);
         let Some((before, place)) = earlier.take_if(|_| leads).zip(reach.find(node(op))) else { continue };
-        if 2 * reach.heard(place, before.invoked_ns, op.end_ns()).count_ones() as usize <= reach.total() {
+        if is_outvoted(place, before, op) {
             proofs.add(("leader-without-votes", None), &[op], &[before], || {
                 format!(
                     "{} was in an earlier term at {}, and said at {} that it leads in term {term}. Meanwhile it could reach no majority.",
@@ -50,6 +57,8 @@ fn check(run: &Run) -> CheckResult {
     }
     if known.is_empty() {
         proofs.doubt("no answer to `status` shows a term, so it cannot be told when a leader was elected");
+    } else if !was_tempted {
+        proofs.doubt("no follower was seen while it could reach no majority, so none could have led without votes; that needs a `partition` that cuts one off");
     }
     let own = proofs.conclude(of_leader.evidence.clone());
     if own.verdict == Verdict::Valid || of_leader.verdict == Verdict::Invalid { of_leader } else { own }

@@ -14,6 +14,7 @@ pub(crate) mod kafka;
 mod leader;
 mod log;
 mod lww;
+mod monotonic_copies;
 mod monotonic_reads;
 mod monotonic_writes;
 mod quorum;
@@ -53,6 +54,7 @@ static OF_RUNS: &[&Check] = &[
     &quorum::QUORUM,
     &leader::LEADER,
     &elections::ELECTIONS,
+    &monotonic_copies::MONOTONIC_COPIES,
     &staleness::STALENESS,
     &availability::AVAILABILITY,
     &served::SERVED,
@@ -115,11 +117,6 @@ pub fn find(name: &str) -> Option<&'static Check> {
 /// The same, unless one of the user's `checkers` has taken the name.
 pub fn find_beside(checkers: &[Checker], name: &str) -> Option<&'static Check> {
     find(name).filter(|check| !check.yields_name || checkers.iter().all(|own| own.name != name))
-}
-
-/// Whether the check `name` needs to see `need`.
-pub fn needs(name: &str, need: Need) -> bool {
-    find(name).is_some_and(|check| check.needs.contains(&need))
 }
 
 #[cfg(test)]

@@ -11,10 +11,11 @@ use super::{Bug, Config};
 use crate::tiers::{Size, in_both_tiers, soak};
 
 /// The checks that apply to a quorum store. `lww` and the other session guarantees need clocks, which it does not have.
-const CHECKS: [&str; 9] = [
+const CHECKS: [&str; 10] = [
     "quorum",
     "leader",
     "elections",
+    "monotonic-copies",
     "convergence",
     "durability",
     "read-your-writes",
@@ -60,7 +61,7 @@ fn never_blamed(size: Size, part: u64) {
             // If votes and terms are lost, replicas may differ. Linearizability is only guaranteed if the quorums
             // overlap.
             let meets = config.read + config.write > config.nodes;
-            if (name == "convergence" && !config.disk)
+            if (["convergence", "monotonic-copies"].contains(&name) && !config.disk)
                 || (name == "linearizability" && !(meets && config.disk))
             {
                 continue;

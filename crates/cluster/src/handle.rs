@@ -439,13 +439,24 @@ impl Cluster {
 
     /// The same according to `table`.
     pub fn program_pids_in(&self, table: &ProcessTable, node: &str) -> Vec<u32> {
-        let mut processes = self.processes_in(table, node);
         let Some(known) = self.shared.nodes.get(node).filter(|node| node.spec.jail.is_alone()) else {
-            return processes.into_iter().map(|process| process.pid.cast_unsigned()).collect();
+            return self
+                .processes_in(table, node)
+                .into_iter()
+                .map(|process| process.pid.cast_unsigned())
+                .collect();
         };
         // The keeper is the group leader, and the sandbox's init is its only child.
-        let keeper = known.lock().pid;
-        processes.retain(|process| process.pid != keeper && process.parent != keeper);
+        let (stage, keeper) = {
+            let life = known.lock();
+            (life.stage, life.pid)
+        };
+        // No process can leave the sandbox, so the table is not needed. It grows with all other runs of a grading.
+        let family = (stage == Stage::Running && self.shared.hosts.is_empty())
+            .then(|| process::family(keeper))
+            .flatten();
+        let mut processes = family.unwrap_or_else(|| self.processes_in(table, node));
+        processes.retain(|process| process.is_alive() && process.pid != keeper && process.parent != keeper);
         processes.into_iter().map(|process| process.pid.cast_unsigned()).collect()
     }
 

@@ -215,6 +215,24 @@ pub(crate) fn listed_children(_pid: Pid) -> Option<Vec<Pid>> {
     None
 }
 
+/// A process and its descendants, parents first, without reading the whole table. `None`: they cannot be listed, or one has ended
+/// meanwhile.
+#[cfg(target_os = "linux")]
+pub(crate) fn family(root: Pid) -> Option<Vec<Process>> {
+    let mut found = vec![lookup(root)?];
+    let mut next = 0;
+    while let Some(parent) = found.get(next).map(|process| process.pid) {
+        found.extend(listed_children(parent)?.into_iter().filter_map(lookup));
+        next += 1;
+    }
+    Some(found)
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn family(_root: Pid) -> Option<Vec<Process>> {
+    None
+}
+
 /// All descendants of `roots`, including the roots.
 pub(crate) fn descendants(table: &[Process], roots: impl IntoIterator<Item = Pid>) -> HashSet<Pid> {
     let mut by_parent: HashMap<Pid, Vec<Pid>> = HashMap::new();

@@ -28,6 +28,8 @@ const POLL_SLOW: Duration = Duration::from_millis(10);
 /// port for the other protocol, too.
 const POLL_SETTLED: Duration = Duration::from_millis(50);
 const SETTLED_AFTER: Duration = Duration::from_secs(2);
+/// A settled node whose ports are all for TCP alone is checked this rarely, as a refused connection tells when one has closed.
+const CHECK_TCP: Duration = Duration::from_millis(250);
 /// A node that is not listening after this time is no longer expected to start at any moment.
 const EXPECT_FOR: Duration = Duration::from_secs(30);
 /// Interval between searches for idle proxies of undeclared sockets.
@@ -39,6 +41,7 @@ struct PortsSeen {
     /// For each port, whether it was open for TCP and for UDP.
     open: Vec<[bool; 2]>,
     since: Instant,
+    checked: Instant,
 }
 
 impl Core {
@@ -96,7 +99,8 @@ impl Core {
     /// task would move connections between workers each time.
     pub fn watch(self: &Arc<Self>, stop: &Receiver<()>) {
         let mut swept = Instant::now();
-        let mut last_changes = vec![PortsSeen { open: Vec::new(), since: swept }; self.nodes.len()];
+        let mut last_changes =
+            vec![PortsSeen { open: Vec::new(), since: swept, checked: swept }; self.nodes.len()];
         // Each node is polled at its own pace, so that one that starts does not make a large cluster expensive to watch.
         let mut due = vec![swept; self.nodes.len()];
         loop {
@@ -122,11 +126,16 @@ impl Core {
             last.open.clear();
             return POLL_SLOW;
         }
-        self.check_ports(node);
-        let open = ports.iter().map(|port| [&port.state, &port.datagrams].map(|it| lock(it).now.is_some()));
-        let open: Vec<[bool; 2]> = open.collect();
+        let open =
+            || ports.iter().map(|port| [&port.state, &port.datagrams].map(|it| lock(it).now.is_some()));
+        let is_steady = last.since.elapsed() > SETTLED_AFTER && open().all(|open| open == [true, false]);
+        if !is_steady || last.checked.elapsed() >= CHECK_TCP {
+            self.check_ports(node);
+            last.checked = Instant::now();
+        }
+        let open: Vec<[bool; 2]> = open().collect();
         if open != last.open {
-            *last = PortsSeen { open, since: Instant::now() };
+            (last.open, last.since) = (open, Instant::now());
         }
         if last.since.elapsed() > SETTLED_AFTER && !last.open.contains(&[false; 2]) {
             return POLL_SETTLED;

@@ -313,8 +313,9 @@ impl Warden {
         let deadline = Instant::now() + SWEEP_LIMIT;
         let own = std::process::id() as Pid;
         while Instant::now() < deadline {
-            let reaped = reap_all();
             let left = process::of_run(&process::table(), own, &self.run);
+            // After the table, or those that die while it is read would stay as zombies of whoever adopts them.
+            let reaped = reap_all();
             let alive: Vec<Pid> =
                 left.iter().filter(|process| process.is_alive()).map(|process| process.pid).collect();
             if alive.is_empty() && !reaped {

@@ -12,7 +12,7 @@
 //! | any of these, except a limit, while it shared fully used CPUs with other runs | run again, alone, unless [confirmed](is_confirmed) |
 //! | the harness was suspended | as on an overloaded machine |
 //! | a fault tested nothing, and no check failed | run again, alone; then undecided |
-//! | the harness failed, was killed, or took too long | undecided |
+//! | the harness failed, was killed, or took too long; a node of the instructor's failed | undecided |
 //! | a fault did not take effect, or the run has not seen all that it must | undecided |
 //!
 //! Only failures caused by the machine are rerun. If a submission could force a rerun, by not responding or by exiting, it
@@ -84,14 +84,20 @@ pub fn judge(item: &RubricItem, attempt: &RunOutcome, number: u32, alone: bool) 
         None if harness => Blame::Harness,
         None => Blame::Unknown,
     };
-    let Some(results) = attempt.results.as_ref().filter(|_| !matches!(attempt.end, RunEnd::TimedOut)) else {
-        let what = harness_failed(item, attempt);
+    let undecided = |what: String| {
         let mark = |check: &str| mark(check, Mark::Undecided, &what);
         let checks = item.checks.iter().map(|points| mark(&points.check)).collect();
         let again = overload.or(crowded).filter(|_| !last).map(str::to_owned);
         let blame = blame(attempt.end != RunEnd::TimedOut);
-        return Judgement { checks, unscored: Vec::new(), blame, why: vec![what], log: Vec::new(), again };
+        Judgement { checks, unscored: Vec::new(), blame, why: vec![what], log: Vec::new(), again }
     };
+    let Some(results) = attempt.results.as_ref().filter(|_| !matches!(attempt.end, RunEnd::TimedOut)) else {
+        return undecided(harness_failed(item, attempt));
+    };
+    if let Some(node) = item.instructors_nodes.iter().find(|node| has_failed(node, results)) {
+        let why = results.why.first().map(|why| format!(": {why}")).unwrap_or_default();
+        return undecided(sentence(&format!("node {node} failed, which is no part of the submission{why}")));
+    }
     let own = own_failure(results, attempt.machine.out_of_memory);
     // What a node uses itself does not depend on the load of the machine, which may be its own.
     let overload = overload.filter(|_| own.as_ref().is_none_or(|own| !own.stopped));
@@ -162,6 +168,11 @@ pub fn is_confirmed(unit: &UnitRecord, others: &[&UnitRecord]) -> bool {
         && others.iter().any(|other| other.attempts > 1 && other.blame != Blame::Machine);
     let has_failed = failed().next().is_some() && failed().all(|check| check.mark == Mark::Failed);
     has_failed && (never_starts || !repeats.is_empty() && repeats.iter().all(fails_alike))
+}
+
+fn has_failed(node: &str, results: &Results) -> bool {
+    results.failures.iter().any(|failure| failure.node.as_deref() == Some(node))
+        || results.nodes.iter().any(|row| row.id == node && row.exits.iter().any(ExitRow::is_crash))
 }
 
 fn row_of<'r>(check: &str, results: &'r Results) -> Option<&'r CheckRow> {

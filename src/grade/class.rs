@@ -255,6 +255,7 @@ fn prepare_submission(
                 }
             })?;
     }
+    made.doubt_alternative(&grading.rubric.submission);
     if let Some(why) = &made.prepared.refused {
         (grading.tell)(&Event::Refused(name, why));
     }

@@ -143,11 +143,13 @@ pub(super) fn take_by_any<'a>(
         Err(Refusal::Incomplete(why)) => why,
         other => return other.map(|()| None),
     };
-    for alternative in &rules.alternatives {
+    for (place, alternative) in rules.alternatives.iter().enumerate() {
         // The last attempt may have renamed files.
         tree::remove(&dir.with_file_name(UNPACKED))?;
         assumed.clear();
-        match take(submission, alternative, dir, assumed) {
+        let with_later =
+            SubmissionRules { alternatives: rules.alternatives[place + 1..].to_vec(), ..alternative.clone() };
+        match take(submission, &with_later, dir, assumed) {
             Err(Refusal::Incomplete(_)) => {
                 why = format!("{why}; the rubric also takes {}", alternative.requires.join(" with "))
             }
@@ -235,6 +237,7 @@ impl Intake<'_> {
             let parts: Vec<String> = problems.into_iter().chain(lacks).chain([has]).collect();
             return Err(Refusal::Incomplete(parts.join("; ")));
         }
+        self.refuse_if_inside_another(&chosen)?;
         if self.problems.is_empty() {
             self.allowance.check_size().map_err(|error| Refusal::Submission(error.to_string()))?;
         }
@@ -243,6 +246,21 @@ impl Intake<'_> {
             self.assumed.push(format!("The program was taken from {}.", shown(&chosen.folder)));
         }
         Ok(chosen.folder)
+    }
+
+    /// A program inside the folder of one in another language may be the starter that was handed out.
+    fn refuse_if_inside_another(&self, chosen: &Candidate) -> Result<(), Refusal> {
+        for wanted in self.rules.alternatives.iter().map(layout::landmarks) {
+            let is_around = |other: &Candidate| {
+                other.found.len() == wanted.len()
+                    && other.folder != chosen.folder
+                    && chosen.folder.starts_with(&other.folder)
+            };
+            if let Some(other) = layout::candidates(&self.files, &wanted).into_iter().find(is_around) {
+                return Err(unclear([&other, chosen]));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the best folders, and the last archive that was unpacked on its own.
@@ -332,12 +350,7 @@ impl Intake<'_> {
         let differ = candidates.windows(2).any(|pair| content(&pair[0]) != content(&pair[1]));
         let is_unclear = |one: &Candidate| one.found.values().any(|files| files.len() > 1);
         if differ || candidates.iter().any(is_unclear) {
-            let files: Vec<PathBuf> =
-                candidates.into_iter().flat_map(|one| one.found.into_values().flatten()).collect();
-            return Err(Refusal::Submission(format!(
-                "it is not clear which of these is meant: {}",
-                listed(&files)
-            )));
+            return Err(unclear(&candidates));
         }
         Ok(candidates.into_iter().next())
     }
@@ -369,6 +382,12 @@ impl Intake<'_> {
         self.assumed.push(format!("{} was taken as {}.", shown(meant), shown(wanted)));
         Ok(is_there())
     }
+}
+
+fn unclear<'c>(candidates: impl IntoIterator<Item = &'c Candidate>) -> Refusal {
+    let files: Vec<PathBuf> =
+        candidates.into_iter().flat_map(|one| one.found.values().flatten()).cloned().collect();
+    Refusal::Submission(format!("it is not clear which of these is meant: {}", listed(&files)))
 }
 
 fn shown(path: &Path) -> String {

@@ -288,6 +288,13 @@ fn item(
         return None;
     }
     let vars = section.field("vars").map_or(Some(BTreeMap::new()), |field| texts(&field))?;
+    if vars.contains_key("node") && rules.is_some_and(|rules| !rules.programs.is_empty()) {
+        section.field("vars")?.fail(
+            "cannot replace `node`",
+            "expected one of `programs`, or a workload that starts your program itself",
+        );
+        return None;
+    }
     let vars: Vec<String> = vars.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
     let credit =
         section.field("credit").map_or(Some("share"), |field| field.word(&["share", "all-or-nothing"]))?;
@@ -330,19 +337,23 @@ fn item(
         checker_files: parsed.checkers.iter().flat_map(own_files).collect(),
         fixed_ports: parsed.cluster.port.is_some_and(|port| port != 0),
         programs: programs.filter(|name| parsed.vars.contains_key(*name)).cloned().collect(),
-        groups: Vec::new(),
+        tables: vec!["cluster".to_owned()],
+        instructors_nodes: Vec::new(),
         set,
         vars,
         checks,
         credit: if credit == "share" { Credit::Share } else { Credit::AllOrNothing },
         visible,
     };
-    if let Some(rules) = rules.filter(|_| !is_composed && !parsed.groups.is_empty()) {
-        for (index, own) in groups::of_submission(&item, rules).unwrap_or_default() {
-            item.groups.push(index);
+    let grouped = rules.filter(|_| !is_composed && !parsed.groups.is_empty());
+    if let Some(owners) = grouped.and_then(|rules| groups::owners(&item, rules)) {
+        item.tables.clear();
+        for (table, own) in owners.of_submission {
             let missing = own.iter().flat_map(|own| limits.iter().cloned().chain(usual_limits(limits, own)));
-            item.set.extend(missing.map(|limit| limit.replacen("cluster", &format!("group.{index}"), 1)));
+            item.set.extend(missing.map(|limit| limit.replacen("cluster", &table, 1)));
+            item.tables.push(table);
         }
+        item.instructors_nodes = owners.instructors_nodes;
     }
     Some(item)
 }

@@ -34,6 +34,17 @@ pub struct PreparedSubmission {
 }
 
 impl PreparedSubmission {
+    /// Asks for a review if an alternative to the `first` rules does not build or start. The student may have meant those and
+    /// misnamed a file, or the build may call a compiler that this machine lacks.
+    pub(super) fn doubt_alternative(&mut self, first: &SubmissionRules) {
+        let Prepared { refused, review, lacks_tool, alternatives, .. } = &mut self.prepared;
+        if let Some(why) = refused.as_mut().filter(|_| !*review && !alternatives.is_empty()) {
+            let [lacked, found] = [first, &self.rules].map(|rules| rules.requires.join(" with "));
+            *why = format!("it has no {lacked}, so {found} was taken for its program: {why}");
+            (*review, *lacks_tool) = (true, true);
+        }
+    }
+
     /// The class's `rubric` with the rules that apply to this submission.
     pub fn own(&self, rubric: &Rubric) -> Rubric {
         Rubric { submission: self.rules.clone(), ..rubric.clone() }
@@ -167,7 +178,7 @@ pub(super) fn own_settings(rules: &SubmissionRules, item: &RubricItem, dir: &Pat
     let folder = toml::Value::from(dir.display().to_string());
     match rules.compose {
         Some(_) => vec![compose::setting(dir)],
-        None => item.tables().map(|table| format!("{table}.copy={folder}")).collect(),
+        None => item.tables.iter().map(|table| format!("{table}.copy={folder}")).collect(),
     }
 }
 

@@ -172,7 +172,7 @@ pub struct Prepared {
     /// Fingerprint of the rubric's alternatives, if the first rules did not fit the submission.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub alternatives: String,
-    /// Whether it was refused because this machine lacks a program for its language. The same command tries it again.
+    /// Whether it may have been refused because this machine lacks a program for its language. The same command tries it again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_tool: bool,
 }

@@ -89,8 +89,10 @@ pub struct RubricItem {
     pub fixed_ports: bool,
     /// Those of the submission's `programs` for which the workload has a variable.
     pub programs: Vec<String>,
-    /// The index in the workload's file of each `[[group]]` that runs a program of the submission.
-    pub groups: Vec<usize>,
+    /// The tables of the workload whose nodes run the submission, as `--set` names them.
+    pub tables: Vec<String>,
+    /// The nodes of its other tables.
+    pub instructors_nodes: Vec<String>,
     /// The files that the commands of the workload's checkers and models name.
     pub checker_files: Vec<PathBuf>,
     /// The `.proto` files of its protocol.
@@ -146,11 +148,6 @@ impl Rubric {
 }
 
 impl RubricItem {
-    /// The tables of the workload whose nodes run the submission, as `--set` names them.
-    pub fn tables(&self) -> impl Iterator<Item = String> {
-        std::iter::once("cluster".to_owned()).chain(self.groups.iter().map(|index| format!("group.{index}")))
-    }
-
     /// The total number of points of its checks.
     pub fn points(&self) -> f64 {
         self.checks.iter().map(|check| check.points).sum()

@@ -97,7 +97,8 @@ impl Unit<'_> {
         let protocol = self.item.protocol.as_deref().map(text_of).transpose()?;
         let protocol = protocol.map(|text| write(text, ".protocol.toml"));
         let keep = |set: &str| {
-            (with_limits || !self.item.tables().any(|table| set.starts_with(&format!("{table}.limits."))))
+            (with_limits
+                || !self.item.tables.iter().any(|table| set.starts_with(&format!("{table}.limits."))))
                 && (protocol.is_none() || !set.starts_with("client.protocol="))
         };
         let mut words = vec!["harness".to_owned(), "run".to_owned(), workload];
@@ -109,10 +110,11 @@ impl Unit<'_> {
                 shell_words::join(words)
             }
             // As in the grading, each node starts in a copy of the folder.
-            None => self
-                .item
-                .tables()
-                .fold(shell_words::join(words), |line, table| format!("{line} --set {table}.copy=\"$PWD\"")),
+            None => {
+                self.item.tables.iter().fold(shell_words::join(words), |line, table| {
+                    format!("{line} --set {table}.copy=\"$PWD\"")
+                })
+            }
         });
         Ok(lines.join("\n"))
     }
@@ -157,7 +159,7 @@ pub fn run(
     for setting in own_settings(&unit.rubric.submission, unit.item, unit.folder) {
         command.arg("--set").arg(setting);
     }
-    for table in unit.item.tables() {
+    for table in &unit.item.tables {
         for (name, value) in &unit.rubric.submission.env {
             command.arg("--set").arg(format!("{table}.env.{name}={}", toml::Value::from(value.as_str())));
         }

@@ -474,4 +474,13 @@ fn a_rubric_with_a_shard_and_alternatives_is_tested_by_its_references() {
     assert!(std::fs::read_to_string(log).unwrap().contains("second program"));
     assert!(test(&rubric, &[], 3).contains("machine has no `no-such-tool`"));
     assert!(test(&rubric.replace("points = 10", "points = [0, 5]"), &[], 1).contains("too many"));
+    let failing = rubric.replace("node = \"no-such-tool", "build = \"false\", node = \"sh");
+    assert!(test(&failing, &["exotic"], 3).contains("it has no a,"));
+    // The solution's `own.sh` would end the instructor's node.
+    std::fs::write(
+        path("short.toml"),
+        workload.replace("{{ node }} --id A", "sh own.sh {{ harness }} node lww --id A"),
+    )
+    .unwrap();
+    test(&rubric, &["right"], 0);
 }

@@ -21,7 +21,8 @@ fn item() -> RubricItem {
         proto_files: Vec::new(),
         fixed_ports: false,
         programs: Vec::new(),
-        groups: Vec::new(),
+        tables: vec!["cluster".to_owned()],
+        instructors_nodes: Vec::new(),
         protocol: None,
         timeout: Duration::from_secs(90),
         set: Vec::new(),
@@ -214,6 +215,10 @@ fn failures_of_the_submission_itself_cost_points() {
     let never = attempt(Some(results(["valid", "valid"], never)));
     let beside = "F F again: node A did not become ready within 10s";
     assert_eq!(judged_three_ways(&never), ["F F", beside, "F F"].map(str::to_owned));
+    for (node, expected) in [("A", Mark::Undecided), ("B", Mark::Failed)] {
+        let item = RubricItem { instructors_nodes: vec![node.to_owned()], ..item() };
+        assert_eq!(judge(&item, &never, 1, true).checks[0].mark, expected);
+    }
     let Judgement { why, log, .. } = judge(&item(), &never, 1, true);
     assert_eq!(
         (why, log),

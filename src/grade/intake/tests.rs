@@ -299,3 +299,16 @@ fn no_file_is_moved_through_a_link() {
     );
     assert!(matches!(taken, Err(Refusal::Incomplete(_))) && !outside.join("node.py").exists());
 }
+
+#[test]
+fn a_program_inside_that_of_an_alternative_is_not_guessed_to_be_the_one() {
+    let both = SubmissionRules { alternatives: vec![rules(&["Makefile"])], ..rules(&["node.py"]) };
+    let taken = |paths: [&str; 2]| {
+        taken_from(&prefixed("ann/", files(&paths.map(|path| (path, &b"x"[..])))), &both, false)
+    };
+    assert_eq!(
+        taken(["Makefile", "starter/node.py"]).unwrap_err(),
+        "it is not clear which of these is meant: Makefile, starter/node.py"
+    );
+    assert!(taken(["Makefile", "node.py"]).is_ok() && taken(["report/Makefile", "node.py"]).is_ok());
+}

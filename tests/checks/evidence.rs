@@ -237,3 +237,20 @@ fn a_command_excuses_only_an_orderly_exit_of_its_own_node() {
     };
     assert_eq!([exit_code("A", 0), exit_code("B", 1), exit_code("B", 0)], [3, 3, 0]);
 }
+
+#[test]
+fn an_answer_that_may_show_a_loss_must_be_understood() {
+    for (key, ms, raw, may_show_loss) in [
+        ("k1", 50, "{}", true),
+        ("k1", 15, "{}", false),
+        ("k2", 50, "{}", false),
+        ("k1", 50, "<html>", false),
+    ] {
+        let head = format!(r#""process":9,"f":"read","key":"{key}","node":"A""#);
+        let build = loaded()
+            .raw(ms, &format!(r#"{head},"type":"invoke""#))
+            .raw(ms + 1, &format!(r#"{head},"type":"fail","raw":"{raw}""#));
+        let expected = Vec::from_iter(may_show_loss.then_some(Because::Operation));
+        assert_eq!(open(&ended(read_at(build, "k1", "ABC"), json!({}))), expected, "{key} {ms} {raw}");
+    }
+}

@@ -95,3 +95,16 @@ fn older_runs_keep_their_verdicts() {
         &[1_050]
     ));
 }
+
+#[test]
+fn a_node_that_names_itself_as_the_leader_may_have_taken_the_write() {
+    for (leader, is_refused) in [("A", false), ("B", true)] {
+        let head = r#""process":1,"f":"write","key":"k","node":"A","value":17"#;
+        let held = [("k", 17, "")];
+        let build = quorum("disk", 2, 2)
+            .raw(1_000, &format!(r#"{head},"type":"invoke""#))
+            .raw(1_100, &format!(r#"{head},"type":"fail","claim":{{"leader":"{leader}"}}"#))
+            .settles(&held, &held, &held);
+        assert_eq!(is_violation_in(true, &build, &[]), is_refused, "{leader}");
+    }
+}

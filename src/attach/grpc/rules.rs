@@ -69,16 +69,33 @@ fn rule(f: &str, comment: &str, condition: &str, outcome: &str) -> String {
 
 /// The condition that an answer is like one of `examples`. A number in the field `exact` must be the same.
 fn like(examples: &[Json], names: &[&str], exact: &str) -> String {
+    // A word with digits that differs between them is an id, as of the request.
+    let is_id = |(name, json): &(&String, &Json)| {
+        let is_word = |text: &str| text.contains(|it: char| it.is_ascii_digit()) && !text.contains(' ');
+        let has_word = examples.iter().any(|example| example[name].as_str().is_some_and(is_word));
+        has_word && !tells_outcome(name) && examples.iter().any(|other| other[name] != **json)
+    };
+    let ids = examples
+        .iter()
+        .filter_map(Json::as_object)
+        .flatten()
+        .filter(is_id)
+        .filter_map(|(_, json)| json.as_str());
+    let names = &Vec::from_iter(ids.chain(names.iter().copied()));
     let mut forms: Vec<String> =
         examples.iter().map(|json| format!("^{}$", form(json, names, exact))).collect();
     forms.dedup();
     format!("body = {}", quoted(&forms.join("|")))
 }
 
+fn tells_outcome(field: &str) -> bool {
+    OUTCOMES.iter().any(|part| field.to_lowercase().contains(part))
+}
+
 fn form(json: &Json, names: &[&str], exact: &str) -> String {
     let Json::Object(members) = json else { return place::pattern(&json.to_string(), names) };
     let member = |(name, json): (&String, &Json)| {
-        let tells = name == exact || OUTCOMES.iter().any(|part| name.to_lowercase().contains(part));
+        let tells = name == exact || tells_outcome(name);
         let is_number = json.is_number() || json.as_str().is_some_and(|text| text.parse::<f64>().is_ok());
         let value =
             if tells && is_number { regex::escape(&json.to_string()) } else { form(json, names, exact) };
@@ -94,6 +111,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn the_id_of_a_request_may_be_any() {
+        let done = ["bac1f", "77e0a"].map(|id| json!({"id": id}));
+        assert_eq!(like(&done, &[], ""), r#"body = '^\{"id":"[^"]+"\}$'"#);
+    }
 
     #[test]
     fn a_refusal_is_not_like_a_missing_key() {

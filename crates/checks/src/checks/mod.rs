@@ -37,7 +37,7 @@ pub use watch::{Owed, watchers_owed};
 
 use std::sync::LazyLock;
 
-use crate::{Check, Need, plain};
+use crate::{Check, plain};
 use histories::history::checker::Checker;
 
 /// The checks that need a history recorded by the harness.

@@ -184,6 +184,7 @@ impl<'r, 'h> Finals<'r, 'h> {
             Some(_) if served.is_some() => {
                 "; if it may fail, `final` in `[load]` has to name operations that may not"
             }
+            _ if run.history.not_understood.contains_key(&op.index) => "",
             _ => "; a system that only recovers slowly needs more time in `[settle]`",
         };
         let key = op.key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();

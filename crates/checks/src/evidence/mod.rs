@@ -13,6 +13,7 @@ mod losses;
 mod operations;
 mod premises;
 mod sights;
+mod understood;
 mod versions;
 mod watchers;
 
@@ -46,6 +47,7 @@ pub fn of(run: &Run, checked: &[Checked]) -> Vec<Entry> {
     if unserved_in(&entries).is_empty() {
         entries.extend(changes::entry(run));
     }
+    entries.extend(understood::entry(run));
     entries.extend(premises::entries(run));
     entries.extend(losses::entry(run, &decided));
     entries.extend(watchers::entry(run, &decided));

@@ -49,6 +49,12 @@ pub fn note(history: &mut History, load: &Load, opaque_errors: bool) {
         } else {
             speaks_of_leader(op)
         };
+        // A rule for referrals also fits a leader that names itself when it has not committed a write in time.
+        let names_itself =
+            op.claim.as_ref().is_some_and(|claim| claim.leader.is_some() && claim.leader == op.node);
+        if opaque_errors && names_itself && said.is_empty() && !load.spec(&op.f).may_fail {
+            return true;
+        }
         may_be_deposed && (before.is_some_and(|it| it.leads) || was_sent_on(history.sent.as_ref(), load, op))
     };
     let mut changed = 0;

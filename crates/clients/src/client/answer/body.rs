@@ -39,8 +39,10 @@ impl<'a> Body<'a> {
         const MADE: [&str; 7] = ["ok", "success", "written", "stored", "saved", "accepted", "committed"];
         /// These may instead describe the result of the change, or the previous state.
         const TOLD: [&str; 3] = ["status", "result", "acknowledged"];
-        static REFUSED: LazyLock<Option<Regex>> =
-            LazyLock::new(|| Regex::new(r"(?i)\bnot (the |a )?(leader|primary|master)\b").ok());
+        static REFUSED: LazyLock<Option<Regex>> = LazyLock::new(|| {
+            Regex::new(r#"(?i)\bnot (the |a )?(leader|primary|master)\b|: ?"(err_?)?(not|wrong)_?leader""#)
+                .ok()
+        });
         static FAILED: LazyLock<Option<Regex>> =
             LazyLock::new(|| Regex::new(r"(?i)^\W*(false|err|error|fail|failed|failure)\b").ok());
         let is = |pattern: &Option<Regex>, text: &str| pattern.as_ref().is_some_and(|it| it.is_match(text));
@@ -84,6 +86,14 @@ fn is_deeper(json: &Json, levels: usize) -> bool {
 mod tests {
     use super::*;
     use crate::client::answer::{ValueKind, to_value};
+
+    #[test]
+    fn the_name_of_a_refusal_denies_as_a_value_and_not_as_a_field() {
+        for text in [r#"{"status":"NOT_LEADER"}"#, r#"{"err": "ErrWrongLeader"}"#] {
+            assert!(Body::new(text.as_bytes()).is_denial(), "{text}");
+        }
+        assert!(!Body::new(br#"{"term":1,"wrong_leader":false}"#).is_denial());
+    }
 
     #[test]
     fn a_long_integer_keeps_its_digits_whatever_values_are_taken_for() {

@@ -281,10 +281,14 @@ impl AnswerFormat {
         Answer { raw, ..Answer::broken(purpose.unanswered(), asked, error) }
     }
 
-    /// The message at an `error` place, unless it is empty, null or false.
+    /// The message at an `error` place, unless it is empty, null, false or 0.
     fn error_message(&self, body: &Body<'_>) -> Option<String> {
         body.find(&self.error)
-            .find(|found| !matches!(&**found, Json::Null | Json::Bool(false)) && found.as_str() != Some(""))
+            .find(|found| {
+                !matches!(&**found, Json::Null | Json::Bool(false))
+                    && found.as_str() != Some("")
+                    && found.as_i64() != Some(0)
+            })
             .map(|found| text_of(&found).map_or_else(|| found.to_string(), Cow::into_owned))
     }
 

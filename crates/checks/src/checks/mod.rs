@@ -122,6 +122,7 @@ pub fn find_beside(checkers: &[Checker], name: &str) -> Option<&'static Check> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::check::Need;
 
     #[test]
     fn each_name_has_one_check_for_runs_and_at_most_one_of_operations() {
@@ -141,9 +142,10 @@ mod tests {
     #[test]
     fn a_row_of_a_plain_check_says_what_runs_know_of_it() {
         let linearizability = find("linearizability").unwrap();
-        assert!(linearizability.timeless && needs("linearizability", Need::LastWrites));
+        assert!(linearizability.timeless && linearizability.needs.contains(&Need::LastWrites));
         assert_eq!(linearizability.counted[0].0, "keys_left");
-        assert!(!needs("sequential", Need::LastWrites) && !find("counter").unwrap().timeless);
+        assert!(!find("sequential").unwrap().needs.contains(&Need::LastWrites));
+        assert!(!find("counter").unwrap().timeless);
         assert!(find("eventual").is_none() && names().contains(&"eventual"));
     }
 

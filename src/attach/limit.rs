@@ -1,8 +1,10 @@
 //! Time limit, interruption and progress reporting of an attempt.
 
 use std::cell::Cell;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use crate::run::interrupt::Interrupt;
 
@@ -12,11 +14,11 @@ pub struct Progress(Arc<Mutex<String>>);
 
 impl Progress {
     pub(super) fn tell(&self, what: String) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = what;
+        *self.0.lock() = what;
     }
 
     pub fn now(&self) -> String {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 

@@ -7,8 +7,9 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 pub use super::blame::ATTEMPTS;
 use super::blame::{self, Judgement};
@@ -134,7 +135,7 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
     });
     let all = units(grading);
     let mut open: Vec<UnitId> = {
-        let known = &lock(&state).known;
+        let known = &state.lock().known;
         let refused = |id: &UnitId| {
             known
                 .prepared
@@ -152,19 +153,15 @@ pub fn grade(grading: &Grading<'_>) -> Result<Option<ClassScore>, GradeError> {
     (grading.tell)(&Event::Counted(all.len() - open.len(), all.len()));
     for attempt in 1..=ATTEMPTS {
         work(grading, &state, &fingerprints, Agenda::new(open), attempt);
-        open = std::mem::take(&mut lock(&state).again);
+        open = std::mem::take(&mut state.lock().again);
         open.sort();
     }
-    let mut state = state.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let mut state = state.into_inner();
     let class = outputs::write_all(grading.rubric, &names, &state.known, &mut state.files)?;
     match state.failed.or(state.full_disk.map(GradeError::FullDisk)) {
         Some(error) => Err(error),
         None => Ok((!(grading.stop)()).then_some(class)),
     }
-}
-
-fn lock(state: &Mutex<ClassProgress>) -> std::sync::MutexGuard<'_, ClassProgress> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn units(grading: &Grading<'_>) -> Vec<UnitId> {
@@ -236,7 +233,7 @@ fn prepare_submission(
     let work = folder_of(grading.out, name).join("work");
     let isolation = BuildIsolation { hidden: &grading.hidden(), ..grading.build_isolation };
     with_room(grading.stop, || {
-        names::folders_of(name).iter().try_for_each(|folder| lock(state).files.claim(folder))?;
+        names::folders_of(name).iter().try_for_each(|folder| state.lock().files.claim(folder))?;
         Ok(supersede::earlier_build(&work).map_err(file::at(&work))?)
     })?;
     let mut made = with_room(grading.stop, || {
@@ -271,7 +268,7 @@ fn write_down(
     record: &JournalLine,
 ) -> Result<(), GradeError> {
     with_room(grading.stop, || {
-        let state = &mut *lock(state);
+        let state = &mut *state.lock();
         state.journal.write(record)?;
         state.known.add(record.clone());
         let names = [name.to_owned()];
@@ -294,7 +291,7 @@ fn work(
     let capacity = Capacity { most, by_load: grading.by_load.then_some(grading.host), are_alike: false };
     runner::run(&mut Round { grading, state, agenda }, capacity, grading.stop, |task| match task {
         Task::Prepare(name) => prepare_submission(grading, state, name)
-            .map(|made| drop(lock(state).ready.insert(name.clone(), made))),
+            .map(|made| drop(state.lock().ready.insert(name.clone(), made))),
         Task::Run(unit) => run_pending(grading, state, fingerprints, unit, attempt),
     });
 }
@@ -312,7 +309,7 @@ impl Jobs for Round<'_> {
     type Outcome = Result<(), GradeError>;
 
     fn next(&mut self, running: &[&Task]) -> Option<Task> {
-        let state = lock(self.state);
+        let state = self.state.lock();
         let need = |unit: &UnitId| state.need(self.grading, unit);
         (self.grading.tell)(&Event::Skipped(self.agenda.skip(need)));
         self.agenda.next(running, need).filter(|_| state.failed.is_none())
@@ -320,7 +317,7 @@ impl Jobs for Round<'_> {
 
     fn ended(&mut self, _task: Task, outcome: Self::Outcome) {
         if let Err(error) = outcome {
-            lock(self.state).failed.get_or_insert(error);
+            self.state.lock().failed.get_or_insert(error);
         }
     }
 }
@@ -349,12 +346,12 @@ fn run_pending(
     attempts: u32,
 ) -> Result<(), GradeError> {
     let name = &id.submission;
-    let confirmed = lock(state).confirmed(id);
+    let confirmed = state.lock().confirmed(id);
     if let Some(record) = confirmed {
         (grading.tell)(&Event::Done(&record));
         return write_down(grading, state, name, &JournalLine::Unit(record));
     }
-    let ready = lock(state).ready.get(name).cloned().flatten();
+    let ready = state.lock().ready.get(name).cloned().flatten();
     let (Some(ready), Some(item)) = (ready, grading.item(id)) else { return Ok(()) };
     let (rubric, watch) = (&ready.own(grading.rubric), grading.host);
     let node = layout::node_command(&rubric.submission);
@@ -417,7 +414,7 @@ fn run_pending(
     };
     if let Some(reason) = again {
         (grading.tell)(&Event::Again(id, &reason));
-        let mut state = lock(state);
+        let mut state = state.lock();
         state.again.push(id.clone());
         if attempt.machine.overload.is_none() {
             state.unconfirmed.insert(id.clone(), record);
@@ -426,7 +423,7 @@ fn run_pending(
     }
     if let Some(why) = full_disk.filter(|_| !hit_limit) {
         // Without a record, it is run again when the grading is resumed.
-        lock(state).full_disk = Some(why);
+        state.lock().full_disk = Some(why);
         return Ok(());
     }
     (grading.tell)(&Event::Done(&record));

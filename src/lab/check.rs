@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use tokio::sync::oneshot;
 
 use super::session::Session;
-use super::{Lab, Refusal, RunCommand, lock};
+use super::{Lab, Refusal, RunCommand};
 use crate::check;
 use crate::checkers::{self, Programs};
 use crate::history::History;
@@ -56,7 +56,7 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
         .map_err(|error| failed(error.to_string()))?;
     let judged = judged.await.unwrap_or_else(|_| Err("the check broke down".to_owned()));
     let (results, report) = judged.map_err(failed)?;
-    *lock(&lab.report) = Some(report);
+    *lab.report.lock() = Some(report);
     let summary = summary(&results, if settle { "after settling" } else { "so far" });
     lab.view.checked(summary.clone());
     Ok(summary)

@@ -10,7 +10,6 @@
 mod check;
 mod fault;
 mod follow;
-mod lock;
 mod node;
 mod openapi;
 mod refusal;
@@ -24,13 +23,13 @@ mod tour;
 mod view;
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
-use lock::lock;
 use refusal::Refusal;
 use session::Session;
 pub(crate) use state::Lab;
@@ -94,7 +93,7 @@ pub fn serve(
         lab.take_order();
         let Setup { workload, options } = lab.setup();
         let finished = engine::run_controlled(workload, options, Some(&mut |stage| lab.control(stage)));
-        lock(&lab.session).take();
+        lab.session.lock().take();
         let finished = finished?;
         // Ctrl-C is the way out of the lab, so the page is not told of a failure.
         if !finished.interrupted {
@@ -113,10 +112,10 @@ pub fn serve(
 impl Lab {
     /// Called by the run every few milliseconds.
     fn control(self: &Arc<Self>, stage: &Stage<'_>) {
-        let known = lock(&self.session).clone();
+        let known = self.session.lock().clone();
         let session = known.unwrap_or_else(|| {
             let session = Arc::new(Session::new(stage));
-            *lock(&self.session) = Some(Arc::clone(&session));
+            *self.session.lock() = Some(Arc::clone(&session));
             follow::follow(self, &session, stage);
             self.view.phase("running");
             session
@@ -148,7 +147,7 @@ impl Lab {
             .iter()
             .map(|failure| json!({"what": failure.what, "log": failure.log}))
             .collect();
-        *lock(&self.report) = std::fs::read_to_string(finished.folder.page()).ok();
+        *self.report.lock() = std::fs::read_to_string(finished.folder.page()).ok();
         self.view.checked(check::summary(results, "at the end"));
         self.view.end(failures);
     }

@@ -19,7 +19,7 @@ use serde_json::{Value as Json, json};
 use tokio::sync::broadcast::error::RecvError;
 
 use super::view::Message;
-use super::{Lab, POLL, Refusal, RunCommand, check, lock, node, openapi, request, saved};
+use super::{Lab, POLL, Refusal, RunCommand, check, node, openapi, request, saved};
 use crate::report::page::{DRAWING, STYLE};
 
 type Answer = Result<Body<Json>, Refusal>;
@@ -209,7 +209,7 @@ async fn check_now(State(lab): App, body: Bytes) -> Answer {
 }
 
 async fn report(State(lab): App) -> Result<Response, Refusal> {
-    let report = lock(&lab.report).clone();
+    let report = lab.report.lock().clone();
     let report = report.ok_or_else(|| Refusal::unknown("nothing has been checked yet"))?;
     // The report has a policy of its own.
     let framed = [(header::CONTENT_SECURITY_POLICY, "frame-ancestors 'self'")];

@@ -4,13 +4,14 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
+use super::Refusal;
 use super::fault::{self, ManualFault};
-use super::{Refusal, lock};
 use crate::fault::Traced;
 use crate::fault::roster::Roster;
 use crate::fault::world::Message;
@@ -137,7 +138,7 @@ impl Session {
 
     fn tell(&self, message: Message) {
         // Fails once the run has ended.
-        let _ = lock(&self.nemesis).send(message);
+        let _ = self.nemesis.lock().send(message);
     }
 
     // Faults.
@@ -149,7 +150,7 @@ impl Session {
     pub fn begin(&self, body: &Json) -> Result<u64, Refusal> {
         self.must_not_settle()?;
         let shared = self.shared()?;
-        let mut faults = lock(&self.faults);
+        let mut faults = self.faults.lock();
         if faults.len() >= MAX_FAULTS {
             return Err(Refusal::conflict(format!("a session can have {MAX_FAULTS} faults")));
         }
@@ -217,11 +218,11 @@ impl Session {
 
     /// All faults so far.
     pub fn faults(&self) -> Vec<ManualFault> {
-        lock(&self.faults).clone()
+        self.faults.lock().clone()
     }
 
     fn in_force(&self) -> Vec<ManualFault> {
-        lock(&self.faults).iter().filter(|fault| fault.ended.is_none()).cloned().collect()
+        self.faults.lock().iter().filter(|fault| fault.ended.is_none()).cloned().collect()
     }
 
     /// Increases with each change of the faults or requests.
@@ -232,7 +233,7 @@ impl Session {
     /// Updates the faults.
     pub fn note(&self, event: &RunEvent) {
         let (RunEvent::FaultBegan { id, .. } | RunEvent::FaultEnded { id, .. }) = event else { return };
-        let mut faults = lock(&self.faults);
+        let mut faults = self.faults.lock();
         let Some(fault) = faults.iter_mut().find(|fault| fault.id == *id) else { return };
         match event {
             RunEvent::FaultBegan { label, target, .. } => {
@@ -260,7 +261,7 @@ impl Session {
         node: &str,
         request: &SingleRequest,
     ) -> Result<(), Refusal> {
-        let mut requests = lock(&self.requests);
+        let mut requests = self.requests.lock();
         if requests.len() >= MAX_REQUESTS {
             return Err(Refusal::conflict(format!(
                 "a session can have {MAX_REQUESTS} requests beside its load"
@@ -278,7 +279,7 @@ impl Session {
 
     /// All requests so far.
     pub fn requests(&self) -> Vec<ManualRequest> {
-        lock(&self.requests).clone()
+        self.requests.lock().clone()
     }
 
     // The load.
@@ -293,14 +294,14 @@ impl Session {
                 "expected a rate from 0.1 to {MAX_RATE} operations per second"
             )));
         }
-        let mut load = lock(&self.load);
+        let mut load = self.load.lock();
         *load = Load { running: running.unwrap_or(load.running), rate: rate.unwrap_or(load.rate) };
         self.apply(*load);
         Ok(*load)
     }
 
     pub fn load(&self) -> Load {
-        *lock(&self.load)
+        *self.load.lock()
     }
 
     /// While settling, the load is paused, and faults and requests are rejected.

@@ -1,14 +1,14 @@
 //! What the server and the session share.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-use super::lock::lock;
 use super::refusal::Refusal;
 use super::session::Session;
 use super::view::View;
@@ -82,24 +82,24 @@ impl Lab {
     /// # Errors
     /// It is starting or has ended.
     pub(super) fn session(&self) -> Result<Arc<Session>, Refusal> {
-        let session = lock(&self.session).clone();
+        let session = self.session.lock().clone();
         session.ok_or_else(|| {
             Refusal::conflict(format!("the cluster is not running: {}", self.view.phase_name()))
         })
     }
 
     pub(super) fn give(&self, order: RunCommand) {
-        *lock(&self.order) = Some(order);
+        *self.order.lock() = Some(order);
     }
 
     /// Whether a new run was requested after the last ended. Discards other commands.
     pub(super) fn is_asked_to_start(&self) -> bool {
-        let mut order = lock(&self.order);
+        let mut order = self.order.lock();
         order.take_if(|order| !matches!(order, RunCommand::Start));
         order.is_some()
     }
 
     pub(super) fn take_order(&self) -> Option<RunCommand> {
-        lock(&self.order).take()
+        self.order.lock().take()
     }
 }

@@ -1,14 +1,15 @@
 //! A session's displayed state, events and time series, bounded in size.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use tokio::sync::broadcast;
 
+use super::Tour;
 use super::session::Session;
-use super::{Tour, lock};
 use crate::history::{Harm, Maintenance};
 use crate::workload::Workload;
 
@@ -97,12 +98,12 @@ impl View {
     }
 
     pub fn phase_name(&self) -> &'static str {
-        lock(&self.seen).phase
+        self.seen.lock().phase
     }
 
     /// Changes the phase. A new run clears the view.
     pub fn phase(&self, phase: &'static str) {
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         seen.phase = phase;
         if phase == "starting" {
             seen.failures.clear();
@@ -116,7 +117,7 @@ impl View {
 
     /// The run has ended, with these failures.
     pub fn end(&self, failures: Vec<Json>) {
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         seen.phase = "ended";
         (seen.state, seen.replicas) = (Json::Null, Json::Null);
         self.tell("phase", &json!({"phase": "ended", "failures": failures}));
@@ -125,13 +126,13 @@ impl View {
 
     /// Why the last run failed.
     pub fn failure(&self) -> Option<String> {
-        let seen = lock(&self.seen);
+        let seen = self.seen.lock();
         seen.failures.first().filter(|_| seen.phase == "ended")?["what"].as_str().map(str::to_owned)
     }
 
     /// Publishes a check result.
     pub fn checked(&self, summary: Json) {
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         self.tell("check", &summary);
         seen.check = summary;
     }
@@ -139,20 +140,20 @@ impl View {
     /// Publishes an event. `kind` sets its colour: `fault`, `lifted`, `node`, `load` or `bad`.
     pub fn event(&self, at: Duration, kind: &str, text: &str) {
         let event = json!({"at_s": at.as_secs_f64(), "kind": kind, "text": text});
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         self.tell("event", &event);
         push(&mut seen.events, event, EVENTS);
     }
 
     /// Publishes a manual request's response.
     pub fn answered(&self, answer: &Json) {
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         self.tell("answer", answer);
         push(&mut seen.answers, answer.clone(), ANSWERS);
     }
 
     pub(super) fn state(&self, state: Json) {
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         if seen.state != state {
             self.tell("state", &state);
             seen.state = state;
@@ -161,13 +162,13 @@ impl View {
 
     /// `figures`: time, operations by outcome, latencies. `now`: what is not kept: bytes by link, operations by node, clients.
     pub(super) fn figures(&self, figures: Json, now: &Json) {
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         self.tell("figures", &json!({"figures": figures, "now": now}));
         push(&mut seen.figures, figures, FIGURES);
     }
 
     pub(super) fn replicas(&self, replicas: Json) {
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         if seen.replicas != replicas {
             self.tell("replicas", &replicas);
             seen.replicas = replicas;
@@ -177,7 +178,7 @@ impl View {
     /// Everything that a new page needs, and the stream of what follows.
     pub fn watch(&self, session: Option<&Session>) -> (Message, broadcast::Receiver<Message>) {
         let shared = session.and_then(|session| session.shared().ok());
-        let seen = lock(&self.seen);
+        let seen = self.seen.lock();
         let receiver = self.stream.subscribe();
         // Lines may arrive twice, in the snapshot and in the stream; they are numbered.
         let lines: serde_json::Map<String, Json> =

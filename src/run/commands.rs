@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::plan::ClusterPlan;
 use crate::cluster::{Cluster, Mark, NodeSpec};
@@ -70,7 +71,7 @@ impl Commands {
     ) -> Result<(), String> {
         let name = purpose.name(node);
         let next = self.cluster.log_since(&name, 0).last().map_or(0, |line| line.number + 1);
-        self.first_lines.lock().unwrap_or_else(PoisonError::into_inner).insert(name.clone(), next);
+        self.first_lines.lock().insert(name.clone(), next);
         let started = self.cluster.invoke_as(&name, argv, env).and_then(|()| self.cluster.start(&name));
         started.map(drop).map_err(|error| error.to_string())
     }
@@ -79,7 +80,7 @@ impl Commands {
     pub fn outcome(&self, node: &str, purpose: Purpose) -> Option<CommandEnd> {
         let name = purpose.name(node);
         let status = self.cluster.wait_exit(&name, Instant::now())?;
-        let first = self.first_lines.lock().unwrap_or_else(PoisonError::into_inner).get(&name).copied();
+        let first = self.first_lines.lock().get(&name).copied();
         let lines = self.cluster.log_since(&name, first.unwrap_or(0)).into_iter();
         let mut output: Vec<String> = lines
             .filter(|line| line.mark != Mark::Harness && !line.text.trim().is_empty())
@@ -131,7 +132,7 @@ impl Situations {
     }
 
     pub fn changes(&self) -> MutexGuard<'_, Changes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn of_node(&self, node: &str) -> Situation {

@@ -1,9 +1,11 @@
 //! What the threads of a run share.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::assertions::AssertionWatch;
 use super::commands::{Commands, Situations};
@@ -33,19 +35,15 @@ use crate::workload::RenderedNode;
 pub struct Readiness(Mutex<BTreeMap<String, (u32, bool)>>);
 
 impl Readiness {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (u32, bool)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// `node` was started as `pid`.
     pub fn started(&self, node: &str, pid: u32) {
-        self.lock().insert(node.to_owned(), (pid, false));
+        self.0.lock().insert(node.to_owned(), (pid, false));
     }
 
     /// `node` has answered. Returns false if `pid` is outdated.
     /// It is recorded before anybody can see it, so that nothing which waited for it comes first in the history.
     pub fn answered(&self, node: &str, pid: u32, record: impl FnOnce()) -> bool {
-        match self.lock().get_mut(node) {
+        match self.0.lock().get_mut(node) {
             Some((current, ready)) if *current == pid => {
                 record();
                 *ready = true;
@@ -57,22 +55,22 @@ impl Readiness {
 
     /// `node` has ended.
     pub fn ended(&self, node: &str) {
-        self.lock().remove(node);
+        self.0.lock().remove(node);
     }
 
     /// Whether `node` still runs as process `pid` and has not answered.
     pub fn awaits(&self, node: &str, pid: u32) -> bool {
-        self.lock().get(node) == Some(&(pid, false))
+        self.0.lock().get(node) == Some(&(pid, false))
     }
 
     /// Whether `node` has answered since its last start.
     pub fn is_ready(&self, node: &str) -> bool {
-        self.lock().get(node).is_some_and(|(_, ready)| *ready)
+        self.0.lock().get(node).is_some_and(|(_, ready)| *ready)
     }
 
     /// Nodes that were started and have not answered yet.
     pub fn waiting(&self) -> Vec<String> {
-        self.lock().iter().filter(|(_, (_, ready))| !ready).map(|(node, _)| node.clone()).collect()
+        self.0.lock().iter().filter(|(_, (_, ready))| !ready).map(|(node, _)| node.clone()).collect()
     }
 }
 
@@ -85,7 +83,7 @@ pub struct Bypasses {
 
 impl Bypasses {
     pub(super) fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, String), u64>> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.seen.lock()
     }
 
     /// The number of connections from `from` to `to` that bypassed their link so far.

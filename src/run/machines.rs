@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
+use parking_lot::Mutex;
 use tracer::{Counts, Loss, LostFile, LostName, Traced, Tracer};
 
 use super::folder::Folder;
@@ -50,12 +51,6 @@ struct Damages {
     unread: Unread,
     /// Those that were not undone, oldest first, each with the number of its fault and the name of its file.
     done: Vec<(u64, String, Wound)>,
-}
-
-impl Machine {
-    fn damages(&self) -> MutexGuard<'_, Damages> {
-        self.damages.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// The machines of a run, by node.
@@ -143,7 +138,7 @@ impl NodeMachines {
 
     /// The nodes whose files have been damaged or wiped.
     pub fn damaged(&self) -> BTreeSet<String> {
-        self.damaged.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.damaged.lock().clone()
     }
 
     /// Gives paths of `node` as reports show them.
@@ -163,14 +158,14 @@ impl NodeMachines {
     /// Notes which files `node` did not read in a start that has just ended.
     pub fn learn(&self, node: &str, start: WatchedStart) {
         if let Some(machine) = self.machines.get(node) {
-            machine.damages().unread = start.end(&self.written(node));
+            machine.damages.lock().unread = start.end(&self.written(node));
         }
     }
 
     /// Records whether `node` has read its damaged files. That is due before the harness itself reads them.
     pub fn record_reads(&self, node: &str, recorder: &Recorder) {
         let Some(machine) = self.machines.get(node) else { return };
-        for (of_fault, path, wound) in &mut machine.damages().done {
+        for (of_fault, path, wound) in &mut machine.damages.lock().done {
             if let Some(was_read) = wound.take_whether_read() {
                 let seen = Seen::DamagedFile { path: path.clone(), was_read };
                 recorder.machine(&MachineEvidence { of_fault: *of_fault, node: node.to_owned(), seen });
@@ -180,7 +175,9 @@ impl NodeMachines {
 
     /// Whether `node` has a damaged file, and would keep its data if it were restarted for a repair.
     pub fn can_repair(&self, node: &str) -> bool {
-        self.machines.get(node).is_some_and(|machine| machine.has_disk && !machine.damages().done.is_empty())
+        self.machines
+            .get(node)
+            .is_some_and(|machine| machine.has_disk && !machine.damages.lock().done.is_empty())
     }
 
     pub fn repair(&self, node: &str, recorder: &Recorder) -> Result<(), String> {
@@ -189,7 +186,7 @@ impl NodeMachines {
         // As for `damage`.
         machine.tracer.iter().for_each(|tracer| tracer.checkpoint());
         let at_ns = recorder.clock().elapsed().as_nanos() as u64;
-        let (done, mut repaired) = (std::mem::take(&mut machine.damages().done), Vec::new());
+        let (done, mut repaired) = (std::mem::take(&mut machine.damages.lock().done), Vec::new());
         for (of_fault, path, wound) in done.into_iter().rev() {
             if wound.repair().map_err(|error| format!("{path}: {error}"))? {
                 let seen = Seen::Repaired { path, at_ns };
@@ -211,7 +208,7 @@ impl NodeMachines {
         // A later power loss must not put back what was there before. A kernel may write its cache at any time.
         machine.tracer.iter().for_each(|tracer| tracer.checkpoint());
         self.record_reads(node, recorder);
-        let mut damages = machine.damages();
+        let mut damages = machine.damages.lock();
         let done = damage.apply(&machine.roots, self.since, &damages.unread);
         let done = done.map_err(|error| format!("no file of {node} could be damaged: {error}"))?;
         let Some((seen, wound)) = done else { return Ok(None) };
@@ -222,7 +219,7 @@ impl NodeMachines {
         if damages.done.len() > MAX_REPAIRED {
             damages.done.remove(0);
         }
-        self.damaged.lock().unwrap_or_else(PoisonError::into_inner).insert(node.to_owned());
+        self.damaged.lock().insert(node.to_owned());
         Ok(Some(seen))
     }
 
@@ -246,7 +243,7 @@ impl NodeMachines {
     pub fn wipe(&self, node: &str) -> Result<Option<Seen>, String> {
         let (files, bytes) = self.renew(node)?;
         let has_disk = self.machines.get(node).is_some_and(|machine| machine.has_disk);
-        let mut damaged = self.damaged.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut damaged = self.damaged.lock();
         if bytes == 0 && has_disk && !damaged.contains(node) {
             return Ok(None);
         }

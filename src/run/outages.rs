@@ -4,8 +4,9 @@
 //! long after an outage as it lasted; until then a lack of progress proves nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 /// Allowance for the duration of a retry and for jitter of the delays.
 const SLACK: Duration = Duration::from_secs(3);
@@ -28,7 +29,7 @@ struct Log {
 impl Outages {
     /// Notes whether one node is reachable, or whether the first of two nodes can reach the second.
     pub fn note(&self, affected: &[&str], reached: bool, now: Instant) {
-        let mut log = self.lock();
+        let mut log = self.0.lock();
         let affected: Affected = affected.iter().map(|node| (*node).to_owned()).collect();
         if !reached {
             log.open.entry(affected).or_insert(now);
@@ -39,22 +40,18 @@ impl Outages {
 
     /// For a node without peers, for which nobody waits.
     pub fn clear(&self) {
-        *self.lock() = Log::default();
+        *self.0.lock() = Log::default();
     }
 
     /// When every node that doubles its retry delays has retried after the last outage; `None` if there was no
     /// outage.
     pub fn retried_by(&self) -> Option<Instant> {
-        let log = self.lock();
+        let log = self.0.lock();
         let nodes: BTreeSet<&String> = log.over.iter().flat_map(|(affected, ..)| affected).collect();
         // Includes pairs of a node with itself, for when only one node was ever down.
         let pairs =
             nodes.iter().flat_map(|one| nodes.range::<&String, _>(one..).map(move |other| (*one, *other)));
         pairs.filter_map(|(one, other)| retried(&log.over, one, other)).max()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Log> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

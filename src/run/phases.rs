@@ -2,11 +2,12 @@
 
 use std::cell::RefCell;
 use std::io;
+use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task;
@@ -289,7 +290,7 @@ impl<'a> Running<'a> {
             let what = format!("the run was ended because node {node} filled its history: {what}");
             outcome.failures.push(Failure { what, node: Some(node), ..Failure::default() });
         }
-        if let Some(why) = self.lost.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(why) = self.lost.lock().take() {
             outcome.fail(why);
         }
         shut_down(shared, runtime, messages, outcome);
@@ -411,7 +412,7 @@ fn route(
                 }
                 NodeEvent::Logged { node, error } => note_error(&recorder, &node, &error),
                 NodeEvent::WardenLost { .. } => {
-                    let mut lost = lost.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut lost = lost.lock();
                     lost.get_or_insert_with(|| WARDEN_LOST.to_owned());
                 }
             }

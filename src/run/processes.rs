@@ -3,8 +3,10 @@
 use std::borrow::Cow;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
-use std::sync::{Arc, Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::assertions::{AssertionWatch, files, notes_on_unread};
 use super::commands::{self, Commands};
@@ -243,7 +245,7 @@ struct SilentInput(Mutex<Option<io::PipeWriter>>);
 
 impl Listen for SilentInput {
     fn opened(&self, _life: u64, input: io::PipeWriter) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(input);
+        *self.0.lock() = Some(input);
     }
 
     fn reads_lines(&self) -> bool {

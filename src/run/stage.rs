@@ -2,10 +2,11 @@
 //! agree.
 
 use std::cell::RefCell;
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -65,7 +66,7 @@ impl Stage<'_> {
 
     /// Whether the process that supervises the nodes was killed, or a host is lost.
     pub(super) fn is_lost(&self) -> bool {
-        self.lost.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        self.lost.lock().is_some()
             || self.shared.remote.as_ref().is_some_and(|remote| remote.lost().is_some())
     }
 

@@ -1,8 +1,9 @@
 //! Why nodes are not ready, for a user who does not wait until `ready-within` is over.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use crate::check::cut;
 use crate::report::progress::RunEvent;
@@ -23,13 +24,9 @@ struct Reason {
 }
 
 impl Unready {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Reason>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Notes why `node` is not ready `now`. Returns what the progress is to show, if anything.
     pub fn note(&self, node: &str, why: &str, now: Instant) -> Option<RunEvent> {
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         let first = || Reason { latest: String::new(), told: String::new(), due: now + TELL_EVERY };
         let reason = all.entry(node.to_owned()).or_insert_with(first);
         reason.latest = cut(why, MAX_REASON);
@@ -41,12 +38,13 @@ impl Unready {
 
     /// `node` is ready, or starts anew.
     pub fn forget(&self, node: &str) {
-        self.lock().remove(node);
+        self.0.lock().remove(node);
     }
 
     /// For the report of an interrupted run.
     pub fn notes(&self) -> Vec<String> {
-        self.lock()
+        self.0
+            .lock()
             .iter()
             .map(|(node, reason)| format!("{node} was not ready yet: {}", reason.latest))
             .collect()

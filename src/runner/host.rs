@@ -7,11 +7,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use nix::sys::statvfs::statvfs;
+use parking_lot::{Condvar, Mutex};
 use serde::{Deserialize, Serialize};
 
 use super::allowance::{self, Allowance};
@@ -153,7 +154,7 @@ impl HostWatch {
 
     /// The current load; `None`: it was not measured yet, or cannot be.
     pub fn load(&self) -> Option<CurrentLoad> {
-        let windows = self.shared.lock();
+        let windows = self.shared.windows.lock();
         let recent = &windows.recent;
         let last = *recent.back()?;
         let mean = |of: fn(&CurrentLoad) -> f64| recent.iter().map(of).sum::<f64>() / recent.len() as f64;
@@ -162,7 +163,7 @@ impl HostWatch {
     }
 
     pub fn begin(&self) -> MonitoredPeriod<'_> {
-        let mut windows = self.shared.lock();
+        let mut windows = self.shared.windows.lock();
         let id = windows.next;
         windows.next += 1;
         windows.open.insert(id, Window { space: Space::now(&self.folder), ..Window::default() });
@@ -172,7 +173,7 @@ impl HostWatch {
 
 impl Drop for HostWatch {
     fn drop(&mut self) {
-        self.shared.lock().stopped = true;
+        self.shared.windows.lock().stopped = true;
         self.shared.stop.notify_all();
         if let Some(thread) = self.thread.take() {
             // A panic in the thread has already been printed.
@@ -182,19 +183,14 @@ impl Drop for HostWatch {
 }
 
 impl HostSamples {
-    /// Ignores poisoning: the data is consistent after each change.
-    fn lock(&self) -> MutexGuard<'_, Windows> {
-        self.windows.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn watch(&self, folder: &Path) {
         let mut looked = Instant::now();
         let cpus = allowance::cpus() as f64;
         let (mut usage, mut is_late, mut run_seconds) = (Usage::now(), false, 0.0);
-        let mut windows = self.lock();
+        let mut windows = self.windows.lock();
         while !windows.stopped {
             let asleep = Instant::now();
-            windows = self.stop.wait_timeout(windows, NAP).unwrap_or_else(PoisonError::into_inner).0;
+            self.stop.wait_for(&mut windows, NAP);
             let late = asleep.elapsed().saturating_sub(NAP);
             is_late |= late >= LATE;
             run_seconds += windows.open.len() as f64 * asleep.elapsed().as_secs_f64();
@@ -255,7 +251,7 @@ impl Window {
 
 impl MonitoredPeriod<'_> {
     pub fn end(self) -> MachineState {
-        let window = self.watch.shared.lock().open.remove(&self.id).unwrap_or_default();
+        let window = self.watch.shared.windows.lock().open.remove(&self.id).unwrap_or_default();
         let spent = self.cpu.zip(Cpu::now()).map(|(before, after)| after.since(before));
         let busy = spent.map_or(0.0, |spent| spent.busy / spent.total.max(f64::MIN_POSITIVE));
         MachineState {
@@ -422,7 +418,7 @@ mod tests {
     fn a_period_is_measured() {
         let watch = HostWatch::start(Path::new("."));
         let period = watch.begin();
-        let naps = || watch.shared.lock().open.values().next().unwrap().naps;
+        let naps = || watch.shared.windows.lock().open.values().next().unwrap().naps;
         let deadline = Instant::now() + Duration::from_secs(60);
         while naps() < 3 && Instant::now() < deadline {
             std::thread::sleep(NAP);
@@ -433,6 +429,6 @@ mod tests {
             assert!(machine.load.available > 0 && machine.cpu_s.is_some(), "{machine:?}");
         }
         assert!((0.0..=1.0).contains(&machine.load.busy));
-        assert!(watch.shared.lock().open.is_empty());
+        assert!(watch.shared.windows.lock().open.is_empty());
     }
 }

@@ -15,7 +15,7 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 use std::process::Command;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -25,6 +25,7 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use futures_util::stream::try_unfold;
+use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
 use crate::report::style::clean;
@@ -119,7 +120,7 @@ impl Served {
     /// The page of a run that has none, as it was killed, still goes on, or is of a version that wrote none.
     fn made_page(&self, run: &Path) -> Response {
         let made = root::only_files_and_folders(run).map_err(|error| error.to_string()).and_then(|()| {
-            let _turn = self.making.lock().unwrap_or_else(PoisonError::into_inner);
+            let _turn = self.making.lock();
             // If the results are damaged, the history may still tell.
             let mut sources = [RESULTS, HISTORY].into_iter().filter(|name| layout::has_file(run, name));
             let first = sources.next().ok_or(format!("it has neither {RESULTS} nor {HISTORY}"))?;

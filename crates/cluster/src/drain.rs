@@ -2,10 +2,11 @@
 
 use std::io::{PipeReader, PipeWriter, Read as _};
 use std::os::fd::AsFd as _;
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use parking_lot::{Condvar, Mutex};
 
 use super::console::Console;
 use crate::log::{Lines, Log, Mark};
@@ -42,7 +43,7 @@ impl Drain {
             if let Some((console, life)) = &heard {
                 console.closed(*life);
             }
-            *thread_done.flag.lock().unwrap_or_else(PoisonError::into_inner) = true;
+            *thread_done.flag.lock() = true;
             thread_done.changed.notify_all();
         })?;
         Ok(Self { done, _stop: stop })
@@ -50,16 +51,9 @@ impl Drain {
 
     /// Waits up to `limit` until all output is in the log. Returns whether it is.
     pub(crate) fn wait(&self, limit: Duration) -> bool {
-        let deadline = Instant::now() + limit;
-        let mut flag = self.done.flag.lock().unwrap_or_else(PoisonError::into_inner);
-        while !*flag {
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return false;
-            }
-            flag = self.done.changed.wait_timeout(flag, left).unwrap_or_else(PoisonError::into_inner).0;
-        }
-        true
+        let mut flag = self.done.flag.lock();
+        self.done.changed.wait_while_for(&mut flag, |is_done| !*is_done, limit);
+        *flag
     }
 }
 
@@ -111,6 +105,8 @@ fn drain(
 mod tests {
     use std::io::Write as _;
 
+    use std::time::Instant;
+
     use super::*;
 
     #[test]
@@ -132,9 +128,8 @@ mod tests {
         let drain = Drain::start("A", log, out, err, None).unwrap();
         let done = Arc::clone(&drain.done);
         drop(drain);
-        let flag = done.flag.lock().unwrap();
-        let (flag, waited) =
-            done.changed.wait_timeout_while(flag, Duration::from_secs(20), |flag| !*flag).unwrap();
+        let mut flag = done.flag.lock();
+        let waited = done.changed.wait_while_for(&mut flag, |flag| !*flag, Duration::from_secs(20));
         assert!(*flag && !waited.timed_out());
         drop(out_writer);
     }

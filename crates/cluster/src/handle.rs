@@ -7,13 +7,14 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{SigHandler, killpg, signal};
+use parking_lot::Mutex;
 
 use super::cpu_waits::CpuWaits;
 use super::drain::Drain;
@@ -564,7 +565,7 @@ impl Cluster {
     /// # Errors
     /// [`ClusterError::Survivors`] if a process cannot be killed.
     pub fn shutdown(&self) -> Result<(), ClusterError> {
-        let mut warden = self.warden.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warden = self.warden.lock();
         let Some(mut child) = warden.take() else { return Ok(()) };
         let deadline = Instant::now() + SHUTDOWN_LIMIT;
         self.shared.closing.store(true, Ordering::Release);
@@ -576,7 +577,7 @@ impl Cluster {
             }
         }
         // To the warden, the end of the stream is the end of the run.
-        let requests = self.shared.requests.lock().unwrap_or_else(PoisonError::into_inner);
+        let requests = self.shared.requests.lock();
         let _ = requests.shutdown(std::net::Shutdown::Write);
         drop(requests);
         while matches!(process::peek_end(self.shared.warden), Ok(None)) {
@@ -587,7 +588,7 @@ impl Cluster {
             std::thread::sleep(Duration::from_millis(1));
         }
         let survivors = self.shared.sweep(deadline.max(Instant::now() + Duration::from_millis(100)));
-        if let Some(watcher) = self.watcher.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(watcher) = self.watcher.lock().take() {
             let _ = watcher.join();
         }
         // Reaped only now, as the warden's pid was in use until here and could be reused afterwards.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::os::unix::net::UnixStream;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::drain::Drain;
 use super::error::ClusterError;
@@ -92,11 +93,11 @@ impl NodeProcess {
     }
 
     pub(crate) fn invocation(&self) -> MutexGuard<'_, (Vec<String>, BTreeMap<String, String>)> {
-        self.invocation.lock().unwrap_or_else(PoisonError::into_inner)
+        self.invocation.lock()
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Life> {
-        self.life.lock().unwrap_or_else(PoisonError::into_inner)
+        self.life.lock()
     }
 
     /// Applies `change` and wakes all waiting threads.
@@ -114,7 +115,7 @@ impl NodeProcess {
             if left.is_zero() {
                 break;
             }
-            life = self.changed.wait_timeout(life, left).unwrap_or_else(PoisonError::into_inner).0;
+            self.changed.wait_for(&mut life, left);
         }
         life
     }
@@ -140,7 +141,7 @@ impl ClusterState {
     }
 
     pub(crate) fn request(&self, request: &Request, fds: &[std::os::fd::RawFd]) -> std::io::Result<()> {
-        let stream = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
+        let stream = self.requests.lock();
         wire::send(&stream, request, fds)
     }
 

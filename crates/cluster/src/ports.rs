@@ -206,7 +206,7 @@ mod tests {
     use super::*;
 
     /// Tests of one process start their search at the same block and would take ports that another has just released.
-    static TURN: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    static TURN: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
 
     /// The argument that [`again`] was called with, in the process that it starts.
     const ARGUMENT: &str = "HARNESS_TEST_ARGUMENT";

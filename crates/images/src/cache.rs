@@ -9,10 +9,11 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use nix::fcntl::{Flock, FlockArg};
+use parking_lot::Mutex;
 
 use crate::engine::Engine;
 use crate::{Build, Error, Image, Source, archive, context};
@@ -35,7 +36,7 @@ static HELD: Mutex<BTreeMap<String, Result<Held, Error>>> = Mutex::new(BTreeMap:
 
 /// The value of [`PINS_VARIABLE`]; `None`: this process uses no image.
 pub fn pins() -> Option<String> {
-    let held = HELD.lock().unwrap_or_else(PoisonError::into_inner);
+    let held = HELD.lock();
     let pins: Vec<String> =
         held.iter().filter_map(|(key, held)| Some(format!("{key}={}", held.as_ref().ok()?.id))).collect();
     (!pins.is_empty()).then(|| pins.join(","))
@@ -52,7 +53,7 @@ pub fn obtain(source: &Source) -> Result<Arc<Image>, Error> {
         return Image::open(folder).map(Arc::new);
     }
     let key = hashed(source);
-    let mut held = HELD.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut held = HELD.lock();
     let held = held.entry(key.clone()).or_insert_with(|| hold(source, &key));
     held.as_ref().map(|held| Arc::clone(&held.image)).map_err(Error::clone)
 }

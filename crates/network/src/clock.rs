@@ -5,11 +5,11 @@ use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 use std::future::poll_fn;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 
-use super::lock;
+use parking_lot::Mutex;
 
 /// Deadlines of delayed and throttled data.
 pub(super) struct Clock {
@@ -51,7 +51,7 @@ impl Clock {
 
     /// Wakes `waker` once, at `at`.
     pub fn wake_at(&self, at: Instant, waker: &Waker) {
-        let mut deadlines = lock(&self.deadlines);
+        let mut deadlines = self.deadlines.lock();
         let earliest = deadlines.peek().is_none_or(|first| at < first.at);
         deadlines.push(Deadline { at, waker: waker.clone() });
         if earliest {
@@ -87,7 +87,7 @@ impl Clock {
     }
 
     fn due(&self) -> Vec<Waker> {
-        let mut deadlines = lock(&self.deadlines);
+        let mut deadlines = self.deadlines.lock();
         let now = Instant::now();
         let mut due = Vec::new();
         while deadlines.peek().is_some_and(|first| first.at <= now) {
@@ -159,20 +159,20 @@ impl Timer {
     }
 
     fn set(&self, at: Instant) {
-        *lock(&self.at) = Some(at);
+        *self.at.lock() = Some(at);
         self.changed.notify_one();
     }
 
     async fn elapsed(&self) {
         loop {
-            let at = *lock(&self.at);
+            let at = *self.at.lock();
             let Some(at) = at else {
                 self.changed.notified().await;
                 continue;
             };
             tokio::select! {
                 () = tokio::time::sleep_until(at.into()) => {
-                    *lock(&self.at) = None;
+                    *self.at.lock() = None;
                     return;
                 }
                 () = self.changed.notified() => {}

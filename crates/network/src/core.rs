@@ -3,12 +3,13 @@
 
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use socket2::{SockRef, Socket};
 use tokio::net::TcpListener;
 
@@ -19,7 +20,7 @@ use super::state::{BACKLOG, Core, Entrance, Link, LinkedNode};
 use super::tcp::Accepted;
 use super::tcp::drop_syn;
 use super::udp::forwarder;
-use super::{lock, rebind, udp};
+use super::{rebind, udp};
 
 /// Polling interval for the nodes' ports while a node is expected to start listening, and otherwise.
 const POLL_FAST: Duration = Duration::from_millis(2);
@@ -47,16 +48,16 @@ struct PortsSeen {
 impl Core {
     /// Checks whether node `to` listens at `port`, and opens or closes its links accordingly.
     pub fn check_port(self: &Arc<Self>, to: usize, port: &Arc<Port>) {
-        let _in_turn = lock(&port.looked_at);
+        let _in_turn = port.looked_at.lock();
         let listens = {
-            let mut sockets = lock(&self.nodes[to].sockets[0]);
-            let mut state = lock(&port.state);
+            let mut sockets = self.nodes[to].sockets[0].lock();
+            let mut state = port.state.lock();
             let down = self.nodes[to].down.load(Ordering::Acquire);
             state.now = if down { None } else { sockets.listening(port.number, state.now) };
             state.last = state.now.or(state.last);
             let listens = state.now.is_some();
             drop(state);
-            let mut state = lock(&port.datagrams);
+            let mut state = port.datagrams.lock();
             state.now = if down { None } else { sockets.receiving(port.number) };
             state.last = state.now.or(state.last);
             if state.now.is_some_and(|now| now.only_v6) {
@@ -79,11 +80,11 @@ impl Core {
         let mut closed = ports.iter().filter(|port| !port.is_open.load(Ordering::Acquire)).peekable();
         let expected = closed.peek().is_some() && !down.load(Ordering::Acquire);
         // On other systems a check is itself a connection to the node.
-        if !expected || cfg!(not(target_os = "linux")) || Instant::now() >= *lock(&self.poll_fast_until) {
+        if !expected || cfg!(not(target_os = "linux")) || Instant::now() >= *self.poll_fast_until.lock() {
             return;
         }
         for port in closed {
-            if lock(sockets).listening(port.number, None).is_some() {
+            if sockets.lock().listening(port.number, None).is_some() {
                 self.check_port(node, port);
             }
         }
@@ -127,7 +128,7 @@ impl Core {
             return POLL_SLOW;
         }
         let open =
-            || ports.iter().map(|port| [&port.state, &port.datagrams].map(|it| lock(it).now.is_some()));
+            || ports.iter().map(|port| [&port.state, &port.datagrams].map(|it| it.lock().now.is_some()));
         let is_steady = last.since.elapsed() > SETTLED_AFTER && open().all(|open| open == [true, false]);
         if !is_steady || last.checked.elapsed() >= CHECK_TCP {
             self.check_ports(node);
@@ -143,22 +144,22 @@ impl Core {
         // Without links, nobody waits for the port.
         let is_awaited = !self.links.is_empty()
             && last.open.iter().any(|[tcp, _]| !tcp)
-            && Instant::now() < *lock(&self.poll_fast_until);
+            && Instant::now() < *self.poll_fast_until.lock();
         if is_awaited { POLL_FAST } else { POLL_SLOW }
     }
 
     pub fn expect_listener(&self) {
-        *lock(&self.poll_fast_until) = Instant::now() + EXPECT_FOR;
+        *self.poll_fast_until.lock() = Instant::now() + EXPECT_FOR;
     }
 
     /// Opens or closes the link's listener and UDP proxy according to its node's state and its policies.
     pub fn reconcile(self: &Arc<Self>, link: &Arc<Link>) {
         self.reconcile_udp(link);
-        let mut entrance = lock(&link.entrance);
+        let mut entrance = link.entrance.lock();
         // Read under the lock: another thread must not act on an outdated value.
         let cut = link.is_cut();
         let wanted = {
-            let state = lock(&link.port.state);
+            let state = link.port.state.lock();
             // A cut also blocks refusals, so the link keeps accepting. But a node that binds the port on
             // every address must find it free when it restarts.
             let blocks_node = self.links_use_real_ports() && state.last.is_none_or(|last| last.wildcard);
@@ -172,17 +173,17 @@ impl Core {
                 Err(_) if link.is_on_own_loopback() => {}
                 Err(error) => {
                     *reserved = self.reserve(link);
-                    let wildcard = lock(&link.port.state).now.is_some_and(|now| now.wildcard);
+                    let wildcard = link.port.state.lock().now.is_some_and(|now| now.wildcard);
                     self.trouble(self.cannot_listen(link, &error, wildcard));
                 }
             },
             Entrance::Open { listener, task, .. } if !wanted => {
                 task.abort();
-                drop(lock(listener).take());
+                drop(listener.lock().take());
                 *entrance = Entrance::Closed(self.reserve(link));
             }
             Entrance::Open { listener, ignored, .. } if ignored.is_some() != cut => {
-                let Some(listener) = &*lock(listener) else { return };
+                let Some(listener) = &*listener.lock() else { return };
                 let listener = SockRef::from(listener);
                 *ignored = cut.then(|| drop_syn::ignored(&listener));
                 let done = if cut { drop_syn::begin(&listener) } else { drop_syn::end(&listener) };
@@ -201,10 +202,10 @@ impl Core {
             return;
         }
         // One thread at a time, so that none reopens what another has just closed.
-        let mut carried = lock(&link.carried);
+        let mut carried = link.carried.lock();
         let cut = link.is_cut();
         let wanted = {
-            let state = lock(&link.port.datagrams);
+            let state = link.port.datagrams.lock();
             let blocks_node = self.links_use_real_ports() && state.last.is_none_or(|last| last.wildcard);
             (state.now.is_some() || cut && !blocks_node) && !self.closed.load(Ordering::Acquire)
         };
@@ -215,7 +216,7 @@ impl Core {
                 if let Err(error) = opened
                     && !link.is_on_own_loopback()
                 {
-                    let wildcard = lock(&link.port.datagrams).now.is_some_and(|now| now.wildcard);
+                    let wildcard = link.port.datagrams.lock().now.is_some_and(|now| now.wildcard);
                     self.trouble(self.cannot_listen(link, &error, wildcard));
                 }
             }
@@ -277,7 +278,7 @@ impl Core {
     pub fn on_refused(self: &Arc<Self>, link: &Link) {
         if cfg!(not(target_os = "linux")) {
             // The only sign on these systems that it has stopped listening.
-            lock(&link.port.state).now = None;
+            link.port.state.lock().now = None;
         }
         self.check_port(link.to, &link.port);
     }
@@ -285,13 +286,13 @@ impl Core {
     pub fn close_all(&self) {
         self.closed.store(true, Ordering::Release);
         for link in &self.links {
-            let mut entrance = lock(&link.entrance);
+            let mut entrance = link.entrance.lock();
             if let Entrance::Open { listener, task, .. } = &*entrance {
                 task.abort();
-                drop(lock(listener).take());
+                drop(listener.lock().take());
             }
             *entrance = Entrance::Closed(None);
-            let _no_other = lock(&link.carried);
+            let _no_other = link.carried.lock();
             link.udp_proxy.close();
         }
         self.end_flows();
@@ -301,7 +302,7 @@ impl Core {
 /// Accepts connections until the entrance closes.
 async fn accept(core: Arc<Core>, link: Arc<Link>, listener: Arc<Mutex<Option<TcpListener>>>) {
     loop {
-        let accepted = poll_fn(|cx| match &*lock(&listener) {
+        let accepted = poll_fn(|cx| match &*listener.lock() {
             Some(_) if link.is_full(cx) => Poll::Pending,
             // Under the lock, to keep them in order.
             Some(listener) => {

@@ -34,7 +34,6 @@ mod clock;
 mod core;
 mod error;
 mod link;
-mod lock;
 pub mod machine;
 mod port;
 mod rebind;
@@ -47,12 +46,13 @@ pub mod wide;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Sender};
-use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use tokio::runtime::{Builder, Runtime};
 
 pub use self::address::{Addressing, Endpoint};
@@ -65,7 +65,6 @@ pub use self::link::transfers::Transfer;
 
 use self::clock::Clock;
 use self::link::{DirectedLink, NodePair};
-use self::lock::lock;
 use self::port::Port;
 use self::router::{Latency, Router};
 use self::sockets::Sockets;
@@ -203,7 +202,7 @@ impl Network {
         });
         for (link, socket) in core.links.iter().zip(datagrams) {
             if let Some(socket) = socket {
-                core.open_udp(link, &mut lock(&link.carried), || Ok(socket)).map_err(NetworkError::Start)?;
+                core.open_udp(link, &mut link.carried.lock(), || Ok(socket)).map_err(NetworkError::Start)?;
             }
         }
         core.expect_listener();
@@ -351,7 +350,7 @@ impl Network {
     pub fn is_open(&self, node: &str) -> Result<bool, NetworkError> {
         let node = self.node(node)?;
         let LinkedNode { sockets: [sockets, _], ports, .. } = &self.core.nodes[node];
-        let (mut sockets, mut ports) = (lock(sockets), ports.iter().map(|port| port.number));
+        let (mut sockets, mut ports) = (sockets.lock(), ports.iter().map(|port| port.number));
         Ok(ports.any(|port| sockets.listening(port, None).or_else(|| sockets.receiving(port)).is_some()))
     }
 
@@ -360,14 +359,14 @@ impl Network {
     /// Errors: no such node.
     pub fn is_serving(&self, node: &str) -> Result<bool, NetworkError> {
         let LinkedNode { sockets: [sockets, _], ports, .. } = &self.core.nodes[self.node(node)?];
-        Ok(ports.first().is_some_and(|port| lock(sockets).listening(port.number, None).is_some()))
+        Ok(ports.first().is_some_and(|port| sockets.lock().listening(port.number, None).is_some()))
     }
 
     /// All addresses at which `node` accepts connections, and all at which it receives datagrams, declared or
     /// not. `None`: it shares its network with others.
     pub fn listeners(&self, node: &str) -> Option<[Vec<SocketAddr>; 2]> {
         let node = self.node(node).ok()?;
-        let mut found = lock(&self.core.nodes[node].sockets[0]).all()?;
+        let mut found = self.core.nodes[node].sockets[0].lock().all()?;
         // On its own loopback, the node finds links to others.
         for link in self.core.links.iter().filter(|link| link.from == node && link.is_on_own_loopback()) {
             for (addresses, is_open) in found.iter_mut().zip(link.listens()) {
@@ -400,7 +399,7 @@ impl Network {
 
     /// All problems so far, without duplicates.
     pub fn link_problems(&self) -> Vec<LinkProblem> {
-        lock(&self.core.link_problems).iter().cloned().collect()
+        self.core.link_problems.lock().iter().cloned().collect()
     }
 
     /// A map from addresses to nodes, for detecting connections that bypass the links.

@@ -1,9 +1,9 @@
 //! The ports of nodes, and how each was last seen to listen.
 
-use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
 
-use super::lock;
+use parking_lot::Mutex;
+
 use super::sockets::Listening;
 
 /// A port at which a node listens, or will.
@@ -41,6 +41,6 @@ impl Port {
 
     /// How the port was last seen to receive datagrams.
     pub fn receives(&self) -> Option<Listening> {
-        lock(&self.datagrams).last
+        self.datagrams.lock().last
     }
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex};
 use std::task::{Context, Waker};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use socket2::{SockRef, Socket};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
@@ -18,7 +19,6 @@ use super::clock::Clock;
 use super::error::LinkProblem;
 use super::link::counters::add;
 use super::link::{DirectedLink, NodePair};
-use super::lock;
 use super::port::Port;
 use super::sockets::{Listening, Sockets};
 use super::tcp::drop_syn;
@@ -97,7 +97,7 @@ pub(super) struct TurnedAway<'a>(&'a Link);
 impl Drop for TurnedAway<'_> {
     fn drop(&mut self) {
         self.0.listen(BACKLOG);
-        let mut full = lock(&self.0.full);
+        let mut full = self.0.full.lock();
         full.is = false;
         full.accepts.take().into_iter().for_each(Waker::wake);
     }
@@ -180,11 +180,11 @@ impl Core {
     pub fn is_full(&self, link: &Link) -> bool {
         // Without machines, clients that are turned away retry at ever longer intervals.
         let LinkedNode { machine, sockets: [_, sockets], .. } = &self.nodes[link.to];
-        machine.is_some() && lock(sockets).is_full(link.port.number)
+        machine.is_some() && sockets.lock().is_full(link.port.number)
     }
 
     pub fn trouble(&self, trouble: LinkProblem) {
-        lock(&self.link_problems).insert(trouble);
+        self.link_problems.lock().insert(trouble);
     }
 
     pub(super) fn id(&self, node: usize) -> String {
@@ -200,7 +200,7 @@ impl Link {
 
     /// Whether the link has stopped accepting; if so, the task is woken when it resumes.
     pub(super) fn is_full(&self, cx: &Context<'_>) -> bool {
-        let mut full = lock(&self.full);
+        let mut full = self.full.lock();
         if full.is {
             full.accepts = Some(cx.waker().clone());
         }
@@ -209,15 +209,15 @@ impl Link {
 
     /// May only be called by the connection whose turn it is.
     pub fn turn_away(&self) -> TurnedAway<'_> {
-        lock(&self.full).is = true;
+        self.full.lock().is = true;
         self.listen(0);
         TurnedAway(self)
     }
 
     /// Sets the listen(2) backlog.
     pub(super) fn listen(&self, backlog: i32) {
-        if let Entrance::Open { listener, .. } = &*lock(&self.entrance)
-            && let Some(listener) = &*lock(listener)
+        if let Entrance::Open { listener, .. } = &*self.entrance.lock()
+            && let Some(listener) = &*listener.lock()
         {
             // The socket listens already; only the backlog changes.
             let _ = SockRef::from(listener).listen(backlog);
@@ -226,7 +226,7 @@ impl Link {
 
     /// Whether it accepts connections, and whether it receives datagrams.
     pub fn listens(&self) -> [bool; 2] {
-        [matches!(*lock(&self.entrance), Entrance::Open { .. }), self.udp_proxy.is_open()]
+        [matches!(*self.entrance.lock(), Entrance::Open { .. }), self.udp_proxy.is_open()]
     }
 
     /// Whether the opener reaches this link on its own loopback (nodes with machines only).
@@ -236,7 +236,7 @@ impl Link {
 
     /// Addresses of the node, the most likely first.
     pub fn upstreams(&self) -> Vec<&Upstream> {
-        let last = lock(&self.port.state).last;
+        let last = self.port.state.lock().last;
         let mut ways: Vec<_> = self.upstreams.iter().collect();
         ways.sort_by_key(|way| !way.is_listening(last));
         ways
@@ -244,10 +244,10 @@ impl Link {
 
     /// Updates the counters of requests to connect that a cut has stopped.
     pub fn count_ignored(&self) {
-        let Entrance::Open { listener, ignored: Some(before), .. } = &mut *lock(&self.entrance) else {
+        let Entrance::Open { listener, ignored: Some(before), .. } = &mut *self.entrance.lock() else {
             return;
         };
-        let Some(listener) = &*lock(listener) else { return };
+        let Some(listener) = &*listener.lock() else { return };
         let now = drop_syn::ignored(&SockRef::from(listener));
         let new = now.wrapping_sub(std::mem::replace(before, now));
         for directed in [&self.out, &self.back].into_iter().filter(|directed| directed.state().policy.cut) {

@@ -3,8 +3,9 @@
 //! A node sends nothing that depends on changes that are not on disk yet: after a crash, clients would have seen data
 //! that is lost, and the restarted node could break its promises.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::{oneshot, watch};
@@ -45,7 +46,7 @@ impl<S: Logged> Kept<S> {
 
     /// Locks the state. After a change, call [`Kept::on_disk`] or [`Kept::wake`].
     pub fn lock(&self) -> MutexGuard<'_, S> {
-        unpoisoned(self.state.lock())
+        self.state.lock()
     }
 
     /// The last change on disk.
@@ -85,7 +86,7 @@ impl<S: Logged> Kept<S> {
                 if let Some(record) = state.take_pending() {
                     break (record, state.seq());
                 }
-                state = unpoisoned(self.changed.wait(state));
+                self.changed.wait(&mut state);
             };
             drop(state);
             if let Some(log) = &mut log
@@ -130,9 +131,4 @@ pub fn spawn_log_writer<S: Logged>(
         .spawn(write)
         .map_err(|error| NodeError::System("start the log's thread", error))?;
     Ok(receiver)
-}
-
-/// Ignores poisoning: no thread panics in the middle of a change.
-pub fn unpoisoned<T>(lock: Result<T, PoisonError<T>>) -> T {
-    lock.unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,9 +1,9 @@
 //! Connections to one peer, kept open between calls.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use reqwest::StatusCode;
 
 use super::http::{Client, HttpError, Url};
@@ -37,13 +37,13 @@ impl Pool {
             .unwrap_or(Err(HttpError::TimedOut));
         if answer.is_err() {
             // Older connections probably have the same problem.
-            *self.idle() = None;
+            *self.idle.lock() = None;
         }
         answer
     }
 
     async fn try_call(&self, path: &str, body: Option<Bytes>) -> Result<(StatusCode, Bytes), HttpError> {
-        let idle = self.idle().clone();
+        let idle = self.idle.lock().clone();
         if let Some(client) = idle {
             match client.call(path, body.clone()).await {
                 // An idle connection may have ended with a restart of the peer, so this says nothing about its
@@ -55,13 +55,9 @@ impl Pool {
         let client = Client::new(&self.url, self.keep)?;
         let answer = client.call(path, body).await?;
         if self.keep > 0 {
-            *self.idle() = Some(client);
+            *self.idle.lock() = Some(client);
         }
         Ok(answer)
-    }
-
-    fn idle(&self) -> MutexGuard<'_, Option<Client>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

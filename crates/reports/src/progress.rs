@@ -4,11 +4,12 @@
 //! The run emits [`RunEvent`]s and counts operations in [`Counters`]; the display never affects the run.
 
 use std::io::{self, IsTerminal, Write};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use parking_lot::{Condvar, Mutex};
 
 use super::style::Style;
 
@@ -137,7 +138,7 @@ impl Progress {
         }
         let elapsed = self.shared.started.elapsed();
         let counts = self.shared.counters.read();
-        let mut sink = self.shared.lock();
+        let mut sink = self.shared.sink.lock();
         let line = sink.state.event(elapsed, counts, event);
         sink.show_line(elapsed, line.as_deref());
         sink.draw(elapsed);
@@ -151,28 +152,23 @@ impl Progress {
 
 impl Drop for Progress {
     fn drop(&mut self) {
-        self.shared.lock().stopped = true;
+        self.shared.sink.lock().stopped = true;
         self.shared.stop.notify_all();
         if let Some(ticker) = self.ticker.take() {
             // A panic in the thread has already been printed.
             let _ = ticker.join();
         }
-        if let Show::Bar(bar) = &self.shared.lock().show {
+        if let Show::Bar(bar) = &self.shared.sink.lock().show {
             bar.finish_and_clear();
         }
     }
 }
 
 impl ProgressLock {
-    /// Ignores poisoning: the data is only displayed.
-    fn lock(&self) -> MutexGuard<'_, Sink> {
-        self.sink.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn tick(&self, every: Duration) {
-        let mut sink = self.lock();
+        let mut sink = self.sink.lock();
         while !sink.stopped {
-            sink = self.stop.wait_timeout(sink, every).unwrap_or_else(PoisonError::into_inner).0;
+            self.stop.wait_for(&mut sink, every);
             if sink.stopped {
                 return;
             }
@@ -232,7 +228,7 @@ mod tests {
     struct Buffer(Arc<Mutex<Vec<u8>>>);
     impl Write for Buffer {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().unwrap().extend_from_slice(bytes);
+            self.0.lock().extend_from_slice(bytes);
             Ok(bytes.len())
         }
         fn flush(&mut self) -> io::Result<()> {
@@ -248,7 +244,7 @@ mod tests {
         progress.event(&RunEvent::Warning("\x1b[2J\rgotcha\nsecond line".into()));
         progress.event(&RunEvent::NodeExited { node: "B".into(), expected: false, how: "signal 11".into() });
         progress.finish();
-        let text = String::from_utf8(buffer.0.lock().unwrap().clone()).unwrap();
+        let text = String::from_utf8(buffer.0.lock().clone()).unwrap();
         assert!(text.chars().all(|letter| letter == '\n' || !letter.is_control()), "{text:?}");
         assert_eq!(text.lines().count(), 3, "{text}");
         assert!(text.contains("warning: \\x1b[2J\\x0dgotcha\\nsecond line"), "{text}");

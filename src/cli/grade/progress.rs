@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::grade::class::Event;
 use crate::grade::discover::Submission;
@@ -37,8 +38,7 @@ impl Progress {
 
     /// Shows an event.
     pub(super) fn tell(&self, event: &Event<'_>) {
-        // The data is only displayed, so a poisoned lock does no harm.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner).tell(event);
+        self.inner.lock().tell(event);
     }
 }
 

@@ -7,8 +7,9 @@ use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::args::RunArgs;
 use super::output::print;
@@ -100,7 +101,7 @@ pub fn run(args: &RunArgs, files: Vec<(usize, WorkloadRow)>, jobs: usize, interr
         print("");
         rows.iter().for_each(|row| print(&row.line(width, &style)));
     }
-    let printed = args.is_brief().then(|| console.said().lines);
+    let printed = args.is_brief().then(|| console.said.lock().lines);
     print(&overview::render(&rows, code, printed, &style));
     code
 }
@@ -126,13 +127,8 @@ impl Console {
         Console { board: Board::new(ProgressMode::choose(false)), is_brief, said: Mutex::new(said) }
     }
 
-    /// Ignores poisoning: it only decides what is shown.
-    fn said(&self) -> MutexGuard<'_, Said> {
-        self.said.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn count(&self, text: &str) {
-        let mut said = self.said();
+        let mut said = self.said.lock();
         said.lines += text.lines().count();
         said.last = Instant::now();
     }
@@ -166,7 +162,7 @@ impl Console {
 
     /// Whether a line tells what neither the summary nor another child does.
     fn is_news(&self, line: &str, is_progress: bool) -> bool {
-        let mut said = self.said();
+        let mut said = self.said.lock();
         if is_progress {
             return said.last.elapsed() > LONGEST_SILENCE;
         }

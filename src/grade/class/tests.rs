@@ -124,14 +124,14 @@ impl Lab {
             stop,
             tell: &|event| match event {
                 Event::Counted(known, _) => kept.store(*known, Ordering::Relaxed),
-                Event::Regrade(superseded) => why.lock().unwrap().clone_from(&superseded.why),
+                Event::Regrade(superseded) => why.lock().clone_from(&superseded.why),
                 _ => {}
             },
         };
         let class = grade(&grading).unwrap_or_else(|error| panic!("{error}"));
         let known = KnownResults::read(&out.join(crate::grade::journal::JOURNAL)).unwrap();
         let units = known.units.into_values().collect();
-        Done { units, kept: kept.into_inner(), why: why.into_inner().unwrap(), interrupted: class.is_none() }
+        Done { units, kept: kept.into_inner(), why: why.into_inner(), interrupted: class.is_none() }
     }
 
     /// The content of a file of the output folder.

@@ -9,8 +9,10 @@ mod tests;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Arc, Once};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use self::files::{FILE_VARIABLE, FOLDER_VARIABLE};
 use self::output::Output;
@@ -46,7 +48,7 @@ impl AssertionWatch {
         };
         let create = |writer: &str, name: &str| {
             let output = Output::create(name, &files::of(&watch.root, writer));
-            output.map(|output| _ = lock(&watch.outputs).insert(writer.to_owned(), output))
+            output.map(|output| _ = watch.outputs.lock().insert(writer.to_owned(), output))
         };
         for NodePlan { process, .. } in
             plan.nodes.iter().filter(|node| !node.process.confinement.assertions.is_empty())
@@ -63,7 +65,7 @@ impl AssertionWatch {
         std::thread::Builder::new().name("assertions".into()).spawn(move || {
             loop {
                 std::thread::sleep(POLL);
-                let mut outputs = lock(&outputs);
+                let mut outputs = outputs.lock();
                 if outputs.is_empty() {
                     return;
                 }
@@ -82,7 +84,7 @@ impl AssertionWatch {
         jail: &Jail,
         env: &mut BTreeMap<String, String>,
     ) -> io::Result<()> {
-        let outputs = lock(&self.outputs);
+        let outputs = self.outputs.lock();
         let Some(output) = outputs.get(writer) else { return Ok(()) };
         let file = files::place(&files::of(&self.root, writer), jail);
         for (variable, path) in [FILE_VARIABLE, FOLDER_VARIABLE].into_iter().zip(file.ancestors()) {
@@ -93,14 +95,14 @@ impl AssertionWatch {
 
     /// Records the rest of what the last process of `writer` wrote, which the next one may erase.
     pub(super) fn before_start(&self, writer: &str) {
-        if let Some(output) = lock(&self.outputs).get_mut(writer) {
+        if let Some(output) = self.outputs.lock().get_mut(writer) {
             output.close_off(&self.recorder);
         }
     }
 
     /// Records what the nodes have written so far. From now on the history is another one, which knows none of that.
     pub(super) fn hand_over(&self) {
-        for output in lock(&self.outputs).values_mut() {
+        for output in self.outputs.lock().values_mut() {
             output.look(&self.recorder);
             output.forget();
         }
@@ -108,7 +110,7 @@ impl AssertionWatch {
 
     /// Records the rest. It must be called before the nodes are ended, as they see each other go.
     pub(super) fn end(&self) {
-        let outputs = std::mem::take(&mut *lock(&self.outputs));
+        let outputs = std::mem::take(&mut *self.outputs.lock());
         outputs.into_values().for_each(|mut output| output.close_off(&self.recorder));
     }
 
@@ -124,10 +126,6 @@ impl Drop for AssertionWatch {
     fn drop(&mut self) {
         self.remove();
     }
-}
-
-fn lock(outputs: &Mutex<Outputs>) -> MutexGuard<'_, Outputs> {
-    outputs.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Notes for the report, if the workload sends the assertions of some nodes elsewhere.

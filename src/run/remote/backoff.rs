@@ -5,9 +5,11 @@
 //! that the nodes talk, nor concludes that they cannot.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::survey::Place;
 use crate::cluster::remote::protocol::Call;
@@ -61,7 +63,7 @@ impl Backoffs {
     pub fn note(&self, before: &BTreeSet<Way>, now: BTreeSet<Way>, stalled: &[Vec<u64>]) {
         let ways = before.difference(&now).map(|way| (*way, bytes(stalled, *way)));
         let ways: BTreeMap<Way, u64> = ways.filter(|(_, bytes)| *bytes > 0).collect();
-        let mut state = self.0.lock();
+        let mut state = self.0.state.lock();
         state.losing = now;
         if ways.is_empty() {
             return;
@@ -76,11 +78,11 @@ impl Backoffs {
     }
 
     pub fn is_any(&self) -> bool {
-        self.0.lock().watchers.iter().any(|watcher| !watcher.is_finished())
+        self.0.state.lock().watchers.iter().any(|watcher| !watcher.is_finished())
     }
 
     pub fn end(&self) {
-        let mut state = self.0.lock();
+        let mut state = self.0.state.lock();
         state.is_over = true;
         let watchers = std::mem::take(&mut state.watchers);
         drop(state);
@@ -90,18 +92,14 @@ impl Backoffs {
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn wait(&self, mut ways: Vec<Way>) {
         let began = Instant::now();
-        while !ways.is_empty() && began.elapsed() < LONGEST && !self.lock().is_over {
+        while !ways.is_empty() && began.elapsed() < LONGEST && !self.state.lock().is_over {
             std::thread::sleep(POLL);
             let asked: Vec<_> =
                 self.places.iter().map(|place| place.session.ask::<Vec<u64>>(Call::Stalled)).collect();
             let stalled: Vec<_> = asked.into_iter().map(|answer| answer.wait().unwrap_or_default()).collect();
-            let state = self.lock();
+            let state = self.state.lock();
             ways.retain(|way| bytes(&stalled, *way) > 0 && !state.losing.contains(way));
         }
     }

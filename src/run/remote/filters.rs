@@ -1,8 +1,10 @@
 //! Faults on the ways between hosts: the rules that each host gets, and what its counters say.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::backoff::{Backoffs, index_among_peers};
 use super::survey::{Place, addresses, at_once};
@@ -125,7 +127,7 @@ impl Filters {
         let all: Vec<_> = places
             .iter()
             .enumerate()
-            .map(|(at, place)| (place, filters.rules(&filters.lock(), at)))
+            .map(|(at, place)| (place, filters.rules(&filters.state.lock(), at)))
             .collect();
         at_once(&all, |(place, rules)| {
             let guarded =
@@ -139,10 +141,6 @@ impl Filters {
             })
         })?;
         Ok(Some(filters))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn link(&self, from: &str, to: &str) -> Option<(usize, usize)> {
@@ -168,12 +166,12 @@ impl Filters {
 
     /// Takes effect with [`Self::apply`].
     pub fn set(&self, from: &str, to: &str, policy: LinkPolicy) {
-        self.lock().wanted.extend(self.link(from, to).map(|link| (link, policy)));
+        self.state.lock().wanted.extend(self.link(from, to).map(|link| (link, policy)));
     }
 
     /// Gives all hosts their new rules at once. A host that fails is given up, as the history would no longer be true.
     pub fn apply(&self) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.wanted == state.applied {
             return;
         }
@@ -198,7 +196,7 @@ impl Filters {
     /// The counters of a link since the start of the run. Each packet counts as a datagram, also one of TCP.
     pub fn totals(&self, from: &str, to: &str) -> LinkTotals {
         let Some((from, to)) = self.link(from, to) else { return LinkTotals::default() };
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.counted.is_none_or(|counted| counted.elapsed() > COUNTS_LAST) {
             self.look(&mut state);
         }

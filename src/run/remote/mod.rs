@@ -9,8 +9,10 @@ mod survey;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 pub use self::filters::Filters;
 use self::survey::{Place, addresses, at_once};
@@ -198,7 +200,7 @@ impl Remote {
         let took = began.elapsed();
         if took > PROMPT {
             let why = format!("the hosts took {:.1} s to begin or lift a fault", took.as_secs_f64());
-            self.doubt.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(why);
+            self.doubt.lock().get_or_insert(why);
         }
         done
     }
@@ -222,7 +224,7 @@ impl Remote {
             let silence = Some(place.session.take_longest_silence()).filter(|silence| *silence > SILENT)?;
             Some(format!("{} was silent for {:.1} s", place.host(), silence.as_secs_f64()))
         });
-        let late = self.doubt.lock().unwrap_or_else(PoisonError::into_inner).take().or(silent);
+        let late = self.doubt.lock().take().or(silent);
         let lost = self.places.iter().find(|place| place.session.lost().is_some());
         if let Some(why) = lost.map(|place| format!("{} was lost", place.host())).or(late.clone()) {
             recorder.doubt(&why);

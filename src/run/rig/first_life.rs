@@ -1,8 +1,9 @@
 //! A life from the first start on, under the load.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracer::record::{Fails, Failure as CallFailure, Files};
 
@@ -49,8 +50,7 @@ impl Rig<'_> {
         let fails = move |failure, path: &std::path::Path| {
             let does = fails(failure, path);
             if let Some(shared) = shared.upgrade().filter(|_| does) {
-                *noted.lock().unwrap_or_else(PoisonError::into_inner) =
-                    Some((Instant::now(), shared.targets.live().counts().total()));
+                *noted.lock() = Some((Instant::now(), shared.targets.live().counts().total()));
                 note_failure(&shared, failure);
             }
             does
@@ -87,7 +87,7 @@ impl Rig<'_> {
         let load = runtime.spawn(load::run(plan, Arc::clone(&shared.targets), LoadClock::from(began), ended));
         let operations = || shared.targets.live().counts().total();
         let is_after_failure = || {
-            let failed = *failed.lock().unwrap_or_else(PoisonError::into_inner);
+            let failed = *failed.lock();
             failed.is_some_and(|(at, before)| {
                 operations() >= before + AFTER_FAILURE.0 || at.elapsed() >= AFTER_FAILURE.1
             })

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, RwLock};
 use tracer::record::Files;
 
 use super::frontier::{Frontier, spots};
@@ -49,8 +50,7 @@ pub fn search(
         progress,
     };
     let problem = search.perform(trials.scratch()).err();
-    let Progress { frontier, mut summary, .. } =
-        search.progress.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let Progress { frontier, mut summary, .. } = search.progress.into_inner();
     for tried in frontier.tried() {
         *match tried.outcome {
             Outcome::Passed => &mut summary.passed,
@@ -143,11 +143,7 @@ impl Search<'_> {
         let calls = Arc::new(Mutex::new(BTreeMap::new()));
         let (counted, at) = (Arc::clone(&calls), home.clone());
         let count = move |failure, path: &Path| {
-            *counted
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .entry((failure, at.kind_of_file(path)))
-                .or_insert(0) += 1;
+            *counted.lock().entry((failure, at.kind_of_file(path))).or_insert(0) += 1;
             false
         };
         let run = self.record(tester, Origin::Load, Box::new(count), Vec::new())?;
@@ -162,7 +158,7 @@ impl Search<'_> {
             }),
         });
         left_out.extend((!self.options.errors).then(|| "calls that fail, which --errors adds".to_owned()));
-        let calls = calls.lock().unwrap_or_else(PoisonError::into_inner);
+        let calls = calls.lock();
         let fill = |frontier: &mut Frontier| {
             for ((failure, file), count) in calls.iter().filter(|_| self.options.errors) {
                 (0..*count).for_each(|number| {

@@ -1,7 +1,8 @@
 //! Tries one state: the real program recovers it, and the workload's checks judge what it then shows.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use tracer::record::{Files, Pattern};
 
 use super::life::{self, Life, Origin, Stage, State};
@@ -52,11 +53,11 @@ pub struct Tester<'a> {
 
 impl Tester<'_> {
     pub fn originals(&self) -> Files {
-        self.originals.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.originals.read().clone()
     }
 
     pub fn note_originals(&self, found: &Files) {
-        self.originals.write().unwrap_or_else(PoisonError::into_inner).fill_in(found);
+        self.originals.write().fill_in(found);
     }
 
     /// Unless it `is_patient`, a failure may only show that the node is slow.

@@ -7,7 +7,8 @@ mod lines;
 mod result;
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 pub use self::answer::Answer;
 pub use self::lines::Subject;
@@ -34,7 +35,7 @@ pub fn headline(name: &str, result: &CheckResult, kind: &str) -> String {
 /// A text that lives as long as the process, as the names of built-in checks and kinds do. Each is stored once.
 pub fn interned(text: &str) -> &'static str {
     static TEXTS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-    let mut texts = TEXTS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut texts = TEXTS.lock();
     texts.get(text).copied().unwrap_or_else(|| {
         let kept = &*Box::leak(Box::<str>::from(text));
         texts.insert(kept);

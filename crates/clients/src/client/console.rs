@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::io::PipeWriter;
 use std::os::fd::OwnedFd;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use humantime::format_duration;
+use parking_lot::Mutex;
 use tokio::io::AsyncWriteExt;
 use tokio::net::unix::pipe::Sender;
 use tokio::sync::Notify;
@@ -112,8 +113,8 @@ impl Console {
 
     /// The node was started, with this standard input.
     pub fn opened(&self, life: u64, input: PipeWriter) {
-        *self.new_input.lock().unwrap_or_else(PoisonError::into_inner) = Some((life, input));
-        let mut output = self.output();
+        *self.new_input.lock() = Some((life, input));
+        let mut output = self.output.lock();
         // Output of the previous life may still arrive.
         let partial =
             output.life.and_then(|before| output.partial.remove_entry(&before)).into_iter().collect();
@@ -124,7 +125,7 @@ impl Console {
     }
 
     pub fn printed(&self, life: u64, bytes: &[u8]) {
-        let mut output = self.output();
+        let mut output = self.output.lock();
         let mut rest = bytes;
         while let Some(length) = memchr::memchr(b'\n', rest) {
             self.look_for_question(&mut output, life, &rest[..length]);
@@ -164,7 +165,7 @@ impl Console {
     }
 
     fn take_question(&self) -> bool {
-        let output = &mut *self.output();
+        let output = &mut *self.output.lock();
         if let Some(partial) =
             output.life.and_then(|life| output.partial.get_mut(&life)).filter(|_| output.asked)
         {
@@ -224,23 +225,23 @@ impl Console {
 
     /// The number of different messages that the node has delivered, across restarts.
     pub fn delivered(&self) -> u64 {
-        self.output().delivered.len() as u64
+        self.output.lock().delivered.len() as u64
     }
 
     /// The same without those that it has sent itself.
     pub fn delivered_of_others(&self) -> u64 {
-        let output = self.output();
+        let output = self.output.lock();
         output.delivered.len() as u64 - output.own_delivered
     }
 
     /// Notes that the node is about to be asked to send `message`.
     pub(super) fn note_own(&self, message: &Value) {
-        self.output().own.insert(hash(message));
+        self.output.lock().own.insert(hash(message));
     }
 
     /// Whether the node was started and has printed that it is ready, if the protocol has a pattern for that.
     pub fn is_ready(&self) -> bool {
-        let output = self.output();
+        let output = self.output.lock();
         output.life.is_some() && (output.ready || !self.protocol.has_ready_line())
     }
 
@@ -255,7 +256,7 @@ impl Console {
             let timeout = format_duration(timeout);
             return Err(RequestError::NotSent(format!("the node did not ask for a message for {timeout}")));
         }
-        if let Some((_, new_input)) = self.new_input.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some((_, new_input)) = self.new_input.lock().take() {
             let sender = Sender::from_owned_fd(OwnedFd::from(new_input));
             let sender =
                 sender.map_err(|error| RequestError::NotSent(format!("its standard input: {error}")))?;
@@ -283,15 +284,11 @@ impl Console {
                 // Nothing of this line was written: it is withdrawn, earlier pending bytes stay.
                 let keep = open.pending.len() - line.len();
                 open.pending.truncate(keep);
-                self.output().asked = true;
+                self.output.lock().asked = true;
                 Err(RequestError::NotSent(late()))
             }
             Err(_) => Err(RequestError::NoAnswer(format!("{}, in the middle of the line", late()))),
         }
-    }
-
-    fn output(&self) -> MutexGuard<'_, Output> {
-        self.output.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

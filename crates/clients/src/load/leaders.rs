@@ -1,8 +1,10 @@
 //! The leader according to the nodes' own claims.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use crate::client::Answer;
 use histories::history::Outcome;
@@ -69,7 +71,7 @@ impl Leaders {
     /// The index of the leader: of the nodes whose last claim was to lead, the one with the highest term; if equal, with
     /// the latest claim.
     pub fn leader(&self) -> Option<usize> {
-        self.lock().leader()
+        self.state.lock().leader()
     }
 
     /// The id of [`Leaders::leader`].
@@ -84,20 +86,20 @@ impl Leaders {
 
     /// Whether the leader cannot be known: each node has answered without a role, and the workload does not define one.
     pub fn are_unknowable(&self) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         state.configured.is_none()
             && (!self.are_asked || state.lacks_role.iter().all(|lacks_role| *lacks_role))
     }
 
     /// The role and term that each node last claimed.
     pub fn claims(&self) -> Vec<(Option<Arc<str>>, Option<u64>)> {
-        let claims = self.lock().claims.clone();
+        let claims = self.state.lock().claims.clone();
         claims.into_iter().map(|claim| claim.map_or((None, None), |claim| (claim.role, claim.term))).collect()
     }
 
     /// The last claim or error of each node, in words.
     pub fn describe(&self) -> Vec<String> {
-        let state = self.lock();
+        let state = self.state.lock();
         let word = |(place, id): (usize, &Arc<str>)| match (&state.unanswered[place], &state.claims[place]) {
             (Some(why), _) => format!("{id}: {why}"),
             (None, Some(claim)) => {
@@ -154,7 +156,7 @@ impl Leaders {
 
     /// The nodes whose last claim was to lead, the highest term first. Each shard has its own.
     pub fn all_leading(&self) -> Vec<Arc<str>> {
-        let state = self.lock();
+        let state = self.state.lock();
         let claims =
             state.claims.iter().zip(&self.nodes).filter_map(|(claim, node)| Some((claim.as_ref()?, node)));
         let mut leading: Vec<_> = claims.filter(|(claim, _)| claim.leads).collect();
@@ -163,15 +165,11 @@ impl Leaders {
     }
 
     fn change(&self, change: impl FnOnce(&mut KnownLeaders)) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         change(&mut state);
         let believed = state.leader().or(state.hinted).unwrap_or(NOBODY);
         // Within the lock, so that an older value cannot replace a newer one.
         self.believed.store(believed, Ordering::Relaxed);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, KnownLeaders> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,8 +1,10 @@
 //! Counters of the running load, for the progress display and the report.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::client::Answer;
 use histories::history::Outcome;
@@ -223,7 +225,7 @@ impl Live {
         counter.fetch_add(1, Ordering::Relaxed);
         node.sample(f, answer);
         if let Some(latencies) = self.latencies.get() {
-            let mut latencies = latencies.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut latencies = latencies.lock();
             if latencies.len() < LATENCIES {
                 latencies.push(took);
             }
@@ -233,7 +235,7 @@ impl Live {
     /// The latencies of the operations that ended since the last call: all, or the first ones.
     pub fn take_latencies(&self) -> Vec<Duration> {
         let latencies = self.latencies.get_or_init(Mutex::default);
-        std::mem::take(&mut latencies.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut latencies.lock())
     }
 
     /// Records the answer to a probe if it was not understood.
@@ -255,7 +257,7 @@ impl Live {
             node: node.id.to_string(),
             counts: self.node_counts(place),
             not_understood: node.not_understood.load(Ordering::Relaxed),
-            samples: node.samples.lock().unwrap_or_else(PoisonError::into_inner).clone(),
+            samples: node.samples.lock().clone(),
         });
         LoadStats {
             asked_rate,
@@ -273,7 +275,7 @@ impl NodeLive {
         let Some(raw) = answer.raw.as_ref().filter(|_| answer.outcome != Outcome::Ok) else { return };
         self.not_understood.fetch_add(1, Ordering::Relaxed);
         let error = answer.error.as_deref().unwrap_or_default();
-        let mut samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.samples.lock();
         if let Some(known) = samples.iter_mut().find(|sample| sample.f == f && sample.error == error) {
             known.count += 1;
         } else if samples.len() < SAMPLES {

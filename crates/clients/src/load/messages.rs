@@ -2,7 +2,9 @@
 //! unless a client has taken them away.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use histories::history::{Entry, Number, Outcome, Value};
 
@@ -36,11 +38,11 @@ struct Topic {
 
 impl Messages {
     pub fn clear(&self) {
-        *self.lock() = PublishedTopics::default();
+        *self.0.lock() = PublishedTopics::default();
     }
 
     pub fn publish(&self, topic: &Arc<str>, value: &Value) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.published += 1;
         let number = state.published;
         state.topics.entry(Arc::clone(topic)).or_default().numbers.entry(value.clone()).or_insert(number);
@@ -48,7 +50,7 @@ impl Messages {
 
     /// Records that a message was acknowledged, delivered or shown. Ignores messages that were never published.
     pub fn seen(&self, topic: &str, value: &Value) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         if let Some(topic) = state.topics.get_mut(topic)
             && topic.numbers.contains_key(value)
         {
@@ -58,7 +60,7 @@ impl Messages {
 
     /// Records how an increase of `key` ended, which may be negative.
     pub fn increased(&self, key: &str, by: &Value, outcome: Outcome) {
-        let (mut state, by) = (self.lock(), whole(by));
+        let (mut state, by) = (self.0.lock(), whole(by));
         let topic = state.topics.entry(key.into()).or_default();
         topic.may_have_fallen |= by < 0;
         match outcome {
@@ -71,7 +73,7 @@ impl Messages {
 
     /// Records that a client has taken `value` away; `None`: perhaps it has taken one.
     pub fn taken(&self, key: &str, value: Option<&Value>) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let Some(topic) = state.topics.get_mut(key) else { return };
         match value {
             Some(value) => topic.taken.extend(topic.numbers.contains_key(value).then(|| value.clone())),
@@ -81,12 +83,12 @@ impl Messages {
 
     /// The number of values that clients have tried to add to `key`.
     pub fn count_added(&self, key: &str) -> u64 {
-        self.lock().topics.get(key).map_or(0, |topic| topic.numbers.len() as u64)
+        self.0.lock().topics.get(key).map_or(0, |topic| topic.numbers.len() as u64)
     }
 
     /// How many values were taken away, and how many of the expected ones must still be there.
     pub fn count_taken(&self, key: &str) -> (u64, u64) {
-        let state = self.lock();
+        let state = self.0.lock();
         let Some(topic) = state.topics.get(key) else { return (0, 0) };
         let left = topic.expected.difference(&topic.taken).count() as u64;
         (topic.taken.len() as u64, left.saturating_sub(topic.maybe_taken))
@@ -94,14 +96,14 @@ impl Messages {
 
     /// The number of publications so far. Later ones have larger numbers.
     pub fn published(&self) -> u64 {
-        self.lock().published
+        self.0.lock().published
     }
 
     /// How many of the expected messages are in a log, and how many are missing. Of a key that was increased, `log`
     /// is its value, and the result is in parts of the sum.
     pub fn count_expected(&self, topic: &str, log: &[Value]) -> (u64, u64) {
         let present: HashSet<&Value> = log.iter().collect();
-        let state = self.lock();
+        let state = self.0.lock();
         let Some(topic) = state.topics.get(topic) else { return (0, 0) };
         let shown = log.first().map_or(0, whole);
         if topic.may_have_fallen {
@@ -118,13 +120,9 @@ impl Messages {
 
     /// Whether the number of any of these messages is larger than `number`.
     pub fn any_after(&self, topic: &str, entries: &[Entry], number: u64) -> bool {
-        let state = self.lock();
+        let state = self.0.lock();
         let Some(topic) = state.topics.get(topic) else { return false };
         entries.iter().filter_map(|entry| topic.numbers.get(&entry.value)).any(|own| *own > number)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, PublishedTopics> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

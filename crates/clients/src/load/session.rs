@@ -1,6 +1,6 @@
 //! The clients of the load: each performs the operations of its schedule, one at a time, and records them.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
@@ -132,8 +132,7 @@ impl Session {
             self.targets.live.skipped(missed.map_or(0, |passed| passed + 1));
         }
         if self.client == 0 {
-            *self.targets.first_client.lock().unwrap_or_else(PoisonError::into_inner) =
-                Some((self.stream, self.process));
+            *self.targets.first_client.lock() = Some((self.stream, self.process));
         }
         let now = Instant::now();
         self.clock.instant(end).map_or(now, |end| end.min(now))

@@ -30,7 +30,7 @@ pub struct Subscribers {
 #[derive(Debug)]
 struct Position {
     key: Arc<str>,
-    last: std::sync::Mutex<LastDelivery>,
+    last: parking_lot::Mutex<LastDelivery>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -55,7 +55,7 @@ impl Subscribers {
             for (key, begins) in keys {
                 for _ in 0..numbers.each {
                     let position =
-                        Arc::new(Position { key: Arc::clone(key), last: std::sync::Mutex::default() });
+                        Arc::new(Position { key: Arc::clone(key), last: parking_lot::Mutex::default() });
                     positions.push(Arc::clone(&position));
                     let subscriber = Subscriber {
                         targets: Arc::clone(targets),
@@ -79,7 +79,7 @@ impl Subscribers {
     /// Whether all subscribers of `key` have received the messages in its log that were published after they subscribed.
     pub fn are_complete(&self, targets: &Targets, key: &str, log: &[Entry]) -> bool {
         self.positions.iter().filter(|position| *position.key == *key).all(|position| {
-            let seen = position.lock().clone();
+            let seen = position.last.lock().clone();
             let place = |value: &Value| log.iter().rposition(|entry| entry.value == *value);
             let rest = match &seen.value {
                 None => Some(log),
@@ -94,7 +94,7 @@ impl Subscribers {
     pub fn reached(&self, key: &str, log: &[Entry]) -> u64 {
         let here = self.positions.iter().filter(|position| *position.key == *key);
         let place = |position: &Arc<Position>| {
-            let value = position.lock().value.clone()?;
+            let value = position.last.lock().value.clone()?;
             log.iter().rposition(|entry| entry.value == value)
         };
         here.filter_map(place).map(|place| place as u64 + 1).sum()
@@ -103,12 +103,6 @@ impl Subscribers {
     pub async fn end(mut self) {
         self.stop.send_replace(true);
         while self.tasks.join_next().await.is_some() {}
-    }
-}
-
-impl Position {
-    fn lock(&self) -> std::sync::MutexGuard<'_, LastDelivery> {
-        self.last.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 }
 
@@ -130,7 +124,7 @@ impl Subscriber {
             }
             loop {
                 self.once().await;
-                *self.position.lock() = LastDelivery::default();
+                *self.position.last.lock() = LastDelivery::default();
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
         };
@@ -162,7 +156,7 @@ impl Subscriber {
         self.process += self.stride;
         let mut after = self.watch.and_then(|watch| watch.after);
         if answer.outcome == Outcome::Ok {
-            self.position.lock().confirmed = Some(published);
+            self.position.last.lock().confirmed = Some(published);
             after = match self.deliver(client.as_mut(), &target.id, process, after).await {
                 Delivered::Nothing => after.or(answer.value.to_json().as_u64()),
                 Delivered::Until(position) => position,
@@ -202,7 +196,7 @@ impl Subscriber {
             // After an event without a position, to resume at an earlier one would ask for that event again.
             after = entry.offset.and(after.max(entry.offset));
             delivered = Delivered::Until(after);
-            self.position.lock().value = Some(entry.value);
+            self.position.last.lock().value = Some(entry.value);
         }
         delivered
     }

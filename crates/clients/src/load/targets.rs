@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::messages::Messages;
@@ -252,7 +253,7 @@ impl Targets {
         self.shown(op, key, answer);
         self.note_effect(op, key, value, (answer.outcome, &answer.value));
         if op.tests_changes(value) {
-            let mut times = self.list[place].last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut times = self.list[place].last_changes.lock();
             let time = &mut times[usize::from(answer.outcome == Outcome::Ok)];
             *time = Instant::now().checked_sub(took).max(*time);
         }
@@ -261,7 +262,7 @@ impl Targets {
     /// Whether the last change that clients have sent to some node did not succeed.
     pub fn has_last_change_failed(&self) -> bool {
         self.list.iter().any(|target| {
-            let [failed, succeeded] = *target.last_changes.lock().unwrap_or_else(PoisonError::into_inner);
+            let [failed, succeeded] = *target.last_changes.lock();
             failed > succeeded
         })
     }
@@ -283,7 +284,7 @@ impl Targets {
                 op.key.iter().cloned().chain(spec.steps(op.input()).into_iter().map(|step| step.key)),
             );
         }
-        *self.manual_keys.lock().unwrap_or_else(PoisonError::into_inner) = keys;
+        *self.manual_keys.lock() = keys;
     }
 
     fn note_effect(&self, op: &OpSpec, key: &str, input: &Value, (outcome, output): (Outcome, &Value)) {
@@ -336,12 +337,12 @@ impl Targets {
     }
 
     pub(super) fn note_manual_key(&self, key: &Arc<str>) {
-        self.manual_keys.lock().unwrap_or_else(PoisonError::into_inner).insert(Arc::clone(key));
+        self.manual_keys.lock().insert(Arc::clone(key));
     }
 
     /// `planned` and all other keys that were used.
     pub fn all_keys(&self, mut planned: Vec<Arc<str>>) -> Vec<Arc<str>> {
-        let manual = self.manual_keys.lock().unwrap_or_else(PoisonError::into_inner);
+        let manual = self.manual_keys.lock();
         let others: Vec<_> = manual.iter().filter(|key| !planned.contains(key)).cloned().collect();
         planned.extend(others);
         planned

@@ -1,7 +1,7 @@
 //! The load's operations before and after its schedule. They are sent as its clients send them.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
@@ -79,7 +79,7 @@ pub async fn change_on(
 ) {
     /// Changes may have come from single requests only, and the mix have none.
     const MAX_DRAWS: usize = 1_000;
-    let Some(left) = targets.first_client.lock().unwrap_or_else(PoisonError::into_inner).take() else {
+    let Some(left) = targets.first_client.lock().take() else {
         return;
     };
     let mut session = session(plan, targets, 0);
@@ -106,8 +106,7 @@ pub async fn change_on(
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
-    *targets.first_client.lock().unwrap_or_else(PoisonError::into_inner) =
-        Some((session.stream, session.process));
+    *targets.first_client.lock() = Some((session.stream, session.process));
 }
 
 /// A client that takes away all that its node still holds.

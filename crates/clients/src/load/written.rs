@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher as _;
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use foldhash::fast::FixedState;
+use parking_lot::Mutex;
 
 use super::binary;
 use histories::history::sent::{is_in_word, word_of, words};
@@ -76,11 +76,11 @@ impl WrittenValues {
     /// Nodes are not told keys, and their messages are JSON. A number is then recognised by the name of the member that it is in,
     /// as it could also be an id or a version.
     pub fn omit_keys(&self) {
-        self.lock().omits_keys = true;
+        self.0.lock().omits_keys = true;
     }
 
     pub(super) fn clear(&self) {
-        let mut known = self.lock();
+        let mut known = self.0.lock();
         *known = WordHashes { omits_keys: known.omits_keys, ..WordHashes::default() };
     }
 
@@ -100,7 +100,7 @@ impl WrittenValues {
             other => Cow::Owned(other.plain()),
         };
         let (word, key) = (word_of(text.as_bytes()).as_bytes(), key.map(str::as_bytes));
-        let mut known = self.lock();
+        let mut known = self.0.lock();
         if known.values.len() < most {
             known.written_keys.extend(key.map(hash));
             // A number alone is ambiguous, as it could be a port or a timestamp: it must occur together with its key.
@@ -116,19 +116,19 @@ impl WrittenValues {
 
     /// Whether a client has written `value` to `key` or tried to.
     pub fn has(&self, key: &str, value: &Value) -> bool {
-        let known = self.lock().values.get(&first_word(value)).copied();
+        let known = self.0.lock().values.get(&first_word(value)).copied();
         known.is_some_and(|under| under.is_none_or(|under| under == hash(key.as_bytes())))
     }
 
     /// Whether `key` may exist: a client has written it or tried to.
     pub fn may_have_key(&self, key: &str) -> bool {
-        let known = self.lock();
+        let known = self.0.lock();
         known.values.len() >= MAX_WRITES || known.written_keys.contains(&hash(key.as_bytes()))
     }
 
     /// Whether a client has written `value` to any key or tried to.
     pub fn has_value(&self, value: &Value) -> bool {
-        self.lock().values.contains_key(&first_word(value))
+        self.0.lock().values.contains_key(&first_word(value))
     }
 
     /// The hash by which [`Self::find_in`] reports a write of `value`.
@@ -139,7 +139,7 @@ impl WrittenValues {
     /// The writes that a text contains, in any format: the hash of each, and where its value is. The answer to a `question`
     /// need not repeat the key.
     pub fn find_in(&self, text: &[u8], question: &[u8]) -> Vec<(u64, Range<usize>)> {
-        let known = self.lock();
+        let known = self.0.lock();
         let (mut values, mut keys) = (Vec::new(), Vec::<u64>::new());
         let mut member = Member::Unknown;
         for (at, word) in words(text) {
@@ -170,7 +170,7 @@ impl WrittenValues {
         if !binary::is_binary(bytes) {
             return Vec::new();
         }
-        let known = self.lock();
+        let known = self.0.lock();
         let write = |key: Range<usize>| {
             let key_hash = Some(hash(&bytes[key.clone()])).filter(|key| known.keys.contains(key))?;
             let mut numbers =
@@ -191,7 +191,7 @@ impl WrittenValues {
     /// The words of values that follow their keys in `bytes` without a separator: `k7100412`, `k7v100412`.
     pub fn find_joined<'b>(&self, bytes: &'b [u8]) -> Vec<&'b [u8]> {
         const MAX_DIGITS: usize = 10;
-        let known = self.lock();
+        let known = self.0.lock();
         let mut found = Vec::new();
         for name in names(bytes).map(|name| &bytes[name]) {
             found.extend(Some(name).filter(|name| known.values.get(&hash(name)) == Some(&None)));
@@ -211,14 +211,14 @@ impl WrittenValues {
     /// (`0015k7`) or in an encoded text (`%22k7%22`), or a value in a member whose name says nothing.
     /// [`Self::find_in`] does not recognise such writes.
     pub fn has_joined_words(&self, text: &[u8]) -> bool {
-        if let Some(known) = Some(self.lock()).filter(|known| known.omits_keys) {
+        if let Some(known) = Some(self.0.lock()).filter(|known| known.omits_keys) {
             let mut member = Member::Unknown;
             let mut unclear =
                 words(text).filter(|(at, word)| member.next(text, *at, word) == Member::Unknown);
             return unclear.any(|(_, word)| known.values.contains_key(&hash(word)));
         }
         let is_name = |name: &[u8]| {
-            let (name, known) = (hash(name), self.lock());
+            let (name, known) = (hash(name), self.0.lock());
             known.keys.contains(&name) || known.values.get(&name).is_some_and(Option::is_none)
         };
         let is_apart = |name: &[u8]| words(text).any(|(_, word)| word == name);
@@ -227,10 +227,6 @@ impl WrittenValues {
             let is_joined = touches(name.start.checked_sub(1)) || touches(Some(name.end));
             is_joined && is_name(&text[name.clone()]) && !is_apart(&text[name])
         })
-    }
-
-    fn lock(&self) -> MutexGuard<'_, WordHashes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

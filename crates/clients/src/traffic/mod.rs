@@ -13,12 +13,13 @@ use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use exchange::Exchange;
 pub use followed::FirstMessage;
 use followed::Followed;
+use parking_lot::Mutex;
 use stream::{FoundWrite, Stream};
 
 use crate::load::{WrittenValues, is_binary};
@@ -132,7 +133,7 @@ impl TrafficLog {
     /// Searches what passed the links since the last call, and calls `each` with every write found: sender, receiver and
     /// the write's hash. Returns the number of bytes.
     pub fn search(&self, scope: &SearchScope<'_>, mut each: impl FnMut(&str, &str, u64)) -> usize {
-        let mut seen = self.lock();
+        let mut seen = self.seen.lock();
         let seen = &mut *seen;
         let (now, mut bytes) = (Instant::now(), 0);
         let is_complete = scope.network.tap(|from, to, pieces| {
@@ -160,11 +161,11 @@ impl TrafficLog {
     /// The latest passages up to now, in order of time, of the writes of which all passages are still known.
     pub fn latest(&self, scope: &SearchScope<'_>) -> Vec<Passage> {
         // The caller has other things to do on time, so it does not wait for a search that has much to catch up with.
-        if self.seen.try_lock().is_err() {
+        if self.seen.is_locked() {
             return Vec::new();
         }
         self.search(scope, |_, _, _| {});
-        let seen = self.lock();
+        let seen = self.seen.lock();
         let mut known: FastMap<u64, usize> = FastMap::default();
         seen.latest.iter().for_each(|passage| *known.entry(passage.write).or_default() += 1);
         known.retain(|write, count| {
@@ -175,30 +176,35 @@ impl TrafficLog {
 
     /// Notes the messages that carry `value` from now on. See [`Self::passages`].
     pub fn follow(&self, value: &Value) {
-        self.lock().followed.entry(WrittenValues::hash_of(value)).or_default();
+        self.seen.lock().followed.entry(WrittenValues::hash_of(value)).or_default();
     }
 
     /// [`Self::follow`], for the messages that name a key and the answers to them.
     pub fn follow_key(&self, key: &Value) {
-        self.lock()
+        self.seen
+            .lock()
             .followed
             .insert(WrittenValues::hash_of(key), Followed::key(word_of(key.plain().as_bytes())));
     }
 
     /// The first message on each link with a value that is followed, in order of time. Ends following it.
     pub fn passages(&self, value: &Value) -> Vec<FirstMessage> {
-        self.lock().followed.remove(&WrittenValues::hash_of(value)).unwrap_or_default().messages
+        self.seen.lock().followed.remove(&WrittenValues::hash_of(value)).unwrap_or_default().messages
     }
 
     /// The number of links on which a value that is followed was seen.
     pub fn passage_count(&self, value: &Value) -> usize {
-        self.lock().followed.get(&WrittenValues::hash_of(value)).map_or(0, |followed| followed.messages.len())
+        self.seen
+            .lock()
+            .followed
+            .get(&WrittenValues::hash_of(value))
+            .map_or(0, |followed| followed.messages.len())
     }
 
     /// Forgets the connections, so that a resent write is found again. Keeps those with an outstanding response, which would
     /// otherwise seem unanswered.
     pub fn restart(&self) {
-        self.lock().forget(|exchange| !exchange.awaits_answer());
+        self.seen.lock().forget(|exchange| !exchange.awaits_answer());
     }
 
     /// What was seen so far.
@@ -207,7 +213,7 @@ impl TrafficLog {
     /// The file cannot be written or read.
     pub fn so_far(&self, scope: &SearchScope<'_>) -> io::Result<SentWrites> {
         self.search(scope, |_, _, _| {});
-        let mut seen = self.lock();
+        let mut seen = self.seen.lock();
         seen.rows.out.flush()?;
         let recorded = seen.rows.out.get_ref().metadata()?.len();
         let unrecorded: Vec<SentWrite> = seen.exchanges.values().flat_map(Exchange::all).collect();
@@ -221,7 +227,7 @@ impl TrafficLog {
     pub fn end(&self, scope: &SearchScope<'_>, is_every_message_listed: bool) -> io::Result<()> {
         self.search(scope, |_, _, _| {});
         scope.network.untap();
-        let mut seen = self.lock();
+        let mut seen = self.seen.lock();
         seen.forget(|_| true);
         let end = SentEnd { is_complete: seen.is_complete(), is_every_message_listed };
         seen.rows.write(&end);
@@ -231,14 +237,14 @@ impl TrafficLog {
 
     /// Records what the router has counted. `has_others`: writes may have passed a service, where they are not searched.
     pub fn routed(&self, routed: &Routed, has_others: bool) {
-        let mut seen = self.lock();
+        let mut seen = self.seen.lock();
         seen.rows.write(routed);
         seen.has_unread |= has_others;
     }
 
     /// Whether nodes sent each other compressed, encrypted or binary data, in which no write is recognised.
     pub fn has_encoded(&self) -> bool {
-        self.lock().has_encoded
+        self.seen.lock().has_encoded
     }
 
     /// Searches the traffic until the future is dropped, or until there is too much of it.
@@ -248,17 +254,13 @@ impl TrafficLog {
             bytes += self.search(scope, |_, _, _| {});
             let is_too_much = bytes as f64 > MAX_BURST + MAX_RATE * began.elapsed().as_secs_f64();
             if is_too_much {
-                self.lock().skip();
+                self.seen.lock().skip();
             }
-            if self.lock().has_gaps {
+            if self.seen.lock().has_gaps {
                 return scope.network.untap();
             }
             tokio::time::sleep(INTERVAL).await;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, SearchState> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -17,8 +17,10 @@ use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::OnceLock;
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 pub use forbidden::Forbidden;
 use forbidden::Search;
@@ -149,13 +151,13 @@ impl Log {
 
     /// What follows is the output of a new process.
     pub fn begin_life(&self) {
-        self.lock().life = LifeLog::default();
+        self.inner.lock().life = LifeLog::default();
     }
 
     /// The last `count` lines of the current process, as by [`Log::tail`]. If its last panic is not among them, as before a long
     /// stack, the lines that name it come first, and then `…`.
     pub fn last_words(&self, count: usize) -> Vec<String> {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         let tail = inner.tail(count.min(inner.life.lines));
         let hidden = inner.life.lines - tail.len();
         let earlier: Vec<_> = inner.life.panic.iter().filter(|(before, _)| *before < hidden).collect();
@@ -163,13 +165,9 @@ impl Log {
         earlier.into_iter().map(|(_, line)| line.clone()).chain(gap).chain(tail).collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, LogState> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Writes a remark of the harness. Remarks do not count towards the limit.
     pub fn remark(&self, text: &str) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let at = self.epoch.elapsed().as_secs_f64();
         inner.format(at, Mark::Harness, false, text);
         inner.keep(at, Mark::Harness, text);
@@ -178,7 +176,7 @@ impl Log {
 
     /// If lines were dropped, appends their number and the last lines of output.
     pub fn close_off(&self) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if !std::mem::take(&mut inner.has_new_drops) {
             return;
         }
@@ -198,18 +196,18 @@ impl Log {
 
     /// The last `count` lines of output, oldest first, without control characters.
     pub fn tail(&self, count: usize) -> Vec<String> {
-        self.lock().tail(count)
+        self.inner.lock().tail(count)
     }
 
     /// The recent lines whose number is at least `number`.
     pub fn since(&self, number: u64) -> Vec<LogLine> {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         let from = inner.ring.partition_point(|line| line.number < number);
         inner.ring.range(from..).cloned().collect()
     }
 
     pub fn stats(&self) -> LogStats {
-        self.lock().stats
+        self.inner.lock().stats
     }
 }
 
@@ -327,7 +325,7 @@ impl Lines {
     /// Processes bytes that have just arrived.
     pub fn push(&mut self, log: &Log, mut bytes: &[u8]) {
         let at_s = log.epoch.elapsed().as_secs_f64();
-        let mut inner = log.lock();
+        let mut inner = log.inner.lock();
         self.last_at_s = at_s;
         while !bytes.is_empty() {
             let room = MAX_LINE_BYTES - self.partial.len();
@@ -357,7 +355,7 @@ impl Lines {
     pub fn finish(&mut self, log: &Log) {
         if !self.partial.is_empty() {
             let line = std::mem::take(&mut self.partial);
-            let mut inner = log.lock();
+            let mut inner = log.inner.lock();
             inner.take(self.last_at_s, self.mark, self.continued, &line);
             inner.flush();
             self.search(log, self.last_at_s, &line, true);
@@ -477,7 +475,7 @@ mod tests {
     fn a_write_error_does_not_stop_reading_the_output() {
         let mut fixture = fixture(1000);
         let reader = File::open(&fixture.path).unwrap();
-        fixture.log.inner.get_mut().unwrap().file = reader;
+        fixture.log.inner.get_mut().file = reader;
         Lines::new(Mark::Out).push(&fixture.log, b"one\n");
         assert!(fixture.log.stats().write_failed);
         assert_eq!(fixture.log.tail(1), ["one"]);

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use super::protocol::{Call, Order, Report, Start, Stream};
-use super::session::{Session, lock};
+use super::session::Session;
 use crate::life::{ClusterState, NodeProcess, Stage};
 use crate::{ClusterError, ExitStatus, NodeEvent, NodeState, Signal, SignalEvidence, watch};
 
@@ -25,7 +25,7 @@ pub(crate) fn start(
     let name = node.spec.id.clone();
     let (mut argv, mut env) = node.invocation().clone();
     let failed = |error| ClusterError::Io { node: node.spec.id.clone(), error };
-    let follow = lock(&host.shipped).followed.clone().filter(|variable| env.contains_key(variable));
+    let follow = host.shipped.lock().followed.clone().filter(|variable| env.contains_key(variable));
     // Only a file that the run has made: a workload that sets the variable means a place on the host.
     let open = |variable: &String| File::options().append(true).open(&env[variable]).ok();
     let followed = follow.as_ref().filter(|variable| is_of_run(node, &env[*variable])).and_then(open);

@@ -6,11 +6,12 @@ use std::marker::PhantomData;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, ChildStdout};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
 use super::protocol::{Call, Host, NODE, Order, PULSE, Report, frame, read_frame};
@@ -74,10 +75,6 @@ struct State {
     longest_silence: Duration,
     cpu_waits: BTreeMap<String, Vec<(i32, Duration)>>,
     lost: Option<String>,
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// An answer that is on its way.
@@ -160,7 +157,7 @@ impl Session {
     /// Sends a call without waiting for its answer, so that several hosts can work at once.
     pub fn ask<T>(&self, call: Call) -> Pending<T> {
         let (number, (tell, answer)) = (self.line.calls.fetch_add(1, Ordering::Relaxed), mpsc::channel());
-        let mut state = lock(&self.line.state);
+        let mut state = self.line.state.lock();
         if state.outbox.is_some() {
             state.awaited.insert(number, tell);
         }
@@ -171,7 +168,7 @@ impl Session {
 
     /// What cannot be sent shows as the loss of the host.
     pub(super) fn send(&self, order: &Order, bytes: &[u8]) {
-        let outbox = lock(&self.line.state).outbox.clone();
+        let outbox = self.line.state.lock().outbox.clone();
         match frame(order, bytes) {
             Ok(frame) => drop(outbox.map(|outbox| outbox.send(frame))),
             Err(error) => self.line.lose(error.to_string()),
@@ -179,21 +176,21 @@ impl Session {
     }
 
     pub(super) fn follow(&self, name: &str, follower: Follower) {
-        lock(&self.line.followers).insert(name.to_owned(), follower);
+        self.line.followers.lock().insert(name.to_owned(), follower);
         if self.lost().is_some() {
             self.line.tell_of_loss();
         }
     }
 
     pub(super) fn is_followed(&self, name: &str) -> bool {
-        lock(&self.line.followers).contains_key(name)
+        self.line.followers.lock().contains_key(name)
     }
 
     /// As of the agent's last pulse.
     pub(crate) fn cpu_waits(&self, name: &str) -> CpuWaits {
         /// Linux has no greater thread id (proc_sys_kernel(5)).
         const IDS: i32 = 1 << 22;
-        let waits = lock(&self.line.state).cpu_waits.get(name).cloned().unwrap_or_default();
+        let waits = self.line.state.lock().cpu_waits.get(name).cloned().unwrap_or_default();
         let first = (self.number as i32 + 1).saturating_mul(IDS);
         waits
             .into_iter()
@@ -203,7 +200,7 @@ impl Session {
 
     /// Why the host is lost, if it is.
     pub fn lost(&self) -> Option<String> {
-        lock(&self.line.state).lost.clone()
+        self.line.state.lock().lost.clone()
     }
 
     /// Gives the host up, as it has not done what the run relies on.
@@ -213,13 +210,13 @@ impl Session {
 
     /// The longest time without a word from the agent since the last call.
     pub fn take_longest_silence(&self) -> Duration {
-        std::mem::take(&mut lock(&self.line.state).longest_silence)
+        std::mem::take(&mut self.line.state.lock().longest_silence)
     }
 
     /// Lets the host clean up, and waits for that. Returns whether it has.
     pub fn close(&self) -> bool {
         // The end of its input ends the agent.
-        lock(&self.line.state).outbox = None;
+        self.line.state.lock().outbox = None;
         let has_ended = self.line.ssh.end(CLEAN_LIMIT);
         self.line.tell_of_loss();
         has_ended
@@ -258,7 +255,7 @@ impl Line {
                 Ok(frame) => frame,
                 Err(error) => break error,
             };
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             state.longest_silence = state.longest_silence.max(state.heard.elapsed());
             state.heard = Instant::now();
             let (name, is_last) = match report {
@@ -280,7 +277,7 @@ impl Line {
                 Report::Exited { ref name, .. } => (name.clone(), true),
             };
             drop(state);
-            let mut followers = lock(&self.followers);
+            let mut followers = self.followers.lock();
             followers.get_mut(&name).into_iter().zip([(report, bytes)]).for_each(|(tell, it)| tell(Some(it)));
             if is_last {
                 followers.remove(&name);
@@ -298,7 +295,7 @@ impl Line {
     fn watch(&self) {
         loop {
             std::thread::sleep(PULSE);
-            let state = lock(&self.state);
+            let state = self.state.lock();
             if state.outbox.is_none() {
                 return;
             }
@@ -311,7 +308,7 @@ impl Line {
 
     /// Ends the session, unless it has ended already.
     fn lose(&self, why: String) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.awaited.clear();
         if state.outbox.take().is_none() {
             return;
@@ -323,7 +320,7 @@ impl Line {
     }
 
     fn tell_of_loss(&self) {
-        let followers = std::mem::take(&mut *lock(&self.followers));
+        let followers = std::mem::take(&mut *self.followers.lock());
         followers.into_values().for_each(|mut tell| tell(None));
     }
 }

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::protocol::{Call, Entry, INITIAL, NODE, Order, PROGRAM, TEMPORARY};
-use super::session::{Session, lock};
+use super::session::Session;
 use crate::sandbox::walk::{MOST_COPIED, MOST_FILES};
 
 /// Tells a node on a host the address on which to listen.
@@ -43,7 +43,7 @@ impl Session {
         projects: &[PathBuf],
         followed: &str,
     ) -> Result<(), String> {
-        let mut shipped = lock(&self.shipped);
+        let mut shipped = self.shipped.lock();
         (shipped.address, shipped.followed) = (Some(address), Some(followed.to_owned()));
         shipped.copied = copied.and_then(|path| path.canonicalize().ok());
         shipped.projects = projects.iter().filter_map(|path| path.canonicalize().ok()).collect();
@@ -94,7 +94,7 @@ impl Session {
         env.values_mut().for_each(|value| *value = self.with_agent(value));
         env.entry("TMPDIR".to_owned())
             .or_insert_with(|| self.host().folder.join(TEMPORARY).display().to_string());
-        if let Some(address) = lock(&self.shipped).address {
+        if let Some(address) = self.shipped.lock().address {
             env.entry(ADDRESS_VARIABLE.to_owned()).or_insert_with(|| address.to_string());
         }
         Ok(())
@@ -119,7 +119,7 @@ impl Session {
 
     /// Where the host has its copy of `path`; `None`: that is no file of the user.
     fn send_named(&self, path: &Path) -> Result<Option<PathBuf>, String> {
-        let mut shipped = lock(&self.shipped);
+        let mut shipped = self.shipped.lock();
         let Some(path) =
             users_own(path, &shipped.projects).filter(|_| !path.starts_with(&self.host().folder))
         else {

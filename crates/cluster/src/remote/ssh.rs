@@ -5,9 +5,11 @@ use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::protocol::{GREETING, PROGRAM, UNDO};
 use crate::log::{Lines, Log, Mark};
@@ -57,7 +59,7 @@ impl Ssh {
     pub fn end(&self, limit: Duration) -> bool {
         let deadline = Instant::now() + limit;
         loop {
-            let mut child = self.child.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut child = self.child.lock();
             if !matches!(child.try_wait(), Ok(None)) {
                 return true;
             }

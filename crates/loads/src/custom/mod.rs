@@ -5,7 +5,8 @@ mod draw;
 mod drawer;
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use histories::history::{CUSTOM_LOAD, Op, Value};
 use serde::Deserialize;
@@ -53,7 +54,7 @@ impl Declaration {
     pub fn load(self) -> Option<&'static Load> {
         static KEPT: Mutex<(BTreeMap<String, &Load>, usize)> = Mutex::new((BTreeMap::new(), 0));
         let text = serde_json::to_string(&self).ok()?;
-        let (kept, bytes) = &mut *KEPT.lock().unwrap_or_else(PoisonError::into_inner);
+        let (kept, bytes) = &mut *KEPT.lock();
         if let Some(load) = kept.get(&text) {
             return Some(load);
         }

@@ -9,16 +9,17 @@ pub(super) mod transit;
 
 use std::collections::HashMap;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use self::counters::Counters;
 use self::policy::LinkPolicy;
 use self::tap::Tap;
 use self::transfers::{Transfer, Transfers};
-use super::lock;
 
 /// How far a late sender may catch up with its rate, so that timer latency does not lower the throughput.
 const CATCH_UP: Duration = Duration::from_millis(20);
@@ -68,7 +69,7 @@ impl DirectedLink {
     }
 
     pub fn state(&self) -> PolicyState {
-        *lock(&self.state)
+        *self.state.lock()
     }
 
     /// Records the outcome of a piece of data that was `received`.
@@ -84,11 +85,11 @@ impl DirectedLink {
 
     /// Sets the policy and returns the previous one.
     pub fn set(&self, policy: LinkPolicy) -> LinkPolicy {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let before = state.policy;
         if before != policy {
             if before.rate != policy.rate {
-                *lock(&self.free_at) = None;
+                *self.free_at.lock() = None;
             }
             state.policy = policy;
             state.generation += 1;
@@ -101,7 +102,7 @@ impl DirectedLink {
     /// Reserves the next turn to send `bytes` at `rate` bytes per second and returns its time. Connections
     /// take turns in the order in which they ask, so a rate is shared evenly.
     pub fn reserve(&self, bytes: usize, rate: u64, now: Instant) -> Instant {
-        let mut free_at = lock(&self.free_at);
+        let mut free_at = self.free_at.lock();
         let earliest = now.checked_sub(CATCH_UP).unwrap_or(now);
         let turn = free_at.map_or(now, |at| at.max(earliest));
         *free_at = Some(turn + Duration::from_secs_f64(bytes as f64 / rate.max(1) as f64));
@@ -130,9 +131,9 @@ struct PollLock(Mutex<Option<Waker>>);
 impl NodePair {
     /// Returns when no task acts on an older policy any more.
     pub fn policy_changed(&self) {
-        let gates: Vec<_> = lock(&self.running).values().cloned().collect();
+        let gates: Vec<_> = self.running.lock().values().cloned().collect();
         for gate in gates {
-            if let Some(waker) = &*lock(&gate.0) {
+            if let Some(waker) = &*gate.0.lock() {
                 waker.wake_by_ref();
             }
         }
@@ -140,7 +141,7 @@ impl NodePair {
 
     /// Number of open connections.
     pub fn connections(&self) -> usize {
-        lock(&self.running).keys().filter(|(kind, _)| *kind == TaskKind::Connection).count()
+        self.running.lock().keys().filter(|(kind, _)| *kind == TaskKind::Connection).count()
     }
 }
 
@@ -157,7 +158,7 @@ impl<F: Future<Output = ()>> Supervised<F> {
     /// change is missed.
     pub fn new(pair: Arc<NodePair>, kind: TaskKind, number: u64, task: F) -> Self {
         let gate = Arc::new(PollLock::default());
-        lock(&pair.running).insert((kind, number), Arc::clone(&gate));
+        pair.running.lock().insert((kind, number), Arc::clone(&gate));
         Self { task: Box::pin(task), gate, pair, key: (kind, number) }
     }
 }
@@ -167,7 +168,7 @@ impl<F: Future<Output = ()>> Future for Supervised<F> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = &mut *self;
-        let mut waker = lock(&this.gate.0);
+        let mut waker = this.gate.0.lock();
         if !waker.as_ref().is_some_and(|known| known.will_wake(cx.waker())) {
             *waker = Some(cx.waker().clone());
         }
@@ -177,9 +178,9 @@ impl<F: Future<Output = ()>> Future for Supervised<F> {
 
 impl<F> Drop for Supervised<F> {
     fn drop(&mut self) {
-        lock(&self.pair.running).remove(&self.key);
+        self.pair.running.lock().remove(&self.key);
         // Breaks a reference cycle: the waker keeps the task alive, and the task holds this gate.
-        *lock(&self.gate.0) = None;
+        *self.gate.0.lock() = None;
     }
 }
 

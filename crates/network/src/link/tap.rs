@@ -1,12 +1,10 @@
 //! Copies of the data that one node sends another, for decoding messages.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
-
-use crate::lock;
+use parking_lot::Mutex;
 
 /// Maximum bytes kept per direction until taken; the excess is not copied.
 const MOST: usize = 1 << 20;
@@ -66,7 +64,7 @@ impl Tap {
         if bytes.is_empty() || !self.wanted.load(Relaxed) {
             return;
         }
-        let mut copied = lock(&self.copied);
+        let mut copied = self.copied.lock();
         // Stop at the first gap, so that the copy is contiguous.
         if copied.is_incomplete || copied.bytes + bytes.len() > MOST {
             copied.is_incomplete = true;
@@ -84,12 +82,12 @@ impl Tap {
     /// Takes what was copied since the last call. The first call enables copying.
     pub fn take(&self) -> Copied {
         self.wanted.store(true, Relaxed);
-        std::mem::take(&mut *lock(&self.copied))
+        std::mem::take(&mut *self.copied.lock())
     }
 
     /// Disables copying until the next `take`.
     pub fn stop(&self) {
         self.wanted.store(false, Relaxed);
-        drop(std::mem::take(&mut *lock(&self.copied)));
+        drop(std::mem::take(&mut *self.copied.lock()));
     }
 }

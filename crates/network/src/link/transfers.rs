@@ -1,9 +1,8 @@
 //! Records each piece of data that passed over a link, for diagrams that show messages as arrows between nodes.
 
-use std::sync::Mutex;
 use std::time::Instant;
 
-use crate::lock;
+use parking_lot::Mutex;
 
 /// Maximum transfers kept per direction until taken; the excess is only counted. A busy link passes several
 /// thousand per second.
@@ -35,7 +34,7 @@ struct TransferBuffer {
 
 impl Transfers {
     pub fn push(&self, transfer: Transfer) {
-        let mut kept = lock(&self.0);
+        let mut kept = self.0.lock();
         if kept.list.len() < MOST {
             kept.list.push(transfer);
         } else {
@@ -45,7 +44,7 @@ impl Transfers {
 
     /// Takes the transfers, in the order in which their outcome was known, and the number of those not kept.
     pub fn take(&self) -> (Vec<Transfer>, u64) {
-        let TransferBuffer { list, beyond } = std::mem::take(&mut *lock(&self.0));
+        let TransferBuffer { list, beyond } = std::mem::take(&mut *self.0.lock());
         (list, beyond)
     }
 }

@@ -14,9 +14,10 @@ mod switch;
 
 use std::future::poll_fn;
 use std::io::{self, PipeReader, PipeWriter};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::Poll;
 
+use parking_lot::Mutex;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;
 use tokio::runtime::Handle;
@@ -30,7 +31,6 @@ pub use self::switch::{Slip, Totals};
 
 use self::inbox::Inbox;
 use self::switch::{Party, Process, Switch, Waiter};
-use super::lock;
 use super::state::Core;
 
 /// The longest line, bytes.
@@ -87,7 +87,7 @@ impl Router {
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut Switch) -> T) -> T {
-        let mut switch = lock(&self.switch);
+        let mut switch = self.switch.lock();
         let result = change(&mut switch);
         switch.advance();
         result
@@ -99,7 +99,7 @@ impl Router {
 
     /// Writes all further messages to `journal`.
     pub fn record_in(&self, journal: Journal) {
-        lock(&self.switch).journal = Some(journal);
+        self.switch.lock().journal = Some(journal);
     }
 
     /// Connects a process that was just started. Messages from other nodes wait until it is [introduced](Self::introduced).
@@ -121,12 +121,12 @@ impl Router {
 
     /// Messages to the node are lost from now on; what it has printed is still routed.
     pub(super) fn node_down(&self, node: usize) {
-        lock(&self.switch).processes[node].inbox.abandon();
+        self.switch.lock().processes[node].inbox.abandon();
     }
 
     /// The same, and its input is closed.
     pub fn detach(&self, node: usize) {
-        lock(&self.switch).processes[node].inbox = Inbox::closed();
+        self.switch.lock().processes[node].inbox = Inbox::closed();
     }
 
     /// Lets messages from other nodes pass. If it `is_ready`, those of all clients too.
@@ -138,18 +138,18 @@ impl Router {
     }
 
     pub fn is_ready(&self, node: usize) -> bool {
-        let process = &lock(&self.switch).processes[node];
+        let process = &self.switch.lock().processes[node];
         process.is_ready && process.inbox.is_open()
     }
 
     /// Whether the node has been started more than once.
     pub fn was_restarted(&self, node: usize) -> bool {
-        lock(&self.switch).processes[node].life > 1
+        self.switch.lock().processes[node].life > 1
     }
 
     /// The number of a new client: 3 is `c3`.
     pub fn new_client(&self) -> u64 {
-        let mut switch = lock(&self.switch);
+        let mut switch = self.switch.lock();
         switch.clients += 1;
         switch.clients - 1
     }
@@ -169,20 +169,20 @@ impl Router {
 
     /// Ends the run, unless there is a slip already. `what`: words that follow the name of the node.
     pub fn blame(&self, node: usize, what: String) {
-        lock(&self.switch).blame(node, what);
+        self.switch.lock().blame(node, what);
     }
 
     /// Notes something that is tolerated although the protocol does not allow it. `what`: words that follow the name of the node.
     pub fn remark(&self, node: usize, what: &str) {
-        lock(&self.switch).remark(node, what);
+        self.switch.lock().remark(node, what);
     }
 
     pub fn slip(&self) -> Option<Slip> {
-        lock(&self.switch).slip.clone()
+        self.switch.lock().slip.clone()
     }
 
     pub fn conduct(&self, node: usize) -> Conduct {
-        let switch = lock(&self.switch);
+        let switch = self.switch.lock();
         let Process { last_line, unfinished, answered, timeouts, late_replies, .. } = &switch.processes[node];
         let [last_line, unfinished] =
             [last_line, unfinished].map(|line| (!line.is_empty()).then(|| quoted(line)));
@@ -197,7 +197,7 @@ impl Router {
 
     /// What was counted so far. The journal is complete up to here.
     pub fn totals(&self) -> Totals {
-        let mut switch = lock(&self.switch);
+        let mut switch = self.switch.lock();
         switch.journal.iter_mut().for_each(Journal::flush);
         switch.totals()
     }
@@ -257,7 +257,7 @@ impl OpenRequest<'_> {
 
     /// Ends the wait. Returns the last body for this client that answers none of its requests, and the node that sent it.
     pub fn give_up(self) -> Option<(usize, String)> {
-        let mut switch = lock(&self.router.switch);
+        let mut switch = self.router.switch.lock();
         let waiter = switch.waiters.remove(&self.client)?;
         switch.processes[waiter.node].timeouts += 1;
         waiter.stray
@@ -266,7 +266,7 @@ impl OpenRequest<'_> {
 
 impl Drop for OpenRequest<'_> {
     fn drop(&mut self) {
-        lock(&self.router.switch).waiters.remove(&self.client);
+        self.router.switch.lock().waiters.remove(&self.client);
     }
 }
 

@@ -1,10 +1,7 @@
 //! The order in which the connections of a link reach their node.
 
-use std::sync::Mutex;
-
+use parking_lot::Mutex;
 use tokio::sync::oneshot::{self, Receiver, Sender};
-
-use crate::lock;
 
 /// Makes connections of a link reach the node in the order in which they were opened. On loopback, a node
 /// that receives one connection per message accepts them in that order.
@@ -21,6 +18,6 @@ pub(crate) struct Turn {
 impl Queue {
     pub fn join(&self) -> Turn {
         let (next, after) = oneshot::channel();
-        Turn { before: lock(&self.0).replace(after), _next: next }
+        Turn { before: self.0.lock().replace(after), _next: next }
     }
 }

@@ -12,9 +12,11 @@ pub(super) mod undeclared;
 use std::collections::HashMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket as Plain};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::task::{Context, Poll, Waker};
+
+use parking_lot::{Mutex, RwLock};
 
 #[cfg(target_os = "linux")]
 use nix::sys::socket::{setsockopt, sockopt::RcvBufForce};
@@ -23,7 +25,6 @@ use tokio::io::ReadBuf;
 use tokio::net::UdpSocket;
 use tokio::task::AbortHandle;
 
-use super::lock;
 use super::port::Port;
 use super::rebind::once_free;
 use crate::machine::{Machine, Site};
@@ -98,13 +99,13 @@ impl UdpProxy {
     }
 
     pub fn is_open(&self) -> bool {
-        self.read().is_some()
+        self.socket.read().is_some()
     }
 
     /// Opens the UDP proxy with the socket that `make` returns. Must be called within the network's runtime.
     pub fn open(&self, make: impl FnOnce() -> io::Result<Socket>) -> io::Result<()> {
         // Created under the lock: `send_posthumously` may need the address at the same moment.
-        let mut place = self.write();
+        let mut place = self.socket.write();
         *place = Some(UdpSocket::from_std(Plain::from(make()?))?);
         drop(place);
         self.wake();
@@ -113,34 +114,26 @@ impl UdpProxy {
 
     /// Frees the address, except in the case that [`once_free`] handles.
     pub fn close(&self) {
-        drop(self.write().take());
+        drop(self.socket.write().take());
         self.wake();
     }
 
     fn wake(&self) {
-        if let Some(waker) = lock(&self.sleeper).take() {
+        if let Some(waker) = self.sleeper.lock().take() {
             waker.wake();
         }
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, Option<UdpSocket>> {
-        self.socket.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, Option<UdpSocket>> {
-        self.socket.write().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Receives the next datagram and its sender's address. Pending while the UDP proxy is closed.
     pub fn poll_receive(&self, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<SocketAddr>> {
-        let socket = self.read();
+        let socket = self.socket.read();
         if let Some(socket) = &*socket
             && let Poll::Ready(received) = socket.poll_recv_from(cx, into)
         {
             return Poll::Ready(received);
         }
         // Under the lock that `open` and `close` take, so that neither is missed.
-        let mut sleeper = lock(&self.sleeper);
+        let mut sleeper = self.sleeper.lock();
         if !sleeper.as_ref().is_some_and(|known| known.will_wake(cx.waker())) {
             *sleeper = Some(cx.waker().clone());
         }
@@ -149,7 +142,7 @@ impl UdpProxy {
 
     /// Sends from the represented node's address. `None`: the UDP proxy is closed.
     pub fn send(&self, bytes: &[u8], to: SocketAddr) -> Option<io::Result<usize>> {
-        self.read().as_ref().map(|socket| send_by(socket, bytes, to))
+        self.socket.read().as_ref().map(|socket| send_by(socket, bytes, to))
     }
 
     /// Sends even if the UDP proxy is closed: datagrams sent by a node before it died are still in transit.
@@ -158,7 +151,7 @@ impl UdpProxy {
             return Err(io::ErrorKind::NotConnected.into());
         }
         // The write lock keeps `open` from finding the address in use; `open` may also have come first.
-        match &*self.write() {
+        match &*self.socket.write() {
             Some(socket) => send_by(socket, bytes, to),
             None => once_free(|| bound(&self.site))?.send_to(bytes, &to.into()),
         }

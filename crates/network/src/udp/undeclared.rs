@@ -9,7 +9,6 @@ use std::time::Duration;
 use super::forwarder;
 use super::{RealSocket, UdpProxy};
 use crate::error::LinkProblem;
-use crate::lock;
 use crate::machine::Site;
 use crate::state::Core;
 
@@ -42,7 +41,7 @@ impl Core {
             return Ok(Arc::clone(&link.udp_proxy));
         }
         let key = (owner, viewer, real, on_loopback);
-        let mut undeclared = lock(&self.undeclared);
+        let mut undeclared = self.undeclared.lock();
         if let Some((udp_proxy, _)) = undeclared.open.get(&key) {
             return Ok(Arc::clone(udp_proxy));
         }
@@ -86,7 +85,7 @@ impl Core {
     /// Closes proxies that have been idle for [`IDLE`].
     pub fn sweep_flows(&self) {
         let before_ms = self.now_ms().saturating_sub(IDLE.as_millis() as u64);
-        let mut undeclared = lock(&self.undeclared);
+        let mut undeclared = self.undeclared.lock();
         let silent =
             undeclared.open.iter().filter(|(_, (udp_proxy, _))| udp_proxy.used_ms.load(Relaxed) < before_ms);
         for key in silent.map(|(key, _)| *key).collect::<Vec<_>>() {
@@ -95,7 +94,7 @@ impl Core {
     }
 
     pub fn end_flows(&self) {
-        let mut undeclared = lock(&self.undeclared);
+        let mut undeclared = self.undeclared.lock();
         for key in undeclared.open.keys().copied().collect::<Vec<_>>() {
             undeclared.end(&key);
         }

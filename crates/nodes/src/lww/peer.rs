@@ -1,10 +1,11 @@
 //! Replication to one peer: a queue with the newest write of each key, which is retried until the peer has it.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
@@ -108,7 +109,7 @@ impl Peer {
             task::spawn(async move { peer.attempt(&write, SHORT_TIMEOUT).await });
             return;
         }
-        let mut queue = self.lock_queue();
+        let mut queue = self.queue.lock();
         // The bounded queue keeps every write, not the newest of each key, until it is full.
         let slot = if self.bug == Some(Bug::BoundedQueue) {
             if queue.order.len() >= BOUNDED_WRITES {
@@ -135,7 +136,7 @@ impl Peer {
         loop {
             let waiting = Instant::now() < retry.not_before;
             let free = !waiting && under_way.len() < retry.window();
-            if let Some(write) = free.then(|| self.lock_queue().pop()).flatten() {
+            if let Some(write) = free.then(|| self.queue.lock().pop()).flatten() {
                 let (peer, timeout) = (Arc::clone(&self), retry.timeout);
                 task::spawn_in(&mut under_way, async move {
                     let began = Instant::now();
@@ -186,13 +187,13 @@ impl Peer {
         match self.bug {
             // Drops everything for a peer that is down.
             Some(Bug::NoCatchUp) if matches!(error, HttpError::Refused) => {
-                *self.lock_queue() = Queue::default();
+                *self.queue.lock() = Queue::default();
             }
             Some(Bug::BoundedQueue) => {
                 let slot = format!("{} {} {}", write.ts, write.origin, write.key);
-                self.lock_queue().push(slot, write);
+                self.queue.lock().push(slot, write);
             }
-            _ => self.lock_queue().push(write.key.clone(), write),
+            _ => self.queue.lock().push(write.key.clone(), write),
         }
     }
 
@@ -210,10 +211,6 @@ impl Peer {
             }
             Ok((status, _)) => Attempt::Failed(HttpError::Broken(format!("it answers {status}"))),
         }
-    }
-
-    fn lock_queue(&self) -> std::sync::MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -233,7 +230,7 @@ mod tests {
     }
 
     fn drain(peer: &Peer) -> Vec<u64> {
-        std::iter::from_fn(|| peer.lock_queue().pop()).map(|write| write.ts).collect()
+        std::iter::from_fn(|| peer.queue.lock().pop()).map(|write| write.ts).collect()
     }
 
     fn peer(bug: Option<Bug>) -> Arc<Peer> {

@@ -1,14 +1,15 @@
 //! One replica and its operations for clients and peers. Answers are sent only when their data is on disk.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value as Json;
 
 use super::bug::Bug;
 use super::state::{Entry, State, Write};
-use crate::kept::{Kept, Logged as _, unpoisoned};
+use crate::kept::{Kept, Logged as _};
 use crate::random;
 use crate::task;
 
@@ -78,7 +79,7 @@ impl Replica {
         let (entry, lamport) = {
             let mut state = self.lock();
             let entry = if self.has(Bug::CachedReads) {
-                unpoisoned(self.cache.lock()).get(key).cloned()
+                self.cache.lock().get(key).cloned()
             } else if state.answers_old(key) {
                 state.before(key).cloned()
             } else {
@@ -159,7 +160,7 @@ impl Replica {
         loop {
             tokio::time::sleep(CACHE_AGE).await;
             let copy = self.lock().entries().clone();
-            *unpoisoned(self.cache.lock()) = copy;
+            *self.cache.lock() = copy;
         }
     }
 

@@ -5,13 +5,12 @@
 //! most half the difference between the two delays. Of the last samples the one with the shortest round trip is used.
 
 use std::collections::VecDeque;
-use std::sync::Mutex;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::entry::Now;
-use crate::kept::unpoisoned;
 
 /// The number of samples per peer.
 const SAMPLES: usize = 8;
@@ -60,7 +59,7 @@ impl Clock {
     /// The current readings.
     pub fn now(&self) -> Now {
         let wall_us = self.wall_us();
-        let mut inner = unpoisoned(self.inner.lock());
+        let mut inner = self.inner.lock();
         let instant = Instant::now();
         let step = instant.duration_since(inner.last).min(LONGEST_STEP);
         inner.awake += step;
@@ -72,14 +71,14 @@ impl Clock {
 
     /// The difference between the synchronized and the machine's clock, in µs.
     pub fn offset_us(&self) -> i64 {
-        offset_us(&unpoisoned(self.inner.lock()).samples, Instant::now())
+        offset_us(&self.inner.lock().samples, Instant::now())
     }
 
     /// Adds a sample of `member`: the times t1 to t4, in µs.
     pub fn sample(&self, member: usize, sent: i64, [received, answered]: [i64; 2], back: i64) {
         let ahead = received.saturating_sub(sent).saturating_add(answered.saturating_sub(back)) / 2;
         let round_trip_us = back.saturating_sub(sent).saturating_sub(answered.saturating_sub(received));
-        let mut inner = unpoisoned(self.inner.lock());
+        let mut inner = self.inner.lock();
         if let Some(samples) = inner.samples.get_mut(member) {
             samples.truncate(SAMPLES - 1);
             samples.push_front(Sample { at: Instant::now(), offset_us: ahead, round_trip_us });

@@ -1,11 +1,12 @@
 //! One node: its replica, clocks and connections.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
@@ -14,7 +15,7 @@ use super::clock::Clock;
 use super::entry::Now;
 use super::replica::{Answer, Outputs, Replica};
 use super::rpc::Envelope;
-use crate::kept::{Kept, unpoisoned};
+use crate::kept::Kept;
 use crate::random;
 
 /// The most topics in the answer to STATUS.
@@ -91,7 +92,7 @@ impl Node {
             // Messages may be lost, for example if the queue is full.
             let _ = peer.try_send(Bytes::from(line));
         }
-        let mut waiting = unpoisoned(self.waiting.lock());
+        let mut waiting = self.waiting.lock();
         for (ticket, answer) in outputs.answers {
             if let Some(asker) = waiting.remove(&ticket) {
                 // Fails if the client has given up.
@@ -108,11 +109,11 @@ impl Node {
     ) -> Option<Answer> {
         let ticket = self.tickets.fetch_add(1, Ordering::Relaxed);
         let (asker, answer) = oneshot::channel();
-        unpoisoned(self.waiting.lock()).insert(ticket, asker);
+        self.waiting.lock().insert(ticket, asker);
         self.change(|replica, now| question(replica, ticket, now));
         let answer = timeout(patience, answer).await.ok().and_then(Result::ok);
         if answer.is_none() {
-            unpoisoned(self.waiting.lock()).remove(&ticket);
+            self.waiting.lock().remove(&ticket);
             self.change(|replica, _| replica.forget(ticket));
         }
         answer

@@ -1,12 +1,13 @@
 //! What the handlers for clients and for peers share.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use axum::extract::rejection::BytesRejection;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde_json::Value as Json;
 use tokio::sync::Semaphore;
 

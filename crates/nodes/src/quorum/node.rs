@@ -1,9 +1,10 @@
 //! One node: its state and its peers.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use reqwest::StatusCode;
 use serde::Serialize;
 use tokio::sync::watch;
@@ -13,7 +14,7 @@ use super::bug::Bug;
 use super::message::{Answer, Item, MAX_TERM, Version};
 use super::state::{Standing, State};
 use crate::http::{HttpError, Url};
-use crate::kept::{Kept, unpoisoned};
+use crate::kept::Kept;
 use crate::pool::Pool;
 use crate::rare::Rarely;
 
@@ -43,7 +44,7 @@ impl Peer {
 
     /// Whether it is known to have this name.
     pub fn is_called(&self, name: &str) -> bool {
-        unpoisoned(self.name.lock()).as_deref() == Some(name)
+        self.name.lock().as_deref() == Some(name)
     }
 }
 
@@ -154,7 +155,7 @@ impl Node {
     /// Notes that W replicas hold `version`, and informs the others.
     pub fn settle(&self, key: &str, version: Version) {
         self.change(|state, _| state.settle(key, version));
-        let mut settled = unpoisoned(self.settled.lock());
+        let mut settled = self.settled.lock();
         if settled.len() < MAX_SETTLED {
             settled.push((key.to_owned(), version));
         }
@@ -162,7 +163,7 @@ impl Node {
 
     /// Takes the versions settled since the last call.
     pub fn take_settled(&self) -> Arc<Vec<(String, Version)>> {
-        Arc::new(std::mem::take(&mut *unpoisoned(self.settled.lock())))
+        Arc::new(std::mem::take(&mut *self.settled.lock()))
     }
 
     /// Sends a request to `peer`, with a timeout. Updates its name and this node's term from the answer.
@@ -185,7 +186,7 @@ impl Node {
             serde_json::from_slice(&body).map_err(|error| HttpError::Broken(error.to_string()))?;
         let (name, term) = answer.from();
         let is_news = {
-            let mut known = unpoisoned(peer.name.lock());
+            let mut known = peer.name.lock();
             let is_news = known.as_deref() != Some(name);
             if is_news {
                 *known = Some(name.to_owned());

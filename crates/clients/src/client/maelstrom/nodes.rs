@@ -1,9 +1,10 @@
 //! The nodes behind the router, as all their clients know them: how they are introduced, and why one is silent.
 
 use std::pin::{Pin, pin};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
 use super::dialect::{Dialect, Question, Reply};
@@ -61,21 +62,17 @@ impl RoutedNodes {
         })
     }
 
-    fn ended(&self) -> MutexGuard<'_, Vec<Vec<Caller>>> {
-        self.ended.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn new_caller(&self) -> Caller {
         Caller { number: self.router.new_client(), msg_id: 0 }
     }
 
     pub(super) fn caller(&self, node: usize) -> Caller {
-        self.ended()[node].pop().unwrap_or_else(|| self.new_caller())
+        self.ended.lock()[node].pop().unwrap_or_else(|| self.new_caller())
     }
 
     pub(super) fn retire(&self, node: usize, caller: Caller) {
         if self.dialect.keeps_ids() {
-            self.ended()[node].push(caller);
+            self.ended.lock()[node].push(caller);
         }
     }
 

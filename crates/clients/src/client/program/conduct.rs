@@ -3,9 +3,11 @@
 //! A line that breaks the protocol is a mistake at once. A timeout or a crash may be caused by a fault, so it is one only if
 //! the program never does better: if it answers nothing at all, or no request for some operation.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::launcher::Ended;
 use crate::client::protocol::Protocol;
@@ -107,12 +109,12 @@ impl Conduct {
 
     /// A process was killed after a timeout.
     pub fn killed(&self, ended: Ended) {
-        self.endings().last_killed = Some(ended);
+        self.endings.lock().last_killed = Some(ended);
     }
 
     /// A process ended by itself. `has_begun`: it had read its first line.
     pub fn crashed(&self, ended: Ended, has_begun: bool) {
-        let mut endings = self.endings();
+        let mut endings = self.endings.lock();
         endings.crashes += 1;
         if !self.has_answered() && (!has_begun || endings.crashes >= ENOUGH) {
             let when =
@@ -124,7 +126,7 @@ impl Conduct {
 
     /// If processes have ended by themselves: how often, and the last one. Completes "the client program …".
     pub fn crashes(&self) -> Option<Mistake> {
-        let endings = self.endings();
+        let endings = self.endings.lock();
         let last = endings.last_crash.as_ref()?;
         let times =
             if endings.crashes == 1 { "once".to_owned() } else { format!("{} times", endings.crashes) };
@@ -161,11 +163,7 @@ impl Conduct {
             "{what}: it has to print one line for each and flush it within `client.timeout`, {timeout}, so its driver's own \
              timeouts have to be shorter"
         );
-        let log = self.endings().last_killed.as_ref().map(|ended| ended.log.clone());
+        let log = self.endings.lock().last_killed.as_ref().map(|ended| ended.log.clone());
         self.blame(what, log.unwrap_or_default());
-    }
-
-    fn endings(&self) -> MutexGuard<'_, Endings> {
-        self.endings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

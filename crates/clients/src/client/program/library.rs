@@ -9,9 +9,10 @@
 //! | it breaks the protocol | the same, and the run ends |
 
 use std::io::PipeWriter;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::Value as Json;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -55,10 +56,6 @@ struct Process {
 }
 
 impl Process {
-    fn output(&self) -> MutexGuard<'_, MixedOutput> {
-        self.output.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn is_ready(&self) -> bool {
         *self.has_answered.borrow() == Some(true) && !self.life.has_ended()
     }
@@ -89,7 +86,7 @@ impl Library {
                 has_answered: watch::Sender::new(None),
             })
         });
-        if let Some(before) = std::mem::replace(&mut *self.current(), process.clone()) {
+        if let Some(before) = std::mem::replace(&mut *self.process.lock(), process.clone()) {
             before.life.close(ENDED);
         }
         let Some(process) = process else { return };
@@ -106,7 +103,7 @@ impl Library {
         let Some(process) = self.process().filter(|process| process.number == number) else {
             return Vec::new();
         };
-        let mut sorted = process.output().sort(bytes);
+        let mut sorted = process.output.lock().sort(bytes);
         for (line, json) in sorted.objects {
             match process.life.hand_over(json, &line) {
                 // Nobody listens to a subscription that was confirmed too late.
@@ -149,7 +146,7 @@ impl Library {
             return "it has not read its standard input, where `init` and the request `ready` wait"
                 .to_owned();
         }
-        let instead = process.output().last_words();
+        let instead = process.output.lock().last_words();
         format!(
             "it has not answered `ready`, the line after `init`: {instead}. It must print a JSON object with the `id` of each \
              request on a line of its own, and flush its standard output"
@@ -199,11 +196,7 @@ impl Library {
     }
 
     fn process(&self) -> Option<Arc<Process>> {
-        self.current().clone()
-    }
-
-    fn current(&self) -> MutexGuard<'_, Option<Arc<Process>>> {
-        self.process.lock().unwrap_or_else(PoisonError::into_inner)
+        self.process.lock().clone()
     }
 }
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::io::{self, PipeWriter};
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serde_json::Value as Json;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::net::unix::pipe::{Receiver, Sender};
@@ -68,7 +68,7 @@ impl Life {
         if self.answers() > 0 {
             return false;
         }
-        let (state, mut unread): (_, libc::c_int) = (self.state(), 0);
+        let (state, mut unread): (_, libc::c_int) = (self.state.lock(), 0);
         // SAFETY: FIONREAD stores one int, and `unread` outlives the call (pipe(7)).
         unsafe { libc::ioctl(self.input.as_raw_fd(), libc::FIONREAD, &raw mut unread) };
         unread > 0 || !state.unwritten.is_empty()
@@ -76,12 +76,12 @@ impl Life {
 
     /// Whether it was ever sent a request.
     pub fn was_asked(&self) -> bool {
-        self.state().last_id > 0
+        self.state.lock().last_id > 0
     }
 
     /// Whether it was closed.
     pub fn has_ended(&self) -> bool {
-        self.state().ended.is_some()
+        self.state.lock().ended.is_some()
     }
 
     /// Waits until it has started. False: it has ended instead.
@@ -107,7 +107,7 @@ impl Life {
     ) -> Reply {
         let (answer, answered) = oneshot::channel();
         {
-            let mut state = self.state();
+            let mut state = self.state.lock();
             if let Some(why) = &state.ended {
                 return Err(why.clone());
             }
@@ -128,7 +128,7 @@ impl Life {
     pub async fn flush(&self) {
         loop {
             {
-                let unwritten = &mut self.state().unwritten;
+                let unwritten = &mut self.state.lock().unwritten;
                 match self.input.try_write(unwritten) {
                     Ok(count) => drop(unwritten.drain(..count)),
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -170,7 +170,7 @@ impl Life {
     /// Answers a request with `json`, which was on `line`. Returns what is left to tell its subscription.
     pub fn hand_over(&self, json: Json, line: &[u8]) -> Result<Option<(Teller, Told)>, String> {
         let id = words::id(&json, line)?;
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.ended.is_some() {
             // It is being killed, and may have printed events until then.
             return Ok(None);
@@ -222,16 +222,12 @@ impl Life {
 
     /// Tells all open and later requests why they get no answer.
     pub fn close(&self, why: &str) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.ended.get_or_insert_with(|| why.to_owned());
         state.streams.clear();
         for waiting in std::mem::take(&mut state.open).into_values() {
             // Nobody waits for one that has timed out.
             let _ = waiting.send(Err(why.to_owned()));
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, Requests> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,10 +1,11 @@
 //! The processes of a client program: starting them, asking them, and starting them again.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use serde_json::Value as Json;
 use tokio::net::unix::pipe::Receiver;
 use tokio::runtime::Handle;
@@ -59,12 +60,6 @@ struct Slot {
     turn: tokio::sync::Mutex<()>,
     /// The process that has served each process of the history. Sessions and locks end with it, so no other may take its place.
     served: Mutex<BTreeMap<u64, Weak<Life>>>,
-}
-
-impl Slot {
-    fn served(&self) -> MutexGuard<'_, BTreeMap<u64, Weak<Life>>> {
-        self.served.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Programs {
@@ -148,7 +143,7 @@ impl Programs {
 
     /// Whether the process that has served this process of the history has ended.
     pub(super) fn has_lost(&self, process: u64) -> bool {
-        let life = self.slots[self.number_of(process)].served().get(&process).map(Weak::upgrade);
+        let life = self.slots[self.number_of(process)].served.lock().get(&process).map(Weak::upgrade);
         life.is_some_and(|life| life.is_none_or(|life| life.has_ended()))
     }
 
@@ -183,7 +178,7 @@ impl Programs {
             }
         };
         if question.is_of_client
-            && slot.served().entry(question.process).or_insert_with(|| Arc::downgrade(&life)).as_ptr()
+            && slot.served.lock().entry(question.process).or_insert_with(|| Arc::downgrade(&life)).as_ptr()
                 != Arc::as_ptr(&life)
         {
             return Err(RequestError::NotSent(

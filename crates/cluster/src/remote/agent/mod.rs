@@ -12,9 +12,10 @@ use std::io::{self, BufReader, Write as _};
 use std::net::SocketAddrV4;
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
-use std::sync::{Arc, Mutex};
 
+use parking_lot::Mutex;
 use serde::Serialize;
 
 use self::firewall::Firewall;
@@ -22,7 +23,6 @@ use self::running::Running;
 use self::talk::Talk;
 use super::knock::{self, Door};
 use super::protocol::{Call, GREETING, Host, LEASE, Order, PROGRAM, PULSE, Report, frame, read_frame};
-use super::session::lock;
 use crate::ports::{self, PortBlock};
 use crate::{NodeState, Signal};
 
@@ -75,7 +75,7 @@ pub fn serve() -> io::Result<()> {
     std::thread::spawn(move || {
         loop {
             std::thread::sleep(PULSE);
-            let renewed = lock(&renewing.firewall).as_mut().map(Firewall::renew);
+            let renewed = renewing.firewall.lock().as_mut().map(Firewall::renew);
             if let Some(Err(why)) = renewed {
                 return tell(&renewing.output, &Report::Broken(why), &[]);
             }
@@ -85,13 +85,13 @@ pub fn serve() -> io::Result<()> {
     while words.recv_timeout(LEASE).is_ok() {}
     agent.running.end();
     // No thread may make rules again after the script has removed them.
-    std::mem::forget(lock(&agent.firewall));
+    std::mem::forget(agent.firewall.lock());
     Ok(())
 }
 
 /// If the harness has gone, the input ends too.
 fn tell(output: &Mutex<std::fs::File>, report: &Report, bytes: &[u8]) {
-    let _ = frame(report, bytes).and_then(|frame| lock(output).write_all(&frame));
+    let _ = frame(report, bytes).and_then(|frame| output.lock().write_all(&frame));
 }
 
 fn describe(folder: PathBuf) -> Host {
@@ -126,7 +126,7 @@ impl Agent {
                 Order::Pulse => {}
                 Order::Put(path, entry) => {
                     if let Err(error) = files::put(&self.host.folder.join(&path), &entry, &bytes) {
-                        lock(&self.unstored).get_or_insert(format!("{}: {error}", path.display()));
+                        self.unstored.lock().get_or_insert(format!("{}: {error}", path.display()));
                     }
                 }
                 Order::Input(name) => self.running.input(&name, bytes),
@@ -143,17 +143,17 @@ impl Agent {
 
     fn answer(&self, call: Call) -> Result<serde_json::Value, String> {
         let with_firewall = |work: &dyn Fn(&mut Firewall) -> Result<serde_json::Value, String>| {
-            work(lock(&self.firewall).as_mut().ok_or("it has no rules")?)
+            work(self.firewall.lock().as_mut().ok_or("it has no rules")?)
         };
         let listeners = |name: &str| {
             sockets::listeners(&self.running.cluster(name).map(|it| it.pids(name)).unwrap_or_default())
         };
         match call {
             Call::Describe => json(&self.host),
-            Call::Stored => lock(&self.unstored).take().map_or(json(()), Err),
+            Call::Stored => self.unstored.lock().take().map_or(json(()), Err),
             Call::Renew => json(files::renew(&self.host.folder)?),
             Call::Open { ports, token } => {
-                let (mut reserved, mut doors) = (lock(&self.reserved), lock(&self.doors));
+                let (mut reserved, mut doors) = (self.reserved.lock(), self.doors.lock());
                 doors.clear();
                 reserved.clear();
                 for port in ports {
@@ -165,7 +165,7 @@ impl Agent {
                 json(())
             }
             Call::Close => {
-                lock(&self.doors).clear();
+                self.doors.lock().clear();
                 json(())
             }
             Call::Knock { at, token } => json(knock_at(&at, |address| knock::by_tcp(address, &token))),
@@ -188,9 +188,9 @@ impl Agent {
                 json(self.running.cluster(&name)?.longest_sleep(&name, longest))
             }
             Call::Listeners(name) => json(listeners(&name)),
-            Call::Talk(name, rules) => json(lock(&self.talk).count(&rules, &listeners(&name))),
+            Call::Talk(name, rules) => json(self.talk.lock().count(&rules, &listeners(&name))),
             Call::Guard { rules, delays } => {
-                let mut firewall = lock(&self.firewall);
+                let mut firewall = self.firewall.lock();
                 *firewall = Some(Firewall::create(&self.host, rules, delays)?);
                 json(())
             }
@@ -200,7 +200,7 @@ impl Agent {
             }),
             Call::Count => with_firewall(&|firewall| json(firewall.count()?)),
             Call::Stalled => {
-                let rules = lock(&self.firewall).as_ref().map(|firewall| firewall.rules().clone());
+                let rules = self.firewall.lock().as_ref().map(|firewall| firewall.rules().clone());
                 json(sockets::stalled(&rules.unwrap_or_default()))
             }
         }

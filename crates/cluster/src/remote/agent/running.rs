@@ -5,12 +5,13 @@ use std::fs::File;
 use std::io::{self, Read, Seek as _, Write as _};
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
+
 use crate::remote::protocol::{NODE, Report, Start, Stream};
-use crate::remote::session::lock;
 use crate::{Cluster, ClusterError, Launch, NodeEvent, NodeSpec, terminal};
 
 /// How often a followed file is read.
@@ -38,27 +39,28 @@ impl Running {
     }
 
     pub fn cluster(&self, name: &str) -> Result<Arc<Cluster>, String> {
-        lock(&self.all)
+        self.all
+            .lock()
             .get(name)
             .map(|it| Arc::clone(&it.cluster))
             .ok_or_else(|| format!("{name} was never started"))
     }
 
     pub fn cpu_waits(&self) -> BTreeMap<String, Vec<(i32, Duration)>> {
-        let all = lock(&self.all).clone();
+        let all = self.all.lock().clone();
         all.iter().map(|(name, it)| (name.clone(), it.cluster.cpu_waits(Some(name)).threads())).collect()
     }
 
     /// Does not wait for the process, which may be paused.
     pub fn input(&self, name: &str, bytes: Vec<u8>) {
         // It may have ended.
-        drop(lock(&self.inputs).get(name).map(|input| input.send(bytes)));
+        drop(self.inputs.lock().get(name).map(|input| input.send(bytes)));
     }
 
     /// Starts a process, and reports its whole life.
     pub fn start(&self, start: Start) {
         let (input, typed) = mpsc::channel();
-        lock(&self.inputs).insert(start.name.clone(), input);
+        self.inputs.lock().insert(start.name.clone(), input);
         let (supervised, tell) = (self.supervised(&start.name), Arc::clone(&self.tell));
         let followed = self.folder.join(format!("{}.followed", start.name));
         std::thread::spawn(move || {
@@ -72,7 +74,7 @@ impl Running {
     }
 
     fn supervised(&self, name: &str) -> Result<Arc<Supervised>, ClusterError> {
-        if let Some(known) = lock(&self.all).get(name) {
+        if let Some(known) = self.all.lock().get(name) {
             return Ok(Arc::clone(known));
         }
         let spec = NodeSpec {
@@ -93,14 +95,14 @@ impl Running {
         let launch = Launch { run_id: "agent".to_owned(), epoch: Instant::now(), program: None };
         let cluster = Arc::new(Cluster::launch(launch, vec![spec], tell)?);
         let supervised = Arc::new(Supervised { cluster, events: events.into() });
-        lock(&self.all).insert(name.to_owned(), Arc::clone(&supervised));
+        self.all.lock().insert(name.to_owned(), Arc::clone(&supervised));
         Ok(supervised)
     }
 
     /// Kills all processes.
     pub fn end(&self) {
         // Nobody is left to tell of survivors.
-        lock(&self.all).values().for_each(|it| drop(it.cluster.shutdown()));
+        self.all.lock().values().for_each(|it| drop(it.cluster.shutdown()));
     }
 }
 
@@ -147,7 +149,7 @@ fn live(
     }
     drop(draining);
     let last = loop {
-        let event = lock(events).recv_timeout(POLL);
+        let event = events.lock().recv_timeout(POLL);
         if let Some(file) = &mut followed {
             // The process may have emptied it.
             if file.stream_position().ok() > file.metadata().ok().map(|about| about.len()) {

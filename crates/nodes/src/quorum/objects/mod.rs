@@ -45,7 +45,6 @@ use super::node::Node;
 use super::read;
 use super::write::{self, DEADLINE};
 use crate::answer;
-use crate::kept::unpoisoned;
 use crate::task;
 
 /// The time between the two steps of [`Bug::RacyCas`].
@@ -80,7 +79,7 @@ pub(super) async fn serve(
     if let (Err(Failure::Unknown), Operation::Increase(by), true) =
         (&done, &operation, node.has(Bug::KeepsUnconfirmed))
     {
-        *unpoisoned(app.unconfirmed.lock()).entry(key).or_default() += i64::from(*by);
+        *app.unconfirmed.lock().entry(key).or_default() += i64::from(*by);
     }
     Ok(match done {
         Ok(value) => answer::json(StatusCode::OK, &json!({"success": true, "value": value})),
@@ -110,7 +109,7 @@ pub(super) fn failed(app: &App, failure: Failure) -> Response {
 /// Answers a read from what is on this node's disk.
 async fn own_copy(app: &App, key: &str, read: &Operation) -> Result<Json, Failure> {
     let mut object = read::eventual(&app.node, key).await.map(|item| item.value.clone()).unwrap_or_default();
-    if let Some(more) = unpoisoned(app.unconfirmed.lock()).get(key) {
+    if let Some(more) = app.unconfirmed.lock().get(key) {
         object = json!(object.as_i64().unwrap_or_default() + more);
     }
     read.apply(&mut object, Bugs(app.node.bug)).map_err(Failure::Refused)

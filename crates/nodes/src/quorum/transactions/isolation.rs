@@ -5,15 +5,15 @@
 //! (Kung and Robinson, "On Optimistic Methods for Concurrency Control", 1981).
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tokio::time::Instant;
 
-use crate::kept::unpoisoned;
 use crate::quorum::bug::Bug;
 use crate::quorum::message::{Item, Version};
 
@@ -78,7 +78,7 @@ impl Shared {
 
     /// Notes that `state` is acknowledged: every later commit builds on it.
     pub fn acknowledged(&self, state: &Arc<Item>, now: Instant) {
-        let mut cached = unpoisoned(self.cached.lock());
+        let mut cached = self.cached.lock();
         if cached.as_ref().is_none_or(|(until, _)| *until <= now) {
             *cached = Some((now + CACHED_FOR, Arc::clone(state)));
         }
@@ -87,7 +87,7 @@ impl Shared {
     /// An old state that may answer a transaction of reads, whose session has `seen` that version. The transaction then has
     /// its place in the serial order right after that state.
     pub fn old_state(&self, seen: Version, now: Instant) -> Option<Arc<Item>> {
-        let (until, state) = unpoisoned(self.cached.lock()).clone()?;
+        let (until, state) = self.cached.lock().clone()?;
         let may_be_old = match self.level {
             Isolation::RepeatableRead | Isolation::Serializable => true,
             Isolation::StrongSessionSerializable => state.version >= seen,
@@ -121,7 +121,7 @@ impl Transaction<'_> {
         let (Step(action, key, _), shared) = (step, self.shared);
         let has_written = self.written().any(|own| own == key);
         // Under this lock, so that the last holder of the key has committed before the key is looked up.
-        let mut dirty = unpoisoned(shared.dirty.lock());
+        let mut dirty = shared.dirty.lock();
         let committed = committed();
         let is_checked = if *action == Action::Read {
             let own = self.with_own(key, committed.clone());
@@ -181,7 +181,7 @@ impl Transaction<'_> {
 
 impl Drop for Transaction<'_> {
     fn drop(&mut self) {
-        let mut dirty = unpoisoned(self.shared.dirty.lock());
+        let mut dirty = self.shared.dirty.lock();
         for key in self.written() {
             dirty.remove(key);
         }

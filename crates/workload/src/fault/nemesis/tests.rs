@@ -1,7 +1,9 @@
 //! Tests of the nemesis with a fake world whose processes obey or ignore signals.
 
+use std::sync::Arc;
 use std::sync::mpsc;
-use std::sync::{Arc, Mutex};
+
+use parking_lot::Mutex;
 
 use super::*;
 use crate::fault::AtCall;
@@ -52,12 +54,12 @@ struct FakeWorld {
 
 impl FakeWorld {
     fn say(&self, text: String) {
-        self.said.lock().unwrap().push(text);
+        self.said.lock().push(text);
     }
 
     fn end(&self, node: &str, how: HowDown) -> Option<u32> {
         self.say(format!("{how:?} {node}"));
-        let mut leaders = self.leaders.lock().unwrap();
+        let mut leaders = self.leaders.lock();
         if leaders.len() > 1 && leaders[0] == Some(node) {
             leaders.remove(0);
         }
@@ -80,7 +82,7 @@ impl FakeWorld {
 
 impl World for FakeWorld {
     fn signal(&mut self, orders: &[(&str, NodeSignal)]) -> Vec<Option<u32>> {
-        self.together.lock().unwrap().push(orders.len());
+        self.together.lock().push(orders.len());
         let send = |(node, order): &(&str, NodeSignal)| match order {
             NodeSignal::End(how) => self.end(node, *how),
             NodeSignal::Pause => self.pause(node, "pause"),
@@ -103,7 +105,7 @@ impl World for FakeWorld {
             Some(text) => {
                 let said = Arc::clone(&self.said);
                 std::thread::spawn(move || {
-                    while !said.lock().unwrap().iter().any(|line| line == text) {
+                    while !said.lock().iter().any(|line| line == text) {
                         std::thread::yield_now();
                     }
                     nemesis.send(started).unwrap();
@@ -112,7 +114,7 @@ impl World for FakeWorld {
         }
     }
     fn is_stopped(&self, _: &str) -> bool {
-        let mut unstopped = self.unstopped.lock().unwrap();
+        let mut unstopped = self.unstopped.lock();
         let stopped = *unstopped == 0;
         *unstopped = unstopped.saturating_sub(1);
         stopped && !self.deaf
@@ -124,12 +126,12 @@ impl World for FakeWorld {
         LinkTotals::default()
     }
     fn leader(&self) -> LeaderStatus {
-        let mut leaderless = self.leaderless.lock().unwrap();
+        let mut leaderless = self.leaderless.lock();
         if *leaderless > 0 {
             *leaderless -= 1;
             return LeaderStatus::NoLeader;
         }
-        match self.leaders.lock().unwrap().first() {
+        match self.leaders.lock().first() {
             Some(Some("untold")) => LeaderStatus::NotReported,
             Some(Some(leader)) => LeaderStatus::Node((*leader).to_owned()),
             _ => LeaderStatus::NoLeader,
@@ -137,11 +139,11 @@ impl World for FakeWorld {
     }
     fn writes_under_way(&self, node: &str) -> u64 {
         assert_eq!(node, "B");
-        let mut writes = self.writes.lock().unwrap();
+        let mut writes = self.writes.lock();
         if writes.is_empty() { 0 } else { writes.remove(0) }
     }
     fn standings(&self) -> Vec<Standing> {
-        let mut acknowledged = self.acknowledged.lock().unwrap();
+        let mut acknowledged = self.acknowledged.lock();
         *acknowledged += self.pace;
         vec![Standing { acknowledged: *acknowledged, ..Standing::default() }; 3]
     }
@@ -152,7 +154,7 @@ impl World for FakeWorld {
         let edge = if change.edge == Edge::Begin { "begin" } else { "end" };
         let took_effect = change.took_effect.map_or("null".to_owned(), |took_effect| took_effect.to_string());
         self.say(format!("{f} {edge} {took_effect}"));
-        self.recorded.lock().unwrap().push(change);
+        self.recorded.lock().push(change);
     }
     fn exited(&mut self, node: &str, exit: &Exit, expected: bool) {
         self.say(format!("exited {node} {:?} {expected}", exit.signal));
@@ -191,7 +193,7 @@ impl Machines for FakeWorld {
     }
 
     fn set_disk(&mut self, node: &str, disk: Disk) {
-        *self.failed_syncs.lock().unwrap() += u64::from(disk.syncs_fail);
+        *self.failed_syncs.lock() += u64::from(disk.syncs_fail);
         if disk.syncs_fail && !self.survives {
             let exit = Exit { pid: 1, code: Some(1), ..Exit::default() };
             self.ends.as_ref().unwrap().send(Message::Exited(node.into(), exit)).unwrap();
@@ -199,7 +201,7 @@ impl Machines for FakeWorld {
     }
     fn set_clock(&mut self, _: &str, _: Skew) {}
     fn counts(&self, _: &str) -> Counts {
-        Counts { failed_syncs: *self.failed_syncs.lock().unwrap(), ..Counts::default() }
+        Counts { failed_syncs: *self.failed_syncs.lock(), ..Counts::default() }
     }
     fn neighbours(&self, _: &str) -> Vec<String> {
         vec!["A".into()]
@@ -265,9 +267,9 @@ fn play_within(
     nemesis.resolve_within = resolve_within;
     let thread = std::thread::spawn(move || nemesis.run(Instant::now(), &inbox));
     let deadline = Instant::now() + Duration::from_secs(20);
-    let count = |edge: &str| said.lock().unwrap().iter().filter(|line| line.contains(edge)).count();
+    let count = |edge: &str| said.lock().iter().filter(|line| line.contains(edge)).count();
     while count(" begin ") < begins || count(" end ") < ends {
-        assert!(Instant::now() < deadline, "{:?}", said.lock().unwrap());
+        assert!(Instant::now() < deadline, "{:?}", said.lock());
         std::thread::yield_now();
     }
     let (done, healed) = mpsc::channel();
@@ -275,7 +277,7 @@ fn play_within(
     healed.recv().unwrap();
     outbox.send(Message::Leave).unwrap();
     let (ineffective, _) = thread.join().unwrap();
-    let said = said.lock().unwrap().clone();
+    let said = said.lock().clone();
     (said, ineffective)
 }
 
@@ -368,7 +370,7 @@ fn nodes_of_one_fault_are_signalled_together() {
     let world = FakeWorld::default();
     let together = Arc::clone(&world.together);
     play_in(world, vec![fault("kill", 1, Some(30), ["A", "B", "C"].map(kill).to_vec())]);
-    assert_eq!(*together.lock().unwrap(), [3]);
+    assert_eq!(*together.lock(), [3]);
 }
 
 #[test]
@@ -479,7 +481,7 @@ fn the_heal_waits_for_nodes_that_are_still_ending() {
     nemesis.resolve_within = TEST_LIMIT;
     let thread = std::thread::spawn(move || nemesis.run(Instant::now(), &inbox));
     let (done, healed) = mpsc::channel();
-    while !world.said.lock().unwrap().contains(&"Stop B".to_owned()) {
+    while !world.said.lock().contains(&"Stop B".to_owned()) {
         std::thread::yield_now();
     }
     outbox.send(Message::Heal(done)).unwrap();
@@ -489,9 +491,9 @@ fn the_heal_waits_for_nodes_that_are_still_ending() {
     healed.recv().unwrap();
     outbox.send(Message::Leave).unwrap();
     thread.join().unwrap();
-    let said = world.said.lock().unwrap();
+    let said = world.said.lock();
     assert_eq!(*said, ["stop begin null", "Stop B", "exited B Some(15) true", "start B", "stop end true"]);
-    let recorded = world.recorded.lock().unwrap();
+    let recorded = world.recorded.lock();
     assert_eq!(recorded[1].evidence.exits["B"].signal, Some(15));
 }
 
@@ -539,7 +541,7 @@ fn led_by(leaders: &[Option<&'static str>]) -> FakeWorld {
 
 /// Target and label of each recorded start of a fault.
 fn begun(world: &FakeWorld) -> Vec<String> {
-    let recorded = world.recorded.lock().unwrap();
+    let recorded = world.recorded.lock();
     let begins = recorded.iter().filter(|change| change.edge == Edge::Begin);
     begins.map(|change| format!("{:?} {}", change.target, change.label)).collect()
 }
@@ -587,11 +589,11 @@ fn followers_are_the_other_nodes_that_are_up() {
 #[test]
 fn a_fault_waits_for_an_election_and_its_duration_starts_afterwards() {
     let world = led_by(&[Some("B")]);
-    *world.leaderless.lock().unwrap() = 3;
+    *world.leaderless.lock() = 3;
     // If its end were relative to the schedule, it would be over before it began.
     let (said, ineffective) = play_in(world.clone(), vec![on("pause", Role::Leader, 1, 11, When::Due)]);
     assert_eq!(said, ["pause begin null", "pause B", "resume B", "pause end true"]);
-    let recorded = world.recorded.lock().unwrap();
+    let recorded = world.recorded.lock();
     assert!(recorded[0].evidence.waited_ms.unwrap() >= 30, "{recorded:?}");
     assert!(recorded[1].evidence.waited_ms.is_some(), "the end tells all of it: {recorded:?}");
     assert!(ineffective.is_empty(), "{ineffective:?}");
@@ -603,7 +605,7 @@ fn a_fault_without_a_target_is_recorded_as_aimless() {
     let (said, ineffective) =
         play_within(TEST_LIMIT, world.clone(), vec![on("kill", Role::Leader, 1, 20, When::Due)]);
     assert_eq!(said, ["kill begin null", "kill end false"], "nothing was done to anybody");
-    let recorded = world.recorded.lock().unwrap();
+    let recorded = world.recorded.lock();
     assert!(recorded[1].target.is_empty());
     assert_eq!(recorded[1].evidence.aimless, Some(true));
     assert!(ineffective[0].why.ends_with("no node said that it leads"), "{ineffective:?}");
@@ -619,7 +621,7 @@ fn a_drawn_fault_on_datagrams_may_find_none() {
         let (_, ineffective) =
             play_in(world.clone(), vec![ScheduledFault { drawn, ..fault("drop", 1, Some(2), demands) }]);
         assert!(ineffective[0].why.contains("no datagram"), "{ineffective:?}");
-        let recorded = world.recorded.lock().unwrap();
+        let recorded = world.recorded.lock();
         recorded[1].evidence.aimless == Some(true) && recorded[1].evidence.drawn == Some(true)
     };
     // One that the workload names must take effect.
@@ -647,8 +649,8 @@ fn the_heal_ends_the_wait_for_a_target() {
     let (done, healed) = mpsc::channel();
     let thread = std::thread::spawn(move || nemesis.run(Instant::now(), &inbox));
     let deadline = Instant::now() + Duration::from_secs(20);
-    *world.leaderless.lock().unwrap() = 1;
-    while *world.leaderless.lock().unwrap() > 0 {
+    *world.leaderless.lock() = 1;
+    while *world.leaderless.lock() > 0 {
         assert!(Instant::now() < deadline, "it looks for a leader");
         std::thread::yield_now();
     }
@@ -662,16 +664,16 @@ fn the_heal_ends_the_wait_for_a_target() {
 #[test]
 fn a_kill_during_a_write_waits_for_one() {
     let world = led_by(&[Some("B"), Some("A")]);
-    *world.writes.lock().unwrap() = vec![0, 0, 0, 2, 1];
+    *world.writes.lock() = vec![0, 0, 0, 2, 1];
     let kill = on("kill", Role::Leader, 1, 20, When::Writing);
     assert_eq!(kill.label, "kill leader while it writes");
     play_in(world.clone(), vec![kill]);
-    let recorded = world.recorded.lock().unwrap();
+    let recorded = world.recorded.lock();
     assert_eq!(recorded[0].label, "kill leader while it writes (B)");
     assert_eq!(recorded[0].evidence.writes_under_way, Some(2));
     // One of the two writes was answered before the signal was sent.
     assert_eq!(recorded[1].evidence.writes_under_way, Some(1));
-    assert!(world.writes.lock().unwrap().is_empty());
+    assert!(world.writes.lock().is_empty());
 }
 
 #[test]
@@ -680,7 +682,7 @@ fn a_fault_during_a_write_begins_without_one_after_a_timeout() {
     // time itself is tested: it waits for a second.
     let (said, ineffective) = play_in(world.clone(), vec![on("kill", Role::Leader, 1, 20, When::Writing)]);
     assert!(said.contains(&"Kill B".to_owned()), "{said:?}");
-    assert_eq!(world.recorded.lock().unwrap()[1].evidence.writes_under_way, Some(0));
+    assert_eq!(world.recorded.lock()[1].evidence.writes_under_way, Some(0));
     assert!(ineffective.is_empty(), "{ineffective:?}");
 }
 
@@ -692,7 +694,7 @@ fn following(mut fault: ScheduledFault) -> ScheduledFault {
 #[test]
 fn a_fault_that_follows_begins_after_the_one_before_it() {
     let world = led_by(&[Some("B")]);
-    *world.leaderless.lock().unwrap() = 20;
+    *world.leaderless.lock() = 20;
     let first = on("pause", Role::Leader, 1, 20, When::Elected);
     play_in(world.clone(), vec![first, following(on("pause", Role::Followers, 2, 20, When::Due))]);
     let begun = begun(&world);
@@ -709,7 +711,7 @@ fn faults_can_be_added_and_ended_by_messages() {
     let nemesis = Nemesis::new(world, Vec::new(), &[("B".to_owned(), 1)]);
     let thread = std::thread::spawn(move || nemesis.run(Instant::now(), &inbox));
     let wait_for = |line: &str| {
-        while said.lock().unwrap().last().is_none_or(|last| last != line) {
+        while said.lock().last().is_none_or(|last| last != line) {
             std::thread::yield_now();
         }
     };

@@ -17,7 +17,7 @@
 /// [cleans](report::style::clean) the line, so that none of them can control the terminal or a CI system.
 macro_rules! eprintln {
     ($($part:tt)*) => {{
-        let line = $crate::report::style::clean(&format!($($part)*)) + "\n";
+        let line = reports::style::clean(&format!($($part)*)) + "\n";
         // The standard macro panics if its file is on a full disk.
         let _ = std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes());
     }};
@@ -35,7 +35,7 @@ pub mod search;
 pub mod serve;
 pub mod web;
 
-// The modules of this package name the other crates by these paths, as users do.
+// These paths are released. The modules of this package use the names of the crates.
 pub use checks as check;
 pub use clients::{client, load, traffic};
 pub use cluster::{self, sandbox};

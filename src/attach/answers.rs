@@ -9,9 +9,9 @@ use super::distinct::MAX_REFUSED;
 use super::interface::HTTP_ERRORS;
 use super::place::{self, quoted};
 use super::search::{EFFECT_LIMIT, OperationTable, ProtocolSearch, SLOW_LIMIT};
-use crate::client::{Exchange, Request};
-use crate::history::Value;
-use crate::loads::register::{READ, WRITE};
+use clients::client::{Exchange, Request};
+use histories::history::Value;
+use loads::register::{READ, WRITE};
 
 /// How long a read may fail because no leader is elected yet.
 const ELECTION_LIMIT: Duration = Duration::from_secs(5);

@@ -14,12 +14,12 @@ use super::search::is_temporary;
 use super::version::VersionSource;
 use super::writers::{Refusal, Writer};
 use super::{Obstacle, RETRY_INTERVAL, Row, Running, TryOutcome, interface, peers, start, status, writers};
-use crate::check::Need;
-use crate::client::{Answer, Exchange, Protocol, Transport};
-use crate::history::Level;
-use crate::history::{Outcome, Value};
-use crate::loads::register::{CAS, DELETE, READ, WRITE};
-use crate::workload::Workload;
+use checks::Need;
+use clients::client::{Answer, Exchange, Protocol, Transport};
+use histories::history::Level;
+use histories::history::{Outcome, Value};
+use loads::register::{CAS, DELETE, READ, WRITE};
+use workload::Workload;
 
 /// How long a refused write is retried if the workload has no `elect-within`.
 pub(super) const WRITE_LIMIT: Duration = Duration::from_secs(1);
@@ -506,7 +506,7 @@ pub(super) fn meaning(f: &str, answer: &Answer) -> String {
         }
         (Outcome::Ok, None, _) if Level::from_name(f).is_some() => parts.push(answer.value.to_string()),
         (Outcome::Ok, None, _) => parts.push("done".into()),
-        (Outcome::Fail, ..) if !crate::loads::spec(f).mutates() && f != "snapshot" => {
+        (Outcome::Fail, ..) if !loads::spec(f).mutates() && f != "snapshot" => {
             parts.push(format!("failed: {error}"))
         }
         (Outcome::Fail, ..) => parts.push(format!("not done: {error}")),

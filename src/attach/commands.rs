@@ -6,9 +6,9 @@ use std::time::Duration;
 use regex::Regex;
 
 use super::{OUTPUT_LINES, RETRY_INTERVAL, Running, deliveries, search};
-use crate::client::Request;
-use crate::history::Value;
-use crate::loads::broadcast::SEND;
+use clients::client::Request;
+use histories::history::Value;
+use loads::broadcast::SEND;
 
 /// Common names of a broadcast command.
 const SENDS: &str =

@@ -4,8 +4,8 @@
 use std::collections::HashSet;
 
 use super::{place, search, with_controls};
-use crate::client::Protocol;
-use crate::history::Value;
+use clients::client::Protocol;
+use histories::history::Value;
 
 /// A prompt that ends in `>`, possibly with a name, as in the built-in protocol `broadcast`.
 const PROMPT: &str = r"prompt = '^(\w*> ?)+'";

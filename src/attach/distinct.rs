@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::search::{EFFECT_LIMIT, OperationTable, ProtocolSearch, SLOW_LIMIT};
 use super::{RETRY_INTERVAL, Running};
-use crate::client::{Protocol, Request};
-use crate::history::{Outcome, Value};
-use crate::loads::register::{READ, WRITE};
+use clients::client::{Protocol, Request};
+use histories::history::{Outcome, Value};
+use loads::register::{READ, WRITE};
 
 /// How many keys to try, as a sharded node may reject some.
 pub(super) const MAX_REFUSED: u32 = 10;

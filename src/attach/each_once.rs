@@ -8,10 +8,10 @@ use super::outcome::{Obstacle, Row, TryOutcome};
 use super::runner::FIRST_VALUE;
 use super::running::{RETRY_INTERVAL, Running};
 use super::writers;
-use crate::client::{Answer, Exchange, Request};
-use crate::history::{Outcome, Value};
-use crate::loads::{Effect, Inputs, Invoke, Replica, Settings, Step, Turn};
-use crate::workload::Workload;
+use clients::client::{Answer, Exchange, Request};
+use histories::history::{Outcome, Value};
+use loads::{Effect, Inputs, Invoke, Replica, Settings, Step, Turn};
+use workload::Workload;
 
 /// How long it may take until a node shows what was acknowledged.
 const SHOWN_WITHIN: Duration = Duration::from_secs(5);

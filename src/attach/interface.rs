@@ -15,11 +15,11 @@ use super::search::{
 };
 use super::usual::{COMMAND_PATHS, EMPTY_CONTEXT, GETS, IN_QUERY, KEYS, PAIRS, ROOTS, SETS, VALUES};
 use super::{RETRY_INTERVAL, Running, grpc, paths, place, search, status};
-use crate::client::{Protocol, Request};
-use crate::history::Level;
-use crate::history::{Outcome, Value};
-use crate::loads::register::{DELETE, READ, WRITE};
-use crate::workload::Workload;
+use clients::client::{Protocol, Request};
+use histories::history::Level;
+use histories::history::{Outcome, Value};
+use loads::register::{DELETE, READ, WRITE};
+use workload::Workload;
 
 /// After this many accepted but unreadable writes, only the write path and known paths are read. After this many
 /// similar rejections at different paths, further ones count as nonexistent paths.

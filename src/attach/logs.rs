@@ -12,10 +12,10 @@ use super::search::{
 };
 use super::status::status;
 use super::{RETRY_INTERVAL, Running, grpc, paths, place};
-use crate::client::{Answer, Exchange, Request};
-use crate::history::Value;
-use crate::loads::log::{HISTORY, PUBLISH};
-use crate::workload::Workload;
+use clients::client::{Answer, Exchange, Request};
+use histories::history::Value;
+use loads::log::{HISTORY, PUBLISH};
+use workload::Workload;
 
 /// How long after its acknowledgement a message may be committed.
 const COMMIT_LIMIT: Duration = Duration::from_secs(2);

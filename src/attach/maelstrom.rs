@@ -6,7 +6,7 @@ use super::outcome::{Obstacle, TryOutcome};
 use super::running::Running;
 use super::{each_once, start};
 use crate::run::routed::Routing;
-use crate::workload::Workload;
+use workload::Workload;
 
 /// Introduces the nodes, and performs each operation once.
 pub(super) fn perform(

@@ -13,12 +13,12 @@ use super::{
     OUTPUT_LINES, Obstacle, RETRY_INTERVAL, Row, Running, TryOutcome, commands, deliveries, last_different,
     peers, search, start, with_controls, writers,
 };
-use crate::check::{CheckMode, Need};
-use crate::client::{Answer, Exchange, Protocol, Request};
-use crate::history::{Outcome, Value};
-use crate::loads::broadcast::SEND;
-use crate::loads::log::{HISTORY, PUBLISH};
-use crate::workload::Workload;
+use checks::{CheckMode, Need};
+use clients::client::{Answer, Exchange, Protocol, Request};
+use histories::history::{Outcome, Value};
+use loads::broadcast::SEND;
+use loads::log::{HISTORY, PUBLISH};
+use workload::Workload;
 
 /// How long a message may take to be delivered by all nodes.
 const DELIVERY_LIMIT: Duration = Duration::from_secs(5);

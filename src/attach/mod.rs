@@ -39,13 +39,13 @@ mod writers;
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, SystemTime};
 
-use crate::loads::Replica;
 use crate::run::folder::Folder;
 use crate::run::options::Options;
 use crate::run::system::{SetupError, System};
 use crate::run::undeclared::Undeclared;
 use crate::run::{at, setup};
-use crate::workload::Workload;
+use loads::Replica;
+use workload::Workload;
 
 use limit::Limit;
 pub use limit::Progress;

@@ -3,7 +3,7 @@
 use super::outcome::Stop;
 use super::search::OperationTable;
 use super::{Obstacle, Running};
-use crate::client::Transport;
+use clients::client::Transport;
 
 impl Running {
     /// `tried`, unless time ran out: skipped requests prove nothing.

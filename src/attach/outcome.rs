@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::check::{CheckMode, Need};
-use crate::workload::Workload;
+use checks::{CheckMode, Need};
+use workload::Workload;
 
 #[derive(Debug, Default)]
 pub struct TryOutcome {

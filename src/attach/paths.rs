@@ -8,9 +8,9 @@ use serde_json::Value as Json;
 
 use super::search::{ANSWER_LIMIT, OperationTable, parse};
 use super::{Running, binary};
-use crate::client::Request;
-use crate::history::Value;
-use crate::loads::register::READ;
+use clients::client::Request;
+use histories::history::Value;
+use loads::register::READ;
 
 /// Where frameworks serve API descriptions.
 const DESCRIPTIONS: [&str; 3] = ["/openapi.json", "/v3/api-docs", "/swagger.json"];

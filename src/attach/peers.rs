@@ -1,7 +1,7 @@
 //! Describes the traffic between two nodes if a write was not replicated.
 
 use super::Running;
-use crate::history::Value;
+use histories::history::Value;
 
 /// How many messages are quoted.
 const MAX_QUOTED: usize = 3;

@@ -4,12 +4,12 @@ use super::ask::meaning;
 use super::outcome::{Obstacle, Row, TryOutcome};
 use super::running::{RETRY_INTERVAL, Running};
 use super::{each_once, watch};
-use crate::client::Request;
-use crate::history::Value;
-use crate::report::results::Failure;
 use crate::run::options::Options;
 use crate::run::{libraries, programs};
-use crate::workload::Workload;
+use clients::client::Request;
+use histories::history::Value;
+use reports::results::Failure;
+use workload::Workload;
 
 /// Starts the program, waits for the nodes, and performs each operation once.
 pub(super) fn perform(

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
 
-use crate::client::{Answer, Request};
-use crate::history::spelling::{Spelling, detect_versions};
-use crate::history::{History, Op, Outcome};
+use clients::client::{Answer, Request};
+use histories::history::spelling::{Spelling, detect_versions};
+use histories::history::{History, Op, Outcome};
 
 /// The successful operations so far, as a run records them.
 pub(super) struct Answers {

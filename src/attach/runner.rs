@@ -8,10 +8,10 @@ use super::recorded::Answers;
 use super::running::AttemptTimeout;
 use super::writers::{Refusal, Writer};
 use super::{Row, Running};
-use crate::client::{Answer, Exchange, Protocol, Request};
-use crate::history::Value;
-use crate::history::spelling::names_a_node;
-use crate::workload::Workload;
+use clients::client::{Answer, Exchange, Protocol, Request};
+use histories::history::Value;
+use histories::history::spelling::names_a_node;
+use workload::Workload;
 
 /// Written values exceed this, to distinguish them from other numbers in responses.
 pub(super) const FIRST_VALUE: i64 = 730_100;

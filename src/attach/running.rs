@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use super::limit::Limit;
 use super::place;
-use crate::client::{Answer, Exchange, Protocol, Request};
-use crate::cluster::LoggedError;
-use crate::history::{Outcome, Value};
 use crate::run::system::System;
 use crate::run::time_limit::CpuAwareTimeout;
+use clients::client::{Answer, Exchange, Protocol, Request};
+use cluster::LoggedError;
+use histories::history::{Outcome, Value};
 
 pub(super) struct Running {
     pub(super) system: System,

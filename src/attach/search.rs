@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 use super::Running;
 use super::place::{self, quoted};
 use super::running::AttemptTimeout;
-use crate::client::{Exchange, Protocol, Request};
-use crate::document::Problems;
-use crate::history::Value;
-use crate::loads::log::PUBLISH;
-use crate::loads::register::{READ, WRITE};
+use clients::client::{Exchange, Protocol, Request};
+use config::Problems;
+use histories::history::Value;
+use loads::log::PUBLISH;
+use loads::register::{READ, WRITE};
 
 /// The search ends after this many timeouts with no response in between.
 const MAX_UNANSWERED: u32 = 6;

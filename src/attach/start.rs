@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use super::running::{AttemptTimeout, with_place};
 use super::{Obstacle, Running, files, usage};
-use crate::cluster::NodeEvent;
 use crate::run::options::Options;
 use crate::run::order::{RestartPolicy, StartOrder};
 use crate::run::steps;
 use crate::run::system::SetupError;
 use crate::run::time_limit::{Idleness, MAX_EXTENSION};
-use crate::workload::Workload;
+use cluster::NodeEvent;
+use workload::Workload;
 
 /// How often a starting node is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use super::place;
 use super::search::{OperationTable, ProtocolSearch};
-use crate::loads::register::READ;
+use loads::register::READ;
 
 /// Paths that may report the leader.
 const STATUS: [&str; 7] = ["/status", "/state", "/role", "/info", "/health", "/raft/status", "/"];

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::Value as Json;
 
 use super::runner::{FIRST_VALUE, OperationRunner};
-use crate::history::{Number, Outcome, Value, Version};
-use crate::loads::register::{READ, WRITE};
+use histories::history::{Number, Outcome, Value, Version};
+use loads::register::{READ, WRITE};
 
 type Members = BTreeMap<String, Json>;
 

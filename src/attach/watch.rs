@@ -7,11 +7,11 @@ use super::each_once;
 use super::outcome::{Obstacle, Row, TryOutcome};
 use super::runner::FIRST_VALUE;
 use super::running::{RETRY_INTERVAL, Running};
-use crate::client::{Client, Request, SubscriberLine};
-use crate::history::{Entry, Outcome, Value};
-use crate::loads::watch::{Promise, Watch};
-use crate::loads::{Settings, Turn};
-use crate::workload::Workload;
+use clients::client::{Client, Request, SubscriberLine};
+use histories::history::{Entry, Outcome, Value};
+use loads::watch::{Promise, Watch};
+use loads::{Settings, Turn};
+use workload::Workload;
 
 const KEY: &str = "watched";
 /// How long it may take until a subscription is confirmed, or an event comes.

@@ -6,14 +6,14 @@ use regex::Regex;
 
 use super::TryOutcome;
 use super::place::{self, quoted};
-use crate::check::Need;
-use crate::client::protocol::BUILT_IN;
-use crate::client::{Answer, Exchange, Protocol};
-use crate::history::Level;
-use crate::history::Outcome;
-use crate::load::Route;
-use crate::loads::register::{READ, WRITE};
-use crate::workload::Workload;
+use checks::Need;
+use clients::client::protocol::BUILT_IN;
+use clients::client::{Answer, Exchange, Protocol};
+use clients::load::Route;
+use histories::history::Level;
+use histories::history::Outcome;
+use loads::register::{READ, WRITE};
+use workload::Workload;
 
 /// Where writes have to go, if only one node takes them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -248,7 +248,7 @@ mod tests {
         let asked = "PUT try3 730103".to_owned();
         let exchange = Exchange { asked, status, answered: Some(said.to_owned()), location: None };
         let leads = |text: &str| text == "A" || text.ends_with("10.0.0.1:8000");
-        Refusal::of(&Answer::broken(outcome, &crate::history::Value::Nil, said), &exchange, leads)
+        Refusal::of(&Answer::broken(outcome, &histories::history::Value::Nil, said), &exchange, leads)
     }
 
     #[test]

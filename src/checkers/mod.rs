@@ -1,17 +1,17 @@
-//! Runs the user's checkers and models. [`crate::check::own`] has what they are told and what they may answer.
+//! Runs the user's checkers and models. [`checks::own`] has what they are told and what they may answer.
 
 mod process;
 
 use std::path::Path;
 
 use self::process::Process;
-use crate::check::budget::Budget;
-use crate::check::modelled::{self, Dialogue, Mistake};
-use crate::check::own::{self, Answer, Subject};
-use crate::check::plain::CheckOptions;
-use crate::check::{self, CheckMode, CheckResult, Checked, Run, assertions};
-use crate::history::checker::{Checker, Role};
-use crate::report::results::Failure;
+use checks::budget::Budget;
+use checks::modelled::{self, Dialogue, Mistake};
+use checks::own::{self, Answer, Subject};
+use checks::plain::CheckOptions;
+use checks::{CheckMode, CheckResult, Checked, Run, assertions};
+use histories::history::checker::{Checker, Role};
+use reports::results::Failure;
 
 /// The programs of the user that judge a run.
 #[derive(Clone, Copy)]
@@ -40,7 +40,7 @@ pub fn judge_run<'a>(
 ) -> (Vec<Checked>, Vec<Failure>) {
     let mut asked = Vec::from_iter(asked);
     asked.extend(assertions::implied(run, asked.iter().map(|(name, _)| *name)).filter(|_| implies));
-    let (mut checked, mut mistakes) = (check::judge(asked, run), Vec::new());
+    let (mut checked, mut mistakes) = (checks::judge(asked, run), Vec::new());
     for (name, _, result) in &mut checked {
         let Some(checker) = programs.checkers.iter().find(|checker| checker.name == *name) else { continue };
         let log = programs.logs.map(|folder| folder.join(format!("{name}.log")));

@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
-use crate::cluster::{Cluster, ClusterError, EXIT_LOG_LINES, ExitStatus, Launch, NodeSpec, UNBUFFERED};
-use crate::document::units::show_duration;
-use crate::history::checker::Checker;
-use crate::sandbox::Jail;
+use cluster::sandbox::Jail;
+use cluster::{Cluster, ClusterError, EXIT_LOG_LINES, ExitStatus, Launch, NodeSpec, UNBUFFERED};
+use config::units::show_duration;
+use histories::history::checker::Checker;
 
 const ID: &str = "checker";
 /// The most that a checker may print, and a model in one line.

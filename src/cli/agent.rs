@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use crate::cluster::remote::agent;
+use cluster::remote::agent;
 
 /// Serves the harness on stdin and stdout.
 pub(super) fn main() -> ExitCode {

@@ -10,9 +10,9 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value as Json, json};
 
 use super::EXIT_USAGE;
-use crate::node::http::{Client, HttpError, Url, escape};
-use crate::report::ci_log::{Escape, defuse};
-use crate::report::style::clean;
+use nodes::http::{Client, HttpError, Url, escape};
+use reports::ci_log::{Escape, defuse};
+use reports::style::clean;
 
 /// The time between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);

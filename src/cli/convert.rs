@@ -8,10 +8,10 @@ use std::process::ExitCode;
 use super::check::MAX_ERROR;
 use super::check::input::history_file;
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
-use crate::history::export::{Converted, Target, convert};
-use crate::history::import::{Format, ImportError, Options};
-use crate::report::ci_log::{Escape, defuse};
-use crate::report::style::{clean, one_line};
+use histories::history::export::{Converted, Target, convert};
+use histories::history::import::{Format, ImportError, Options};
+use reports::ci_log::{Escape, defuse};
+use reports::style::{clean, one_line};
 
 /// Arguments of `harness convert`.
 #[derive(clap::Args, Debug)]

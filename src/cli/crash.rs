@@ -11,18 +11,18 @@ use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::shrink::{rerun, time};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, names};
-use crate::document::units::show_duration;
-use crate::machine;
 use crate::output::disk;
-use crate::report::progress::ProgressMode;
-use crate::report::results::json_text;
-use crate::report::style::clean;
 use crate::run::interrupt::Interrupt;
 use crate::runner::progress::Board;
 use crate::search::crash::{Options, Subject, WholeRuns, search, whole_runs};
 use crate::search::hunt::{self, Source};
 use crate::search::trial::Trials;
-use crate::workload::{Overrides, Workload};
+use config::units::show_duration;
+use network::machine;
+use reports::progress::ProgressMode;
+use reports::results::json_text;
+use reports::style::clean;
+use workload::{Overrides, Workload};
 
 /// Try every crash point of a storage engine, with the states that a power loss can leave there
 #[derive(Args, Clone, Debug)]

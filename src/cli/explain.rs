@@ -4,10 +4,10 @@ use std::process::ExitCode;
 
 use super::EXIT_USAGE;
 use super::run::print;
-use crate::check::kinds::{self, KINDS, Kind};
-use crate::check::{self, Check, list};
-use crate::document::did_you_mean;
-use crate::report::style::{Paint, Style, one_line};
+use checks::kinds::{self, KINDS, Kind};
+use checks::{Check, list};
+use config::did_you_mean;
+use reports::style::{Paint, Style, one_line};
 
 /// Show what a kind of violation means, with an example and its usual causes
 #[derive(clap::Args, Debug)]
@@ -24,11 +24,11 @@ pub fn main(args: &ExplainArgs) -> ExitCode {
         return ExitCode::SUCCESS;
     };
     // Some names are both.
-    let check = check::find(name).or_else(|| check::find_of_operations(name));
+    let check = checks::find(name).or_else(|| checks::find_of_operations(name));
     let parts = [kinds::of(name).map(|kind| of_kind(kind, &style)), check.map(|it| of_check(it, &style))];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
     if parts.is_empty() {
-        let known = KINDS.iter().map(|kind| kind.name).chain(check::names());
+        let known = KINDS.iter().map(|kind| kind.name).chain(checks::names());
         let help = did_you_mean(name, known, "`harness explain` lists the kinds");
         eprintln!("error: there is no kind of violation or check `{}`; {help}", one_line(name, 80));
         return ExitCode::from(EXIT_USAGE);
@@ -49,7 +49,7 @@ fn all(style: &Style) -> String {
 }
 
 fn of_kind(kind: &Kind, style: &Style) -> String {
-    let checks: Vec<&str> = check::names().into_iter().filter(|name| kind.is_reported_by(name)).collect();
+    let checks: Vec<&str> = checks::names().into_iter().filter(|name| kind.is_reported_by(name)).collect();
     let paragraphs = [
         format!("Rule: {}", kind.rule),
         format!("Example: {}", kind.example),

@@ -11,17 +11,17 @@ use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{DEFAULT_RESULTS, print};
 use super::shrink::{rerun, time, unpack};
 use super::{EXIT_BROKEN, EXIT_USAGE, names};
-use crate::document::units::{self, show_duration};
 use crate::output::disk;
-use crate::report::progress::ProgressMode;
-use crate::report::results::json_text;
-use crate::report::style::clean;
 use crate::run::interrupt::Interrupt;
 use crate::runner::progress::Board;
 use crate::search::hunt::{Options, Source, Subject, hunt};
 use crate::search::trial::Trials;
 use crate::search::{paths, source};
-use crate::workload::{Overrides, Workload, title};
+use config::units::{self, show_duration};
+use reports::progress::ProgressMode;
+use reports::results::json_text;
+use reports::style::clean;
+use workload::{Overrides, Workload, title};
 
 /// Try aimed schedules of faults until something breaks, and shrink it
 #[derive(Args, Clone, Debug)]

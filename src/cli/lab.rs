@@ -9,19 +9,19 @@ use clap::Args;
 use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID, listen};
-use crate::check::counted;
-use crate::fault::Traced;
 use crate::lab::{self, TOURS, Tour};
-use crate::machine;
-use crate::report::problems;
-use crate::report::progress::ProgressMode;
-use crate::report::results::Results;
-use crate::report::style::Style;
-use crate::report::table;
 use crate::run::engine::{Finished, INTERRUPTED};
 use crate::run::interrupt::Interrupt;
 use crate::run::options::Options;
-use crate::workload::{Overrides, Workload};
+use checks::counted;
+use network::machine;
+use reports::problems;
+use reports::progress::ProgressMode;
+use reports::results::Results;
+use reports::style::Style;
+use reports::table;
+use workload::fault::Traced;
+use workload::{Overrides, Workload};
 
 /// Run a cluster and control it in the browser: kill nodes, cut links, send requests, check what happened
 #[derive(Args, Clone, Debug)]

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use super::EXIT_USAGE;
 use super::run::print;
-use crate::document::built_in::{self, PROTOCOLS, RUBRICS};
-use crate::report::style::{Style, one_line};
+use config::built_in::{self, PROTOCOLS, RUBRICS};
+use reports::style::{Style, one_line};
 
 /// Show the workloads, protocols and rubrics that are built in
 #[derive(clap::Args, Debug)]

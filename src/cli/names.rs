@@ -4,10 +4,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::client::Protocol;
-use crate::document;
-use crate::document::built_in::{self, FOLDER, PROTOCOLS, RUBRICS};
 use crate::grade::parse;
+use clients::client::Protocol;
+use config::built_in::{self, FOLDER, PROTOCOLS, RUBRICS};
 
 /// The workload of a folder that a command takes if it can use only one. Each course system has one of these.
 const TYPICAL: [&str; 3] = ["outage", "concurrent", "steady"];
@@ -95,7 +94,7 @@ fn files(argument: &Path, prefix: &str, notes: Notes) -> Vec<PathBuf> {
 
 /// Whether `file` is not what names with `prefix` stand for. Users call their rubric and their protocol `lab2.toml` too.
 fn is_of_another_kind(file: &Path, prefix: &str) -> bool {
-    document::read(file).is_ok_and(|(_, table)| {
+    config::read(file).is_ok_and(|(_, table)| {
         parse::is_rubric(&table) != (prefix == RUBRICS) || Protocol::is_meant(|key| table.get(key).is_some())
     })
 }

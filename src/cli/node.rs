@@ -6,13 +6,13 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 
 use super::EXIT_USAGE;
-use crate::node::broadcast::{self, table::Table};
-use crate::node::http::Url;
-use crate::node::lww;
-use crate::node::maelstrom;
-use crate::node::pubsub;
-use crate::node::quorum::{self, spelling::Spelling};
-use crate::node::serve::NodeError;
+use nodes::broadcast::{self, table::Table};
+use nodes::http::Url;
+use nodes::lww;
+use nodes::maelstrom;
+use nodes::pubsub;
+use nodes::quorum::{self, spelling::Spelling};
+use nodes::serve::NodeError;
 
 /// Run a bundled node, for testing: correct unless --bug is given
 #[derive(Args, Debug)]

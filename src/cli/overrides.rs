@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::client::Protocol;
-use crate::workload::{Overrides, Workload, WorkloadErrors};
+use clients::client::Protocol;
+use workload::{Overrides, Workload, WorkloadErrors};
 
 /// What `--compose` sets.
 const COMPOSE: &str = "compose.file=";

@@ -10,14 +10,14 @@ use super::check::input::{Input, history_file};
 use super::check::{self, FileResults, MAX_ERROR};
 use super::run::{print_exactly, typed};
 use super::{EXIT_BROKEN, EXIT_USAGE, EXIT_VALID};
-use crate::document::units;
-use crate::loads::RunRecord;
 use crate::output::{OwnFiles, disk};
-use crate::report::page::{self, Imported, RunFiles};
-use crate::report::results::{ReadError, Results, Versions};
-use crate::report::style::{Style, clean, one_line};
-use crate::report::{junit, markdown, table};
 use crate::run::folder::{self, HISTORY, RESULTS};
+use config::units;
+use loads::RunRecord;
+use reports::page::{self, Imported, RunFiles};
+use reports::results::{ReadError, Results, Versions};
+use reports::style::{Style, clean, one_line};
+use reports::{junit, markdown, table};
 
 /// Show a finished run as tables, Markdown, JUnit XML, an HTML page or pictures, or any history as a page
 #[derive(Args, Clone, Debug)]

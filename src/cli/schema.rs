@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use super::EXIT_VALID;
 use super::run::print;
 use crate::grade::parse;
-use crate::workload::schema;
+use workload::schema;
 
 /// Print the JSON Schema of workload files, for editors
 #[derive(clap::Args, Debug)]

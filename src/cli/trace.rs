@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use clap::Args;
 
 use super::{EXIT_USAGE, EXIT_VALID};
-use crate::loads::RunRecord;
-use crate::report::style::Style;
-use crate::report::trace;
+use loads::RunRecord;
+use reports::style::Style;
+use reports::trace;
 
 /// Follow one written value through the cluster, message by message
 #[derive(Args, Clone, Debug)]

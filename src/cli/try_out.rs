@@ -12,12 +12,12 @@ use super::overrides::{OverrideArgs, flags, show_assumed, show_errors};
 use super::run::{command, print};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
 use crate::attach::{self, Obstacle, Progress, TryOutcome};
-use crate::machine;
-use crate::report::progress::ProgressMode;
-use crate::report::style::{Paint, Style, one_line};
 use crate::run::interrupt::Interrupt;
 use crate::run::options::Options;
-use crate::workload::{Overrides, Workload};
+use network::machine;
+use reports::progress::ProgressMode;
+use reports::style::{Paint, Style, one_line};
+use workload::{Overrides, Workload};
 
 /// Try a program: start it, perform one of each operation, and report what prevents a run
 ///

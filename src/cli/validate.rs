@@ -11,13 +11,12 @@ use super::names;
 use super::overrides::{OverrideArgs, show_assumed, show_errors};
 use super::run::{print_exactly, prints_to_log};
 use super::{EXIT_USAGE, EXIT_VALID};
-use crate::client::Protocol;
-use crate::document;
-use crate::fault::schedule::MAX_SCHEDULED;
 use crate::grade::parse;
-use crate::history::Maintenance;
-use crate::report::style::clean;
-use crate::workload::{Cells, Overrides, PlainWorkload, Workload};
+use clients::client::Protocol;
+use histories::history::Maintenance;
+use reports::style::clean;
+use workload::fault::schedule::MAX_SCHEDULED;
+use workload::{Cells, Overrides, PlainWorkload, Workload};
 
 /// Check workload files, protocol files and rubrics, without running anything
 #[derive(Args, Debug)]
@@ -42,7 +41,7 @@ pub fn main(args: ValidateArgs) -> ExitCode {
     }
     let mut exit = EXIT_VALID;
     for file in &names::any(&args.files) {
-        let table = document::read(file).map(|(_, table)| table).ok();
+        let table = config::read(file).map(|(_, table)| table).ok();
         if table.as_ref().is_some_and(parse::is_rubric) {
             match parse::read(file) {
                 Ok(rubric) => {
@@ -110,7 +109,7 @@ fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
         return refuse("--expand prints one workload at a time".to_owned());
     };
     let name = file.display();
-    if document::read(file).is_ok_and(|(_, table)| {
+    if config::read(file).is_ok_and(|(_, table)| {
         parse::is_rubric(&table) || Protocol::is_meant(|key| table.get(key).is_some())
     }) {
         return refuse(format!("{name} is not a workload, so it has no faults to expand"));
@@ -129,7 +128,7 @@ fn expand(files: &[PathBuf], overrides: &Overrides) -> u8 {
     }
     show_assumed(&workload);
     let (text, count) = (PlainWorkload::of(&workload).to_string(), workload.faults.len());
-    if count > MAX_SCHEDULED || text.len() as u64 > document::MAX_FILE_BYTES {
+    if count > MAX_SCHEDULED || text.len() as u64 > config::MAX_FILE_BYTES {
         return refuse(format!(
             "{name}: a list of {count} faults is too long for a workload file: shorten the load with --set load.duration=…"
         ));

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use crate::cluster::warden;
+use cluster::warden;
 
 /// Serves the harness on stdin.
 pub(super) fn main() -> ExitCode {

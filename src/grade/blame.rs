@@ -19,18 +19,18 @@
 //! could choose which of its runs count.
 //!
 //! Some checks compare only values of the run itself, so their violations are proofs on any machine
-//! ([`timeless`](crate::check::Check::timeless)): no delay makes a session read an older value. Convergence in time, by
+//! ([`timeless`](checks::Check::timeless)): no delay makes a session read an older value. Convergence in time, by
 //! contrast, cannot be expected on an overloaded machine.
 
 use super::record::{Blame, Breakdown, CheckMark, Mark, UnitRecord, Unscored};
 use super::rubric::RubricItem;
 use super::run_unit::{RunEnd, RunOutcome};
-use crate::check::evidence::{self, Because};
-use crate::check::{CheckMode, Need, Verdict};
-use crate::report::finding::{self, Finding};
-use crate::report::results::{CheckRow, ExitRow, Results};
-use crate::report::style::{clean, one_line};
-use crate::report::verdict::{self, Basis, Conclusion};
+use checks::evidence::{self, Because};
+use checks::{CheckMode, Need, Verdict};
+use reports::finding::{self, Finding};
+use reports::results::{CheckRow, ExitRow, Results};
+use reports::style::{clean, one_line};
+use reports::verdict::{self, Basis, Conclusion};
 
 /// If the run used at least this share of all CPU time, it caused the load itself.
 const OWN_LOAD: f64 = 0.7;

@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use super::rubric::SubmissionRules;
 use super::{child, tree};
-use crate::cluster::list_descendants;
-use crate::document::units::show_size;
 use crate::runner::process;
-use crate::sandbox::{Isolation, Jail, Limits, Program, walk};
+use cluster::list_descendants;
+use cluster::sandbox::{Isolation, Jail, Limits, Program, walk};
+use config::units::show_size;
 
 /// Maximum number of lines of a build's output that are shown.
 const LOG_LINES: usize = 20;
@@ -213,7 +213,7 @@ pub(super) mod tests {
     use std::fs;
 
     use super::*;
-    use crate::sandbox::NodeView;
+    use cluster::sandbox::NodeView;
 
     pub fn rules() -> SubmissionRules {
         SubmissionRules {

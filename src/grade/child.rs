@@ -11,8 +11,8 @@ use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 
 #[cfg(target_os = "linux")]
-use crate::sandbox::Group;
-use crate::sandbox::Jail;
+use cluster::sandbox::Group;
+use cluster::sandbox::Jail;
 
 /// Environment variables passed to graded programs. Others could contain secrets, such as tokens of a CI
 /// service, or reveal that this is CI, in which case runs would annotate the job with students' mistakes.
@@ -36,7 +36,7 @@ pub fn leave_terminal(command: &mut Command) {
 }
 
 /// Kills a child and its process group, and waits until all have exited: their files are inspected next and must not
-/// change. The init of its namespace ([`crate::sandbox`]) is in the group, and outlives all processes of the namespace.
+/// change. The init of its namespace ([`cluster::sandbox`]) is in the group, and outlives all processes of the namespace.
 pub fn end(child: &mut Child) {
     let group = Pid::from_raw(child.id().cast_signed());
     // Fails if the group has already ended.
@@ -64,7 +64,7 @@ pub fn jail(command: &mut Command, jail: Jail, folder: &Path) {
     let group = Group::create(&name, &jail.limits);
     let folder = folder.to_owned();
     let enter = move || {
-        crate::sandbox::enter(&jail, group.as_ref(), &folder).inspect_err(|error| {
+        cluster::sandbox::enter(&jail, group.as_ref(), &folder).inspect_err(|error| {
             // Lets the caller tell an isolation failure from an exec failure.
             // SAFETY: the descriptor is open, and only borrowed.
             let log = unsafe { std::os::fd::BorrowedFd::borrow_raw(libc::STDERR_FILENO) };

@@ -26,7 +26,7 @@ use super::score::{ClassScore, is_lost, score};
 use super::{layout, supersede};
 use crate::output::{OwnFiles, disk, file};
 use crate::runner::{self, Capacity, Jobs};
-use crate::sandbox;
+use cluster::sandbox;
 
 /// How long the disk may be full before grading aborts: longer than it takes to stop a run at its limit.
 const FULL_FOR: Duration = Duration::from_secs(60);

@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 use super::build::{self, BuildIsolation};
 use super::rubric::{ComposeRules, SubmissionRules};
 use super::tree;
-use crate::document::{MAX_FILE_BYTES, list};
-use crate::images::compose::{self, Project, Service};
-use crate::images::engine::{Engine, HOW_TO_INSTALL};
-use crate::images::{self, Build, Source, archive};
-use crate::sandbox::Jail;
-use crate::workload::{Unresolved, find_command, resolve};
+use cluster::sandbox::Jail;
+use config::{MAX_FILE_BYTES, list};
+use images::compose::{self, Project, Service};
+use images::engine::{Engine, HOW_TO_INSTALL};
+use images::{Build, Source, archive};
+use workload::{Unresolved, find_command, resolve};
 
 /// The most images that are built for one submission.
 const MOST_BUILDS: usize = 8;

@@ -47,7 +47,7 @@ impl Fingerprint {
 /// The fingerprint of a file's content.
 pub fn file(path: &Path) -> io::Result<String> {
     let mut print = Fingerprint::default();
-    match crate::document::built_in::instead_of(path) {
+    match config::built_in::instead_of(path) {
         Some((_, text)) => print.bytes(text.as_bytes()),
         None => add_file(&mut print, tree::open(path)?)?,
     }
@@ -60,7 +60,7 @@ const LATER_CHECK: &str = "local-writes        = \"optional\"   # a node takes w
 /// The fingerprint of a workload, without a `[hints]` at its end. Hints change no mark, and built-in workloads have gained
 /// theirs since gradings were stored.
 pub fn workload(path: &Path) -> io::Result<String> {
-    let text = match crate::document::built_in::instead_of(path) {
+    let text = match config::built_in::instead_of(path) {
         Some((_, text)) => Some(text.to_owned()),
         None => io::read_to_string(tree::open(path)?).ok(),
     };

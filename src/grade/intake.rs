@@ -15,9 +15,9 @@ use super::submission::{Submission, Upload};
 use super::tree::{self, TreeEntry, TreeError};
 use super::unpack::{self, Allowance, UnpackError};
 use super::{plan, platform, scripts};
-use crate::document::units::show_size;
-use crate::report::style::{clean, one_line};
-use crate::workload::resolve;
+use config::units::show_size;
+use reports::style::{clean, one_line};
+use workload::resolve;
 
 /// Maximum ratio of an archive's size to the unpacked limit: small files have overhead in an archive.
 const ARCHIVE_FACTOR: u64 = 4;

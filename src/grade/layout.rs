@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use super::rubric::{DIR, RubricItem, SubmissionRules};
-use crate::workload::OWN_FILE;
+use workload::OWN_FILE;
 
 /// Folders with other people's code, which may well have a `node.py` or a `Makefile`.
 const VENDORED: [&str; 3] = ["node_modules", "site-packages", "__pycache__"];
@@ -42,7 +42,7 @@ pub(super) struct Candidate {
 pub(super) fn landmarks(rules: &SubmissionRules) -> Vec<PathBuf> {
     let of_compose = rules.compose.as_ref().map(|compose| match &compose.file {
         Some(file) => vec![file.clone()],
-        None => crate::images::compose::NAMES.map(str::to_owned).into(),
+        None => images::compose::NAMES.map(str::to_owned).into(),
     });
     let names = match &rules.build {
         _ if !rules.requires.is_empty() => rules.requires.clone(),

@@ -5,14 +5,12 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use super::rubric::{CheckPoints, ComposeRules, Credit, DIR, Rubric, RubricItem, SubmissionRules};
-use crate::client::Protocol;
-use crate::document::units::{show_duration, size};
-use crate::document::{
-    self, Field, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list,
-};
-use crate::history::checker::Checker;
-use crate::sandbox::Limits;
-use crate::workload::{Overrides, Workload, title};
+use clients::client::Protocol;
+use cluster::sandbox::Limits;
+use config::units::{show_duration, size};
+use config::{self, Field, Problems, Section, Sink, Source, Table, Val, built_in, did_you_mean, list};
+use histories::history::checker::Checker;
+use workload::{Overrides, Workload, title};
 
 mod groups;
 mod keys;
@@ -33,7 +31,7 @@ pub fn is_rubric(table: &Table) -> bool {
 
 /// Reads the rubric at `path` and validates everything that does not depend on a submission, including its workloads.
 pub fn read(path: &Path) -> Result<Rubric, Problems> {
-    decode(document::read_as(path, "rubric")?, path)
+    decode(config::read_as(path, "rubric")?, path)
 }
 
 /// Like [`read`], and also returns the rubric's text. For the path `-`, it reads standard input, and returns no text: that
@@ -41,21 +39,19 @@ pub fn read(path: &Path) -> Result<Rubric, Problems> {
 pub fn read_with_text(path: &Path) -> Result<(Rubric, Option<String>), Problems> {
     if path == Path::new("-") {
         const NAME: &str = "standard input";
-        let text = std::io::read_to_string(std::io::Read::take(std::io::stdin(), document::MAX_FILE_BYTES))
-            .map_err(|error| {
-            Problems::whole(NAME, format!("the rubric cannot be read: {error}"), None)
-        })?;
+        let text = std::io::read_to_string(std::io::Read::take(std::io::stdin(), config::MAX_FILE_BYTES))
+            .map_err(|error| Problems::whole(NAME, format!("the rubric cannot be read: {error}"), None))?;
         let text = text.trim_start_matches('\u{feff}').to_owned();
-        return Ok((decode(document::parse(NAME, text)?, path)?, None));
+        return Ok((decode(config::parse(NAME, text)?, path)?, None));
     }
-    let document = document::read_as(path, "rubric")?;
+    let document = config::read_as(path, "rubric")?;
     let text = document.0.text.clone();
     Ok((decode(document, path)?, Some(text)))
 }
 
 fn decode((source, table): (Source, Table), path: &Path) -> Result<Rubric, Problems> {
     let sink = Sink::new(&source);
-    let at = document::Origin::file(0..0);
+    let at = config::Origin::file(0..0);
     let rubric = rubric(&Section::open("", &table, &at, TOP, &sink), path);
     sink.finish(rubric)
 }
@@ -174,7 +170,7 @@ fn alternative(field: &Field<'_>, first: &SubmissionRules) -> Option<SubmissionR
 
 fn programs(section: &Section<'_>) -> Option<BTreeMap<String, String>> {
     let Some(field) = section.field("programs") else { return Some(BTreeMap::new()) };
-    let program = |(entry, value): &(&document::Entry, Field<'_>)| {
+    let program = |(entry, value): &(&config::Entry, Field<'_>)| {
         if entry.key == "node" {
             value.fail("is no further program", "expected `node` beside `programs`");
         }
@@ -250,7 +246,7 @@ fn command(field: &Field<'_>) -> Option<String> {
 /// Decodes a table of strings, numbers and booleans as text.
 fn texts(field: &Field<'_>) -> Option<BTreeMap<String, String>> {
     let Val::Table(table) = &field.node.val else { return field.wrong_type("a table") };
-    let text = |entry: &document::Entry| match &entry.node.val {
+    let text = |entry: &config::Entry| match &entry.node.val {
         Val::Text(text) => Some((entry.key.clone(), text.clone())),
         Val::Int(_) | Val::Float(_) | Val::Bool(_) => {
             Some((entry.key.clone(), entry.node.to_toml().to_string()))
@@ -467,7 +463,7 @@ fn assignments(field: &Field<'_>) -> Option<Vec<String>> {
     Some(found)
 }
 
-fn flatten(value: &Val, path: &str, found: &mut Vec<String>, show: &dyn Fn(&document::Node) -> String) {
+fn flatten(value: &Val, path: &str, found: &mut Vec<String>, show: &dyn Fn(&config::Node) -> String) {
     let Val::Table(table) = value else { return };
     for entry in &table.entries {
         let path = if path.is_empty() { entry.key.clone() } else { format!("{path}.{}", entry.key) };
@@ -484,7 +480,7 @@ fn points(field: &Field<'_>) -> Option<Vec<CheckPoints>> {
         field.fail("is empty", "expected at least one check, { convergence = 10 }");
         return None;
     }
-    let point = |(entry, value): &(&document::Entry, Field<'_>)| {
+    let point = |(entry, value): &(&config::Entry, Field<'_>)| {
         Some(CheckPoints { check: entry.key.clone(), points: value.number(0.0..=MAX_POINTS)? })
     };
     entries.iter().map(point).collect()

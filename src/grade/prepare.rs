@@ -16,8 +16,8 @@ use super::record::Prepared;
 use super::rubric::{Rubric, RubricItem, SubmissionRules};
 use super::submission::Submission;
 use super::{layout, plan, tree};
-use crate::document::list;
-use crate::workload::{OWN_FILE, Overrides, Workload, find_command};
+use config::list;
+use workload::{OWN_FILE, Overrides, Workload, find_command};
 
 /// The folder for a build's temporary files, next to the submission's.
 const TEMPORARY: &str = "tmp";
@@ -221,7 +221,7 @@ pub fn cannot_start(rubric: &Rubric, dir: &Path) -> Result<Option<String>, Strin
 mod tests {
     use super::*;
     use crate::grade::build::tests::rules;
-    use crate::sandbox::Isolation;
+    use cluster::sandbox::Isolation;
 
     #[test]
     fn links_pipes_and_endless_archives_are_no_submissions() {

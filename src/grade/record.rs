@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::report::finding::Finding;
 pub use crate::runner::host::HostLoad;
+use reports::finding::Finding;
 
 /// One repeat of one item of the rubric for one submission.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

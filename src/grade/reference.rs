@@ -3,7 +3,7 @@
 use super::rubric::{Reference, Rubric};
 use super::score::{ClassScore, SubmissionScore, round};
 use super::submission::{Submission, Upload};
-use crate::document::{did_you_mean, list};
+use config::{did_you_mean, list};
 
 /// How the points of a reference compare with those expected, the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

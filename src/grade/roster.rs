@@ -8,7 +8,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::outputs::csv_line;
 use super::score::{ClassScore, show};
-use crate::document::{decode_text, list};
+use config::{decode_text, list};
 
 mod sheet;
 

@@ -1,6 +1,6 @@
 //! The rubric by which a class is graded.
 
-use crate::check::counted;
+use checks::counted;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;

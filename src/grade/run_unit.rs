@@ -11,13 +11,13 @@ use super::layout;
 use super::prepare::own_settings;
 use super::record::UnitId;
 use super::rubric::{Rubric, RubricItem};
-use crate::document::{self, Problems, built_in};
-use crate::report::results::Results;
 use crate::runner::host::{HostWatch, MachineState};
 pub use crate::runner::process::RunEnd;
 use crate::runner::{Stop, own_network, process};
-use crate::seed::Rng;
-use crate::workload::{OWN_FILE, title};
+use config::{Problems, built_in};
+use histories::seed::Rng;
+use reports::results::Results;
+use workload::{OWN_FILE, title};
 
 /// Maximum length of the harness's error output that is kept, in characters.
 const WORDS: usize = 2_000;
@@ -78,7 +78,7 @@ impl Unit<'_> {
         lines.extend(names.map(|name| {
             format!("# This needs your instructor's {}.", shell_words::quote(name).escape_debug())
         }));
-        let text_of = |path: &Path| document::read(path).map(|(source, _)| source.text);
+        let text_of = |path: &Path| config::read(path).map(|(source, _)| source.text);
         let mut write = |text: String, ending: &str| {
             let file = format!("graded-{}{ending}", title::file_name(&self.item.name));
             let text: Vec<&str> = text.lines().collect();
@@ -207,7 +207,7 @@ fn set_aside(folder: &Path) -> io::Result<()> {
 fn read_words(path: &Path) -> String {
     let bytes = fs::read(path).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
-    crate::report::style::one_line(&crate::report::style::clean(text.trim()), WORDS)
+    reports::style::one_line(&reports::style::clean(text.trim()), WORDS)
 }
 
 /// Removes the copies of the submission in which nodes ran, but not their logs.

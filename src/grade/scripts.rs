@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use super::layout;
 use super::rubric::SubmissionRules;
 use super::tree::{self, TreeError};
-use crate::workload::OWN_FILE;
+use workload::OWN_FILE;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 

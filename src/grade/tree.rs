@@ -6,8 +6,8 @@ use std::io;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use crate::document::units::show_size;
-use crate::sandbox::walk::{Level, MOST_COPIED, MOST_FILES};
+use cluster::sandbox::walk::{Level, MOST_COPIED, MOST_FILES};
+use config::units::show_size;
 
 /// Maximum depth of folders: sources need about five, package managers up to thirty.
 pub const DEEPEST: usize = 100;

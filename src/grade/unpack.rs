@@ -22,9 +22,9 @@ use zip::result::ZipError;
 use self::format::Format;
 pub use self::format::{is_archive, is_supported, stem};
 use super::tree::{DEEPEST, LONGEST};
-use crate::document::units::show_size;
-use crate::report::style::{clean, one_line};
-use crate::sandbox::walk::MOST_FILES;
+use cluster::sandbox::walk::MOST_FILES;
+use config::units::show_size;
+use reports::style::{clean, one_line};
 
 mod format;
 

@@ -7,14 +7,13 @@ use tokio::sync::oneshot;
 
 use super::session::Session;
 use super::{Lab, Refusal, RunCommand};
-use crate::check;
 use crate::checkers::{self, Programs};
-use crate::history::History;
-use crate::report::RunFacts;
-use crate::report::page::{self, RunFiles};
-use crate::report::results::{Results, Versions};
 use crate::run::so_far::read_so_far;
 use crate::run::{live, memory};
+use histories::history::History;
+use reports::RunFacts;
+use reports::page::{self, RunFiles};
+use reports::results::{Results, Versions};
 
 /// The most violations in a summary. The report has more.
 const SHOWN: usize = 10;
@@ -66,14 +65,14 @@ pub(super) async fn now(lab: &Arc<Lab>, settle: bool) -> Result<Json, Refusal> {
 fn judge(lab: &Lab, session: &Session, length: u64) -> Result<(Results, String), String> {
     let sent = session.shared().ok().and_then(|shared| shared.traffic.so_far(&shared.search_scope()).ok());
     let mut record = read_so_far(&session.folder.join("history.jsonl"), length, sent)?;
-    check::early::trust_open_faults(&mut record);
+    checks::early::trust_open_faults(&mut record);
     // A session may have a power loss, but need not.
     let applies = |name: &str| {
-        name != check::RECOVERY.name || (check::RECOVERY.default_mode)(&record.history).is_some()
+        name != checks::RECOVERY.name || (checks::RECOVERY.default_mode)(&record.history).is_some()
     };
     let asked = lab.workload().checks.iter().map(|(name, mode)| (name.as_str(), *mode));
     let asked: Vec<_> = asked.filter(|(name, _)| applies(name)).collect();
-    let run = check::Run::prepared(&mut record);
+    let run = checks::Run::prepared(&mut record);
     let (checked, failures) = checkers::judge_run(&run, asked, true, Programs::new(&lab.workload().checkers));
     let results = Results::build(&run, checked, RunFacts { failures, ..facts(lab, session, run.history) });
     let page = page::render(&results, &RunFiles::read(&session.folder, &results, Some(&record)));

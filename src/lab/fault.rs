@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use crate::document::{self, Field, Sink, Val};
-use crate::fault::roster::Roster;
-use crate::fault::{ScheduledFault, schedule};
+use config::{Field, Sink, Val};
+use workload::fault::roster::Roster;
+use workload::fault::{ScheduledFault, schedule};
 
 /// The fault's start time in the decoded document.
 const NOW: &str = "0s";
@@ -58,11 +58,11 @@ pub(super) fn decode(body: &Json, nodes: &Roster, at: Duration, seed: u64) -> Re
     table.insert("at".into(), NOW.into());
     let document = toml::Table::from_iter([("fault".to_owned(), toml::Value::Array(vec![table.into()]))]);
     let text = toml::to_string(&document).map_err(|error| error.to_string())?;
-    let told = |problems: document::Problems| {
+    let told = |problems: config::Problems| {
         let told: Vec<String> = problems.list.iter().map(ToString::to_string).collect();
         told.join(". ").replace("fault.0.", "")
     };
-    let (source, root) = document::parse("the request", text).map_err(told)?;
+    let (source, root) = config::parse("the request", text).map_err(told)?;
     let sink = Sink::new(&source);
     let mut faults = Vec::new();
     if let Some(entry) = root.get("fault") {

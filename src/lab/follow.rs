@@ -8,11 +8,11 @@ use tokio::time::MissedTickBehavior;
 
 use super::session::Session;
 use super::{Lab, replicas, saved};
-use crate::load::SingleRequest;
-use crate::loads::OpSpec;
-use crate::report::progress::RunEvent;
 use crate::run::context::RunContext;
 use crate::run::stage::Stage;
+use clients::load::SingleRequest;
+use loads::OpSpec;
+use reports::progress::RunEvent;
 
 /// Sampling interval.
 const PERIOD: Duration = Duration::from_millis(250);

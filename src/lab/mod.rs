@@ -41,7 +41,7 @@ use view::View;
 use crate::run::engine::{self, Finished};
 use crate::run::stage::Stage;
 use crate::web::{self, Server, Site};
-use crate::workload::{CheckMode, PlainWorkload};
+use workload::{CheckMode, PlainWorkload};
 
 pub const SITE: Site = Site { command: "lab", is_read_only: false };
 

@@ -6,8 +6,8 @@ use serde_json::{Value as Json, json};
 
 use super::session::Session;
 use super::{Lab, Refusal, RunCommand};
-use crate::cluster::NodeState;
 use crate::run::context::RunContext;
+use cluster::NodeState;
 
 /// How often a condition is checked.
 const POLL: Duration = Duration::from_millis(5);

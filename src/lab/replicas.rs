@@ -8,11 +8,11 @@ use serde_json::{Value as Json, json};
 
 use super::Refusal;
 use super::session::Session;
-use crate::cluster::Mark;
-use crate::history::{Entry, Outcome, Value};
-use crate::load::Prober;
-use crate::loads::{Invoke, Replica, Shape};
 use crate::run::context::RunContext;
+use clients::load::Prober;
+use cluster::Mark;
+use histories::history::{Entry, Outcome, Value};
+use loads::{Invoke, Replica, Shape};
 
 /// Maximum rows shown.
 const ROWS: usize = 40;
@@ -81,7 +81,7 @@ impl ReplicaReader {
         let held = join_all(looks).await;
         let names: BTreeSet<&Arc<str>> = held.iter().flatten().flat_map(|held| held.keys()).collect();
         let cell = |held: &Option<Arc<BTreeMap<Arc<str>, _>>>, name: &Arc<str>| {
-            let held: &crate::history::model::Held = held.as_ref()?.get(name)?;
+            let held: &histories::history::model::Held = held.as_ref()?.get(name)?;
             let version = held.version.as_ref().map(|version| format!("  {version}")).unwrap_or_default();
             (!held.value.is_nil()).then(|| held.value.plain() + &version)
         };

@@ -8,11 +8,11 @@ use serde_json::{Value as Json, json};
 
 use super::Refusal;
 use super::session::Session;
-use crate::history::Value;
-use crate::load::ManualClient;
-use crate::load::{RequestRefusal, SingleRequest};
 use crate::run::context::RunContext;
-use crate::traffic::FirstMessage;
+use clients::load::ManualClient;
+use clients::load::{RequestRefusal, SingleRequest};
+use clients::traffic::FirstMessage;
+use histories::history::Value;
 
 /// How long after the answer the links are watched for the messages that the request caused.
 const WATCH: Duration = Duration::from_millis(400);

@@ -6,11 +6,11 @@ use toml::{Table, Value};
 
 use super::fault::ManualFault;
 use super::session::Session;
-use crate::document::units::show_duration;
-use crate::fault::target::minority;
-use crate::fault::{ScheduledFault, kinds};
-use crate::history::Maintenance;
-use crate::workload::{PlainWorkload, ScheduledRequest, Workload};
+use config::units::show_duration;
+use histories::history::Maintenance;
+use workload::fault::target::minority;
+use workload::fault::{ScheduledFault, kinds};
+use workload::{PlainWorkload, ScheduledRequest, Workload};
 
 /// How long the load runs before the first fault or request, and after the last one.
 const MARGIN: Duration = Duration::from_secs(1);

@@ -20,7 +20,7 @@ use tokio::sync::broadcast::error::RecvError;
 
 use super::view::Message;
 use super::{Lab, POLL, Refusal, RunCommand, check, node, openapi, request, saved};
-use crate::report::page::{DRAWING, STYLE};
+use reports::page::{DRAWING, STYLE};
 
 type Answer = Result<Body<Json>, Refusal>;
 type App = State<Arc<Lab>>;

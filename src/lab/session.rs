@@ -12,18 +12,18 @@ use serde_json::{Value as Json, json};
 
 use super::Refusal;
 use super::fault::{self, ManualFault};
-use crate::fault::Traced;
-use crate::fault::roster::Roster;
-use crate::fault::world::Message;
-use crate::history::Impact;
-use crate::history::machine::Harm;
-use crate::load::SingleRequest;
-use crate::load::{LoadSpeed, ManualClient, Plan};
-use crate::network::LinkPolicy;
-use crate::report::progress::RunEvent;
 use crate::run::context::RunContext;
 use crate::run::stage::Stage;
-use crate::workload::{LEADER, ScheduledRequest};
+use clients::load::SingleRequest;
+use clients::load::{LoadSpeed, ManualClient, Plan};
+use histories::history::Impact;
+use histories::history::machine::Harm;
+use network::LinkPolicy;
+use reports::progress::RunEvent;
+use workload::fault::Traced;
+use workload::fault::roster::Roster;
+use workload::fault::world::Message;
+use workload::{LEADER, ScheduledRequest};
 
 /// The most faults of a session.
 const MAX_FAULTS: usize = 10_000;
@@ -47,7 +47,7 @@ pub(super) struct Session {
     /// The results folder.
     pub folder: PathBuf,
     pub plan: Arc<Plan>,
-    pub kind: &'static crate::loads::Load,
+    pub kind: &'static loads::Load,
     shared: Weak<RunContext>,
     nemesis: Mutex<Sender<Message>>,
     epoch: Instant,
@@ -161,7 +161,7 @@ impl Session {
         if scheduled.cuts_clients(&self.nodes) && self.shared()?.programs.is_none() {
             return Err(Refusal::invalid("the clients have links only with a client program".to_owned()));
         }
-        let needed = crate::fault::traced([&scheduled]);
+        let needed = workload::fault::traced([&scheduled]);
         if needed.disk && !self.traced.disk || needed.clock && !self.traced.clock {
             let why = format!("`{}` needs nodes that are traced: start the lab with --trace", scheduled.f);
             return Err(Refusal::conflict(why));
@@ -433,7 +433,7 @@ impl Session {
 
 /// Describes a link's faults: `cut`, `delay 2s, 64 KiB/s`.
 fn label(policy: &LinkPolicy) -> String {
-    use crate::document::units::{show_duration, show_size};
+    use config::units::{show_duration, show_size};
     let mut parts = Vec::new();
     if policy.cut {
         parts.push("cut".to_owned());

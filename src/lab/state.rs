@@ -13,7 +13,7 @@ use super::refusal::Refusal;
 use super::session::Session;
 use super::view::View;
 use crate::run::options::Options;
-use crate::workload::Workload;
+use workload::Workload;
 
 /// Polling interval for session changes.
 pub(super) const POLL: Duration = Duration::from_millis(20);

@@ -10,8 +10,8 @@ use tokio::sync::broadcast;
 
 use super::Tour;
 use super::session::Session;
-use crate::history::{Harm, Maintenance};
-use crate::workload::Workload;
+use histories::history::{Harm, Maintenance};
+use workload::Workload;
 
 /// Maximum samples kept: 10 minutes.
 const FIGURES: usize = 2400;

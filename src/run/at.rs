@@ -12,13 +12,13 @@ use tokio::time::{sleep, timeout};
 use super::context::RunContext;
 use super::folder::Folder;
 use super::system::{SetupError, System};
-use crate::client::Answer;
-use crate::fault::ScheduledFault;
-use crate::history::{Outcome, Value};
-use crate::load::Prober;
-use crate::report::progress::RunEvent;
-use crate::report::results::Failure;
-use crate::workload::authority;
+use clients::client::Answer;
+use clients::load::Prober;
+use histories::history::{Outcome, Value};
+use reports::progress::RunEvent;
+use reports::results::Failure;
+use workload::authority;
+use workload::fault::ScheduledFault;
 
 /// The pause before a node is asked again.
 const POLL: Duration = Duration::from_millis(100);

@@ -12,10 +12,10 @@ use super::order::{RestartPolicy, StartOrder, listening};
 use super::steps;
 use super::system::{Events, LOG_LINES, SetupError, System, WARDEN_LOST, exit_of, note_error};
 use super::time_limit::CpuAwareTimeout;
-use crate::cluster::{NodeEvent, NodeState};
-use crate::fault::reads::WatchedStart;
-use crate::fault::world::Exit;
-use crate::report::results::Failure;
+use cluster::{NodeEvent, NodeState};
+use reports::results::Failure;
+use workload::fault::reads::WatchedStart;
+use workload::fault::world::Exit;
 
 /// How often the nodes' ports and processes are checked.
 const POLL: Duration = Duration::from_millis(2);

@@ -1,6 +1,6 @@
 //! Detecting connections that bypass a link.
 //!
-//! The warden reports every connect of a guarded node ([`NodeEvent::BypassesLink`](crate::cluster::NodeEvent)),
+//! The warden reports every connect of a guarded node ([`NodeEvent::BypassesLink`](cluster::NodeEvent)),
 //! however short the connection. Where nodes cannot be guarded, the system's connection table is polled instead.
 
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 pub use super::context::Bypasses;
 use super::context::RunContext;
-use crate::network::NetworkError;
+use network::NetworkError;
 
 /// How often the connection table is polled: more often than most requests time out, so that few are missed.
 const POLL: Duration = Duration::from_millis(50);

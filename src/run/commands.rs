@@ -10,9 +10,9 @@ use std::time::Instant;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::plan::ClusterPlan;
-use crate::cluster::{Cluster, Mark, NodeSpec};
-use crate::fault::world::CommandEnd;
-use crate::workload::{RenderedNode, Situation, render_command, render_node_in};
+use cluster::{Cluster, Mark, NodeSpec};
+use workload::fault::world::CommandEnd;
+use workload::{RenderedNode, Situation, render_command, render_node_in};
 
 /// How many of a command's last lines are its evidence.
 pub(super) const OUTPUT_LINES: usize = 5;

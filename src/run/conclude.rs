@@ -7,17 +7,17 @@ use super::folder::Folder;
 use super::options::Options;
 use super::outcome::Outcome;
 use super::{limits, memory};
-use crate::check::{self, Checked, Need};
 use crate::checkers::{self, Programs};
-use crate::history::History;
-use crate::load::LoadStats;
-use crate::loads::RunRecord;
 use crate::output::{disk, file};
-use crate::report::build::RunFacts;
-use crate::report::results::{Failure, IsolationRow, NotUnderstood, Results, Versions};
-use crate::report::{junit, page};
-use crate::sandbox::{Isolation, walk};
-use crate::workload::Workload;
+use checks::{Checked, Need};
+use clients::load::LoadStats;
+use cluster::sandbox::{Isolation, walk};
+use histories::history::History;
+use loads::RunRecord;
+use reports::build::RunFacts;
+use reports::results::{Failure, IsolationRow, NotUnderstood, Results, Versions};
+use reports::{junit, page};
+use workload::Workload;
 
 /// Makes what the nodes have left harmless, and notes a full disk.
 pub(super) fn inspect_folder(folder: &Folder, outcome: &mut Outcome) {
@@ -56,14 +56,14 @@ pub(super) fn check(
     let has_assertions = record.observed.assertions.are_used();
     let promised = |name: &str| match leaderless {
         _ if outcome.lost_host.is_some() => false,
-        _ if has_assertions && name == check::ASSERTIONS.name => true,
+        _ if has_assertions && name == checks::ASSERTIONS.name => true,
         _ if !is_trusted => false,
         Some(_) => workload.check_needs(name, Need::Roles),
         None => outcome.load.is_some(),
     };
     let asked = workload.checks.iter().filter(|(name, _)| promised(name));
     let asked = asked.map(|(name, mode)| (name.as_str(), *mode));
-    let judged = check::Run::prepared(&mut record);
+    let judged = checks::Run::prepared(&mut record);
     // The programs are those of the workload, not of the history, to which a node without isolation could write.
     let logs = folder.checkers();
     let programs = Programs { logs: Some(&logs), ..Programs::new(&workload.checkers) };
@@ -71,7 +71,7 @@ pub(super) fn check(
     outcome.failures.extend(mistakes);
     if let Some(line) = leaderless {
         let found = |(_, mode, result): &Checked| {
-            mode.forbids_violations() && result.verdict == check::Verdict::Invalid
+            mode.forbids_violations() && result.verdict == checks::Verdict::Invalid
         };
         if checked.iter().any(found) { outcome.notes.push(line) } else { outcome.fail(line) }
     }

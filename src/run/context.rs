@@ -17,18 +17,18 @@ use super::plan::ClusterPlan;
 use super::remote::Remote;
 use super::routed::Routing;
 use super::unready::Unready;
-use crate::check::End;
-use crate::client::program::Programs;
-use crate::cluster::{Cluster, CpuWaits};
-use crate::fault::world::Exit;
-use crate::history::nemesis::Event;
-use crate::history::recorder::Recorder;
-use crate::history::{Life, Phase};
-use crate::load::Targets;
-use crate::network::Network;
-use crate::report::progress::{Progress, RunEvent};
-use crate::traffic::{SearchScope, TrafficLog};
-use crate::workload::RenderedNode;
+use checks::End;
+use clients::client::program::Programs;
+use clients::load::Targets;
+use clients::traffic::{SearchScope, TrafficLog};
+use cluster::{Cluster, CpuWaits};
+use histories::history::nemesis::Event;
+use histories::history::recorder::Recorder;
+use histories::history::{Life, Phase};
+use network::Network;
+use reports::progress::{Progress, RunEvent};
+use workload::RenderedNode;
+use workload::fault::world::Exit;
 
 /// The nodes that have answered since their last start: pid and whether it is ready.
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use nix::unistd::Pid;
 
 use super::commands::OUTPUT_LINES;
 use super::plan::ProcessPlan;
-use crate::fault::world::CommandEnd;
+use workload::fault::world::CommandEnd;
 
 /// How much of the end of a command's output is read for its last lines, bytes.
 const TAIL_BYTES: u64 = 4096;

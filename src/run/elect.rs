@@ -6,7 +6,7 @@ use super::bring_up::early_exit;
 use super::options::Options;
 use super::system::{SetupError, System};
 use super::time_limit::CpuAwareTimeout;
-use crate::load::StatusWatch;
+use clients::load::StatusWatch;
 
 /// How often the leader is checked.
 const POLL: Duration = Duration::from_millis(5);

@@ -10,9 +10,9 @@ use super::outcome::Outcome;
 pub use super::phases::Control;
 use super::phases::{self, Ending, Running};
 use super::{at, conclude, plan};
-use crate::report::results::Results;
-use crate::report::verdict::EXIT_INVALID;
-use crate::workload::Workload;
+use reports::results::Results;
+use reports::verdict::EXIT_INVALID;
+use workload::Workload;
 
 /// The failure that is recorded for a run that the user stopped.
 pub const INTERRUPTED: &str = "the run was interrupted before its end";

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use super::context::RunContext;
 use super::settle::delivered;
 use super::time_limit::CpuAwareTimeout;
-use crate::load::LoadSpeed;
+use clients::load::LoadSpeed;
 
 /// How often deliveries are counted.
 const POLL: Duration = Duration::from_millis(5);

@@ -6,9 +6,9 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use crate::history::sent;
 use crate::output::file;
-use crate::workload::title;
+use histories::history::sent;
+use workload::title;
 
 pub const HISTORY: &str = "history.jsonl";
 pub const RESULTS: &str = "results.json";

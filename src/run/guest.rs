@@ -11,8 +11,8 @@ use super::jail::machine;
 use super::options::Options;
 use super::plan::ProcessPlan;
 use super::provision;
-use crate::sandbox::{Guest, GuestFiles, HostConfig, Jail, reach};
-use crate::workload::{Container, Content};
+use cluster::sandbox::{Guest, GuestFiles, HostConfig, Jail, reach};
+use workload::{Container, Content};
 
 /// The jail of `process`, whose directory must exist, and what its machine is made of besides its names.
 pub(super) fn prepare(

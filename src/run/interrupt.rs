@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::report::verdict::EXIT_INTERRUPTED;
+use reports::verdict::EXIT_INTERRUPTED;
 
 /// How long a run that a signal has ended may be judged.
 const GRACE: Duration = Duration::from_secs(10);

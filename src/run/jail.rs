@@ -11,8 +11,8 @@ use super::assertions::files;
 use super::folder::Folder;
 use super::options::Options;
 use super::plan::ProcessPlan;
-use crate::machine::Namespace;
-use crate::sandbox::{self, Host, HostConfig, Jail, Program};
+use cluster::sandbox::{self, Host, HostConfig, Jail, Program};
+use network::machine::Namespace;
 
 /// Commands that build a program before they start it. With private files every node would build it again.
 const BUILD_TOOLS: [&str; 9] = ["bazel", "cargo", "dotnet", "go", "gradle", "gradlew", "make", "mvn", "mvnw"];

@@ -8,9 +8,9 @@ use std::time::Duration;
 use super::context::RunContext;
 use super::system::LOG_LINES;
 use super::time_limit::CpuAwareTimeout;
-use crate::client::program::{Library, Mistake};
-use crate::cluster::console::Console;
-use crate::report::results::Failure;
+use clients::client::program::{Library, Mistake};
+use cluster::console::Console;
+use reports::results::Failure;
 
 /// How often the wait for an answer looks whether it has become pointless. The answer itself ends it at once.
 const GLANCE: Duration = Duration::from_millis(250);

@@ -1,6 +1,6 @@
 //! Enforcing `[cluster.limits]`: nodes that exceed a limit are killed and reported.
 //!
-//! The kernel enforces some limits as well (see [`crate::sandbox`]), but does not report which one a node exceeded.
+//! The kernel enforces some limits as well (see [`cluster::sandbox`]), but does not report which one a node exceeded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -11,12 +11,12 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use super::context::RunContext;
-use crate::cluster::ProcessTable;
-use crate::history::History;
-use crate::history::nemesis::Event;
-use crate::report::results::Failure;
-use crate::sandbox::walk::{Unlinked, size, unlinked};
-use crate::sandbox::{Limits, Refusals};
+use cluster::ProcessTable;
+use cluster::sandbox::walk::{Unlinked, size, unlinked};
+use cluster::sandbox::{Limits, Refusals};
+use histories::history::History;
+use histories::history::nemesis::Event;
+use reports::results::Failure;
 
 const POLL: Duration = Duration::from_millis(50);
 /// File scans may take at most 1 / this of the time.

@@ -12,17 +12,17 @@ use tracer::{Counts, Loss, LostFile, LostName, Traced, Tracer};
 use super::folder::Folder;
 use super::plan::{ClusterPlan, NodePlan};
 use super::wipe::InitialFiles;
-use crate::cluster::NodeSpec;
-use crate::cluster::remote::Session;
-use crate::fault::files::Damage;
-use crate::fault::reads::{Unread, WatchedStart};
-use crate::fault::tree::{self, Root};
-use crate::fault::wound::Wound;
-use crate::history::machine::{LostBytes, MachineEvidence, Seen};
-use crate::history::recorder::Recorder;
-use crate::history::sent::word_of;
-use crate::load::WrittenValues;
-use crate::sandbox;
+use clients::load::WrittenValues;
+use cluster::NodeSpec;
+use cluster::remote::Session;
+use cluster::sandbox;
+use histories::history::machine::{LostBytes, MachineEvidence, Seen};
+use histories::history::recorder::Recorder;
+use histories::history::sent::word_of;
+use workload::fault::files::Damage;
+use workload::fault::reads::{Unread, WatchedStart};
+use workload::fault::tree::{self, Root};
+use workload::fault::wound::Wound;
 
 /// The most files, and the most changes of names, that the evidence of a power loss lists.
 const MAX_LISTED: usize = 100;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::history::recorder::HistorySize;
-use crate::loads::Replica;
+use histories::history::recorder::HistorySize;
+use loads::Replica;
 
 /// A history that takes fewer bytes is judged whatever is left: the nodes may well use all memory, and give it back before that.
 const SMALL_BYTES: u64 = 256 << 20;

@@ -18,7 +18,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use super::context::RunContext;
-use crate::network::Transfer;
+use network::Transfer;
 
 /// How often new messages are written.
 const WRITE_EVERY: Duration = Duration::from_millis(200);

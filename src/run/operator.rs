@@ -11,13 +11,13 @@ use super::commands::Purpose;
 use super::context::RunContext;
 use super::direct::DirectCommands;
 use super::provision;
-use crate::fault::command::Command;
-use crate::fault::world::{CommandEnd, Operator};
-use crate::history::Outcome;
-use crate::history::machine::{MachineEvidence, Seen};
-use crate::report::results::Failure;
-use crate::sandbox::Jail;
-use crate::workload::{Needs, Workload};
+use cluster::sandbox::Jail;
+use histories::history::Outcome;
+use histories::history::machine::{MachineEvidence, Seen};
+use reports::results::Failure;
+use workload::fault::command::Command;
+use workload::fault::world::{CommandEnd, Operator};
+use workload::{Needs, Workload};
 
 /// How long the check of `[needs]` may take, and how often it is looked at.
 const NEEDS_WITHIN: Duration = Duration::from_secs(60);

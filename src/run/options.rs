@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use super::interrupt::Interrupt;
-use crate::check::early::Awaited;
-use crate::report::progress::ProgressMode;
-use crate::sandbox::Isolation;
+use checks::early::Awaited;
+use cluster::sandbox::Isolation;
+use reports::progress::ProgressMode;
 
 /// The options of a run that are not part of its workload.
 #[derive(Clone, Debug)]

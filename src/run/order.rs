@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use super::context::RunContext;
 use super::time_limit::CpuAwareTimeout;
-use crate::cluster::NodeState;
+use cluster::NodeState;
 
 /// Minimum time between restarts of a node whose peers are not ready.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);

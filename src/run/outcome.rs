@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::load::LoadStats;
-use crate::report::results::Failure;
+use clients::load::LoadStats;
+use reports::results::Failure;
 
 /// The outcome of a run apart from its history.
 #[derive(Debug, Default)]

@@ -27,18 +27,18 @@ use super::system::{Events, SetupError, System, WARDEN_LOST, exit_of, note_error
 use super::undeclared::Undeclared;
 use super::world::RealWorld;
 use super::{bypass, first_messages, libraries, programs, requests, setup};
-use crate::cluster::NodeEvent;
-use crate::fault::nemesis::{Ineffective, Nemesis};
-use crate::fault::world::Message;
-use crate::history::Phase;
-use crate::history::nemesis::Event;
-use crate::load::{self, LoadClock, LoadSpeed, LoadStats, Plan, StatusWatch, Subscribers};
-use crate::loads::Replica;
 use crate::output::disk;
-use crate::report::progress::{ProgressMode, RunEvent};
-use crate::report::results::Failure;
 use crate::runner::allowance::memory_left;
-use crate::workload::Workload;
+use clients::load::{self, LoadClock, LoadSpeed, LoadStats, Plan, StatusWatch, Subscribers};
+use cluster::NodeEvent;
+use histories::history::Phase;
+use histories::history::nemesis::Event;
+use loads::Replica;
+use reports::progress::{ProgressMode, RunEvent};
+use reports::results::Failure;
+use workload::Workload;
+use workload::fault::nemesis::{Ineffective, Nemesis};
+use workload::fault::world::Message;
 
 /// Called every few milliseconds in the main phase.
 pub type Control<'a> = &'a mut dyn FnMut(&Stage<'_>);

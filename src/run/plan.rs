@@ -11,12 +11,12 @@ use regex::Regex;
 
 use super::assertions::files;
 use super::folder::Folder;
-use crate::cluster::UNBUFFERED;
-use crate::fault::roster::Roster;
-use crate::fault::{CLIENTS, Traced};
-use crate::history::{Durability, Harm, Maintenance};
-use crate::sandbox::Limits;
-use crate::workload::{
+use cluster::UNBUFFERED;
+use cluster::sandbox::Limits;
+use histories::history::{Durability, Harm, Maintenance};
+use workload::fault::roster::Roster;
+use workload::fault::{CLIENTS, Traced};
+use workload::{
     Action, ClusterSpec, Container, NodeFacts, PeerFacts, Workload, render_command, render_node, render_setup,
 };
 
@@ -361,7 +361,7 @@ fn node(
         may_be_damaged: workload.faults.iter().flat_map(|fault| &fault.demands).any(|demand| {
             // What is no node is a role.
             let is_meant = |node: &String| *node == roster[place] || !roster.contains(node);
-            matches!(demand, crate::fault::Demand::Damaged { node, damage } if damage.path.is_none() && is_meant(node))
+            matches!(demand, workload::fault::Demand::Damaged { node, damage } if damage.path.is_none() && is_meant(node))
         }),
         has_disk: workload.cluster.durability == Durability::Disk && place < roster.with_clients,
         forbid_in_log: cluster.forbid_in_log.clone(),
@@ -399,7 +399,7 @@ fn program(
     };
     let probers = workload.roster.with_clients * (1 + usize::from(client.probe.is_some()));
     let watchers =
-        crate::load::Plan::new(load, workload.seed, workload.roster.with_clients).count_subscribers();
+        clients::load::Plan::new(load, workload.seed, workload.roster.with_clients).count_subscribers();
     Ok(Some(ProgramPlan {
         process,
         count: if program.shared { 1 } else { load.clients as usize + probers + watchers as usize },

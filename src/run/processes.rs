@@ -19,13 +19,13 @@ use super::plan::{ClusterPlan, NodePlan, ProcessPlan};
 use super::remote::Remote;
 use super::system::SetupError;
 use super::{guest, provision, steps, wipe};
-use crate::client::Console;
-use crate::cluster::console::Console as Listen;
-use crate::cluster::{Cluster, Forbidden, Launch, NodeEvent, NodeSpec};
-use crate::history::recorder::Recorder;
-use crate::load::Targets;
-use crate::network::Network;
-use crate::sandbox::Jail;
+use clients::client::Console;
+use clients::load::Targets;
+use cluster::console::Console as Listen;
+use cluster::sandbox::Jail;
+use cluster::{Cluster, Forbidden, Launch, NodeEvent, NodeSpec};
+use histories::history::recorder::Recorder;
+use network::Network;
 
 /// What processes are made of.
 pub(super) struct Surroundings<'a> {

@@ -14,14 +14,14 @@ use super::jail::Hosts;
 use super::options::Options;
 use super::processes::Surroundings;
 use super::system::{LOG_LINES, SetupError, System};
-use crate::client::Protocol;
-use crate::client::program::{Ended, Launcher, Mistake, NodeAddress, ProgramSettings, Programs};
-use crate::cluster::{Cluster, ClusterError, NodeSpec};
-use crate::fault::CLIENTS;
-use crate::load::Plan;
-use crate::network::LinkMeter;
-use crate::report::results::Failure;
-use crate::workload::PeerFacts;
+use clients::client::Protocol;
+use clients::client::program::{Ended, Launcher, Mistake, NodeAddress, ProgramSettings, Programs};
+use clients::load::Plan;
+use cluster::{Cluster, ClusterError, NodeSpec};
+use network::LinkMeter;
+use reports::results::Failure;
+use workload::PeerFacts;
+use workload::fault::CLIENTS;
 
 /// How long a process that has closed its output may take to end by itself, and one that was killed.
 const END_WITHIN: Duration = Duration::from_secs(5);

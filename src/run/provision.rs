@@ -5,8 +5,8 @@ use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
-use crate::document::units::show_size;
-use crate::sandbox::walk::{MOST_COPIED, MOST_FILES};
+use cluster::sandbox::walk::{MOST_COPIED, MOST_FILES};
+use config::units::show_size;
 
 /// Never copied: version control and Python's bytecode. Folders marked as caches (CACHEDIR.TAG,
 /// <https://bford.info/cachedir/>), such as Cargo's `target`, are skipped too.

@@ -7,8 +7,8 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use crate::load::{ManualClient, Plan, Targets};
-use crate::workload::ScheduledRequest;
+use clients::load::{ManualClient, Plan, Targets};
+use workload::ScheduledRequest;
 
 /// `requests` are in order of time. Those to one node share a client and are sent one after another.
 pub(super) fn start(

@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 use tokio::sync::OnceCell;
 
 use super::folder::Folder;
-use crate::client::maelstrom::RoutedNodes;
-use crate::cluster::Cluster;
-use crate::history::routed::{Goals, Routed};
-use crate::network::Network;
-use crate::network::router::{Journal, Slip};
-use crate::report::results::Failure;
-use crate::traffic::TrafficLog;
-use crate::workload::MaelstromSpec;
+use clients::client::maelstrom::RoutedNodes;
+use clients::traffic::TrafficLog;
+use cluster::Cluster;
+use histories::history::routed::{Goals, Routed};
+use network::Network;
+use network::router::{Journal, Slip};
+use reports::results::Failure;
+use workload::MaelstromSpec;
 
 /// How many of a node's last log lines a slip shows.
 const LOG_LINES: usize = 5;

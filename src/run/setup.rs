@@ -24,21 +24,21 @@ use super::suspended::SuspensionWatch;
 pub use super::system::{SetupError, System};
 use super::undeclared::{Undeclared, forget_files};
 use super::{at, elect, libraries, operator, programs, starved};
-use crate::client::program::{Library, Programs};
-use crate::client::{Address, Console, NodeRoute, Protocol, Transport};
-use crate::cluster::files;
-use crate::cluster::ports::{self, PortBlock};
-use crate::fault::CLIENTS;
-use crate::history::nemesis::{Declared, Event, Run};
-use crate::history::recorder::Recorder;
-use crate::history::{Contract, Phase};
-use crate::load::{Live, Plan, Targets};
-use crate::machine::{self, Machine};
-use crate::network::{self, Addressing, Endpoint, LinkProblem, Network};
-use crate::report::progress::{Progress, RunEvent};
-use crate::report::results::Failure;
-use crate::traffic::TrafficLog;
-use crate::workload::{Workload, authority};
+use clients::client::program::{Library, Programs};
+use clients::client::{Address, Console, NodeRoute, Protocol, Transport};
+use clients::load::{Live, Plan, Targets};
+use clients::traffic::TrafficLog;
+use cluster::files;
+use cluster::ports::{self, PortBlock};
+use histories::history::nemesis::{Declared, Event, Run};
+use histories::history::recorder::Recorder;
+use histories::history::{Contract, Phase};
+use network::machine::{self, Machine};
+use network::{Addressing, Endpoint, LinkProblem, Network};
+use reports::progress::{Progress, RunEvent};
+use reports::results::Failure;
+use workload::fault::CLIENTS;
+use workload::{Workload, authority};
 
 /// Starts the system. On failure, all started processes have been ended.
 ///
@@ -441,9 +441,9 @@ fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-fn counters(live: &Arc<Live>) -> crate::report::progress::Counters {
+fn counters(live: &Arc<Live>) -> reports::progress::Counters {
     let live = Arc::clone(live);
-    crate::report::progress::Counters::new(move || {
+    reports::progress::Counters::new(move || {
         let counts = live.counts();
         [counts.ok, counts.fail, counts.info]
     })

@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::{BufReader, Read as _};
 use std::path::Path;
 
-use crate::history::recorder::Recorder;
-use crate::history::sent::SentWrites;
-use crate::loads::RunRecord;
+use histories::history::recorder::Recorder;
+use histories::history::sent::SentWrites;
+use loads::RunRecord;
 
 /// The first `length` bytes of the history at `path`, which is still being written.
 ///

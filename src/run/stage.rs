@@ -17,11 +17,11 @@ use super::folder::Folder;
 use super::options::Options;
 use super::settle::{LastLook, written_keys};
 use super::time_limit::CpuAwareTimeout;
-use crate::fault::world::Message;
-use crate::history::Phase;
-use crate::load::{Extent, LoadSpeed, Plan, Prober, Subscribers};
-use crate::loads::Replica;
-use crate::workload::{Settle, Workload};
+use clients::load::{Extent, LoadSpeed, Plan, Prober, Subscribers};
+use histories::history::Phase;
+use loads::Replica;
+use workload::fault::world::Message;
+use workload::{Settle, Workload};
 
 /// How often the run checks whether it should stop.
 pub(super) const WATCH_POLL: Duration = Duration::from_millis(10);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::context::RunContext;
-use crate::history::nemesis::Event;
+use histories::history::nemesis::Event;
 
 /// How often each node is checked.
 const EVERY: Duration = Duration::from_secs(1);

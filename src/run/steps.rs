@@ -8,8 +8,8 @@ use super::assertions::files;
 use super::options::Options;
 use super::system::{LOG_LINES, SetupError, System, WARDEN_LOST, note_error};
 use super::time_limit::CpuAwareTimeout;
-use crate::cluster::NodeEvent;
-use crate::report::results::Failure;
+use cluster::NodeEvent;
+use reports::results::Failure;
 
 /// How often the run checks whether it was interrupted.
 const POLL: Duration = Duration::from_millis(20);

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_gettime};
 
-use crate::history::recorder::Recorder;
-use crate::history::suspended::Suspension;
+use histories::history::recorder::Recorder;
+use histories::history::suspended::Suspension;
 
 const NAP: Duration = Duration::from_millis(100);
 /// A virtual machine, or a control group that has used up its share of the CPUs, stands still for less.

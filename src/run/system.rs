@@ -10,15 +10,15 @@ use tokio::task::JoinHandle;
 use super::context::RunContext;
 use super::limits::LimitWatch;
 use super::messages::MessageLog;
-use crate::cluster::ports::PortBlock;
-use crate::cluster::{ExitStatus, LoggedError};
-use crate::fault::world::Exit;
-use crate::history::nemesis::Event;
-use crate::history::recorder::Recorder;
-use crate::load::{Plan, StatusWatch};
-use crate::report::results::Failure;
+use clients::load::{Plan, StatusWatch};
+use cluster::ports::PortBlock;
+use cluster::{ExitStatus, LoggedError};
+use histories::history::nemesis::Event;
+use histories::history::recorder::Recorder;
+use reports::results::Failure;
+use workload::fault::world::Exit;
 
-pub(super) type Events = Receiver<crate::cluster::NodeEvent>;
+pub(super) type Events = Receiver<cluster::NodeEvent>;
 
 /// A running system, and everything needed to operate it.
 pub struct System {

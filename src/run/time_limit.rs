@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use super::context::RunContext;
-use crate::cluster::CpuWaits;
-pub use crate::history::starved::MAX_EXTENSION;
-use crate::history::starved::extended;
+use cluster::CpuWaits;
+pub use histories::history::starved::MAX_EXTENSION;
+use histories::history::starved::extended;
 
 /// A timeout for an action of some nodes. Time that they spent waiting for a CPU does not count: otherwise a correct
 /// node would fail on an overloaded machine.

@@ -12,8 +12,8 @@ use super::context::RunContext;
 use super::folder::Folder;
 use super::guest::shared_volumes;
 use super::plan::directories;
-use crate::document::list;
-use crate::workload::{ClusterSpec, Workload};
+use config::list;
+use workload::{ClusterSpec, Workload};
 
 /// From here on the kernel chooses ports (ip(7)), which differ at each start.
 const FIRST_CHOSEN: u16 = 32_768;

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::check::cut;
-use crate::report::progress::RunEvent;
+use checks::cut;
+use reports::progress::RunEvent;
 
 /// Most starts take less, and a reason may change with each attempt.
 const TELL_EVERY: Duration = Duration::from_secs(3);

@@ -14,17 +14,17 @@ use super::introduce::introduce;
 use super::libraries;
 use super::remote::Filters;
 use super::time_limit::{CpuAwareTimeout, Idleness};
-use crate::cluster::NodeState;
-use crate::fault::files::Damage;
-use crate::fault::world::{Exit, LeaderStatus, Machines, Message, NodeSignal, Standing, World};
-use crate::fault::{AtCall, CLIENTS, HowDown, Impairment};
-use crate::history::Maintenance;
-use crate::history::machine::{MachineEvidence, Seen};
-use crate::history::nemesis::{DatagramTotals, Edge, Event, FaultChange, LinkTotals};
-use crate::load::Prober;
-use crate::network::LinkPolicy;
-use crate::report::progress::RunEvent;
-use crate::traffic::Passage;
+use clients::load::Prober;
+use clients::traffic::Passage;
+use cluster::NodeState;
+use histories::history::Maintenance;
+use histories::history::machine::{MachineEvidence, Seen};
+use histories::history::nemesis::{DatagramTotals, Edge, Event, FaultChange, LinkTotals};
+use network::LinkPolicy;
+use reports::progress::RunEvent;
+use workload::fault::files::Damage;
+use workload::fault::world::{Exit, LeaderStatus, Machines, Message, NodeSignal, Standing, World};
+use workload::fault::{AtCall, CLIENTS, HowDown, Impairment};
 
 impl RunContext {
     /// Polls `node` until it answers, its process ends or the time is up; records when it is ready.

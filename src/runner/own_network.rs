@@ -17,7 +17,7 @@ pub fn is_available() -> io::Result<bool> {
     match command.status() {
         Ok(status) if status.success() => Ok(true),
         Ok(status) => Err(io::Error::other(format!("the process that tests it ended with {status}"))),
-        Err(error) if crate::sandbox::is_refusal(&error) => Ok(false),
+        Err(error) if cluster::sandbox::is_refusal(&error) => Ok(false),
         Err(error) => Err(error),
     }
 }
@@ -25,7 +25,7 @@ pub fn is_available() -> io::Result<bool> {
 /// Starts the process in a network of its own. It fails to start where that is not [available](is_available).
 pub fn enter(command: &mut Command) {
     #[cfg(target_os = "linux")]
-    let leave = crate::machine::leave;
+    let leave = network::machine::leave;
     #[cfg(not(target_os = "linux"))]
     let leave = || Err(io::ErrorKind::Unsupported.into());
     // SAFETY: only system calls are made between fork and exec, and the only allocations are those of

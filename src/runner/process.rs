@@ -74,7 +74,7 @@ pub fn output(
 fn start(command: &mut Command) -> io::Result<Child> {
     adopt_orphans();
     die_with_us(command);
-    command.envs(crate::images::pins().map(|pins| (crate::images::PINS_VARIABLE, pins)));
+    command.envs(images::pins().map(|pins| (images::PINS_VARIABLE, pins)));
     // Ctrl-C must only reach this process, which passes it on once: a second signal would end a run without a verdict.
     command.process_group(0).stdin(Stdio::null()).spawn()
 }
@@ -108,7 +108,7 @@ fn wait(child: Child, limit: Option<Duration>, stop: Stop<'_>) -> io::Result<End
     };
     if status.signal().is_some() {
         // Nodes must not change their files while these are read or removed.
-        crate::cluster::warden::await_orphans();
+        cluster::warden::await_orphans();
     }
     let end = match (asked, status.code()) {
         (Some((_, why)), _) => why,

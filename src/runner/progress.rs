@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use crate::report::progress::ProgressMode;
+use reports::progress::ProgressMode;
 
 /// The progress of many runs.
 pub struct Board {
@@ -97,7 +97,7 @@ impl Board {
         Some(LiveLine { bar, lines: self.lines.clone() })
     }
 
-    /// Prints a line that stays. What it quotes must have been [cleaned](crate::report::style::clean).
+    /// Prints a line that stays. What it quotes must have been [cleaned](reports::style::clean).
     pub fn say(&self, line: &str) {
         // Standard error may be closed.
         let _ = match self.mode {

@@ -5,10 +5,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::check::{self, Verdict};
-use crate::report::assertions::quoted;
-use crate::report::results::{Results, ViolationRow};
-use crate::report::style::clean;
+use checks::Verdict;
+use reports::assertions::quoted;
+use reports::results::{Results, ViolationRow};
+use reports::style::clean;
 
 /// A check and one of its kinds of violation. Keys, nodes and times differ from run to run, and are no part of it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -56,7 +56,7 @@ impl ViolationKind {
 
     /// Whether it is a proof however slow the machine was.
     pub fn is_timeless(&self) -> bool {
-        check::find(&self.check).is_some_and(|check| check.timeless)
+        checks::find(&self.check).is_some_and(|check| check.timeless)
     }
 }
 

@@ -4,9 +4,9 @@ use std::path::{Component, Path, PathBuf};
 
 use toml::{Table, Value};
 
-use crate::client::Protocol;
-use crate::document::built_in::program_instead_of;
-use crate::workload::OWN_FILE;
+use clients::client::Protocol;
+use config::built_in::program_instead_of;
+use workload::OWN_FILE;
 
 /// Makes the files that commands name absolute, if they are in one of `bases`. Those in a node's own directory stay as they are.
 pub fn anchor(settings: &mut Table, bases: &[&Path]) {

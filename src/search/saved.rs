@@ -5,10 +5,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::trial::Trial;
-use crate::loads::RunRecord;
-use crate::report::results::json_text;
-use crate::report::shrunk::{self, Shrinking};
-use crate::report::{junit, page};
+use loads::RunRecord;
+use reports::results::json_text;
+use reports::shrunk::{self, Shrinking};
+use reports::{junit, page};
 
 /// The file of a workload that a search hands out.
 pub struct SavedWorkload<'a> {

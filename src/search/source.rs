@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 use super::paths;
-use crate::check::CheckMode;
-use crate::report::results::Results;
-use crate::workload::{Overrides, PlainWorkload, Workload, WorkloadErrors};
+use checks::CheckMode;
+use reports::results::Results;
+use workload::{Overrides, PlainWorkload, Workload, WorkloadErrors};
 
 /// Settings that are written even if they have their default value: a reader wants to see them, or the default depends on what a
 /// search changes.

@@ -12,12 +12,12 @@ use tempfile::TempDir;
 
 use super::kind::ViolationKind;
 use crate::output::disk;
-use crate::report::results::Results;
 use crate::run::folder::{self, Folder};
 use crate::runner::host::HostWatch;
 use crate::runner::process::{self, RunEnd};
 use crate::runner::{self, Capacity, Stop, own_network};
-use crate::workload::PlainWorkload;
+use reports::results::Results;
+use workload::PlainWorkload;
 
 /// Removes the folder `$1` once its input ends, as it does when this process is killed. Nodes may write for a moment longer.
 const SWEEP: &str =

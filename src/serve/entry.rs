@@ -10,14 +10,14 @@ use serde::Deserialize;
 use super::head::Head;
 use super::layout::{Kind, has, has_file};
 use super::root::Root;
-use crate::check::{Verdict, counted};
 use crate::grade::journal::JOURNAL;
 use crate::grade::outputs::names;
 use crate::grade::score::{round, show};
-use crate::report::shrunk::{self, Shrinking};
-use crate::report::verdict::{EXIT_INVALID, EXIT_VALID};
 use crate::run::folder::{self, HISTORY, PAGE, RESULTS};
 use crate::search::hunt;
+use checks::{Verdict, counted};
+use reports::shrunk::{self, Shrinking};
+use reports::verdict::{EXIT_INVALID, EXIT_VALID};
 
 /// The most bytes that are read of a journal or of grades.
 const MOST_BYTES: u64 = 256 << 20;

@@ -10,8 +10,8 @@ use serde::de::{IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer as _};
 use serde_json::{Map, Value as Json};
 
-use crate::check::Verdict;
-use crate::report::results::SCHEMA;
+use checks::Verdict;
+use reports::results::SCHEMA;
 
 /// The fields that all results have.
 const REQUIRED: [&str; 6] = ["schema", "workload", "seed", "verdict", "started", "duration_ms"];
@@ -19,7 +19,7 @@ const OPTIONAL: [&str; 2] = ["why", "cell"];
 /// The most bytes that are read in search of them.
 const MOST_BYTES: u64 = 64 << 20;
 
-/// See [`Results`](crate::report::Results).
+/// See [`Results`](reports::Results).
 #[derive(Debug, Deserialize)]
 pub(super) struct Head {
     pub workload: String,

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use crate::grade::journal::JOURNAL;
 use crate::grade::outputs::names::{self, SUBMISSIONS};
-use crate::report::shrunk;
 use crate::run::folder::{self, HISTORY, PAGE, RESULTS};
 use crate::search::hunt;
+use reports::shrunk;
 
 /// What a command of the harness has made a folder for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,8 +11,8 @@ use super::entry::{Entry, Status};
 use super::index::{Index, Listed, MOST_FILES, MOST_FOLDERS};
 use super::layout::{self, Kind};
 use super::root::Root;
-use crate::report::page::{STYLE, shown};
-use crate::report::style::one_line;
+use reports::page::{STYLE, shown};
+use reports::style::one_line;
 
 const OWN_STYLE: &str = include_str!("page.css");
 /// The most characters of a cell.

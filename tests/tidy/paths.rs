@@ -33,14 +33,13 @@ fn the_released_paths_lead_to_their_crates() {
 }
 
 #[test]
-fn the_harness_imports_by_the_paths_that_it_exports() {
-    let crates =
-        "checks|clients|cluster|config|histories::(history|seed)|loads|network|nodes|reports|workload";
-    let direct = Regex::new(&format!(r"^\s*use ({crates})\b")).unwrap();
+fn the_harness_imports_each_crate_by_its_own_name() {
+    let released = "check|client|cluster|document|fault|history|images|loads?|machine|network|node|report|sandbox|seed|traffic|workload";
+    let indirect = Regex::new(&format!(r"\bcrate::({released})\b")).unwrap();
     let mut problems = Vec::new();
     for source in sources().iter().filter(|source| source.path.starts_with("src/")) {
-        let lines = source.lines(false).filter(|(_, code)| direct.is_match(code));
+        let lines = source.lines(false).filter(|(_, code)| indirect.is_match(code));
         problems.extend(lines.map(|(line, code)| format!("{}:{line}: {code}", source.path)));
     }
-    report("src/ names a crate in one way, by its path in src/lib.rs:", problems);
+    report("src/ names a crate in one way, by its name in Cargo.toml:", problems);
 }

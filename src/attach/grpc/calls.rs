@@ -1,7 +1,7 @@
 //! The calls that may be a store's operations, by the names of methods and fields.
 
 use crate::attach::search::OperationTable;
-use crate::client::grpc::Method;
+use clients::client::grpc::Method;
 
 /// Words in the methods that nodes call on each other, or that do more than a plain operation.
 const AVOIDED: [&str; 9] =

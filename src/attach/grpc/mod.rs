@@ -14,11 +14,11 @@ use super::search::{
     ANSWER_LIMIT, EFFECT_LIMIT, OperationTable, ProtocolSearch, SLOW_LIMIT, SupportedProtocol, parse,
 };
 use super::{RETRY_INTERVAL, Running, status};
-use crate::client::Request;
-use crate::client::grpc::{self, Method, Schema};
-use crate::history::Value;
-use crate::loads::register::{DELETE, READ, WRITE};
-use crate::workload::Workload;
+use clients::client::Request;
+use clients::client::grpc::{self, Method, Schema};
+use histories::history::Value;
+use loads::register::{DELETE, READ, WRITE};
+use workload::Workload;
 
 /// How long nodes that have the methods may take to elect a leader.
 const ELECTION_LIMIT: Duration = Duration::from_secs(10);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::attach::Running;
 use crate::attach::paths::is_foreign;
-use crate::workload::Workload;
+use workload::Workload;
 
 /// The most files and folders that are looked at below one folder.
 const MAX_ENTRIES: usize = 2000;

@@ -7,8 +7,8 @@ use serde_json::Value as Json;
 
 use crate::attach::place::{self, quoted};
 use crate::attach::search::OperationTable;
-use crate::client::grpc::STATUS;
-use crate::loads::register::READ;
+use clients::client::grpc::STATUS;
+use loads::register::READ;
 
 /// Parts of the names of numbers that tell an outcome.
 const OUTCOMES: [&str; 8] = ["code", "status", "err", "ret", "result", "success", "ok", "found"];

@@ -4,15 +4,14 @@ use std::path::{Path, PathBuf};
 
 use super::input::Input;
 use super::own_args::OwnArgs;
-use crate::check;
-use crate::check::budget::Budget;
-use crate::check::isolation::{Assumption, Level};
-use crate::check::models::{Initial, Model};
-use crate::document::units;
-use crate::history::Durability;
-use crate::history::checker::Checker;
-use crate::history::import::{Format, Order};
 use crate::run::folder::has_checker;
+use checks::budget::Budget;
+use checks::isolation::{Assumption, Level};
+use checks::models::{Initial, Model};
+use config::units;
+use histories::history::Durability;
+use histories::history::checker::Checker;
+use histories::history::import::{Format, Order};
 
 /// Arguments of `harness check`.
 #[derive(clap::Args, Clone, Debug)]
@@ -180,7 +179,7 @@ impl Args {
 }
 
 fn known(name: &str) -> Result<(), String> {
-    let names = check::names();
+    let names = checks::names();
     if names.contains(&name) {
         return Ok(());
     }

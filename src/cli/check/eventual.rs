@@ -7,9 +7,9 @@ use super::file_results::FileResults;
 use super::foreign::Foreign;
 use super::input::Input;
 use super::recorded;
-use crate::check::Verdict;
-use crate::history::import::Format;
-use crate::report::style::Style;
+use checks::Verdict;
+use histories::history::import::Format;
+use reports::style::Style;
 
 pub(super) fn judge(
     args: &Args,

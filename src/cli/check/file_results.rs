@@ -4,16 +4,16 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value as Json, json};
 
-use crate::check::models::Model;
-use crate::check::operations::{Judged, Rung};
-use crate::check::{CheckMode, CheckResult, Verdict};
-use crate::history::calls::Calls;
-use crate::history::import::Format;
-use crate::loads::RunRecord;
-use crate::report::page::Findings;
-use crate::report::results::Failure;
-use crate::report::style::{Paint, Style};
-use crate::report::{Results, plain, table};
+use checks::models::Model;
+use checks::operations::{Judged, Rung};
+use checks::{CheckMode, CheckResult, Verdict};
+use histories::history::calls::Calls;
+use histories::history::import::Format;
+use loads::RunRecord;
+use reports::page::Findings;
+use reports::results::Failure;
+use reports::style::{Paint, Style};
+use reports::{Results, plain, table};
 
 /// The results for one file: as text, as JSON, and as data for a page.
 pub(in crate::cli) struct FileResults {

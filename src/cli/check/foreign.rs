@@ -6,15 +6,15 @@ use serde_json::{Map, Value as Json, json};
 
 use super::file_results::{FileResults, rung_json};
 use super::{Args, Input};
-use crate::check::models::{Initial, Model};
-use crate::check::operations::Operations;
-use crate::check::plain::CheckOptions;
-use crate::check::{Check, Verdict, start};
-use crate::history::History;
-use crate::history::calls::Calls;
-use crate::history::import::{self, Format};
-use crate::report::plain as shown;
-use crate::report::style::{Style, one_line};
+use checks::models::{Initial, Model};
+use checks::operations::Operations;
+use checks::plain::CheckOptions;
+use checks::{Check, Verdict, start};
+use histories::history::History;
+use histories::history::calls::Calls;
+use histories::history::import::{self, Format};
+use reports::plain as shown;
+use reports::style::{Style, one_line};
 
 /// The most characters of an error that may quote a value of the history.
 const MAX_QUOTED: usize = 500;

@@ -6,7 +6,7 @@ use std::io::{self, BufWriter, Read};
 use std::os::unix::fs::{FileExt as _, FileTypeExt as _};
 use std::path::{Path, PathBuf};
 
-use crate::history::{export, import};
+use histories::history::{export, import};
 
 /// The most that is read from a pipe: some five million operations.
 const MAX_PIPED: u64 = 1 << 30;

@@ -25,11 +25,11 @@ use self::foreign::Foreign;
 use self::input::Input;
 use self::transactions::Isolation;
 use super::{EXIT_BROKEN, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
-use crate::check::{self, OF_OPERATIONS, Verdict};
-use crate::history::calls::Calls;
-use crate::history::import::{self, Format};
-use crate::report::ci_log::{Escape, defuse};
-use crate::report::style::{Style, clean, one_line};
+use checks::{OF_OPERATIONS, Verdict};
+use histories::history::calls::Calls;
+use histories::history::import::{self, Format};
+use reports::ci_log::{Escape, defuse};
+use reports::style::{Style, clean, one_line};
 
 /// The most characters of an error about a history, which may quote its text.
 pub(super) const MAX_ERROR: usize = 2000;
@@ -98,8 +98,8 @@ pub(super) fn judge(args: &Args, file: &Input) -> Result<FileResults, String> {
     }
     let (mut of_operations, mut of_history) = (Vec::new(), Vec::new());
     for name in &args.check {
-        let judges_the_run = is_run && !modelled && check::find(name).is_some();
-        let find = if is_run { check::find_of_operations } else { check::operations::find };
+        let judges_the_run = is_run && !modelled && checks::find(name).is_some();
+        let find = if is_run { checks::find_of_operations } else { checks::operations::find };
         match find(name).filter(|_| !judges_the_run) {
             Some(check) => of_operations.push(check),
             None => of_history.push(name.clone()),
@@ -189,7 +189,7 @@ fn as_json(file: &Path, judged: FileResults) -> String {
     if let Some(report) = report.as_object_mut() {
         report.extend(more);
     }
-    crate::report::shorten::json(&mut report);
+    reports::shorten::json(&mut report);
     defuse(&format!("{report}\n"), Escape::Json)
 }
 

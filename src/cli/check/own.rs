@@ -5,16 +5,16 @@
 use serde_json::json;
 
 use super::{Args, FileResults, Input};
-use crate::check::operations::Judged;
-use crate::check::own::{self, Subject, interned};
-use crate::check::plain::CheckOptions;
-use crate::check::{Cause, CheckResult, Checked, Violation};
 use crate::checkers;
-use crate::history::calls::{Call, Calls};
-use crate::history::checker::Checker;
-use crate::history::import::{self, Format};
-use crate::report::results::{CheckRow, ViolationRow};
-use crate::report::style::{Style, one_line};
+use checks::operations::Judged;
+use checks::own::{self, Subject, interned};
+use checks::plain::CheckOptions;
+use checks::{Cause, CheckResult, Checked, Violation};
+use histories::history::calls::{Call, Calls};
+use histories::history::checker::Checker;
+use histories::history::import::{self, Format};
+use reports::results::{CheckRow, ViolationRow};
+use reports::style::{Style, one_line};
 
 /// Judges the history of another tool with the programs of the command line. They get it without the guesses that the built-in
 /// checks need.

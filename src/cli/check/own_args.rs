@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::check::own;
-use crate::history::checker::{Checker, Role};
+use checks::own;
+use histories::history::checker::{Checker, Role};
 
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct OwnArgs {

@@ -7,18 +7,18 @@ use serde_json::Value as Json;
 
 use super::file_results::{FileResults, check_json};
 use super::{Args, Input, own};
-use crate::check::models::Model;
-use crate::check::own::is_free;
-use crate::check::plain::CheckOptions;
-use crate::check::{self, CHECKS, Check, CheckMode, CheckResult, Checked, Run};
 use crate::checkers::{self, Programs};
-use crate::history::calls::Calls;
-use crate::history::{Durability, History, SentWrites};
-use crate::loads::RunRecord;
-use crate::report::results::{CheckRow, Failure};
-use crate::report::style::{Paint, Style};
-use crate::report::verdict::beside_checks;
-use crate::report::{Results, RunFacts, plain as shown, shorten, table};
+use checks::models::Model;
+use checks::own::is_free;
+use checks::plain::CheckOptions;
+use checks::{CHECKS, Check, CheckMode, CheckResult, Checked, Run};
+use histories::history::calls::Calls;
+use histories::history::{Durability, History, SentWrites};
+use loads::RunRecord;
+use reports::results::{CheckRow, Failure};
+use reports::style::{Paint, Style};
+use reports::verdict::beside_checks;
+use reports::{Results, RunFacts, plain as shown, shorten, table};
 
 /// The most violations of one check that are drawn.
 const MAX_DRAWN: usize = 3;
@@ -129,7 +129,7 @@ fn show_text(file: &Path, history: &History, results: &Results, style: &Style, v
 
 /// Drawings of the violations that follow from operations alone.
 fn pictures(run: &Run, checked: &[Checked], style: &Style) -> String {
-    let is_plain = |name: &str| check::find(name).is_some_and(|check| check.plain.is_some());
+    let is_plain = |name: &str| checks::find(name).is_some_and(|check| check.plain.is_some());
     let mut found =
         checked.iter().filter(|(name, _, result)| is_plain(name) && !result.violations.is_empty());
     let mut out = String::new();

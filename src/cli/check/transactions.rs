@@ -8,16 +8,16 @@ use super::args::Args;
 use super::file_results::{FileResults, judged_json, rung_json};
 use super::foreign::Foreign;
 use super::input::Input;
-use crate::check::Verdict;
-use crate::check::isolation::{Assumption, Options};
-use crate::check::models::{Initial, Model};
-use crate::check::operations::Judged;
-use crate::check::operations::transactions::{level, levels};
-use crate::history::calls::Calls;
-use crate::history::import::{self, Format, TransactionsError};
-use crate::history::transactions::Transactions;
-use crate::report::plain as shown;
-use crate::report::style::{Style, one_line};
+use checks::Verdict;
+use checks::isolation::{Assumption, Options};
+use checks::models::{Initial, Model};
+use checks::operations::Judged;
+use checks::operations::transactions::{level, levels};
+use histories::history::calls::Calls;
+use histories::history::import::{self, Format, TransactionsError};
+use histories::history::transactions::Transactions;
+use reports::plain as shown;
+use reports::style::{Style, one_line};
 
 /// Up to so many transactions, any violation is worth the search for initial values that explain it.
 const MAX_HINTED: usize = 1_000;

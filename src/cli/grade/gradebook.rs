@@ -7,7 +7,7 @@ use crate::grade::outputs::names::GRADEBOOK;
 use crate::grade::roster::Roster;
 use crate::grade::score::ClassScore;
 use crate::output::OwnFiles;
-use crate::report::style::{clean, one_line};
+use reports::style::{clean, one_line};
 
 /// Reads the roster, and makes sure before any run that the gradebook can be written to `out`.
 pub(super) fn begin(roster: &Path, out: &Path) -> Result<Roster, String> {

@@ -16,7 +16,6 @@ use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::run::{print_exactly, prints_to_log};
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
-use crate::document::{self, built_in};
 use crate::grade::class::{self, GradeError, Grading};
 use crate::grade::discover::{self, DiscoverError, Download, Submission};
 use crate::grade::journal::{JOURNAL, Journal, KnownResults};
@@ -29,12 +28,13 @@ use crate::grade::roster::Roster;
 use crate::grade::score::{ClassScore, SubmissionScore, score};
 use crate::grade::{ClassPart, Rubric, parse};
 use crate::output::{disk, file};
-use crate::report::progress::ProgressMode;
-use crate::report::style::{Style, clean, one_line};
 use crate::run::interrupt::Interrupt;
 use crate::runner::{self, host, own_network};
-use crate::sandbox::{self, IN_FORCE, Isolation};
-use crate::workload::title;
+use cluster::sandbox::{self, IN_FORCE, Isolation};
+use config::built_in;
+use reports::progress::ProgressMode;
+use reports::style::{Style, clean, one_line};
+use workload::title;
 
 /// Grade a class: every submission against a rubric
 #[derive(Args, Clone, Debug)]
@@ -117,7 +117,7 @@ pub fn main(args: &GradeArgs) -> ExitCode {
     let built_in: Vec<&str> =
         rubric.items.iter().filter_map(|item| Some(built_in::instead_of(&item.workload)?.0)).collect();
     if args.rubric.exists() && !built_in.is_empty() && !args.quiet {
-        eprintln!("note: using the built-in {}", document::list(&built_in, "and"));
+        eprintln!("note: using the built-in {}", config::list(&built_in, "and"));
     }
     let out = args.out.clone().unwrap_or_else(|| {
         let kind = if args.references.is_some() { "references" } else { "grade" };

@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 use crate::grade::class::Event;
 use crate::grade::discover::Submission;
 use crate::grade::{Mark, UnitId, UnitRecord};
-use crate::report::progress::ProgressMode;
-use crate::report::style::{clean, one_line};
 use crate::runner::progress::{Board, LiveLine};
+use reports::progress::ProgressMode;
+use reports::style::{clean, one_line};
 
 /// The longest line, in characters.
 const WIDTH: usize = 200;

@@ -11,7 +11,7 @@ use clap::ValueEnum;
 use self::client::Language;
 use super::EXIT_BROKEN;
 use super::run::{command, print};
-use crate::document::built_in;
+use config::built_in;
 
 /// The starter's file.
 const NODE: &str = "node.py";

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, ValueEnum};
 
-use crate::client::maelstrom::{Dialect, Topology};
-use crate::network::router::Distribution;
+use clients::client::maelstrom::{Dialect, Topology};
+use network::router::Distribution;
 
 /// The longest time that a flag may give, s.
 const MAX_SECONDS: f64 = 86_400.0;

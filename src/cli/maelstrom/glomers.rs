@@ -7,8 +7,8 @@ use clap::{Args, Parser};
 
 use super::flags::{Program, Settings};
 use super::perform::{Ending, Tester};
-use crate::check::Verdict;
 use crate::cli::run::print;
+use checks::Verdict;
 
 /// Run a challenge of Gossip Glomers with its own settings, and judge its goals
 ///
@@ -128,7 +128,7 @@ mod tests {
 
     use super::*;
     use crate::cli::maelstrom::translate;
-    use crate::workload::{Overrides, Workload};
+    use workload::{Overrides, Workload};
 
     #[test]
     fn each_challenge_makes_a_workload_with_every_seed() {

@@ -20,7 +20,7 @@ use self::store::STORE;
 use super::EXIT_INTERRUPTED;
 use super::run::{command, print};
 use super::serve::{self, ServerArgs};
-use crate::check::Verdict;
+use checks::Verdict;
 
 /// The name of the subcommand, and of a link through which the binary is that subcommand.
 pub(super) const NAME: &str = "maelstrom";

@@ -3,8 +3,8 @@
 use toml::{Table, Value};
 
 use super::flags::Nemesis;
-use crate::fault::schedule::MAX_SCHEDULED;
-use crate::seed::Rng;
+use histories::seed::Rng;
+use workload::fault::schedule::MAX_SCHEDULED;
 
 /// Each kind begins and ends in turn, with gaps that are uniform from 0 to twice `interval_ms`. The first partition begins at once.
 pub fn faults(

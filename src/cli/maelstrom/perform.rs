@@ -9,21 +9,21 @@ use super::flags::{Program, Settings};
 use super::results_map;
 use super::store::{self, STORE};
 use super::translate::{self, Translated};
-use crate::check::{CheckMode, Verdict};
 use crate::cli::run::{command, print, typed};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED};
-use crate::client::maelstrom::Dialect;
-use crate::history::History;
-use crate::loads::RunRecord;
-use crate::machine;
-use crate::report::problems;
-use crate::report::progress::ProgressMode;
-use crate::report::results::Results;
-use crate::report::style::{Paint, Style};
-use crate::report::table;
 use crate::run::engine::{self, Finished, Options};
 use crate::run::interrupt::Interrupt;
-use crate::workload::{Overrides, Workload};
+use checks::{CheckMode, Verdict};
+use clients::client::maelstrom::Dialect;
+use histories::history::History;
+use loads::RunRecord;
+use network::machine;
+use reports::problems;
+use reports::progress::ProgressMode;
+use reports::results::Results;
+use reports::style::{Paint, Style};
+use reports::table;
+use workload::{Overrides, Workload};
 
 /// How a test ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

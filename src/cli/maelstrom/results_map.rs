@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use crate::check::Verdict;
-use crate::client::maelstrom::Dialect;
-use crate::history::{History, Outcome, Phase};
-use crate::report::results::{CheckRow, Results};
+use checks::Verdict;
+use clients::client::maelstrom::Dialect;
+use histories::history::{History, Outcome, Phase};
+use reports::results::{CheckRow, Results};
 
 /// The counts in `:workload`: the check, the name in its `stats` or `evidence`, and Maelstrom's name.
 const COUNTS: [(&str, &str, &str); 7] = [

@@ -8,10 +8,10 @@ use toml::{Table, Value};
 
 use super::flags::{Concurrency, Nemesis, Program, Settings};
 use super::nemesis;
-use crate::check::weaker_level;
-use crate::client::maelstrom::Dialect;
-use crate::document::{built_in, did_you_mean, list};
-use crate::workload::find_command;
+use checks::weaker_level;
+use clients::client::maelstrom::Dialect;
+use config::{built_in, did_you_mean, list};
+use workload::find_command;
 
 /// How long Maelstrom waits after the heal before its final reads.
 const RECOVERY: &str = "10s";

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 
 use super::part::{Part, part};
-use crate::check::early::Awaited;
 use crate::cli::overrides::OverrideArgs;
+use checks::early::Awaited;
 
 /// The default folder for results.
 pub(in crate::cli) const DEFAULT_RESULTS: &str = "results";

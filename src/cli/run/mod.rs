@@ -15,12 +15,12 @@ pub(super) use output::{command, print, print_error, print_exactly, prints_to_lo
 use super::names::{self, Notes};
 use super::overrides::show_errors;
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_USAGE, EXIT_VALID};
-use crate::machine;
-use crate::report::overview::WorkloadRow;
 use crate::run::interrupt::Interrupt;
 use crate::runner::{self, own_network};
-use crate::sandbox::{self, Isolation};
-use crate::workload::{Cells, Workload};
+use cluster::sandbox::{self, Isolation};
+use network::machine;
+use reports::overview::WorkloadRow;
+use workload::{Cells, Workload};
 
 /// Runs `harness run`: validates all files, then runs them.
 pub fn main(args: &RunArgs) -> ExitCode {

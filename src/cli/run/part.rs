@@ -1,6 +1,6 @@
 //! The hidden flag by which a child process learns its share of several workloads.
 
-use crate::report::style::Style;
+use reports::style::Style;
 
 /// The file that a child process runs, and the style of its output.
 #[derive(Clone, Copy, Debug)]

@@ -10,21 +10,21 @@ use super::output::{command, print};
 use crate::cli::overrides::{flags, show_errors};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
 use crate::output::OwnFiles;
-use crate::report::github;
-use crate::report::matrix::{CellFiguresBuilder, MatrixAxis, MatrixCell, MatrixSummary};
-use crate::report::overview::WorkloadRow;
-use crate::report::progress::ProgressMode;
-use crate::report::repeat::{RepeatSummary, worse};
-use crate::report::results::Results;
-use crate::report::style::{Paint, Style};
-use crate::report::table;
 use crate::run::engine::{self, Finished};
 use crate::run::folder;
 use crate::run::interrupt::Interrupt;
 use crate::run::options::Options;
 use crate::runner::{self, Capacity, Jobs};
-use crate::sandbox::Isolation;
-use crate::workload::{Axis, Cells, Overrides, Workload, WorkloadErrors};
+use cluster::sandbox::Isolation;
+use reports::github;
+use reports::matrix::{CellFiguresBuilder, MatrixAxis, MatrixCell, MatrixSummary};
+use reports::overview::WorkloadRow;
+use reports::progress::ProgressMode;
+use reports::repeat::{RepeatSummary, worse};
+use reports::results::Results;
+use reports::style::{Paint, Style};
+use reports::table;
+use workload::{Axis, Cells, Overrides, Workload, WorkloadErrors};
 
 /// Runs all repeats of one file in each cell of its matrix, adds them to `row`, and returns the exit code.
 pub(super) fn run(

@@ -15,18 +15,18 @@ use clap::Args;
 pub use cases::{CASES, Case, PROMISES_TOO_MUCH, Proof, SHIPPED};
 
 use super::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_USAGE, EXIT_VALID};
-use crate::check::Verdict;
-use crate::document::built_in;
-use crate::document::did_you_mean;
 use crate::output::{OwnFiles, disk, file};
-use crate::report::progress::ProgressMode;
-use crate::report::results::{CheckRow, Results};
-use crate::report::selftest::{self, SelftestRow};
-use crate::report::style::{Style, clean};
 use crate::run::interrupt::Interrupt;
 use crate::runner::process::{self, RunEnd};
 use crate::runner::progress::Board;
 use crate::runner::{self, Capacity, Stop};
+use checks::Verdict;
+use config::built_in;
+use config::did_you_mean;
+use reports::progress::ProgressMode;
+use reports::results::{CheckRow, Results};
+use reports::selftest::{self, SelftestRow};
+use reports::style::{Style, clean};
 
 /// Test the harness itself: each bundled bug must be found, the correct nodes must pass
 #[derive(Args, Clone, Debug)]

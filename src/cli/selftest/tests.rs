@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use clap::{Parser, ValueEnum};
 
 use super::*;
-use crate::node::{broadcast, lww, maelstrom, pubsub, quorum};
+use nodes::{broadcast, lww, maelstrom, pubsub, quorum};
 
 #[derive(Parser)]
 struct Line {
@@ -66,7 +66,7 @@ fn every_bug_has_a_workload_and_every_name_is_known() {
         assert!(SHIPPED.contains(&case.workload), "{}", case.workload);
         assert_eq!(case.bug.is_some(), !case.proofs.is_empty(), "{}", bug_name(case));
         for (check, kinds) in case.proofs.iter().filter(|proof| **proof != cases::AT_LIMIT) {
-            assert!(crate::check::find(check).is_some(), "{check}");
+            assert!(checks::find(check).is_some(), "{check}");
             assert!(!kinds.is_empty());
         }
     }

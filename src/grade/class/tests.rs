@@ -13,7 +13,7 @@ use crate::grade::parse;
 use crate::grade::record::Mark;
 use crate::grade::{CheckPoints, Rubric};
 use crate::runner::host::HostWatch;
-use crate::sandbox::Isolation;
+use cluster::sandbox::Isolation;
 
 const RUBRIC: &str = r#"
 name = "small"

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use super::feedback::describe_result;
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{CheckScore, SubmissionScore, show};
-use crate::report::results::json_text;
+use reports::results::json_text;
 
 pub fn render(rubric: &Rubric, scored: &SubmissionScore) -> String {
     let tests: Vec<Json> = scored

@@ -6,9 +6,9 @@ use crate::grade::journal::KnownResults;
 use crate::grade::record::{Breakdown, CheckMark, Mark, UnitRecord};
 use crate::grade::rubric::{Rubric, RubricItem};
 use crate::grade::score::{CheckScore, ItemScore, SubmissionScore, runs, show};
-use crate::report::finding::{self, Finding};
-use crate::report::markdown::{cell_of, fenced, of_finding, plain};
-use crate::report::problems::without_numbers;
+use reports::finding::{self, Finding};
+use reports::markdown::{cell_of, fenced, of_finding, plain};
+use reports::problems::without_numbers;
 
 /// The result of a check that found a violation, and that its item does not list.
 pub(super) const UNSCORED: &str = "found a violation, which costs no points";

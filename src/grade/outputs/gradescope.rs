@@ -11,8 +11,8 @@ use super::feedback::{self, describe_result};
 use crate::grade::journal::KnownResults;
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{CheckScore, SubmissionScore};
-use crate::report::results::json_text;
-use crate::report::style::clean;
+use reports::results::json_text;
+use reports::style::clean;
 
 pub fn render(rubric: &Rubric, scored: &SubmissionScore, known: &KnownResults) -> String {
     let mut tests = Vec::new();

@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use crate::grade::rubric::{Credit, Rubric};
 use crate::grade::score::{CheckScore, ClassScore, ItemScore, SubmissionScore};
-use crate::report::results::json_text;
+use reports::results::json_text;
 
 /// The schema version written by this build. Fields may be added without a new version.
 pub const SCHEMA: u64 = 1;

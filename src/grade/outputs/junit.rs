@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::feedback::describe_result;
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{CheckScore, ClassScore, SubmissionScore};
-use crate::report::junit::file::{self, Case, Outcome, Suite};
+use reports::junit::file::{self, Case, Outcome, Suite};
 
 pub fn render(rubric: &Rubric, class: &ClassScore) -> String {
     file::write(&class.submissions.iter().map(|scored| suite(rubric, scored)).collect::<Vec<_>>())

@@ -12,7 +12,7 @@ use crate::grade::journal::KnownResults;
 use crate::grade::record::{Mark, UnitId, UnitRecord};
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{ClassScore, SubmissionScore, show};
-use crate::report::page::{STYLE, shown};
+use reports::page::{STYLE, shown};
 
 const ESCAPED_IN_LINKS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
 

@@ -1,11 +1,11 @@
 //! Formats the test of a rubric for the terminal.
 
 use super::table::{failed, remarks};
-use crate::check::counted;
 use crate::grade::reference::{Outcome, compare};
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{ClassScore, SubmissionScore, show};
-use crate::report::style::{Paint, Style, clean, one_line};
+use checks::counted;
+use reports::style::{Paint, Style, clean, one_line};
 
 /// One row for each reference that was graded.
 pub fn render(rubric: &Rubric, class: &ClassScore, style: &Style) -> String {

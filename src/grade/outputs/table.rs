@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use super::feedback::word;
 use crate::grade::rubric::Rubric;
 use crate::grade::score::{CheckScore, ClassScore, ItemScore, SubmissionScore, show};
-use crate::report::style::{Paint, Style, clean, one_line};
+use reports::style::{Paint, Style, clean, one_line};
 
 /// One row per submission, followed by the checks that most submissions fail.
 pub fn render(rubric: &Rubric, class: &ClassScore, style: &Style) -> String {

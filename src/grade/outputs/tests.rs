@@ -6,7 +6,7 @@ use crate::grade::record::{
     Blame, Breakdown, CheckMark, JournalLine, Mark, Prepared, UnitId, UnitRecord, Unscored,
 };
 use crate::grade::rubric::{CheckPoints, Credit, RubricItem, SubmissionRules};
-use crate::report::finding::Finding;
+use reports::finding::Finding;
 
 /// A name with a spreadsheet formula, a tag, the end of a CDATA section, a pipe and quotes.
 const HOSTILE: &str = "=cmd|'<script>]]>\"";
@@ -204,7 +204,7 @@ fn the_state_of_the_machine_is_reported() {
 #[test]
 fn the_table_says_what_most_fail_and_where_to_look() {
     let (rubric, names, known) = class();
-    let style = crate::report::style::Style::PLAIN;
+    let style = reports::style::Style::PLAIN;
     insta::assert_snapshot!(table(&rubric, &score(&rubric, &names, &known), &style));
 }
 
@@ -393,7 +393,7 @@ fn told(like: &CheckMark, unscored: Vec<Unscored>) -> [String; 3] {
     known.add(JournalLine::Unit(UnitRecord { unit, checks, unscored, ..UnitRecord::default() }));
     let class = score(&rubric, &["ann".to_owned()], &known);
     [
-        table(&rubric, &class, &crate::report::style::Style::stdout()),
+        table(&rubric, &class, &reports::style::Style::stdout()),
         page::render(&rubric, &class, &known),
         feedback::render(&rubric, &class.submissions[0], &known),
     ]

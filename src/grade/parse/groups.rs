@@ -4,8 +4,8 @@ use regex::Regex;
 
 use crate::grade::layout::node_command;
 use crate::grade::rubric::{RubricItem, SubmissionRules};
-use crate::sandbox::Limits;
-use crate::workload::{Overrides, Workload};
+use cluster::sandbox::Limits;
+use workload::{Overrides, Workload};
 
 /// Put into the submission's commands, to follow them through variables that use each other.
 const MARK: &str = "program-of-the-submission";

@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::document::{Key, document_schema, key, table_schema};
+use config::{Key, document_schema, key, table_schema};
 
 pub(super) const MAX_REPEATS: u64 = 1000;
 pub(super) const MAX_POINTS: f64 = 1e6;
@@ -12,7 +12,7 @@ fn text() -> Json {
 }
 
 fn name() -> Json {
-    json!({ "type": "string", "pattern": crate::workload::title::PATTERN })
+    json!({ "type": "string", "pattern": workload::title::PATTERN })
 }
 
 fn duration() -> Json {

@@ -4,10 +4,10 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use super::keys::REFERENCE;
-use crate::document::{Field, Section, Val};
 use crate::grade::rubric::{DIR, Reference, Rubric};
 use crate::grade::score::round;
-use crate::workload::title;
+use config::{Field, Section, Val};
+use workload::title;
 
 /// The references of a rubric whose file is in the folder `beside`.
 pub(super) fn all(field: &Field<'_>, rubric: &Rubric, beside: &Path) -> Option<Vec<Reference>> {

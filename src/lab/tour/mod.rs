@@ -34,7 +34,7 @@ impl Tour {
 
     /// The text of its workload. The steps depend on it, so a user's edited copy is not used.
     pub fn workload(&self) -> &'static str {
-        crate::document::built_in::text(self.workload).unwrap_or_default()
+        config::built_in::text(self.workload).unwrap_or_default()
     }
 
     /// Each combination of the variables that its steps offer, as `NAME=VALUE`.

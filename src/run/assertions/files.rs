@@ -3,9 +3,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::fault::CLIENTS;
 use crate::run::folder::Folder;
-use crate::sandbox::Jail;
+use cluster::sandbox::Jail;
+use workload::fault::CLIENTS;
 
 /// Names the file for Antithesis's SDKs.
 pub const FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";

@@ -6,8 +6,8 @@ use regex::Regex;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use crate::check::cut;
-use crate::history::assertion::{Kind, Sighting};
+use checks::cut;
+use histories::history::assertion::{Kind, Sighting};
 
 /// The most characters that are kept of a message or the name of a file, and of details.
 const MAX_NAME: usize = 500;

@@ -18,9 +18,9 @@ use self::files::{FILE_VARIABLE, FOLDER_VARIABLE};
 use self::output::Output;
 use super::folder::Folder;
 use super::plan::{ClusterPlan, NodePlan};
-use crate::fault::CLIENTS;
-use crate::history::recorder::Recorder;
-use crate::sandbox::Jail;
+use cluster::sandbox::Jail;
+use histories::history::recorder::Recorder;
+use workload::fault::CLIENTS;
 
 /// The lines have no times, so this is how exactly these are known.
 const POLL: Duration = Duration::from_millis(10);
@@ -136,7 +136,7 @@ pub(super) fn notes_on_unread(nodes: &[NodePlan]) -> impl Iterator<Item = String
         (!unread.is_empty()).then(|| {
             format!(
                 "the assertions of {}{which} were not read, as the workload sets {variable}",
-                crate::check::list(&unread)
+                checks::list(&unread)
             )
         })
     })

@@ -11,8 +11,8 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _, fch
 use std::path::{Path, PathBuf};
 
 use super::line;
-use crate::history::assertion::{Gap, Kind, Sighting, Unread};
-use crate::history::recorder::Recorder;
+use histories::history::assertion::{Gap, Kind, Sighting, Unread};
+use histories::history::recorder::Recorder;
 
 /// The most bytes that one look reads, and so the longest line.
 pub(super) const MAX_LINE: usize = 4 << 20;

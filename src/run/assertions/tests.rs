@@ -9,9 +9,9 @@ use serde_json::json;
 
 use super::line;
 use super::output::{MAX_BYTES, MAX_LINE, MAX_SIGHTINGS, Output};
-use crate::history::assertion::{Kind, Unread};
-use crate::history::reader;
-use crate::history::recorder::Recorder;
+use histories::history::assertion::{Kind, Unread};
+use histories::history::reader;
+use histories::history::recorder::Recorder;
 
 /// An `always` with its line break.
 fn always(message: &str, condition: bool) -> String {

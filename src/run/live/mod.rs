@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 use self::recent::Recent;
 use super::so_far::read_so_far;
 use super::stage::Stage;
-use crate::check::CheckMode;
-use crate::check::early::{self, Awaited, Proved};
-use crate::loads::Replica;
+use checks::CheckMode;
+use checks::early::{self, Awaited, Proved};
+use loads::Replica;
 
 /// The shortest pause between two looks.
 const PAUSE: Duration = Duration::from_millis(500);

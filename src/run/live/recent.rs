@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
-use crate::history::hash::FastSet;
-use crate::history::{Op, Value};
-use crate::loads::RunRecord;
+use histories::history::hash::FastSet;
+use histories::history::{Op, Value};
+use loads::RunRecord;
 
 /// A part begins so many bytes before the end of the last one, which is about 11,000 operations on registers.
 const OVERLAP: u64 = 4 << 20;

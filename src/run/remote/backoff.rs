@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::survey::Place;
-use crate::cluster::remote::protocol::Call;
-use crate::history::nemesis::{Edge, Event, Evidence, FaultChange, Link, LinkTotals, Links};
-use crate::history::recorder::Recorder;
+use cluster::remote::protocol::Call;
+use histories::history::nemesis::{Edge, Event, Evidence, FaultChange, Link, LinkTotals, Links};
+use histories::history::recorder::Recorder;
 
 const KIND: &str = "backoff";
 const LABEL: &str = "TCP backs off after lost packets";

@@ -8,13 +8,13 @@ use parking_lot::Mutex;
 
 use super::backoff::{Backoffs, index_among_peers};
 use super::survey::{Place, addresses, at_once};
-use crate::cluster::remote::protocol::{Call, Counts, Listener, Peer, Rules};
-use crate::fault::{Demand, Impairment, ScheduledFault};
-use crate::history::Impact;
-use crate::history::nemesis::{DatagramTotals, LinkTotals};
-use crate::history::recorder::Recorder;
-use crate::network::LinkPolicy;
-use crate::workload::Workload;
+use cluster::remote::protocol::{Call, Counts, Listener, Peer, Rules};
+use histories::history::Impact;
+use histories::history::nemesis::{DatagramTotals, LinkTotals};
+use histories::history::recorder::Recorder;
+use network::LinkPolicy;
+use workload::Workload;
+use workload::fault::{Demand, Impairment, ScheduledFault};
 
 /// The links of a fault are asked for one after the other, and one look at the hosts serves them all.
 const COUNTS_LAST: Duration = Duration::from_millis(50);
@@ -255,7 +255,7 @@ fn or_give_up<T: Default>(place: &Place, answer: Result<T, String>) -> T {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workload::Overrides;
+    use workload::Overrides;
 
     #[test]
     fn nodes_with_one_address_can_only_be_cut_off_together() {

@@ -21,11 +21,11 @@ use super::folder::Folder;
 use super::options::Options;
 use super::outcome::Outcome;
 use super::plan::NodePlan;
-use crate::cluster::remote::protocol::{Call, Listener, Peer, Rules};
-use crate::cluster::remote::{ADDRESS_VARIABLE, Session};
-use crate::fault::CLIENTS;
-use crate::history::recorder::Recorder;
-use crate::workload::Workload;
+use cluster::remote::protocol::{Call, Listener, Peer, Rules};
+use cluster::remote::{ADDRESS_VARIABLE, Session};
+use histories::history::recorder::Recorder;
+use workload::Workload;
+use workload::fault::CLIENTS;
 
 /// Checks allow half a second between the record of a fault and its effect. This leaves some of it for the harness.
 const PROMPT: Duration = Duration::from_millis(400);

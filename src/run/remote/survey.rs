@@ -8,11 +8,11 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 
-use crate::check::list;
-use crate::cluster::remote::protocol::{Call, Passage};
-use crate::cluster::remote::{Session, knock};
 use crate::run::plan::all_ports;
-use crate::workload::Workload;
+use checks::list;
+use cluster::remote::protocol::{Call, Passage};
+use cluster::remote::{Session, knock};
+use workload::Workload;
 
 /// If the workload leaves the ports open and one is taken, all move up by this much, so many times.
 const PORT_STEP: u16 = 10;

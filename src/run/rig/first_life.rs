@@ -8,13 +8,13 @@ use tokio::sync::watch;
 use tracer::record::{Fails, Failure as CallFailure, Files};
 
 use super::{Lived, Rig, record_fault, sentence};
-use crate::history::Phase;
-use crate::history::machine::{MachineEvidence, Seen};
-use crate::history::nemesis::Edge;
-use crate::load::{self, LoadClock};
 use crate::run::bring_up::bring_up;
 use crate::run::system::SetupError;
 use crate::run::{operator, setup};
+use clients::load::{self, LoadClock};
+use histories::history::Phase;
+use histories::history::machine::{MachineEvidence, Seen};
+use histories::history::nemesis::Edge;
 
 /// The record has at least so many operations, also if the machine is slow.
 const LEAST_OPERATIONS: u64 = 3;
@@ -73,11 +73,7 @@ impl Rig<'_> {
         self.start_programs()?;
         let (plan, runtime) = (self.plan(), &self.system.runtime);
         if let Err(what) = runtime.block_on(load::set_up(&plan, &shared.targets, shared.ready_within)) {
-            return self.end(
-                offset,
-                false,
-                Some(crate::report::results::Failure { what, ..Default::default() }),
-            );
+            return self.end(offset, false, Some(reports::results::Failure { what, ..Default::default() }));
         }
         if skips_start {
             self.tracer()?.restart_record(&self.place.dir);

@@ -25,13 +25,13 @@ use super::options::Options;
 use super::outcome::Outcome;
 use super::system::{SetupError, System, WARDEN_LOST, exit_of, note_error};
 use super::{conclude, libraries, programs, setup};
-use crate::cluster::NodeEvent;
-use crate::history::Phase;
-use crate::history::nemesis::{Edge, Event, Evidence, FaultChange};
-use crate::load::Plan;
-use crate::loads::RunRecord;
-use crate::report::results::{Failure, Results};
-use crate::workload::Workload;
+use clients::load::Plan;
+use cluster::NodeEvent;
+use histories::history::Phase;
+use histories::history::nemesis::{Edge, Event, Evidence, FaultChange};
+use loads::RunRecord;
+use reports::results::{Failure, Results};
+use workload::Workload;
 
 /// How long operations that fail are tried again, unless the rig is asked for patience.
 const HASTE: Duration = Duration::from_millis(200);
@@ -223,7 +223,7 @@ impl<'a> Rig<'a> {
         std::fs::write(folder.history(), history)?;
         let load = Some(self.shared().targets.live().stats(0.0, Duration::ZERO));
         let outcome = Outcome {
-            load: load.map(|load| crate::load::LoadStats { nodes: Vec::new(), skipped_slots: 0, ..load }),
+            load: load.map(|load| clients::load::LoadStats { nodes: Vec::new(), skipped_slots: 0, ..load }),
             ..Outcome::default()
         };
         Ok(conclude::check(

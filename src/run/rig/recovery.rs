@@ -7,13 +7,13 @@ use tracer::record::Files;
 use tracer::{Counts, Loss};
 
 use super::{Lived, Rig};
-use crate::history::machine::MachineEvidence;
-use crate::history::nemesis::{Edge, Event, Exit};
-use crate::history::{History, Phase};
-use crate::load;
-use crate::loads::Invoke;
-use crate::report::results::Failure;
 use crate::run::settle::LastLook;
+use clients::load;
+use histories::history::machine::MachineEvidence;
+use histories::history::nemesis::{Edge, Event, Exit};
+use histories::history::{History, Phase};
+use loads::Invoke;
+use reports::results::Failure;
 
 /// A crash, and what is asked of the node after it.
 pub struct Restart<'a> {

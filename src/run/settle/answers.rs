@@ -6,10 +6,10 @@ use futures_util::future::join_all;
 
 use super::timer::Observation;
 use super::wait::SettleWait;
-use crate::client::Answer;
-use crate::history::model::Settled;
-use crate::history::{Outcome, Value};
-use crate::loads::{Invoke, Load};
+use clients::client::Answer;
+use histories::history::model::Settled;
+use histories::history::{Outcome, Value};
+use loads::{Invoke, Load};
 
 /// The shortest pause between two rounds, each of which asks for every key.
 const POLL: Duration = Duration::from_millis(250);

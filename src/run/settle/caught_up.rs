@@ -8,10 +8,10 @@ use futures_util::future::join_all;
 
 use super::timer::Observation;
 use super::wait::SettleWait;
-use crate::history::Outcome;
-use crate::history::model::Settled;
-use crate::load::{Plan, Prober};
-use crate::loads::CatchUp;
+use clients::load::{Plan, Prober};
+use histories::history::Outcome;
+use histories::history::model::Settled;
+use loads::CatchUp;
 
 /// The shortest pause between two rounds, each of which asks for all that is missing.
 const POLL: Duration = Duration::from_millis(250);

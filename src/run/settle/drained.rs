@@ -7,9 +7,9 @@ use futures_util::future::join_all;
 
 use super::timer::Observation;
 use super::wait::SettleWait;
-use crate::history::model::Settled;
-use crate::load::{Drainer, Plan};
-use crate::loads::Invoke;
+use clients::load::{Drainer, Plan};
+use histories::history::model::Settled;
+use loads::Invoke;
 
 /// The shortest pause between two rounds, each of which asks for every key.
 const POLL: Duration = Duration::from_millis(250);

@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use super::timer::{Observation, Processes};
-use crate::cluster::CpuWaits;
-use crate::history::model::Agreement;
 use crate::run::time_limit;
+use cluster::CpuWaits;
+use histories::history::model::Agreement;
 
 /// How often the nodes are read at most, while one does not answer.
 const ATTEMPTS: u32 = 3;

@@ -13,17 +13,17 @@ use super::timer::Observation;
 use super::values::written_keys;
 use super::wait::SettleWait;
 use super::watchers::await_watchers;
-use crate::check::{self, Need, Run, evidence};
-use crate::history::Phase;
-use crate::history::ending::Ending;
-use crate::history::model::{Agreement, Settled};
-use crate::history::nemesis::Event;
-use crate::load::{Extent, FinalOperations, Plan, Route, Subscribers, change_on};
-use crate::loads::{Replica, register};
 use crate::run::commands::same_versions;
 use crate::run::context::RunContext;
 use crate::run::so_far::recorded;
-use crate::workload::{Settle, Workload};
+use checks::{Need, Run, evidence};
+use clients::load::{Extent, FinalOperations, Plan, Route, Subscribers, change_on};
+use histories::history::Phase;
+use histories::history::ending::Ending;
+use histories::history::model::{Agreement, Settled};
+use histories::history::nemesis::Event;
+use loads::{Replica, register};
+use workload::{Settle, Workload};
 
 /// The shortest pause between two attempts at a final operation.
 const RETRY: Duration = Duration::from_millis(200);
@@ -164,7 +164,7 @@ impl LastLook<'_> {
         let Workload { load, checks, checkers, .. } = self.workload;
         let is_judged = checks
             .iter()
-            .any(|(name, _)| check::find_beside(checkers, name).is_none_or(|it| it.plain.is_some()))
+            .any(|(name, _)| checks::find_beside(checkers, name).is_none_or(|it| it.plain.is_some()))
             || self.plan.operations().any(|op| *op == register::STRONG_READ)
             || load.kind.has_transactions();
         match load.kind.custom {

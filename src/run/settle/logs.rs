@@ -6,10 +6,10 @@ use futures_util::future::join_all;
 
 use super::timer::Observation;
 use super::wait::SettleWait;
-use crate::history::model::Settled;
-use crate::history::{Entry, Value};
-use crate::load::Subscribers;
-use crate::loads::Invoke;
+use clients::load::Subscribers;
+use histories::history::model::Settled;
+use histories::history::{Entry, Value};
+use loads::Invoke;
 
 /// The shortest pause between two reads of the logs, which are long.
 const POLL: Duration = Duration::from_millis(250);

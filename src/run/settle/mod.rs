@@ -19,11 +19,11 @@ pub(super) use self::deliveries::delivered;
 pub(super) use self::last_look::LastLook;
 pub(super) use self::values::written_keys;
 use self::wait::{POLL, SettleWait};
-use crate::check::Need;
-use crate::history::model::Settled;
-use crate::load::{Plan, Subscribers};
-use crate::loads::Replica;
-use crate::workload::Workload;
+use checks::Need;
+use clients::load::{Plan, Subscribers};
+use histories::history::model::Settled;
+use loads::Replica;
+use workload::Workload;
 
 /// Waits until the replicas agree, make no more progress or the time is up. `None`: it was cut short.
 async fn settle(

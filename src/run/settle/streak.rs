@@ -45,7 +45,7 @@ impl Streak {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::seed::Rng;
+    use histories::seed::Rng;
 
     /// The first of 1000 rounds, each of `ms`, after which the agreement counts.
     fn accepted(ms: u64, mut agrees: impl FnMut(u64) -> bool) -> Option<u64> {

@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
-use crate::cluster::CpuWaits;
-use crate::history::model::Agreement;
 use crate::run::time_limit;
+use cluster::CpuWaits;
+use histories::history::model::Agreement;
 
 /// A thread that sleeps for longer than this is not waiting for a retry.
 pub const LONGEST_RETRY: Duration = Duration::from_secs(300);

@@ -8,12 +8,12 @@ use futures_util::future::join_all;
 
 use super::timer::Observation;
 use super::wait::{POLL, PassedOn, SettleWait};
-use crate::client::Answer;
-use crate::history::Value;
-use crate::history::model::{Held, Settled};
-use crate::load::{Plan, Prober, WrittenValues};
 use crate::run::context::RunContext;
-use crate::traffic::FirstMessage;
+use clients::client::Answer;
+use clients::load::{Plan, Prober, WrittenValues};
+use clients::traffic::FirstMessage;
+use histories::history::Value;
+use histories::history::model::{Held, Settled};
 
 /// The keys that clients may have written.
 pub fn written_keys(shared: &RunContext, plan: &Plan) -> Vec<Arc<str>> {
@@ -235,7 +235,7 @@ impl PassedOn {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Number, Version};
+    use histories::history::{Number, Version};
 
     fn holding(entries: &[(&str, i64, Option<i64>)]) -> BTreeMap<Arc<str>, Held> {
         let held = |&(key, value, ts): &(&str, i64, Option<i64>)| {

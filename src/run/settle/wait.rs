@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use super::final_look::FinalLook;
 use super::streak::Streak;
 use super::timer::{LONGEST_RETRY, Observation, Processes, SettleTimer};
-use crate::cluster::CpuWaits;
-use crate::history::model::{Agreement, Settled};
-use crate::load::Prober;
-use crate::report::{RunEvent, Unsettled};
 use crate::run::context::RunContext;
-use crate::workload::Settle;
+use clients::load::Prober;
+use cluster::CpuWaits;
+use histories::history::model::{Agreement, Settled};
+use reports::{RunEvent, Unsettled};
+use workload::Settle;
 
 /// The shortest pause between two reads of the replicas' state.
 pub(super) const POLL: Duration = Duration::from_millis(50);

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use super::timer::Observation;
 use super::wait::SettleWait;
-use crate::check::{Run, evidence, watchers_owed};
 use crate::run::context::RunContext;
 use crate::run::so_far::recorded;
-use crate::workload::{Settle, Workload};
+use checks::{Run, evidence, watchers_owed};
+use workload::{Settle, Workload};
 
 /// The shortest pause between two readings of the history.
 const POLL: Duration = Duration::from_millis(250);

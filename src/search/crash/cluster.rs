@@ -8,15 +8,15 @@ use tracer::record::{Files, Moment, Pattern, Recording, Taping, Timeline};
 use super::places::Home;
 use super::progress::Options;
 use super::subject::Subject;
-use crate::check::Copies;
-use crate::fault::files::FilePattern;
-use crate::loads::RunRecord;
 use crate::run::engine::{Finished, run_controlled};
 use crate::run::interrupt::Interrupt;
 use crate::run::stage::Stage;
 use crate::search::hunt::{Schedule, table, time};
 use crate::search::kind::ViolationKind;
 use crate::search::trial::Trials;
+use checks::Copies;
+use loads::RunRecord;
+use workload::fault::files::FilePattern;
 
 /// How often a point is tried with a torn power loss, each time with another seed.
 const TORN: u64 = 3;

@@ -18,11 +18,11 @@ use super::state::Tester;
 use super::subject::Subject;
 use super::summary::Summary;
 use super::worker::Worker;
-use crate::check::evidence::{Because, Entry};
 use crate::run::interrupt::Interrupt;
 use crate::run::rig::Rig;
 use crate::runner::progress::Board;
 use crate::search::trial::Trials;
+use checks::evidence::{Because, Entry};
 
 const TELL_EVERY: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(20);

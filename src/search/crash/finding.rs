@@ -12,8 +12,8 @@ use super::life::{self, Stage, State};
 use super::places::Home;
 use super::state::{Tester, Verdict};
 use super::summary::Finding;
-use crate::report::results::Results;
 use crate::search::kind::ViolationKind;
+use reports::results::Results;
 
 /// How long a loss is made smaller.
 const SHRINK_FOR: Duration = Duration::from_secs(30);

@@ -8,9 +8,9 @@ use tracer::FileSystem;
 use tracer::record::{Crash, Failure, Lost, Recording, Timeline};
 
 use super::transcript::Transcript;
-use crate::history::{History, Phase};
-use crate::loads::{Effect, Invoke, Load, RunRecord};
 use crate::run::rig::Lived;
+use histories::history::{History, Phase};
+use loads::{Effect, Invoke, Load, RunRecord};
 
 /// When a crash comes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

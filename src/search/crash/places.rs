@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use tracer::record::{Change, Crash, Effect, Recording};
 
-use crate::seed::Rng;
+use histories::seed::Rng;
 
 /// The most changes, from the last one backwards, that make the kind of a point.
 const LAST_CHANGES: usize = 500;

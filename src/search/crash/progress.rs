@@ -15,14 +15,14 @@ use super::life::{self, Life, Origin};
 use super::state::Tester;
 use super::subject::Subject;
 use super::summary::Summary;
-use crate::check::CheckMode;
-use crate::loads::Invoke;
-use crate::report::progress::ProgressMode;
 use crate::run::interrupt::Interrupt;
 use crate::run::rig::{self, LoadRun};
 use crate::runner::progress::Board;
 use crate::search::journal::Journal;
 use crate::search::kind::ViolationKind;
+use checks::CheckMode;
+use loads::Invoke;
+use reports::progress::ProgressMode;
 
 /// Further failures are only counted.
 const MAX_PURSUED: usize = 12;

@@ -13,11 +13,11 @@ use super::life::{self, State};
 use super::places::Home;
 use super::script::{requests, script};
 use super::summary::Finding;
-use crate::history::{History, Op, Value};
-use crate::loads::register::READ;
 use crate::output::file;
 use crate::run::provision;
 use crate::run::rig::Rig;
+use histories::history::{History, Op, Value};
+use loads::register::READ;
 
 /// The most calls of one life in `calls.txt`.
 const MAX_CALLS: usize = 2000;
@@ -176,5 +176,5 @@ fn write_files(files: &Files, home: &Home, template: &Path, folder: &Path) -> io
     }
     files.install(&real)?;
     // A node can leave a program that runs with the rights of its owner.
-    crate::sandbox::walk::drop_set_id(folder)
+    cluster::sandbox::walk::drop_set_id(folder)
 }

@@ -6,9 +6,9 @@ use std::path::Path;
 use serde_json::json;
 use tracer::record::{Entry, Files};
 
-use crate::history::Op;
 use crate::run::plan::ProcessPlan;
 use crate::run::rig::Rig;
+use histories::history::Op;
 
 pub fn script(rig: &Rig<'_>, files: &Files, is_library: bool) -> String {
     let plan = &rig.shared().plan;

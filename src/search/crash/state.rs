@@ -6,15 +6,15 @@ use parking_lot::RwLock;
 use tracer::record::{Files, Pattern};
 
 use super::life::{self, Life, Origin, Stage, State};
-use crate::check::evidence::Because;
-use crate::check::{CheckMode, Verdict as CheckVerdict};
-use crate::history::Phase;
-use crate::history::model::Agreement;
-use crate::loads::Invoke;
-use crate::report::results::Results;
 use crate::run::rig::{Restart, Rig};
 use crate::search::kind::ViolationKind;
-use crate::workload::Workload;
+use checks::evidence::Because;
+use checks::{CheckMode, Verdict as CheckVerdict};
+use histories::history::Phase;
+use histories::history::model::Agreement;
+use loads::Invoke;
+use reports::results::Results;
+use workload::Workload;
 
 /// How many writes are offered to a recovered node, until it takes one.
 const OFFERED: usize = 4;

@@ -4,12 +4,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::places::id;
-use crate::check::CheckMode;
-use crate::history::Durability;
-use crate::loads::Replica;
 use crate::run::rig::SPARE_TIME;
 use crate::search::source::portable;
-use crate::workload::Workload;
+use checks::CheckMode;
+use histories::history::Durability;
+use loads::Replica;
+use workload::Workload;
 
 /// Checks of what a node does while the load runs, of which a recovery says nothing.
 const OF_THE_LOAD: [&str; 3] = ["availability", "leader", "elections"];

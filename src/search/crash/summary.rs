@@ -8,9 +8,9 @@ use tracer::FileSystem;
 use tracer::record::{Moment, Tear};
 
 use super::life::Stage;
-use crate::check::evidence::Entry;
-use crate::report::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 use crate::search::kind::ViolationKind;
+use checks::evidence::Entry;
+use reports::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 
 /// A distinct violation, and the smallest loss that was seen to cause it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -18,7 +18,7 @@ use super::progress::Search;
 use super::repeat::Case;
 use super::state::{Recovered, Tester, Verdict};
 use super::summary::Finding;
-use crate::report::style::clean;
+use reports::style::clean;
 
 /// How often a worker without a state looks whether the others have added one.
 const POLL: Duration = Duration::from_millis(20);

@@ -4,12 +4,12 @@ use toml::Value;
 
 use super::plan::{Plan, Step, table};
 use super::scope::{Scope, nodes_out, silences};
-use crate::fault::kinds::{Draw, FaultKind};
-use crate::fault::roles::Role;
-use crate::fault::target::Target;
-use crate::fault::when::When;
-use crate::history::{Harm, Impact, Maintenance};
-use crate::seed::Rng;
+use histories::history::{Harm, Impact, Maintenance};
+use histories::seed::Rng;
+use workload::fault::kinds::{Draw, FaultKind};
+use workload::fault::roles::Role;
+use workload::fault::target::Target;
+use workload::fault::when::When;
 
 /// Most failures need three events or fewer (Yuan et al., "Simple Testing Can Prevent Most Critical Failures", 2014).
 pub const MAX_STEPS: usize = 5;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::aim;
 use super::plan::Plan;
 use super::scope::Scope;
-use crate::seed::Rng;
+use histories::seed::Rng;
 
 /// Until so many plans are kept, all plans are new ones.
 const FIRST_PLANS: usize = 16;

@@ -12,8 +12,6 @@ use super::plan::{self, Plan, Schedule};
 use super::subject::Subject;
 use super::summary::{Finding, Summary};
 use crate::output::OwnFiles;
-use crate::report::results::Results;
-use crate::report::style::clean;
 use crate::runner::progress::Board;
 use crate::runner::{self, Jobs, Stop};
 use crate::search::journal::Journal;
@@ -22,8 +20,10 @@ use crate::search::saved::SavedWorkload;
 use crate::search::shrink::{Failure, Shrunk, shrink};
 use crate::search::source::portable;
 use crate::search::trial::{Trial, Trials, Until};
-use crate::seed::Rng;
-use crate::workload::{Overrides, PlainWorkload, Workload};
+use histories::seed::Rng;
+use reports::results::Results;
+use reports::style::clean;
+use workload::{Overrides, PlainWorkload, Workload};
 
 /// After so many runs in a row that could not be carried out, the next one will not be either.
 const MAX_BROKEN: u64 = 8;

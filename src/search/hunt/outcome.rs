@@ -2,15 +2,15 @@
 
 use super::states;
 use super::summary::Tried;
-use crate::check::evidence::{self, Because};
-use crate::check::{CheckMode, Copies, Verdict};
-use crate::history::{History, Maintenance};
-use crate::loads::RunRecord;
-use crate::report::results::Results;
-use crate::report::verdict::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 use crate::search::kind::ViolationKind;
 use crate::search::trial::Trial;
-use crate::workload::PlainWorkload;
+use checks::evidence::{self, Because};
+use checks::{CheckMode, Copies, Verdict};
+use histories::history::{History, Maintenance};
+use loads::RunRecord;
+use reports::results::Results;
+use reports::verdict::{EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
+use workload::PlainWorkload;
 
 pub struct Outcome {
     pub trial: Trial,

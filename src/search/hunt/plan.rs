@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::scope::Scope;
-use crate::fault::kinds::{self, FaultKind};
-use crate::fault::target::minority;
-use crate::fault::when::When;
-use crate::history::{Harm, Maintenance};
-use crate::seed::Rng;
+use histories::history::{Harm, Maintenance};
+use histories::seed::Rng;
+use workload::fault::kinds::{self, FaultKind};
+use workload::fault::target::minority;
+use workload::fault::when::When;
 
 /// The first fault leaves the load this time to write something.
 const WARM_UP_MS: u64 = 400;

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use toml::{Table, Value};
 
-use crate::document::units;
-use crate::fault::kinds::{self, FaultKind};
-use crate::fault::roster::Roster;
-use crate::fault::target::{WORDS, minority};
-use crate::fault::{Demand, ScheduledFault, Work, chaos};
-use crate::history::{Harm, Impact, Maintenance};
-use crate::workload::Workload;
+use config::units;
+use histories::history::{Harm, Impact, Maintenance};
+use workload::Workload;
+use workload::fault::kinds::{self, FaultKind};
+use workload::fault::roster::Roster;
+use workload::fault::target::{WORDS, minority};
+use workload::fault::{Demand, ScheduledFault, Work, chaos};
 
 /// For a workload without faults; the same as those of `[chaos]`.
 const DEFAULT_KINDS: [&str; 4] = ["kill", "pause", "partition", "delay"];

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{Fault, Impact, Op, Outcome, Phase};
-use crate::loads::RunRecord;
-use crate::seed::Rng;
+use histories::history::{Fault, Impact, Op, Outcome, Phase};
+use histories::seed::Rng;
+use loads::RunRecord;
 
 /// Nodes that are more terms behind the newest are not told apart.
 const MAX_TERMS_BEHIND: u64 = 2;

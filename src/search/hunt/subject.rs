@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use super::plan::{Schedule, time};
 use super::scope::Scope;
-use crate::document::list;
-use crate::document::units::show_duration;
-use crate::seed::Rng;
-use crate::workload::{ELECTION_PROBE, Overrides, PlainWorkload, Workload};
+use config::list;
+use config::units::show_duration;
+use histories::seed::Rng;
+use workload::{ELECTION_PROBE, Overrides, PlainWorkload, Workload};
 
 pub struct Subject {
     pub(super) name: String,

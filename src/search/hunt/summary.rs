@@ -6,10 +6,10 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::check::evidence::{Because, Entry};
-use crate::report::assertions::coverage;
-use crate::report::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 use crate::search::kind::ViolationKind;
+use checks::evidence::{Because, Entry};
+use reports::assertions::coverage;
+use reports::verdict::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID};
 
 /// The most assertions that are counted: a program may put values into their messages.
 const MAX_ASSERTIONS: usize = 100_000;

@@ -11,13 +11,13 @@ use super::scope::{Scope, silences};
 use super::states;
 use super::subject::Subject;
 use super::summary::{Summary, Tried};
-use crate::document::built_in;
-use crate::fault::kinds::FAULTS;
-use crate::fault::when::When;
-use crate::history::reader;
 use crate::search::journal::Journal;
-use crate::seed::Rng;
-use crate::workload::{Overrides, PlainWorkload, Workload};
+use config::built_in;
+use histories::history::reader;
+use histories::seed::Rng;
+use workload::fault::kinds::FAULTS;
+use workload::fault::when::When;
+use workload::{Overrides, PlainWorkload, Workload};
 
 fn workload(name: &str, sets: &[&str]) -> Workload {
     let overrides =
@@ -46,7 +46,7 @@ fn an_assertion_is_a_new_state_when_it_is_first_true_at_any_node() {
             )
         };
         let text: String = seen.iter().enumerate().map(line).collect();
-        states::of(&crate::loads::RunRecord::read_from(text.as_bytes(), "h".as_ref(), None).unwrap())
+        states::of(&loads::RunRecord::read_from(text.as_bytes(), "h".as_ref(), None).unwrap())
     };
     let mut corpus = Corpus::default();
     let runs: [&[_]; 4] = [

@@ -8,15 +8,15 @@ use toml::Value;
 
 use super::candidates::Clues;
 use super::plan::{Aim, Plan, Step};
-use crate::document::units::{self, show_duration};
-use crate::fault::ScheduledFault;
-use crate::fault::pending::When;
-use crate::fault::roles::Role;
-use crate::history::model::Agreement;
-use crate::history::{Phase, reader};
-use crate::report::results::{FaultRow, ProofRow, Results, ViolationRow};
 use crate::search::kind::ViolationKind;
-use crate::workload::{Overrides, PlainWorkload, Workload};
+use config::units::{self, show_duration};
+use histories::history::model::Agreement;
+use histories::history::{Phase, reader};
+use reports::results::{FaultRow, ProofRow, Results, ViolationRow};
+use workload::fault::ScheduledFault;
+use workload::fault::pending::When;
+use workload::fault::roles::Role;
+use workload::{Overrides, PlainWorkload, Workload};
 
 /// How the name of a shrunk workload ends. Its runs must not take the place of the original's as `latest`.
 const SHRUNK: &str = "-shrunk";

@@ -10,20 +10,20 @@ use super::decide::{Attempt, MEASURED, Purpose, Search};
 use super::failure::Failure;
 use super::plan::Plan;
 use super::tally::{BARS, Outcome, Tally};
-use crate::check::{MAX_VIOLATIONS, Verdict};
-use crate::document::units::show_duration;
-use crate::history::model::Agreement;
 use crate::output::file::folder_of;
-use crate::report::results::Results;
-use crate::report::shrunk::{Extent, KeptFault, Need, Runs, Shrinking};
-use crate::report::style::clean;
-use crate::report::verdict::beside_checks;
 use crate::runner::progress::{Board, LiveLine};
 use crate::runner::{self, Jobs, Stop};
 use crate::search::kind::ViolationKind;
 use crate::search::paths;
 use crate::search::trial::{Trial, Trials, Until};
-use crate::workload::PlainWorkload;
+use checks::{MAX_VIOLATIONS, Verdict};
+use config::units::show_duration;
+use histories::history::model::Agreement;
+use reports::results::Results;
+use reports::shrunk::{Extent, KeptFault, Need, Runs, Shrinking};
+use reports::style::clean;
+use reports::verdict::beside_checks;
+use workload::PlainWorkload;
 
 /// How often a log says that the search is alive.
 const HEARTBEAT: Duration = Duration::from_secs(30);
@@ -197,7 +197,7 @@ fn judge(kind: &ViolationKind, results: &Results) -> Outcome {
     let (has_looked, is_whole) = match kind.assertion {
         // Without a fault the program may get to no assertion, and no check be decided. That shows that the fault is needed.
         Some(_) => (
-            check.is_none_or(|check| !check.evidence.contains_key(crate::check::assertions::UNREAD)),
+            check.is_none_or(|check| !check.evidence.contains_key(checks::assertions::UNREAD)),
             beside_checks(results).is_empty(),
         ),
         None => (
@@ -330,9 +330,9 @@ fn extent(plan: &Plan) -> Extent {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::{self, CheckMode, Run};
-    use crate::loads::RunRecord;
-    use crate::report::RunFacts;
+    use checks::{CheckMode, Run};
+    use loads::RunRecord;
+    use reports::RunFacts;
 
     /// The results of a run in which A reports these events.
     fn results(events: &[(&str, &str)]) -> Results {
@@ -344,7 +344,7 @@ mod tests {
         let text: String = events.iter().enumerate().map(line).collect();
         let mut record = RunRecord::read_from(text.as_bytes(), Path::new("h"), None).unwrap();
         let run = Run::prepared(&mut record);
-        Results::build(&run, check::judge([("assertions", CheckMode::Required)], &run), RunFacts::default())
+        Results::build(&run, checks::judge([("assertions", CheckMode::Required)], &run), RunFacts::default())
     }
 
     #[test]

@@ -6,7 +6,7 @@ use super::candidates::Clues;
 use super::decide::{Attempt, MEASURED, Search};
 use super::plan::{Aim, Pauses, Plan, Step};
 use super::tally::Outcome;
-use crate::seed::Rng;
+use histories::seed::Rng;
 
 fn ms(count: u64) -> Duration {
     Duration::from_millis(count)

@@ -71,6 +71,7 @@ fn jailed(lab: &Lab, more: &[&str]) -> Ended {
     let ended = lab.run(&[&["--json", "--quiet", "--require-isolation"], more].concat());
     let isolation = &ended.json()["isolation"];
     assert_eq!([&isolation["files"], &isolation["signals"], &isolation["network"]], [true, true, true]);
+    assert!(ended.json()["rerun"].as_str().unwrap().contains(" --require-isolation "));
     ended
 }
 

@@ -5,7 +5,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::args::{DEFAULT_RESULTS, RunArgs};
+use clap::ValueEnum as _;
+
+use super::args::{DEFAULT_RESULTS, IsolationMode, RunArgs};
 use super::output::{command, print};
 use crate::cli::overrides::{flags, show_errors};
 use crate::cli::{EXIT_BROKEN, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_USAGE, EXIT_VALID};
@@ -102,6 +104,11 @@ fn rerun(args: &RunArgs, cell: &[(String, String)], workload: &Workload) -> Stri
     words.extend(flags(&overrides));
     if args.results != Path::new(DEFAULT_RESULTS) {
         words.extend(["--results".to_owned(), args.results.display().to_string()]);
+    }
+    // `--hide` is left out: in a grading it names the other submissions.
+    words.extend(args.require_isolation.then(|| "--require-isolation".to_owned()));
+    if let Some(mode) = args.isolation.to_possible_value().filter(|_| args.isolation != IsolationMode::None) {
+        words.extend(["--isolation".to_owned(), mode.get_name().to_owned()]);
     }
     words.extend(["--seed".to_owned(), workload.seed.to_string()]);
     command(words)

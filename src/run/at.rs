@@ -10,11 +10,10 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::context::RunContext;
+use super::earlier_data::foreign_data;
 use super::folder::Folder;
 use super::system::{SetupError, System};
-use clients::client::Answer;
 use clients::load::Prober;
-use histories::history::{Outcome, Value};
 use reports::progress::RunEvent;
 use reports::results::Failure;
 use workload::authority;
@@ -122,40 +121,6 @@ pub(super) fn await_nodes(shared: &RunContext, when: &str) -> Result<(), Failure
         }
     }
     Ok(())
-}
-
-/// How the data that the node in `place` holds would get into the run, if it would.
-async fn foreign_data(System { shared, plan, .. }: &System, place: usize) -> Option<String> {
-    let mut prober = Prober::new(&shared.targets, shared.clients, place)?;
-    let keys = [plan.prefixed("unwritten")];
-    // Nothing but this tells that a client program ignores the keys.
-    for read in plan.final_ops(&keys).iter().filter(|read| read.op.has_key && !read.op.mutates()) {
-        if shows_something(&prober.look_by(read).await) {
-            return Some(format!(
-                "shows data for `{}` of {}, which nobody has written, so the run cannot be kept apart from what is there",
-                read.op.name, read.key
-            ));
-        }
-    }
-    let state = match shared.targets.protocol().has_snapshot() {
-        true => prober.look(&keys).await,
-        false => return None,
-    };
-    // It would count against the node in the end.
-    (state.outcome != Outcome::Ok && (state.raw.is_some() || !state.answered)).then(|| {
-        format!(
-            "does not show what it holds ({}); without `[snapshot]` in the protocol file, only the keys of the run are read",
-            state.error.unwrap_or_default()
-        )
-    })
-}
-
-fn shows_something(answer: &Answer) -> bool {
-    // Stores have many ways to say that there is nothing.
-    let is_nothing =
-        |value: &Value| value.is_nil() || ["", "0", "[]", "{}", "false"].contains(&&*value.plain());
-    answer.outcome == Outcome::Ok
-        && (!is_nothing(&answer.value) || answer.entries.as_deref().is_some_and(|log| !log.is_empty()))
 }
 
 /// Takes each fault for an outage, so that nodes which retry less and less often get their time to catch up.

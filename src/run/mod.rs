@@ -8,6 +8,7 @@ mod commands;
 mod conclude;
 pub mod context;
 mod direct;
+mod earlier_data;
 mod elect;
 pub mod engine;
 mod first_messages;

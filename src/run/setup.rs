@@ -23,7 +23,7 @@ use super::routed::Routing;
 use super::suspended::SuspensionWatch;
 pub use super::system::{SetupError, System};
 use super::undeclared::{Undeclared, forget_files};
-use super::{at, elect, libraries, operator, programs, starved};
+use super::{at, earlier_data, elect, libraries, operator, programs, starved};
 use clients::client::program::{Library, Programs};
 use clients::client::{Address, Console, NodeRoute, Protocol, Transport};
 use clients::load::{Live, Plan, Targets};
@@ -122,7 +122,9 @@ pub fn system(workload: &Workload, options: &Options, folder: &Folder) -> Result
     };
     let watched = |mut system| {
         programs::start(&system, options).map_err(SetupError::System)?;
-        elect::watch(options, &mut system).map(|()| system)
+        elect::watch(options, &mut system)?;
+        let left = system.runtime.block_on(earlier_data::left_on_hosts(&system, workload));
+        left.map_or(Ok(system), |why| Err(SetupError::harness(why)))
     };
     if workload.runs_already() {
         let system = assemble(workload, options, folder, &recorder, (Addressing::Ports, None))?;

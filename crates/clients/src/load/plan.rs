@@ -320,7 +320,8 @@ impl Plan {
         ((number * groups + u64::from(group)) % self.used_own_keys.len() as u64) as usize
     }
 
-    fn own_key(&self, place: usize) -> Arc<str> {
+    /// The key in this `place` among those that are written only once.
+    pub fn own_key(&self, place: usize) -> Arc<str> {
         format!("{}w{}", self.prefix, place + 1).into()
     }
 

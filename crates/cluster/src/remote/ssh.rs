@@ -81,8 +81,9 @@ fn command() -> Result<Command, String> {
     let words =
         shell_words::split(&text).map_err(|error| format!("{SSH_VARIABLE} is no command: {error}"))?;
     let mut command = Command::new(words.first().map_or("ssh", String::as_str));
-    // Of two values for an option, ssh takes the first.
-    command.args(words.iter().skip(1)).arg("-T").args(OPTIONS.iter().flat_map(|option| ["-o", option]));
+    // Of two values for an option, ssh takes the first. Flags win over both: no node gets the user's keys (-a) or display (-x).
+    command.args(words.iter().skip(1)).args(["-T", "-a", "-x"]);
+    command.args(OPTIONS.iter().flat_map(|option| ["-o", option]));
     // SAFETY: setsid(2) is async-signal-safe. Without a terminal, Ctrl-C does not end ssh before the run has cleaned up, and no
     // program that it starts can ask for a password.
     unsafe {

@@ -142,10 +142,11 @@ fn script(table: &str, own: &BTreeSet<Ipv4Addr>, rules: &Rules) -> String {
             rule(&chain, format!("ip saddr @leased counter name cut_{at} drop"));
         }
         if peer.loss > 0.0 {
-            let lost = (peer.loss * PARTS).ceil();
+            // nft refuses to compare with a number that cannot be drawn, such as `PARTS`.
+            let last = (peer.loss * PARTS).ceil() - 1.0;
             rule(
                 &chain,
-                format!("ip saddr @leased numgen random mod {PARTS} < {lost} counter name lost_{at} drop"),
+                format!("ip saddr @leased numgen random mod {PARTS} <= {last} counter name lost_{at} drop"),
             );
         }
         rule(&chain, format!("counter name passed_{at}"));

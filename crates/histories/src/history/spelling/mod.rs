@@ -187,14 +187,13 @@ fn pairs(table: &AnswerTable, history: &History) -> Vec<Pair> {
     // The timestamp that each node returned for each value.
     let mut known: FastMap<(u32, ValueId), Number> = FastMap::default();
     for kind in [AnswerKind::Entry, AnswerKind::Read, AnswerKind::Ack] {
-        let mut against: FastMap<usize, [u32; 2]> = FastMap::default();
         let of_kind = || table.answers.shown.iter().filter(|shown| shown.kind == kind);
-        for shown in of_kind() {
-            let Some(known) = known.get(&(shown.node, shown.value)) else { continue };
-            for (id, content) in table.answers.members(shown) {
-                let differs = table.answers.contents.number(content).is_none_or(|number| number != *known);
-                against.entry(id).or_default()[usize::from(differs)] += 1;
-            }
+        let mut against = compare(table, kind, |shown| known.get(&(shown.node, shown.value)).copied());
+        if kind == AnswerKind::Ack && against.is_empty() {
+            // No node has shown a write of its own again. Its peers' copies can only confirm, as they may have restamped it.
+            let at_peers: FastMap<_, _> = known.iter().map(|((_, value), ts)| (*value, *ts)).collect();
+            against = compare(table, kind, |shown| at_peers.get(&shown.value).copied());
+            against.retain(|_, [_, differs]| *differs == 0);
         }
         let first = pairs.len();
         for (id, column) in table.columns.iter().enumerate().filter(|(_, column)| column.kind == kind) {
@@ -251,6 +250,23 @@ fn pairs(table: &AnswerTable, history: &History) -> Vec<Pair> {
         pairs.retain(|pair| pair.sure);
     }
     pairs
+}
+
+/// How often each column of this kind of answer agrees with, and differs from, the timestamp that is `known` for the value.
+fn compare(
+    table: &AnswerTable,
+    kind: AnswerKind,
+    known: impl Fn(&AnsweredValue) -> Option<Number>,
+) -> FastMap<usize, [u32; 2]> {
+    let mut against: FastMap<usize, [u32; 2]> = FastMap::default();
+    for shown in table.answers.shown.iter().filter(|shown| shown.kind == kind) {
+        let Some(known) = known(shown) else { continue };
+        for (id, content) in table.answers.members(shown) {
+            let differs = table.answers.contents.number(content) != Some(known);
+            against.entry(id).or_default()[usize::from(differs)] += 1;
+        }
+    }
+    against
 }
 
 impl Column {

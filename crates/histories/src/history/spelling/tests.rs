@@ -80,6 +80,21 @@ fn version(ts: i64, origin: &str) -> Option<Version> {
 }
 
 #[test]
+fn a_peers_copy_confirms_the_version_in_the_answer_to_a_write() {
+    let read_only_at_peers = |members: Members| {
+        let all = events(&contract(), members);
+        let is_kept = |op: &&[Json]| op[1]["f"] == "write" || op[1]["node"] != op[1]["fields"]["origin"];
+        last(&parse(all[..1].iter().chain(all[1..].chunks(2).filter(is_kept).flatten()).cloned().collect()))
+    };
+    let alike = read_only_at_peers(|ts, origin, _, _| json!({"ts": ts, "origin": origin}));
+    assert_eq!(alike, [version(12, "A"), version(12, "A")]);
+    let unlike = read_only_at_peers(
+        |ts, origin, node, _| json!({"ts": ts + i64::from(origin == node), "origin": origin}),
+    );
+    assert_eq!(unlike, [None, version(12, "A")]);
+}
+
+#[test]
 fn the_name_that_a_follower_gives_itself_is_no_origin() {
     let found = spelling(|ts, origin, node, _| match origin == node {
         true => json!({"version": ts}),

@@ -68,7 +68,7 @@ fn check(run: &Run) -> CheckResult {
         }
     });
     if !saw_change {
-        proofs.doubt("no node showed two writes of a key that another node took; that needs frequent plain or eventual reads of a key that changes");
+        proofs.doubt("no node showed two writes of a key that another node took; that needs plain or eventual reads in `mix`, and so few `keys` that they often change");
     }
     let own = proofs.conclude(of_convergence.evidence.clone());
     if own.verdict == Verdict::Valid || of_convergence.verdict == Verdict::Invalid {

@@ -41,7 +41,7 @@ fn names_work_in_an_empty_folder() {
     assert_eq!(validated("outage"), (vec!["workloads/outage.toml".to_owned()], String::new()));
     assert_eq!(validated("lab2/outage").0, ["workloads/lab2/outage.toml"]);
     assert_eq!(validated("lab2").0.len(), 15);
-    assert_eq!(validated("quorum/lab").0.len(), 18);
+    assert_eq!(validated("quorum/lab").0.len(), 19);
     assert_eq!(validated("quorum/exercise1").0.len(), 1);
     assert_eq!(validated("rubrics").0.len(), built_in::within("rubrics/").count());
     assert_eq!(
@@ -149,7 +149,7 @@ fn init_writes_workloads_for_the_starter_and_overwrites_nothing() {
     let pages = regex::Regex::new(r"docs/\w+\.md").unwrap();
     for (system, set, count) in [
         ("lab2", "lab2", 15),
-        ("quorum", "quorum/lab", 18),
+        ("quorum", "quorum/lab", 19),
         ("broadcast", "broadcast/lab", 7),
         ("pubsub", "pubsub/lab", 9),
     ] {

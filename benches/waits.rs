@@ -6,6 +6,7 @@
 //! | `--starter` | `lab2 --fail-fast` on the starter node | Python |
 //! | `--lost` | commits that Patroni has lost, under `replication` | Patroni, PostgreSQL, etcd |
 //! | `--class` | the grading of 20 submissions by the rubric `lab2`, with their points | Python |
+//! | `--half-class` | the same with every second submission | Python |
 //!
 //! Each case is run once with each binary. Without a case, the first two are.
 
@@ -79,8 +80,12 @@ fn prepare(case: &str, folder: &Path) -> Result<Vec<String>, Error> {
              --set 'fault=[{ at = \"1s\", for = \"26s\", partition = { isolate = \"leader\" } }]' \
              --set 'checks={ replication = \"required\" }'"
         }
-        "--class" => {
-            let hand_in = |name: &str, program: &str| {
+        "--class" | "--half-class" => {
+            let mut takes_part = [true, case == "--class"].into_iter().cycle();
+            let mut hand_in = |name: &str, program: &str| {
+                if takes_part.next() == Some(false) {
+                    return Ok(());
+                }
                 let submission = folder.join("class").join(name);
                 fs::create_dir_all(&submission).and_then(|()| fs::write(submission.join("node.py"), program))
             };
@@ -92,14 +97,16 @@ fn prepare(case: &str, folder: &Path) -> Result<Vec<String>, Error> {
             hand_in("1-syntax-error", "def main(:\n")?;
             "grade class --rubric lab2 --out grades"
         }
-        _ => return Err(format!("{case}: expected --early, --starter, --lost or --class").into()),
+        _ => {
+            return Err(format!("{case}: expected --early, --starter, --lost, --class or --half-class").into());
+        }
     };
     Ok(shell_words::split(line)?)
 }
 
 /// The points of a class and how many of its runs were repeated, or else the verdict.
 fn summary(case: &str, folder: &Path, output: &Output) -> Result<String, Error> {
-    if case != "--class" {
+    if !matches!(case, "--class" | "--half-class") {
         let printed =
             String::from_utf8_lossy(if output.stdout.is_empty() { &output.stderr } else { &output.stdout });
         return Ok(format!("    {}", printed.lines().last().unwrap_or_default()));

@@ -98,7 +98,9 @@ fn prepare(case: &str, folder: &Path) -> Result<Vec<String>, Error> {
             "grade class --rubric lab2 --out grades"
         }
         _ => {
-            return Err(format!("{case}: expected --early, --starter, --lost, --class or --half-class").into());
+            return Err(
+                format!("{case}: expected --early, --starter, --lost, --class or --half-class").into()
+            );
         }
     };
     Ok(shell_words::split(line)?)

@@ -11,6 +11,8 @@ use super::process::{self, Pid};
 
 /// Time limit for listing a node's descendants before a signal.
 const LIST_LIMIT: Duration = Duration::from_micros(500);
+/// The children of this many processes are listed in any case: on a busy machine the limit can pass before the first.
+const ALWAYS_LISTED: usize = 3;
 /// How often the process table is read, to catch processes that are started meanwhile.
 const ROUNDS: usize = 3;
 /// When it is checked that processes have not stopped themselves after a SIGCONT: ms after the previous check.
@@ -22,7 +24,9 @@ pub fn list_descendants(leader: Pid) -> Vec<Pid> {
     let began = Instant::now();
     let mut found = vec![leader];
     let mut next = 0;
-    while let Some(pid) = found.get(next).copied().filter(|_| began.elapsed() < LIST_LIMIT) {
+    while let Some(pid) =
+        found.get(next).copied().filter(|_| next < ALWAYS_LISTED || began.elapsed() < LIST_LIMIT)
+    {
         found.extend(process::listed_children(pid).unwrap_or_default());
         next += 1;
     }

@@ -19,6 +19,8 @@ use crate::history::hash::{FastMap, FastSet};
 const MAX_STEPS: usize = 200_000;
 /// The same where each step copies a large state.
 const MAX_LARGE_STEPS: usize = 16;
+/// With more at once there are too many states to show. Appends in any order come to that at once.
+const MAX_CONFIGURATIONS: usize = 5_000;
 
 /// Operations that certainly took effect are tracked as bits of a word.
 const MAX_CERTAIN: usize = 64;
@@ -211,7 +213,9 @@ impl<'a> StateTracker<'a> {
                     self.reach(state, kind, (done, used), &mut queue);
                 }
             }
-            if self.steps_taken > if self.machine.has_large_states() { MAX_LARGE_STEPS } else { MAX_STEPS } {
+            if self.steps_taken > if self.machine.has_large_states() { MAX_LARGE_STEPS } else { MAX_STEPS }
+                || self.configurations.len() > MAX_CONFIGURATIONS
+            {
                 return None;
             }
         }
